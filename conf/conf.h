@@ -90,6 +90,7 @@ struct conf_node {
         char *user; /* of the engine process */
         char *libexec_dir;
         enum conf_log_level log_level;
+        bool patroni_metrics;
         uint64_t snapshot_size; /* bytes of the log that call for a snapshot */
         usec_t snapshot_age; /* the last one may be so old when there is anything new */
 };

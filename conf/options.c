@@ -83,6 +83,8 @@ const struct conf_option conf_options[] = {
           .meaning = "Directory of the agent programs." },
         { "node", "log_level", &type_log_level, NODE(log_level), BY_RELOAD, .defaults = { "info" },
           .meaning = "The least important messages that are written to the journal." },
+        { "node", "patroni_metrics", &type_bool, NODE(patroni_metrics), BY_RELOAD, .defaults = { "false" },
+          .meaning = "Whether /metrics also has Patroni's names for each PostgreSQL service, so that boards made for Patroni keep working." },
         { "node", "snapshot_size", &type_size, NODE(snapshot_size), BY_RELOAD, RANGE(MIB(1), MIB(1024)), .defaults = { "16MiB" },
           .meaning = "How much the log may grow before a snapshot replaces it; for a larger store, the log may grow to the size of the store." },
         { "node", "snapshot_age", &type_duration, NODE(snapshot_age), BY_RELOAD, RANGE(SEC(60), SEC(2592000)), .defaults = { "6h" },
@@ -265,7 +267,7 @@ const struct conf_option conf_options[] = {
           .meaning = "The token that serf's client must give as -rpc-auth; none if empty." },
 
         { "handler", "events", &type_events, HANDLER(events), BY_RELOAD, .computed = "its title",
-          .meaning = "The events that it is run for: member-join, member-leave, member-failed, member-update, member-reap, user, user:NAME, query, query:NAME, all of these by `*`; master-changed, promoted, demoted, fenced, quorum-lost, quorum-back, split-suspected." },
+          .meaning = "The events that it is run for: member-join, member-leave, member-failed, member-update, member-reap, user, user:NAME, query, query:NAME, all of these by `*`; master-changed, promoted, demoted, fenced, failover-impossible, failover-possible, quorum-lost, quorum-back, split-suspected." },
         { "handler", "command", &type_text, HANDLER(command), BY_RELOAD,
           .meaning = "What /bin/sh runs." },
         { "handler", "user", &type_name, HANDLER(user), BY_RELOAD, .defaults = { "nobody" },

@@ -668,15 +668,31 @@ void node_service_view(const struct node *n, size_t service, struct instant now,
                 ret->intruders[id] = s->intruders[id].certain;
 }
 
+/* A node outside of the service judges all by what it heard. */
+static struct failover_config judge_of(const struct node *n, size_t service)
+{
+        struct failover_config config = n->services[service].config.failover;
+
+        config.self = n->services[service].failover ? n->config.self : NODE_NOBODY;
+        return config;
+}
+
 unsigned node_why_not(const struct node *n, size_t service, struct instant now,
                       struct failover_verdict *ret)
 {
-        const struct node_service *s = &n->services[service];
-        struct failover_view view = s->view;
-        struct failover_config config = s->config.failover;
+        struct failover_view view = n->services[service].view;
+        struct failover_config config = judge_of(n, service);
 
         view.now = now;
-        /* A node outside of the service judges all by what it heard. */
-        config.self = s->failover ? n->config.self : NODE_NOBODY;
         return failover_rank(&config, &view, ret);
+}
+
+void node_foresee(const struct node *n, size_t service, struct instant now,
+                  const struct failover_voters *voters, struct failover_prospect *ret)
+{
+        struct failover_view view = n->services[service].view;
+        struct failover_config config = judge_of(n, service);
+
+        view.now = now;
+        failover_foresee(&config, &view, voters, ret);
 }

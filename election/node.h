@@ -391,4 +391,8 @@ struct node_drain_view node_drain_view(const struct node *n);
 unsigned node_why_not(const struct node *n, size_t service, struct instant now,
                       struct failover_verdict *ret);
 
+/* See failover_foresee(). */
+void node_foresee(const struct node *n, size_t service, struct instant now,
+                  const struct failover_voters *voters, struct failover_prospect *ret);
+
 const char *node_outcome_name(enum node_outcome o);

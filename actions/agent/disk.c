@@ -119,6 +119,8 @@ static void on_line(const char *line, void *userdata)
         d->on_log = report.on_log;
         if (!report.over)
                 return;
+        d->spaces[report.on_log].size = report.size;
+        d->spaces[report.on_log].room = report.room;
         state = judge(a, &report, why);
         if (state > d->found || (state == d->found && d->found_reason[0] == '\0')) {
                 d->found = state;
@@ -218,6 +220,13 @@ void disk_look(struct agent *a)
                 look_at_late(a, now);
         else if (instant_reached(d->again, now) && !a->watch.foreign)
                 begin(a, now);
+}
+
+const struct disk_space *disk_fullest(const struct disk *d)
+{
+        const struct disk_space *data = &d->spaces[0], *log = &d->spaces[1];
+
+        return (double)log->room * (double)data->size < (double)data->room * (double)log->size ? log : data;
 }
 
 const char *disk_name_of_state(enum disk_state state)

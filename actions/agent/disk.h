@@ -20,6 +20,7 @@ struct disk_space {
         struct instant since;
         uint64_t marked; /* bytes that were left then */
         uint64_t used; /* in the window before */
+        uint64_t size, room; /* bytes at the last look; 0: there was none */
 };
 
 struct disk {
@@ -39,4 +40,6 @@ struct disk {
 
 /* Begins to write if it is time, and looks at the write under way. */
 void disk_look(struct agent *a);
+/* Of the disks of data and log, the one with the smaller share left. */
+const struct disk_space *disk_fullest(const struct disk *d);
 const char *disk_name_of_state(enum disk_state state);

@@ -107,6 +107,15 @@ static json_t *status_json(const struct status *s)
                          (json_int_t)clock_now().usec);
 }
 
+/* It changes all the time, and is never the reason for a status. */
+static json_t *with_space(json_t *status, const struct disk_space *space)
+{
+        if (space->size > 0)
+                (void)json_object_update_new(status, json_pack("{s:I, s:I}", "disk_size", (json_int_t)space->size,
+                                                               "disk_free", (json_int_t)space->room));
+        return status;
+}
+
 void status_send(struct agent *a, bool always)
 {
         struct status s;
@@ -121,5 +130,6 @@ void status_send(struct agent *a, bool always)
         if (!always && is_news(&s, &a->sent) == false)
                 return;
         memcpy(&a->sent, &s, sizeof(s));
-        (void)link_send(a->link, status_json(&s)); /* whoever does not read will miss it */
+        /* Whoever does not read will miss it. */
+        (void)link_send(a->link, with_space(status_json(&s), disk_fullest(&a->disk)));
 }

@@ -307,6 +307,10 @@ static void route(void *userdata, struct http_request *r)
                 api_machines(a, r);
                 return;
         }
+        if (strcmp(r->path, "/metrics") == 0) {
+                api_metrics(a, r);
+                return;
+        }
         if (!api_etcd(a, r) && !route_default_health(a, r))
                 api_reply_text(r, HTTP_NOTFOUND, "404 page not found\n");
 }
@@ -385,8 +389,13 @@ static void api_woken(struct api *a, const uint64_t *watchers, size_t n)
 
 static void api_second(struct api *a)
 {
-        if (a)
-                api_keys_tell_progress(a);
+        if (!a)
+                return;
+        api_keys_tell_progress(a);
+        if (a->leader != NODE_NOBODY)
+                a->stats.leader_seen = clock_wall();
+        for (size_t i = 0; i < a->conf->n_services; i++)
+                tally_look(&a->tallies[i], engine_node(a->engine), i, clock_now());
 }
 
 /* Raft's role, term or leader may have changed. */
@@ -422,6 +431,8 @@ static void api_noted(struct api *a, const struct node_note *note)
 {
         if (!a)
                 return;
+        if (note->service < a->conf->n_services)
+                tally_note(&a->tallies[note->service], note, clock_now());
         if (note->type == NODE_NOTE_ROLE)
                 note_leader(a);
         else if (note->type == NODE_NOTE_MEMBERS)

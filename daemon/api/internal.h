@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #include "daemon/api/form.h"
+#include "daemon/api/tally.h"
 #include "daemon/engine/engine.h"
 #include "daemon/http/http.h"
 
@@ -23,6 +24,7 @@ struct api_stats {
         uint64_t gets[2]; /* failed, succeeded */
         uint64_t started; /* microseconds since 1970 */
         uint64_t leader_since; /* the same; of the leader as it is now */
+        uint64_t leader_seen; /* the same; the last second in which there was one */
 };
 
 /* How the last bootstrap, clone or restart on this node ended; kept for whoever ordered it. */
@@ -61,6 +63,7 @@ struct api {
         struct api_stats stats;
         struct api_past_members past;
         struct api_step steps[SERVICES_MAX];
+        struct tally tallies[SERVICES_MAX];
         struct api_sayings sayings[SERVICES_MAX];
 };
 
@@ -172,6 +175,10 @@ void api_health(struct api *a, struct http_request *r, const struct health_check
 void api_v1(struct api *a, struct http_request *r, const char *path);
 
 void api_status(struct api *a, struct http_request *r);
+json_t *api_status_json(struct api *a);
+/* Adds to @status what monitoring wants to know. */
+void api_add_vitals(struct api *a, json_t *status, struct instant now);
+void api_metrics(struct api *a, struct http_request *r);
 void api_cluster(struct api *a, struct http_request *r, const struct api_target *t);
 void api_history(struct api *a, struct http_request *r, const struct api_target *t);
 json_t *api_why_not(struct api *a, const struct api_target *t);

@@ -196,14 +196,20 @@ static json_t *raft_json(const struct api *a)
                          api_json_u64(raft_index_committed(raft)), "current", node_is_current(n));
 }
 
-void api_status(struct api *a, struct http_request *r)
+json_t *api_status_json(struct api *a)
 {
         struct instant now = clock_now();
+        json_t *o = json_pack("{s:s, s:s, s:o, s:o, s:o}", "cluster", a->conf->cluster.name, "node",
+                              api_member_name(a, a->conf->self), "raft", raft_json(a), "members",
+                              members_json(a), "services", services_json(a, now));
 
-        api_reply_json(r, HTTP_OK,
-                       json_pack("{s:s, s:s, s:o, s:o, s:o}", "cluster", a->conf->cluster.name,
-                                 "node", api_member_name(a, a->conf->self), "raft", raft_json(a),
-                                 "members", members_json(a), "services", services_json(a, now)));
+        api_add_vitals(a, o, now);
+        return o;
+}
+
+void api_status(struct api *a, struct http_request *r)
+{
+        api_reply_json(r, HTTP_OK, api_status_json(a));
 }
 
 /* As Patroni's /cluster lists members. */

@@ -226,6 +226,7 @@ static void arm_timer(struct engine *e)
                 wait = TIMER_MAX;
         tv = timeval_of(wait);
         e->timer_at = deadline;
+        e->vitals.timer_due = instant_after(clock_now(), wait);
         if (evtimer_add(e->timer, &tv) < 0) {
                 (void)log_error(-ENOMEM, "cannot arm the timer");
                 stop(e, EXIT_FAILURE);
@@ -314,6 +315,7 @@ static void on_timer(evutil_socket_t fd, short what, void *userdata)
 
         (void)fd;
         (void)what;
+        engine_vitals_timer_ended(e);
         e->timer_at = INSTANT_FOREVER;
         if (!e->is_in_turn)
                 begin_turn(e);
@@ -497,6 +499,8 @@ static void on_alive(evutil_socket_t fd, short what, void *userdata)
         (void)link_send(e->link, json_pack("{s:s}", "type", "alive")); /* or the link ends us */
         e->is_preferred = e->is_preferred || session_prefer();
         engine_marks_second(e);
+        engine_vitals_second(e);
+        engine_handlers_second(e);
         e->calls->second(e->api);
 }
 
@@ -587,8 +591,10 @@ static void on_message(struct link *l, const char *type, json_t *message, void *
                 e->calls->said(e->api, message);
         else if (strcmp(type, "reload") == 0)
                 engine_reload(e, message_get_string(message, "path"));
-        else if (hands_read_event(e->conf, type, message, &hands))
+        else if (hands_read_event(e->conf, type, message, &hands)) {
+                engine_vitals_heard(e, &hands.event, message);
                 engine_feed(e, &hands.event);
+        }
 }
 
 static void on_link_closed(struct link *l, int r, void *userdata)
@@ -675,6 +681,7 @@ static void done(struct engine *e)
         engine_gossip_done(e);
         peers_free(e->peers);
         engine_handlers_done(e);
+        engine_vitals_done(e);
         link_free(e->link);
         if (e->disk_event)
                 event_free(e->disk_event);

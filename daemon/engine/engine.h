@@ -57,6 +57,15 @@ uint64_t engine_cluster_id(const struct engine *e);
 
 /* Whether this member can send to @id, and why not; always true for ourselves. */
 bool engine_is_connected(const struct engine *e, node_id id, char *ret_reason, size_t size);
+/* Whether it is connected, and not known to stand still. */
+bool engine_is_up(const struct engine *e, node_id id);
+/* What the death of its master would do to @service. False if this member cannot know: the reason says why. */
+bool engine_foresee(const struct engine *e, size_t service, struct failover_prospect *ret);
+/* The last "status" message about @service on this machine, or NULL. */
+const json_t *engine_agent_status(const struct engine *e, size_t service);
+bool engine_is_disk_full(const struct engine *e);
+/* By how much the loop was late, at most, in the last minute. */
+usec_t engine_longest_stall(const struct engine *e);
 
 /*
  * Called with the core's answer, which is valid only meanwhile; @answer->result is set for a write

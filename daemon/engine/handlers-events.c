@@ -1,6 +1,7 @@
 /* What happens to services and to the cluster, as events for the handlers of this node. */
 #include <errno.h>
 #include <event2/event.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "daemon/base/journal.h"
@@ -11,6 +12,8 @@
 
 /* Elections take a few time-outs; who finds no leader for that long has lost the majority. */
 #define QUORUM_LOST_TIMEOUTS 10
+/* A standby is unfit for a moment after each change of master, which should wake nobody. */
+#define PROSPECT_STEADY_SECONDS 5
 
 static json_t *object_about(const struct engine *e, node_id id)
 {
@@ -118,6 +121,35 @@ void engine_handlers_noted(struct engine *e, const struct node_note *note)
         default:
                 break;
         }
+}
+
+static void look_at_prospect(struct engine *e, size_t service)
+{
+        static const char *const events[] = { "failover-impossible", "failover-possible" };
+        const struct store_lease *l = store_lease(node_store(e->node), e->conf->services[service]->name);
+        struct engine_prospect *p = &e->prospects[service];
+        struct node_note note = { .service = service, .epoch = l ? l->epoch : 0 };
+        struct failover_prospect prospect;
+        const char *event = NULL;
+
+        if (note.epoch > 0 && engine_foresee(e, service, &prospect))
+                event = events[prospect.successor != NODE_NOBODY];
+        p->n_seconds = event == p->seen ? p->n_seconds + 1 : 0;
+        p->seen = event;
+        if (!event || event == p->told || p->n_seconds < PROSPECT_STEADY_SECONDS)
+                return;
+        p->told = event;
+        log_event(&(struct log_fields){ .priority = prospect.successor ? LOG_INFO : LOG_WARNING,
+                                        .service = e->conf->services[service]->name },
+                  "a failover is %s: %s", prospect.successor ? "possible" : "not possible", prospect.reason);
+        (void)snprintf(note.text, sizeof(note.text), "%.*s", (int)sizeof(note.text) - 1, prospect.reason);
+        tell(e, event, &note, prospect.successor);
+}
+
+void engine_handlers_second(struct engine *e)
+{
+        for (size_t i = 0; i < e->conf->n_services; i++)
+                look_at_prospect(e, i);
 }
 
 /* The pool. */

@@ -26,6 +26,23 @@ struct engine_recording {
         bool resets;
 };
 
+enum { ENGINE_STALL_SECONDS = 60 };
+
+/* Kept for monitoring only. */
+struct engine_vitals {
+        json_t *statuses[SERVICES_MAX];
+        struct instant timer_due;
+        usec_t stalls[ENGINE_STALL_SECONDS]; /* the longest of each second: a ring */
+        size_t second;
+};
+
+/* Whether a service could fail over, as an event for handlers. */
+struct engine_prospect {
+        const char *told; /* NULL: none yet */
+        const char *seen;
+        unsigned n_seconds; /* for which it was seen */
+};
+
 struct engine {
         struct conf *conf; /* its member list follows that of the cluster */
         struct endpoint home; /* of this member, as the files had it at the start */
@@ -61,6 +78,8 @@ struct engine {
         bool had_leader;
         bool has_asked; /* for pre-votes, since the role changed last */
         uint64_t epochs_told[SERVICES_MAX]; /* of the masters that handlers were told of */
+        struct engine_prospect prospects[SERVICES_MAX];
+        struct engine_vitals vitals;
 
         /* Of the start. */
         struct wal_recovered recovered;
@@ -142,10 +161,20 @@ int engine_handlers_start(struct engine *e);
 void engine_handlers_done(struct engine *e);
 /* Runs the handlers that want to hear of @note. */
 void engine_handlers_noted(struct engine *e, const struct node_note *note);
+/* Runs those that want to hear of what has lasted long enough by now. */
+void engine_handlers_second(struct engine *e);
 
 /* Hands to them what the pool says, and us as the pool knows us. */
 void engine_handlers_heard(struct engine *e, const struct gossip_effect *effect);
 void engine_handlers_joined(struct engine *e);
+
+/* vitals.c */
+
+/* The executor's @message was read as @event. */
+void engine_vitals_heard(struct engine *e, const struct node_event *event, json_t *message);
+void engine_vitals_timer_ended(struct engine *e);
+void engine_vitals_second(struct engine *e);
+void engine_vitals_done(struct engine *e);
 
 /* gossip.c */
 

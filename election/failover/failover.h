@@ -321,6 +321,21 @@ uint64_t failover_frozen_round(const struct failover *f, const struct failover_v
 unsigned failover_rank(const struct failover_config *c, const struct failover_view *view,
                        struct failover_verdict *ret);
 
+struct failover_voters {
+        bool is_up[MEMBERS_MAX + 1]; /* by node */
+        unsigned quorum;
+};
+
+struct failover_prospect {
+        node_id successor; /* who would take over without an operator; or nobody */
+        unsigned n_ready; /* standbys that are fit, whatever else is in the way */
+        char reason[3 * FAILOVER_REASON_SIZE];
+};
+
+/* What would happen if the master's machine died now. */
+void failover_foresee(const struct failover_config *c, const struct failover_view *view,
+                      const struct failover_voters *voters, struct failover_prospect *ret);
+
 const char *failover_state_name(enum failover_state s);
 const char *failover_state_phrase(enum failover_state s);
 const char *failover_step_name(enum failover_step s);

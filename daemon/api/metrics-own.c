@@ -1,0 +1,206 @@
+/* The metrics of failoverd. docs/monitoring.md is tested against this table. */
+#include <string.h>
+
+#include "daemon/api/metrics.h"
+#include "daemon/gossip/gossip.h"
+#include "election/base/version.h"
+
+static const struct tally *tally_of(const struct series *s)
+{
+        return &s->api->tallies[s->index];
+}
+
+static bool has_word(const json_t *object, const char *key, const char *word)
+{
+        const char *found = json_string_value(json_object_get(object, key));
+
+        return found && strcmp(found, word) == 0;
+}
+
+static void put_build(const struct series *s)
+{
+        const struct label node = { s->labels, "node", s->api->conf->node.name };
+
+        exposition_put(s->out, &(struct label){ &node, "version", failoverd_version }, 1);
+}
+
+static void put_gossip(const struct series *s)
+{
+        struct gossiper *gossiper = engine_gossiper(s->api->engine);
+        unsigned n[GOSSIP_STATUSES] = { 0 };
+        struct gossip_member m;
+
+        if (!gossiper)
+                return;
+        for (size_t i = 0; gossip_member_at(gossiper_core(gossiper), i, &m); i++)
+                n[m.status]++;
+        for (enum gossip_status status = GOSSIP_ALIVE; status < GOSSIP_STATUSES; status++)
+                series_put_for(s, "state", gossip_status_name(status), n[status]);
+}
+
+static void put_role(const struct series *s)
+{
+        for (enum failover_state state = 0; state < FAILOVER_STATES; state++) {
+                const char *name = failover_state_name(state);
+
+                series_put_for(s, "role", name, has_word(s->object, "state", name));
+        }
+}
+
+static void put_fence(const struct series *s)
+{
+        series_put(s, !has_word(s->object, "state", "fenced"));
+}
+
+static void put_vip(const struct series *s)
+{
+        if (s->api->conf->services[s->index]->n_vips > 0)
+                series_put(s, series_read(s->service, "addresses_here"));
+}
+
+static void put_split(const struct series *s)
+{
+        series_put(s, json_array_size(json_object_get(s->service, "writable_without_lease")) > 0);
+}
+
+/* Only a standby that still reports has "lag_ms"; the "lag" of any other is a memory. */
+static void put_lag_bytes(const struct series *s)
+{
+        if (json_object_get(s->object, "lag_ms") && !json_object_get(s->object, "gtid"))
+                series_put(s, series_read(s->object, "lag"));
+}
+
+static void put_lag_transactions(const struct series *s)
+{
+        if (json_object_get(s->object, "lag_ms") && json_object_get(s->object, "gtid"))
+                series_put(s, series_read(s->object, "lag"));
+}
+
+static void put_changes(const struct series *s)
+{
+        for (enum tally_cause cause = 0; cause < TALLY_CAUSES; cause++)
+                series_put_for(s, "reason", tally_cause_name(cause),
+                               (double)tally_of(s)->n_changes[cause]);
+}
+
+static void put_change_times(const struct series *s)
+{
+        exposition_put_histogram(s->out, s->labels, &tally_of(s)->changes);
+}
+
+static void put_step_times(const struct series *s)
+{
+        for (enum failover_step step = 0; step < FAILOVER_STEPS; step++) {
+                const struct label action = { s->labels, "action", failover_step_name(step) };
+
+                if (tally_of(s)->steps[step].n > 0)
+                        exposition_put_histogram(s->out, &action, &tally_of(s)->steps[step]);
+        }
+}
+
+/* Zeros, too: increase() misses the first failure of a series that begins with it. */
+static void put_step_failures(const struct series *s)
+{
+        for (enum failover_step step = FAILOVER_STEP_NONE + 1; step < FAILOVER_STEPS; step++)
+                series_put_for(s, "action", failover_step_name(step),
+                               (double)tally_of(s)->n_steps_failed[step]);
+}
+
+/* clang-format off */
+const struct metric metrics_own[] = {
+        { "failoverd_build_info", OF_DAEMON, NULL, put_build,
+          "Always 1, with this node's name and version." },
+        { "failoverd_up", OF_DAEMON, "raft.current", NULL,
+          "1 once this member has caught up with the cluster after its start." },
+        { "failoverd_start_time_seconds", OF_DAEMON, "started_ms", NULL,
+          "When the engine started, and the counters with it." },
+        { "failoverd_loop_stall_seconds_max", OF_DAEMON, "longest_stall_ms", NULL,
+          "The longest delay of the engine's timer in the last minute." },
+        { "failoverd_disk_writable", OF_DAEMON, "disk.state=well", NULL,
+          "1 if there is space for failoverd's log." },
+        { "failoverd_disk_free_bytes", OF_DAEMON, "disk.free", NULL,
+          "Free space on the disk of failoverd's data directory." },
+        { "failoverd_disk_size_bytes", OF_DAEMON, "disk.size", NULL,
+          "Size of the disk of failoverd's data directory." },
+        { "failoverd_raft_term", OF_DAEMON, "raft.term", NULL,
+          "Raft's term; it grows with each election." },
+        { "failoverd_raft_is_leader", OF_DAEMON, "raft.role=leader", NULL,
+          "1 if this member leads the cluster." },
+        { "failoverd_raft_has_leader", OF_DAEMON, "raft.leader?", NULL,
+          "1 if this member knows a leader." },
+        { "failoverd_raft_commit_index", OF_DAEMON, "raft.commit", NULL,
+          "The last committed entry of the log." },
+        { "failoverd_raft_commit_lag_entries", OF_DAEMON, "raft.uncommitted", NULL,
+          "Entries of this member's log that are not committed yet." },
+        { "failoverd_quorum_margin", OF_DAEMON, "raft.quorum_margin", NULL,
+          "How many more voters may fail; negative without a quorum." },
+        { "failoverd_gossip_members", OF_DAEMON, NULL, put_gossip,
+          "Members of the gossip pool, by state." },
+        { "failoverd_peer_up", OF_PEER, "up", NULL,
+          "1 if the peer is connected and responds." },
+        { "failoverd_clock_offset_seconds", OF_PEER, "clock_offset_ms", NULL,
+          "How far the peer's wall clock is ahead of this member's." },
+
+        { "failoverd_has_master", OF_SERVICE, "holder?", NULL,
+          "1 if a node holds the lease, as far as this member knows." },
+        { "failoverd_lease_held", OF_SERVICE, "held_here", NULL,
+          "1 if this node holds the lease." },
+        { "failoverd_lease_remaining_seconds", OF_SERVICE, "lease_left_ms", NULL,
+          "How long the lease lasts unless it is renewed." },
+        { "failoverd_epoch", OF_SERVICE, "epoch", NULL,
+          "The number of the mastership; it grows with each one." },
+        { "failoverd_automatic", OF_SERVICE, "mode=automatic", NULL,
+          "1 unless the service is in manual mode." },
+        { "failoverd_paused", OF_SERVICE, "paused", NULL,
+          "1 if the service is paused." },
+        { "failoverd_can_failover", OF_SERVICE, "can_failover.possible", NULL,
+          "1 if another node would take over if the master's machine died now." },
+        { "failoverd_candidates_ready", OF_SERVICE, "can_failover.candidates", NULL,
+          "Standbys that are fit to take over." },
+        { "failoverd_split_brain_suspected", OF_SERVICE, NULL, put_split,
+          "1 while a database accepts writes without the lease." },
+        { "failoverd_split_brains_total", OF_SERVICE, "two_masters.count", NULL,
+          "Times that a database accepted writes without the lease, or a lease expired early." },
+        { "failoverd_failovers_total", OF_SERVICE, NULL, put_changes,
+          "Changes of master, by reason: handover, released, expired, unknown." },
+        { "failoverd_failover_duration_seconds", OF_SERVICE, NULL, put_change_times,
+          "Time from the end of a lease until the next master serves." },
+        { "failoverd_last_failover_timestamp_seconds", OF_SERVICE, "last_failover.time_ms", NULL,
+          "When the master last changed without a hand-over." },
+        { "failoverd_database_disk_writable", OF_SERVICE, "disk_here.state=well", NULL,
+          "1 if the disks of this node's database accept writes." },
+        { "failoverd_database_disk_free_bytes", OF_SERVICE, "disk_here.free", NULL,
+          "Free space on the fuller one of the database's disks." },
+        { "failoverd_database_disk_size_bytes", OF_SERVICE, "disk_here.size", NULL,
+          "Size of the fuller one of the database's disks." },
+
+        { "failoverd_role", OF_SELF, NULL, put_role,
+          "1 for this node's role in the service, 0 for the other roles." },
+        { "failoverd_fence_result", OF_SELF, NULL, put_fence,
+          "0 while this node cannot verify that it has released the service, otherwise 1." },
+        { "failoverd_vip_present", OF_SELF, NULL, put_vip,
+          "1 if the service's addresses are in place on this node." },
+        { "failoverd_database_healthy", OF_SELF, "healthy", NULL,
+          "1 if this node's database runs and is healthy." },
+        { "failoverd_database_writable", OF_SELF, "writable", NULL,
+          "1 if this node's database accepts writes." },
+        { "failoverd_database_streaming", OF_SELF, "streaming", NULL,
+          "1 if this node's database streams from another one." },
+        { "failoverd_database_outdated", OF_SELF, "outdated", NULL,
+          "1 if this node's database runs programs that an upgrade has replaced." },
+        { "failoverd_action_duration_seconds", OF_SELF, NULL, put_step_times,
+          "Time that steps took on this node, by action." },
+        { "failoverd_action_failures_total", OF_SELF, NULL, put_step_failures,
+          "Steps that failed on this node, by action." },
+
+        { "failoverd_replication_lag_bytes", OF_NODE, NULL, put_lag_bytes,
+          "Bytes of the master's log that the standby has not received." },
+        { "failoverd_replication_lag_transactions", OF_NODE, NULL, put_lag_transactions,
+          "Transactions that the standby has not received, for databases with GTIDs." },
+        { "failoverd_replication_lag_seconds", OF_NODE, "lag_ms", NULL,
+          "For how long the master has had data that the standby has not received." },
+        { "failoverd_diverged", OF_NODE, "divergence?", NULL,
+          "1 if the standby's data are not a part of the master's history." },
+        { 0 },
+};
+/* clang-format on */

@@ -1,0 +1,108 @@
+/* Metrics with the names and meanings of Patroni's, for boards and rules that were made for it. */
+#include "daemon/api/metrics.h"
+
+static double from_agent(const struct series *s, const char *key)
+{
+        return series_read(engine_agent_status(s->api->engine, s->index), key);
+}
+
+static bool is_running(const struct series *s)
+{
+        return series_read(s->object, "database=running") == 1;
+}
+
+static bool is_primary(const struct series *s)
+{
+        return series_read(s->service, "held_here") == 1 && series_read(s->object, "writable") == 1;
+}
+
+static bool is_replica(const struct series *s)
+{
+        return is_running(s) && series_read(s->object, "role=standby") == 1;
+}
+
+static void put_primary(const struct series *s)
+{
+        series_put(s, is_primary(s));
+}
+
+static void put_replica(const struct series *s)
+{
+        series_put(s, is_replica(s));
+}
+
+static void put_location(const struct series *s)
+{
+        series_put(s, is_primary(s) ? from_agent(s, "lsn") : 0);
+}
+
+static void put_received(const struct series *s)
+{
+        series_put(s, is_replica(s) ? from_agent(s, "lsn") : 0);
+}
+
+static void put_replayed(const struct series *s)
+{
+        series_put(s, is_replica(s) ? from_agent(s, "replayed") : 0);
+}
+
+static void put_version(const struct series *s)
+{
+        series_put(s, is_running(s) ? from_agent(s, "version") : 0);
+}
+
+static void put_unlocked(const struct series *s)
+{
+        series_put(s, 1 - series_read(s->service, "holder?"));
+}
+
+static void put_paused(const struct series *s)
+{
+        series_put(s, series_read(s->service, "paused"));
+}
+
+static void put_last_seen(const struct series *s)
+{
+        series_put(s, (double)s->api->stats.leader_seen / USEC_PER_SEC);
+}
+
+static void put_zero(const struct series *s)
+{
+        series_put(s, 0);
+}
+
+/* clang-format off */
+const struct metric metrics_patroni[] = {
+        { "patroni_postgres_running", OF_POSTGRES, "database=running", NULL,
+          "1 if PostgreSQL runs." },
+        { "patroni_postgres_streaming", OF_POSTGRES, "streaming", NULL,
+          "1 if PostgreSQL streams from another server." },
+        { "patroni_postgres_timeline", OF_POSTGRES, "timeline", NULL,
+          "The timeline of this node's database." },
+        { "patroni_postgres_server_version", OF_POSTGRES, NULL, put_version,
+          "The version of the running server as a number, or 0." },
+        { "patroni_primary", OF_POSTGRES, NULL, put_primary,
+          "1 if this node holds the lease and accepts writes." },
+        { "patroni_master", OF_POSTGRES, NULL, put_primary,
+          "The older name of patroni_primary." },
+        { "patroni_replica", OF_POSTGRES, NULL, put_replica,
+          "1 if PostgreSQL runs as a standby." },
+        { "patroni_xlog_location", OF_POSTGRES, NULL, put_location,
+          "The primary's position in the WAL; 0 elsewhere." },
+        { "patroni_xlog_received_location", OF_POSTGRES, NULL, put_received,
+          "How far a standby has received the WAL; 0 elsewhere." },
+        { "patroni_xlog_replayed_location", OF_POSTGRES, NULL, put_replayed,
+          "How far a standby has replayed the WAL; 0 elsewhere." },
+        { "patroni_cluster_unlocked", OF_POSTGRES, NULL, put_unlocked,
+          "1 if no node holds the lease." },
+        { "patroni_is_paused", OF_POSTGRES, NULL, put_paused,
+          "1 if the service is paused." },
+        { "patroni_dcs_last_seen", OF_POSTGRES, NULL, put_last_seen,
+          "When this member last knew a leader of the cluster, in seconds since 1970." },
+        { "patroni_standby_leader", OF_POSTGRES, NULL, put_zero,
+          "Always 0: failoverd has no standby clusters." },
+        { "patroni_failsafe_mode_is_active", OF_POSTGRES, NULL, put_zero,
+          "Always 0: failoverd has no such mode." },
+        { 0 },
+};
+/* clang-format on */

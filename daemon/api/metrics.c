@@ -1,0 +1,118 @@
+/* /metrics: walks the tables of metrics over the status of this moment. */
+#include "daemon/api/metrics.h"
+
+#include <math.h>
+#include <string.h>
+
+double series_read(const json_t *object, const char *key)
+{
+        size_t n = strcspn(key, ".=?");
+        const json_t *value = json_object_getn(object, key, n);
+
+        if (!value)
+                return NAN;
+        if (key[n] == '.')
+                return series_read(value, key + n + 1);
+        if (key[n] == '=')
+                return json_is_string(value) && strcmp(json_string_value(value), key + n + 1) == 0;
+        if (key[n] == '?')
+                return !json_is_null(value);
+        if (json_is_boolean(value))
+                return json_is_true(value);
+        if (!json_is_number(value))
+                return NAN;
+        return json_number_value(value) / (n > 3 && strcmp(key + n - 3, "_ms") == 0 ? 1000 : 1);
+}
+
+void series_put(const struct series *s, double value)
+{
+        exposition_put(s->out, s->labels, value);
+}
+
+void series_put_for(const struct series *s, const char *label, const char *word, double value)
+{
+        exposition_put(s->out, &(struct label){ s->labels, label, word }, value);
+}
+
+static void put_one(const struct metric *m, struct series s, const json_t *object,
+                    const struct label *labels)
+{
+        s.object = object;
+        s.labels = labels;
+        if (m->key)
+                series_put(&s, series_read(object, m->key));
+        else
+                m->put(&s);
+}
+
+static void put_peers(const struct metric *m, struct series s, const json_t *members)
+{
+        const struct conf *conf = s.api->conf;
+
+        for (size_t i = 0; i < conf->cluster.n_members; i++)
+                if (conf->cluster.members[i]->id != conf->self)
+                        put_one(m, s, json_array_get(members, i),
+                                &(struct label){ s.labels, "peer",
+                                                 conf->cluster.members[i]->name });
+}
+
+static void put_service(const struct metric *m, struct series s)
+{
+        const struct conf_service *conf = s.api->conf->services[s.index];
+        const struct label service = { s.labels, "service", conf->name };
+        const struct label scope = { NULL, "scope", conf->name };
+        bool is_postgres = conf->database && strcmp(conf->database->kind, "postgres") == 0;
+
+        if (m->scope == OF_SERVICE) {
+                put_one(m, s, s.service, &service);
+                return;
+        }
+        for (size_t i = 0; i < conf->n_members; i++) {
+                const json_t *node = json_array_get(json_object_get(s.service, "nodes"), i);
+                const char *name = api_member_name(s.api, conf->members[i]);
+                bool is_self = conf->members[i] == s.api->conf->self;
+
+                if (m->scope == OF_NODE && name)
+                        put_one(m, s, node, &(struct label){ &service, "node", name });
+                else if (m->scope == OF_SELF && is_self)
+                        put_one(m, s, node, &service);
+                else if (m->scope == OF_POSTGRES && is_self && is_postgres)
+                        put_one(m, s, node,
+                                &(struct label){ &scope, "name", s.api->conf->node.name });
+        }
+}
+
+static void put_table(const struct metric *table, struct series s, const json_t *status)
+{
+        for (const struct metric *m = table; m->name; m++) {
+                exposition_begin(s.out, m->name, m->help);
+                if (m->scope == OF_DAEMON)
+                        put_one(m, s, status, s.labels);
+                else if (m->scope == OF_PEER)
+                        put_peers(m, s, json_object_get(status, "members"));
+                else
+                        json_array_foreach(json_object_get(status, "services"), s.index, s.service)
+                                put_service(m, s);
+        }
+}
+
+void api_metrics(struct api *a, struct http_request *r)
+{
+        struct buffer text = { 0 };
+        struct exposition out = { .text = &text };
+        const struct label cluster = { NULL, "cluster", a->conf->cluster.name };
+        const struct series s = { .out = &out, .labels = &cluster, .api = a };
+        json_t *status;
+
+        if (r->method != HTTP_GET && r->method != HTTP_HEAD) {
+                api_reply_not_allowed(r, "GET,HEAD");
+                return;
+        }
+        status = api_status_json(a);
+        put_table(metrics_own, s, status);
+        if (a->conf->node.patroni_metrics)
+                put_table(metrics_patroni, s, status);
+        http_reply(r, HTTP_OK, EXPOSITION_CONTENT_TYPE, text.bytes, text.n);
+        json_decref(status);
+        buffer_done(&text);
+}

@@ -1,0 +1,35 @@
+/* What has happened to a service since this engine started, counted for monitoring. */
+#pragma once
+
+#include "daemon/api/exposition.h"
+#include "daemon/api/trail.h"
+#include "election/node.h"
+
+/* How the master before lost the service. */
+enum tally_cause {
+        TALLY_HANDOVER,
+        TALLY_RELEASED,
+        TALLY_EXPIRED,
+        TALLY_UNKNOWN,
+        TALLY_CAUSES,
+};
+
+/* All zero at first. */
+struct tally {
+        bool has_read_history; /* what it held at the start is not counted */
+        uint64_t epoch_read; /* the newest one in it */
+        uint64_t n_changes[TALLY_CAUSES];
+        struct histogram changes;
+        uint64_t failover_wall; /* of the last change that was no hand-over; 0: none is known */
+        char failover_text[NAME_SIZE + FAILOVER_REASON_SIZE + 16];
+        struct histogram steps[FAILOVER_STEPS];
+        uint64_t n_steps_failed[FAILOVER_STEPS];
+        uint64_t n_splits; /* times that there were, or may have been, two masters */
+        struct instant split_at;
+        struct trail trail;
+};
+
+void tally_note(struct tally *t, const struct node_note *note, struct instant now);
+/* Takes in what no note tells: the history, and the master's position. About once a second. */
+void tally_look(struct tally *t, const struct node *n, size_t service, struct instant now);
+const char *tally_cause_name(enum tally_cause cause);

@@ -1,0 +1,152 @@
+/* The parts of the status that are there for monitoring: /metrics and check_failoverd read them. */
+#include <inttypes.h>
+#include <string.h>
+#include <sys/statvfs.h>
+
+#include "daemon/api/internal.h"
+#include "election/base/version.h"
+#include "system/clock.h"
+
+static void set(json_t *o, const char *key, json_t *value)
+{
+        (void)json_object_set_new(o, key, value); /* without a value there is no key */
+}
+
+/* What @r has that @master never had, in words; or null. */
+static json_t *divergence_json(const struct failover_report *r,
+                               const struct failover_report *master)
+{
+        enum position_relation relation = position_compare(&r->position, &master->position, NULL);
+
+        if (r->n_errant > 0 || strcmp(r->reason, FAILOVER_AHEAD) == 0)
+                return api_json_string(r->reason);
+        if (!position_is_known(&r->position) || !position_is_known(&master->position))
+                return json_null();
+        if (relation == POSITION_OTHER_SYSTEM)
+                return json_string("its database is not a copy of the master's");
+        if (relation == POSITION_DIVERGED && !r->streaming &&
+            strcmp(r->reason, FAILOVER_REJOINING) != 0)
+                return json_sprintf("it is on timeline %" PRIu64 ", the master on %" PRIu64,
+                                    r->position.timeline, master->position.timeline);
+        return json_null();
+}
+
+static void add_to_standby(json_t *node, const struct tally *tally,
+                           const struct node_service_view *v, node_id id)
+{
+        const struct failover_report *r = &v->reports[id], *master = &v->reports[v->holder];
+        uint64_t lag;
+
+        set(node, "divergence", divergence_json(r, master));
+        if (api_lag(v, id, &lag) && lag <= master->position.lsn)
+                set(node, "lag_ms",
+                    api_json_msec(trail_lag(&tally->trail, master->position.lsn - lag, r->heard)));
+}
+
+static json_t *prospect_json(const struct api *a, size_t service)
+{
+        struct failover_prospect p;
+        bool is_known = engine_foresee(a->engine, service, &p);
+
+        return json_pack("{s:o, s:o, s:o, s:o}", "possible",
+                         is_known ? json_boolean(p.successor != NODE_NOBODY) : json_null(),
+                         "candidates", is_known ? api_json_u64(p.n_ready) : json_null(),
+                         "successor", api_json_string(api_member_name(a, p.successor)), "reason",
+                         api_json_string(p.reason));
+}
+
+static json_t *last_failover_json(const struct tally *t)
+{
+        if (t->failover_wall == 0)
+                return json_null();
+        return json_pack("{s:o, s:o}", "time_ms", api_json_msec(t->failover_wall), "text",
+                         api_json_string(t->failover_text));
+}
+
+static json_t *splits_json(const struct tally *t, struct instant now)
+{
+        return json_pack("{s:o, s:o}", "count", api_json_u64(t->n_splits), "age_ms",
+                         t->n_splits ? api_json_msec(instant_until(now, t->split_at))
+                                     : json_null());
+}
+
+static json_t *database_disk_json(const json_t *agent)
+{
+        return json_pack("{s:O*, s:O*, s:O*}", "state", json_object_get(agent, "disk"), "size",
+                         json_object_get(agent, "disk_size"), "free",
+                         json_object_get(agent, "disk_free"));
+}
+
+static void add_to_service(struct api *a, size_t index, json_t *service, struct instant now)
+{
+        const struct conf_service *conf = a->conf->services[index];
+        const json_t *agent = engine_agent_status(a->engine, index);
+        struct tally *tally = &a->tallies[index];
+        struct node_service_view v;
+
+        tally_look(tally, engine_node(a->engine), index, now);
+        node_service_view(engine_node(a->engine), index, now, &v);
+        set(service, "held_here", json_boolean(v.holds));
+        set(service, "can_failover", prospect_json(a, index));
+        set(service, "last_failover", last_failover_json(tally));
+        set(service, "two_masters", splits_json(tally, now));
+        if (conf->database && agent)
+                set(service, "disk_here", database_disk_json(agent));
+        for (size_t i = 0; i < conf->n_members; i++) {
+                json_t *node = json_array_get(json_object_get(service, "nodes"), i);
+                node_id id = conf->members[i];
+                bool is_heard = v.reports[id].known &&
+                                instant_until(now, v.reports[id].heard) <= conf->ttl;
+
+                set(node, "reporting", json_boolean(is_heard));
+                if (conf->database && is_heard && id != v.holder)
+                        add_to_standby(node, tally, &v, id);
+        }
+}
+
+static void add_to_raft(const struct api *a, json_t *o)
+{
+        const struct raft *raft = node_raft(engine_node(a->engine));
+        const struct raft_members *members = raft_members(raft);
+        json_int_t margin = -(json_int_t)raft_quorum(members);
+
+        for (unsigned i = 0; i < members->n_voters; i++)
+                margin += engine_is_up(a->engine, members->voters[i]);
+        set(o, "quorum_margin", json_integer(margin));
+        set(o, "uncommitted", api_json_u64(raft_index_last(raft) - raft_index_committed(raft)));
+}
+
+static void add_to_member(const struct api *a, node_id id, json_t *member)
+{
+        set(member, "up", json_boolean(engine_is_up(a->engine, id)));
+}
+
+static json_t *disk_json(const struct api *a)
+{
+        json_t *o = json_pack("{s:s}", "state",
+                              engine_is_disk_full(a->engine) ? "refuses" : "well");
+        struct statvfs fs;
+
+        if (statvfs(a->conf->node.data_dir, &fs) == 0) {
+                set(o, "size", api_json_u64((uint64_t)fs.f_blocks * fs.f_frsize));
+                set(o, "free", api_json_u64((uint64_t)fs.f_bavail * fs.f_frsize));
+        }
+        return o;
+}
+
+void api_add_vitals(struct api *a, json_t *status, struct instant now)
+{
+        json_t *o;
+        size_t i;
+
+        set(status, "version", json_string(failoverd_version));
+        set(status, "time_ms", api_json_msec(clock_wall()));
+        set(status, "started_ms", api_json_msec(a->stats.started));
+        set(status, "longest_stall_ms", api_json_msec(engine_longest_stall(a->engine)));
+        set(status, "disk", disk_json(a));
+        add_to_raft(a, json_object_get(status, "raft"));
+        json_array_foreach(json_object_get(status, "members"), i, o)
+                add_to_member(a, a->conf->cluster.members[i]->id, o);
+        json_array_foreach(json_object_get(status, "services"), i, o)
+                add_to_service(a, i, o, now);
+}

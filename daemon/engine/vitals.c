@@ -1,0 +1,106 @@
+/* What only the engine can tell those who monitor it. No decision uses any of it. */
+#include <stdio.h>
+
+#include "daemon/engine/internal.h"
+#include "daemon/gossip/gossip.h"
+#include "system/clock.h"
+
+/*
+ * A process that stands still keeps its connections. The leader misses its answers; followers do
+ * not talk to each other, and have to go by gossip.
+ */
+bool engine_is_up(const struct engine *e, node_id id)
+{
+        const struct conf_member *m = conf_member_by_id(e->conf, id);
+        const struct raft *raft = node_raft(e->node);
+        char reason[FAILOVER_REASON_SIZE];
+        struct gossip_member gossiped;
+
+        if (!m || !engine_is_connected(e, id, reason, sizeof(reason)))
+                return false;
+        if (id == e->conf->self || id == raft_leader(raft))
+                return true;
+        if (raft_role(raft) == RAFT_LEADER)
+                return !raft_peer_view(raft, id).is_silent;
+        return !e->gossip || !gossip_member_by_name(gossiper_core(e->gossip), m->name, &gossiped) ||
+               gossiped.status != GOSSIP_FAILED;
+}
+
+static const char *why_uninformed(const struct engine *e)
+{
+        const struct raft *raft = node_raft(e->node);
+
+        if (raft_leader(raft) == NODE_NOBODY)
+                return "has no quorum";
+        if (!node_is_current(e->node))
+                return "has not caught up with the cluster";
+        if (!raft_is_voter(raft_members(raft), e->conf->self))
+                return "has no vote, and gets no reports on services";
+        return NULL;
+}
+
+bool engine_foresee(const struct engine *e, size_t service, struct failover_prospect *ret)
+{
+        const struct raft_members *members = raft_members(node_raft(e->node));
+        struct failover_voters voters = { .quorum = raft_quorum(members) };
+        const char *why = why_uninformed(e);
+
+        if (why) {
+                *ret = (struct failover_prospect){ .successor = NODE_NOBODY };
+                (void)snprintf(ret->reason, sizeof(ret->reason), "%s %s", e->conf->node.name, why);
+                return false;
+        }
+        for (unsigned i = 0; i < members->n_voters; i++)
+                voters.is_up[members->voters[i]] = engine_is_up(e, members->voters[i]);
+        node_foresee(e->node, service, clock_now(), &voters, ret);
+        return true;
+}
+
+void engine_vitals_heard(struct engine *e, const struct node_event *event, json_t *message)
+{
+        if (event->type != NODE_HANDS_STATUS)
+                return;
+        json_decref(e->vitals.statuses[event->service]);
+        e->vitals.statuses[event->service] = json_incref(message);
+}
+
+const json_t *engine_agent_status(const struct engine *e, size_t service)
+{
+        return e->vitals.statuses[service];
+}
+
+bool engine_is_disk_full(const struct engine *e)
+{
+        return e->space_error < 0;
+}
+
+void engine_vitals_timer_ended(struct engine *e)
+{
+        struct engine_vitals *v = &e->vitals;
+        usec_t late = instant_until(clock_now(), v->timer_due);
+
+        if (late > v->stalls[v->second])
+                v->stalls[v->second] = late;
+}
+
+usec_t engine_longest_stall(const struct engine *e)
+{
+        usec_t longest = 0;
+
+        for (size_t i = 0; i < ENGINE_STALL_SECONDS; i++)
+                if (e->vitals.stalls[i] > longest)
+                        longest = e->vitals.stalls[i];
+        return longest;
+}
+
+void engine_vitals_second(struct engine *e)
+{
+        e->vitals.second = (e->vitals.second + 1) % ENGINE_STALL_SECONDS;
+        e->vitals.stalls[e->vitals.second] = 0;
+}
+
+void engine_vitals_done(struct engine *e)
+{
+        for (size_t i = 0; i < SERVICES_MAX; i++)
+                json_decref(e->vitals.statuses[i]);
+}

@@ -1,0 +1,83 @@
+/* What would happen if the master's machine died now. It informs people; no decision uses it. */
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "election/failover/failover-internal.h"
+
+/* Appends to the reason, as far as there is room. */
+__attribute__((format(printf, 2, 3))) static void explain(struct failover_prospect *p,
+                                                          const char *format, ...)
+{
+        size_t n = strlen(p->reason);
+        va_list ap;
+
+        va_start(ap, format);
+        (void)vsnprintf(p->reason + n, sizeof(p->reason) - n, format, ap);
+        va_end(ap);
+}
+
+static bool has_master(const struct failover_view *v)
+{
+        return v->lease != FAILOVER_LEASE_UNUSED && v->lease != FAILOVER_LEASE_FREE;
+}
+
+/* The verdicts about all members but the master, best first. Returns how many. */
+static unsigned rank_standbys(const struct failover_config *c, const struct failover_view *v,
+                              struct failover_verdict ret[static MEMBERS_MAX])
+{
+        unsigned n_all = failover_rank(c, v, ret), n = 0;
+
+        for (unsigned i = 0; i < n_all; i++)
+                if (!has_master(v) || ret[i].node != v->holder)
+                        ret[n++] = ret[i];
+        return n;
+}
+
+static unsigned count_survivors(const struct failover_voters *voters, node_id master)
+{
+        unsigned n = 0;
+
+        for (unsigned id = 1; id <= MEMBERS_MAX; id++)
+                n += voters->is_up[id] && id != master;
+        return n;
+}
+
+/* What would keep even the best of standbys from taking over. */
+static bool find_obstacle(const struct failover_config *c, const struct failover_view *v,
+                          const struct failover_voters *voters, struct failover_prospect *p)
+{
+        if (!has_master(v))
+                explain(p, "the service has no master");
+        else if (v->paused)
+                explain(p, "the service is paused");
+        else if (!c->automatic)
+                explain(p, "the service is in manual mode");
+        else if (count_survivors(voters, v->holder) < voters->quorum)
+                explain(p, "no quorum without %s: it takes %u, and %u would be left",
+                        failover_member(c, v->holder), voters->quorum,
+                        count_survivors(voters, v->holder));
+        return p->reason[0] != '\0';
+}
+
+void failover_foresee(const struct failover_config *c, const struct failover_view *view,
+                      const struct failover_voters *voters, struct failover_prospect *ret)
+{
+        struct failover_verdict standbys[MEMBERS_MAX];
+        unsigned n = rank_standbys(c, view, standbys);
+
+        *ret = (struct failover_prospect){ .successor = NODE_NOBODY };
+        for (unsigned i = 0; i < n; i++)
+                ret->n_ready += standbys[i].eligible &&
+                                !rank_is_unhealthy(c, view, standbys[i].node);
+        if (find_obstacle(c, view, voters, ret))
+                return;
+        if (ret->n_ready > 0) {
+                ret->successor = standbys[0].node;
+                explain(ret, "%s would take over", failover_member(c, ret->successor));
+                return;
+        }
+        explain(ret, n > 0 ? "no standby is ready" : "the service has no other node");
+        for (unsigned i = 0; i < n; i++)
+                explain(ret, "; %s: %s", failover_member(c, standbys[i].node), standbys[i].reason);
+}
