@@ -224,6 +224,7 @@ struct node {
         struct instant leader_since; /* when leader, term or role changed last */
         struct node_space space;
         struct node_drain drain;
+        struct node_history_entry *history; /* what the store does not have yet, oldest first */
         uint64_t index_recovered; /* last entry that was in the log at the start */
         struct marks marks; /* when such entries were received */
         uint64_t index_applied;
@@ -446,6 +447,12 @@ struct instant node_service_deadline(const struct node *n);
 void node_service_refresh(struct node *n, size_t service);
 /* Whether @node can be master of the service. */
 bool node_service_has(const struct failover_config *c, node_id node);
+
+/* node-history.c */
+
+void node_history_look(struct node *n);
+struct instant node_history_deadline(const struct node *n);
+void node_history_done(struct node *n);
 
 /* node-order.c */
 

@@ -520,6 +520,7 @@ void node_step(struct node *n, const struct node_event *event, struct node_effec
         node_lease_renew(n);
         node_expiry_look(n);
         node_members_look(n);
+        node_history_look(n);
         node_request_look(n);
         if (!hold_back(n, event))
                 send_out(n);
@@ -539,6 +540,7 @@ struct instant node_deadline(const struct node *n)
         deadline = instant_earlier(deadline, node_lease_deadline(n));
         deadline = instant_earlier(deadline, node_expiry_deadline(n));
         deadline = instant_earlier(deadline, node_request_deadline(n));
+        deadline = instant_earlier(deadline, node_history_deadline(n));
         deadline = instant_earlier(deadline, node_members_deadline(n));
         deadline = instant_earlier(deadline, node_drain_deadline(n));
         deadline = instant_earlier(deadline, node_snapshot_deadline(n));
@@ -627,6 +629,7 @@ void node_free(struct node *n)
                 free(n->requests[i].bytes);
         node_keep_free(n);
         node_service_done(n);
+        node_history_done(n);
         node_expiry_done(n);
         node_snapshot_done(n);
         raft_free(n->raft);

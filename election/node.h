@@ -15,6 +15,7 @@
 #include "election/base/time.h"
 #include "election/failover/failover.h"
 #include "election/gossip/gossip.h"
+#include "election/history.h"
 #include "election/members.h"
 #include "election/raft/raft.h"
 #include "election/store/store.h"
@@ -330,6 +331,12 @@ void node_step(struct node *n, const struct node_event *event, struct node_effec
 
 /* When to call node_step() with NODE_TIMEOUT if nothing else happens first. */
 struct instant node_deadline(const struct node *n);
+
+/*
+ * Copies @event for the history, within a step or between two. It has no effects of its own, but node_deadline() may
+ * become now. The event waits in memory for as long as there is no quorum.
+ */
+void node_history_add(struct node *n, const struct history_event *event);
 
 const struct raft *node_raft(const struct node *n);
 /* For reads, and to add, take and remove watchers. */

@@ -174,4 +174,8 @@ void api_v1(struct api *a, struct http_request *r, const char *path);
 void api_status(struct api *a, struct http_request *r);
 void api_cluster(struct api *a, struct http_request *r, const struct api_target *t);
 void api_history(struct api *a, struct http_request *r, const struct api_target *t);
+/* The events in the history of the cluster, and of @service unless that is NULL, oldest first; NULL if none. */
+json_t *api_events(struct api *a, const char *service);
+/* Of microseconds since 1970. */
+json_t *api_json_time(uint64_t wall);
 json_t *api_why_not(struct api *a, const struct api_target *t);

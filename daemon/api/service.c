@@ -98,7 +98,7 @@ static void status(struct api *a, struct http_request *r, const struct form *for
 
 /* What happened. */
 
-static json_t *time_json(uint64_t wall)
+json_t *api_json_time(uint64_t wall)
 {
         time_t seconds = (time_t)(wall / USEC_PER_SEC);
         char date[40], text[64];
@@ -120,7 +120,7 @@ static json_t *change_json(const char *value)
         if (!service_change_parse(value, &change))
                 return NULL;
         return json_pack("{s:o, s:o, s:o, s:o, s:o}", "epoch", api_json_u64(change.epoch), "node",
-                         api_json_string(change.node), "at", time_json(change.wall), "took_ms",
+                         api_json_string(change.node), "at", api_json_time(change.wall), "took_ms",
                          api_json_msec(change.took), "text", api_json_string(change.text));
 }
 
@@ -162,8 +162,15 @@ void api_history(struct api *a, struct http_request *r, const struct api_target 
         service_key_path(SERVICE_KEY_HISTORY, t->conf->name, path);
         exists = store_get(node_store(engine_node(a->engine)), path, &node) == STORE_OK;
         api_reply_json(r, HTTP_OK,
-                       json_pack("{s:s, s:o}", "service", t->conf->name, "history",
-                                 exists ? changes_json(node) : json_array()));
+                       json_pack("{s:s, s:o, s:o*}", "service", t->conf->name, "history",
+                                 exists ? changes_json(node) : json_array(), "events",
+                                 api_events(a, t->conf->name)));
+}
+
+static void cluster_history(struct api *a, struct http_request *r, const struct form *form)
+{
+        (void)form;
+        api_reply_json(r, HTTP_OK, json_pack("{s:o*}", "events", api_events(a, NULL)));
 }
 
 static void why_not(struct api *a, struct http_request *r, const struct api_target *t)
@@ -352,6 +359,7 @@ static const struct {
         void (*handle)(struct api *a, struct http_request *r, const struct form *form);
 } routes[] = {
         { "/who-is-master", who_is_master },
+        { "/history", cluster_history },
         { "/status", status },
 };
 

@@ -306,6 +306,17 @@ void engine_feed(struct engine *e, struct node_event *event)
                 end_turn(e); /* the others do not wait until we have read all that there is */
 }
 
+void engine_history_add(struct engine *e, const struct history_event *event)
+{
+        struct history_event timed = *event;
+
+        if (timed.wall == 0)
+                timed.wall = clock_wall();
+        node_history_add(e->node, &timed);
+        if (!e->is_in_turn)
+                begin_turn(e);
+}
+
 /* Events. */
 
 static void on_timer(evutil_socket_t fd, short what, void *userdata)

@@ -80,6 +80,9 @@ struct engine_order {
 uint64_t engine_order(struct engine *e, const struct engine_order *order, engine_answer *answer,
                       void *userdata);
 
+/* Copies @event into the history. May be called from anywhere in the loop, once there is a node. */
+void engine_history_add(struct engine *e, const struct history_event *event);
+
 /* A change of the member list; the answer has a text when it is refused. */
 uint64_t engine_change(struct engine *e, const struct node_change *change, engine_answer *answer,
                        void *userdata);

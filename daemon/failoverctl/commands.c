@@ -47,7 +47,7 @@ static const struct ctl_command commands[] = {
         { "why-not", "SERVICE [NODE]", "show which nodes could take over, and why others could not",
           1, 2, 0, false, true, ctl_why_not,
           "Exit status with NODE: 0 it could take over, 1 it could not." },
-        { "history", "[SERVICE]", "list past changes of master",
+        { "history", "[SERVICE]", "list past changes of master and other events",
           0, 1, 0, false, true, ctl_history, NULL },
         { "bootstrap", "SERVICE --initdb|--adopt [--restart]", "make this machine the first master",
           1, 1, CTL_OPTION_BOOTSTRAP | CTL_OPTION_YES, false, true, ctl_bootstrap,

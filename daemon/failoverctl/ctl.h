@@ -307,7 +307,7 @@ enum ctl_color {
 
 enum {
         CTL_COLUMNS_MAX = 10,
-        CTL_CELL_SIZE = 200,
+        CTL_CELL_SIZE = 512,
 };
 
 struct ctl_cell {

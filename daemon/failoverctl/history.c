@@ -4,7 +4,7 @@
 
 #include "daemon/failoverctl/ctl.h"
 
-/* The only service of the cluster, when none is named. Anything but CTL_YES comes after a complaint. */
+/* The only service of the cluster, when none is named; "" if it has none. Anything but CTL_YES comes after a complaint. */
 static enum ctl_exit only_service(struct ctl *c, char ret[static NAME_SIZE])
 {
         enum ctl_exit exit_status = CTL_YES;
@@ -16,6 +16,8 @@ static enum ctl_exit only_service(struct ctl *c, char ret[static NAME_SIZE])
         services = json_object_get(a.body, "services");
         if (a.status != 200) {
                 exit_status = ctl_complain(c, &a);
+        } else if (json_array_size(services) == 0) {
+                ret[0] = '\0';
         } else if (json_array_size(services) != 1) {
                 fprintf(stderr, "failoverctl: there are %zu services; name one\n",
                         json_array_size(services));
@@ -38,23 +40,42 @@ static void ask_service(struct ctl *c, const char *service, const char *verb,
         ctl_ask(c, &(struct ctl_question){ .path = url, .timeout = c->options.timeout }, ret);
 }
 
+/* A change of master, or an event of another kind. */
+static void print_entry(struct ctl_table *t, const json_t *entry)
+{
+        struct ctl_cell *row = ctl_table_row(t);
+        bool is_change = !json_object_get(entry, "kind");
+        int64_t took = ctl_number(entry, "took_ms");
+        char length[32];
+
+        ctl_cell(&row[0], CTL_DIM, "%s", ctl_string(entry, "at"));
+        if (is_change)
+                ctl_cell(&row[1], CTL_PLAIN, "epoch %" PRId64, ctl_number(entry, "epoch"));
+        else
+                ctl_cell(&row[1], CTL_PLAIN, "%s", ctl_string(entry, "kind"));
+        ctl_cell(&row[2], CTL_BOLD, "%s", ctl_string(entry, "node"));
+        ctl_cell(&row[3], CTL_PLAIN, "%s", is_change || took > 0 ? ctl_print_msec(took, length) : "-");
+        ctl_cell(&row[4], CTL_PLAIN, "%s", ctl_string(entry, "text"));
+}
+
+static bool is_earlier(const json_t *entry, const json_t *other)
+{
+        return entry && strcmp(ctl_string(entry, "at"), ctl_string(other, "at")) < 0;
+}
+
 static void print_history(const struct ctl *c, const json_t *body)
 {
+        const json_t *events = json_object_get(body, "events"), *change;
         struct ctl_table t = { .n_columns = 5 };
-        const json_t *change;
-        char took[32];
-        size_t i;
+        size_t i, next = 0;
 
         json_array_foreach(json_object_get(body, "history"), i, change) {
-                struct ctl_cell *row = ctl_table_row(&t);
-
-                ctl_cell(&row[0], CTL_DIM, "%s", ctl_string(change, "at"));
-                ctl_cell(&row[1], CTL_PLAIN, "epoch %" PRId64, ctl_number(change, "epoch"));
-                ctl_cell(&row[2], CTL_BOLD, "%s", ctl_string(change, "node"));
-                ctl_cell(&row[3], CTL_PLAIN, "%s",
-                         ctl_print_msec(ctl_number(change, "took_ms"), took));
-                ctl_cell(&row[4], CTL_PLAIN, "%s", ctl_string(change, "text"));
+                while (is_earlier(json_array_get(events, next), change))
+                        print_entry(&t, json_array_get(events, next++));
+                print_entry(&t, change);
         }
+        while (next < json_array_size(events))
+                print_entry(&t, json_array_get(events, next++));
         if (t.n_rows == 0)
                 puts("no changes of master on record");
         ctl_table_print(c, &t, 0, stdout);
@@ -74,7 +95,10 @@ enum ctl_exit ctl_history(struct ctl *c)
                 exit_status = only_service(c, name);
         if (exit_status != CTL_YES)
                 return exit_status;
-        ask_service(c, service, "/history", &a);
+        if (c->options.n_arguments == 0 && name[0] == '\0')
+                ctl_ask(c, &(struct ctl_question){ .path = "/v1/history", .timeout = c->options.timeout }, &a);
+        else
+                ask_service(c, service, "/history", &a);
         if (a.status != 200 || !a.body)
                 exit_status = ctl_complain(c, &a);
         else if (c->options.json)

@@ -103,7 +103,8 @@ def fit_pair(lab):
 
 
 def masters(lab):
-    return [line.split()[2] for line in lab.witness.ctl("history", SERVICE).splitlines()]
+    lines = [line.split() for line in lab.witness.ctl("history", SERVICE).splitlines()]
+    return [words[2] for words in lines if words[1] == "epoch"]
 
 
 def members_are_replaced(lab, old, new):

@@ -1,0 +1,88 @@
+/* Events of the history as keys of the store. */
+#include "election/history.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "election/base/buffer.h"
+#include "election/base/charset.h"
+#include "election/store/store.h"
+
+enum { CHARACTER_BYTES_MAX = 4 };
+
+void history_directory(const char *service, char ret[static HISTORY_PATH_SIZE])
+{
+        (void)snprintf(ret, HISTORY_PATH_SIZE, STORE_SYSTEM_DIRECTORY "/events/%s",
+                       service ? service : "_cluster");
+}
+
+static bool is_control(uint32_t code)
+{
+        return code < ' ' || (code >= 0x7f && code < 0xa0);
+}
+
+/* One line of UTF-8 that does nothing to a terminal. */
+static void put_text(struct buffer *b, const char *text)
+{
+        size_t end = b->n + HISTORY_TEXT_SIZE - CHARACTER_BYTES_MAX, n = strlen(text);
+
+        for (size_t i = 0; i < n && b->n < end;) {
+                struct character c = character_read(text + i, n - i);
+
+                character_put(b, is_control(c.code) ? ' ' : c.code);
+                i += c.n;
+        }
+}
+
+char *history_event_print(const struct history_event *event)
+{
+        char head[2 * NAME_SIZE];
+        struct buffer b = { 0 };
+
+        (void)snprintf(head, sizeof(head), "%s %" PRIu64 " %" PRIu64 " ",
+                       name_is_valid(event->node) ? event->node : "?", event->wall, event->took);
+        buffer_put(&b, head, strlen(head));
+        put_text(&b, event->text);
+        if (event->details && strlen(event->details) < HISTORY_DETAILS_SIZE) {
+                buffer_put_u8(&b, '\n');
+                buffer_put(&b, event->details, strlen(event->details));
+        }
+        buffer_put_u8(&b, '\0');
+        return (char *)b.bytes;
+}
+
+static bool take_number(char **rest, uint64_t *ret)
+{
+        size_t n = strspn(*rest, "0123456789");
+
+        if (n == 0 || (*rest)[n] != ' ')
+                return false;
+        *ret = strtoull(*rest, NULL, 10);
+        *rest += n + 1;
+        return true;
+}
+
+/* Ends @text at @separator; returns what is behind it, or NULL if there is none. */
+static char *cut(char *text, char separator)
+{
+        char *at = strchr(text, separator);
+
+        if (!at)
+                return NULL;
+        *at = '\0';
+        return at + 1;
+}
+
+bool history_event_parse(char *value, struct history_event *ret)
+{
+        struct history_event event = { .node = value, .details = cut(value, '\n') };
+        char *rest = cut(value, ' ');
+
+        if (!rest || !take_number(&rest, &event.wall) || !take_number(&rest, &event.took))
+                return false;
+        event.text = rest;
+        *ret = event;
+        return true;
+}
