@@ -305,6 +305,8 @@ enum node_message {
         NODE_MESSAGES,
 };
 void node_received(struct node *n, node_id from, const uint8_t *bytes, size_t size);
+
+/* node-report.c */
 void node_message_put_report(struct buffer *b, const struct failover_report *r);
 void node_message_get_report(struct reader *r, struct failover_report *ret);
 

@@ -120,6 +120,8 @@ struct failover_report {
         uint64_t n_errant; /* transactions that its master never had */
         node_id upstream; /* from whom it streams, or nobody */
         uint32_t priority; /* higher is preferred among equals */
+        char site[NAME_SIZE]; /* where its machine stands, or empty */
+        char escape[FAILOVER_REASON_SIZE]; /* how commits there can escape synchronous replication, or empty */
         char reason[FAILOVER_REASON_SIZE]; /* why it is not healthy, or cannot have the addresses */
 };
 

@@ -1,0 +1,120 @@
+/*
+ * What a member reports of a service, as bytes. Behind what all versions read come the GTIDs, and behind these the
+ * extensions: a tag and a blob each, of which a reader skips those that it does not know.
+ */
+#include "election/node-internal.h"
+
+/* The numbers are a format. */
+enum extension {
+        EXTENSION_SITE = 1,
+        EXTENSION_ESCAPE = 2,
+};
+
+static void put_text(struct buffer *b, enum extension tag, const char *text)
+{
+        if (text[0] == '\0')
+                return;
+        buffer_put_u8(b, (uint8_t)tag);
+        buffer_put_string(b, text);
+}
+
+static void put_extensions(struct buffer *b, const struct failover_report *r)
+{
+        put_text(b, EXTENSION_SITE, r->site);
+        put_text(b, EXTENSION_ESCAPE, r->escape);
+}
+
+static void get_extension(struct reader *r, struct failover_report *ret)
+{
+        size_t n;
+
+        switch (reader_get_u8(r)) {
+        case EXTENSION_SITE:
+                reader_get_string(r, ret->site, sizeof(ret->site));
+                break;
+        case EXTENSION_ESCAPE:
+                reader_get_string(r, ret->escape, sizeof(ret->escape));
+                break;
+        default:
+                (void)reader_get_blob(r, &n); /* of a later version */
+        }
+}
+
+/* Left out where it would say nothing. */
+static void put_tail(struct buffer *b, const struct failover_report *r)
+{
+        uint8_t gtids[1 + GTID_SET_BYTES_MAX];
+        size_t begin = b->n, end;
+
+        buffer_put_blob(b, gtids, gtid_encode(&r->position.gtids, gtids, sizeof(gtids)));
+        buffer_put_u64(b, r->n_errant);
+        end = b->n;
+        put_extensions(b, r);
+        if (b->n == end && r->position.gtids.kind == GTID_NONE)
+                b->n = begin;
+}
+
+static void get_tail(struct reader *r, struct failover_report *ret)
+{
+        size_t n;
+        const uint8_t *gtids;
+
+        if (r->failed || r->n == 0)
+                return;
+        gtids = reader_get_blob(r, &n);
+        if (!r->failed && !gtid_decode(gtids, n, &ret->position.gtids))
+                r->failed = true;
+        ret->n_errant = reader_get_u64(r);
+        while (!r->failed && r->n > 0)
+                get_extension(r, ret);
+}
+
+void node_message_put_report(struct buffer *b, const struct failover_report *r)
+{
+        uint8_t position[POSITION_BYTES];
+        uint8_t flags = (uint8_t)(r->healthy | r->writable << 1 | r->streaming << 2 |
+                                  r->frozen << 3 | r->clean << 4 | r->closed << 5 |
+                                  r->drained << 6 | r->outdated << 7);
+
+        buffer_put_u8(b, (uint8_t)r->state);
+        buffer_put_u8(b, (uint8_t)r->database);
+        buffer_put_u8(b, (uint8_t)r->role);
+        buffer_put_u8(b, flags);
+        buffer_put_u64(b, r->round);
+        buffer_put_u64(b, r->epoch);
+        position_encode(&r->position, position);
+        buffer_put(b, position, sizeof(position));
+        buffer_put_u8(b, r->upstream);
+        buffer_put_u32(b, r->priority);
+        buffer_put_string(b, r->reason);
+        put_tail(b, r);
+}
+
+void node_message_get_report(struct reader *r, struct failover_report *ret)
+{
+        uint8_t state = reader_get_u8(r), database = reader_get_u8(r), role = reader_get_u8(r);
+        uint8_t flags = reader_get_u8(r);
+
+        if (state >= FAILOVER_STATES || database > FAILOVER_DATABASE_FOREIGN ||
+            role > FAILOVER_ROLE_STANDBY)
+                r->failed = true;
+        *ret = (struct failover_report){ .known = true,
+                                         .state = state,
+                                         .database = database,
+                                         .role = role,
+                                         .healthy = flags & 1,
+                                         .writable = flags & 2,
+                                         .streaming = flags & 4,
+                                         .frozen = flags & 8,
+                                         .clean = flags & 16,
+                                         .closed = flags & 32,
+                                         .drained = flags & 64,
+                                         .outdated = flags & 128 };
+        ret->round = reader_get_u64(r);
+        ret->epoch = reader_get_u64(r);
+        position_get(r, &ret->position);
+        ret->upstream = reader_get_u8(r);
+        ret->priority = reader_get_u32(r);
+        reader_get_string(r, ret->reason, sizeof(ret->reason));
+        get_tail(r, ret);
+}
