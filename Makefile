@@ -16,9 +16,10 @@ LIBS_gossip      := libpcre2-8
 LIBS_agent       := jansson libevent_core
 LIBS_postgres    := libpq
 LIBS_mysql       := libmariadb
+LIBS_cloud       := libcurl jansson libevent_core libevent_extra libcrypto expat
 LIBS_failoverctl := libcurl jansson libconfuse libsystemd
 PKG_CONFIG_LIBS  := $(sort $(LIBS_daemon) $(LIBS_netlink) $(LIBS_conf) $(LIBS_gossip) $(LIBS_failoverctl) $(LIBS_agent) \
-                           $(foreach database,$(DATABASES),$(LIBS_$(database))))
+                           $(LIBS_cloud) $(foreach database,$(DATABASES),$(LIBS_$(database))))
 
 WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wstrict-prototypes -Wmissing-prototypes \
             -Wvla
@@ -41,6 +42,7 @@ ROOM_system      := system
 ROOM_netlink     := netlink
 ROOM_conf        := conf
 ROOM_agent       := actions/agent
+ROOM_cloud       := actions/cloud
 ROOM_ground      := daemon/base
 ROOM_disk        := daemon/disk
 ROOM_http        := daemon/http
@@ -54,7 +56,7 @@ ROOM_failoverctl := daemon/failoverctl
 ROOM_manual      := packaging/manual
 ROOM_sim         := tests/sim
 ROOM_testlib     := tests/lib
-ROOMS := base raft store gossip failover node system netlink conf agent $(DATABASES) ground disk http peers pool \
+ROOMS := base raft store gossip failover node system netlink conf agent $(DATABASES) cloud ground disk http peers pool \
          executor engine api daemon failoverctl manual sim testlib
 
 NEEDS_base        := base
@@ -66,6 +68,7 @@ NEEDS_node        := node raft store failover base
 NEEDS_system      := system base
 NEEDS_netlink     := netlink base
 NEEDS_conf        := conf system base
+NEEDS_cloud       := cloud system base
 NEEDS_agent       := agent system base
 NEEDS_daemon      := daemon api engine executor peers pool http disk ground conf netlink system gossip \
                      $(NEEDS_node)
@@ -76,12 +79,14 @@ NEEDS_sim         := sim $(NEEDS_node)
 archive = $(BUILD)/lib$(1).a
 archives = $(foreach room,$(1),$(call archive,$(room)))
 
-AGENTS := $(DATABASES:%=failoverd-%)
+AGENTS := $(DATABASES:%=failoverd-%) failoverd-cloud
 PROGRAMS := failoverd failoverctl $(AGENTS)
 MAIN_failoverd   := daemon
 MAIN_failoverctl := failoverctl
 LINK_failoverd   := $(LIBS_daemon) $(LIBS_netlink) $(LIBS_conf) $(LIBS_gossip)
 LINK_failoverctl := $(LIBS_failoverctl)
+MAIN_failoverd-cloud := cloud
+LINK_failoverd-cloud := $(LIBS_cloud)
 
 define database_variables
 ROOM_$(1) := actions/$(1)
@@ -173,10 +178,11 @@ install: all
 	install -D -m 640 conf/failoverd.conf $(DESTDIR)/usr/share/doc/failoverd/failoverd.conf.sample
 	install -m 644 docs/*.md $(DESTDIR)/usr/share/doc/failoverd/
 	install -D -m 644 -t $(DESTDIR)/usr/share/doc/failoverd/examples docs/examples/*.conf docs/examples/*.cnf docs/examples/agent.py
-	install -m 755 docs/examples/redis-guard.py $(DESTDIR)/usr/share/doc/failoverd/examples/
+	install -m 755 docs/examples/cloud-command.sh docs/examples/redis-guard.py $(DESTDIR)/usr/share/doc/failoverd/examples/
 
 help:
 	@echo 'make demo         install what is missing, and show the main job live (root)'
+	@echo 'make demo-cloud   an elastic address follows a failover, against moto (root)'
 	@echo 'make check        install what is missing, build, pass all tests (root)'
 	@echo 'make              build the programs into build/'
 	@echo 'make deb          build/failoverd_VERSION_ARCH.deb, for Debian 12'

@@ -3,7 +3,7 @@
 # also the packages that are named. With --demo, only what `make demo` needs.
 set -eu
 
-packages="gcc make pkg-config libevent-dev libmnl-dev libcurl4-openssl-dev libjansson-dev libconfuse-dev libpq-dev libmariadb-dev
+packages="gcc make pkg-config libevent-dev libmnl-dev libcurl4-openssl-dev libjansson-dev libexpat1-dev libconfuse-dev libpq-dev libmariadb-dev
 libsystemd-dev libpcre2-dev libssl-dev uthash-dev python3 iproute2 procps util-linux postgresql"
 if [ "${1:-}" = --demo ]; then
         shift

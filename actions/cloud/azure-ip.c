@@ -1,0 +1,140 @@
+/* Azure: a secondary IP configuration goes from one network interface to another of the same resource group. */
+#include "actions/cloud/azure.h"
+
+#define VERSION "?api-version=2024-05-01"
+#define CONFIGURATIONS "properties.ipConfigurations"
+#define SUBNET CONFIGURATIONS ".0.properties.subnet.id"
+#define STATE "properties.provisioningState"
+#define ADDRESS "properties.privateIPAddress"
+#define WRITE "Microsoft.Network/networkInterfaces/write"
+
+static const json_t *configuration_of(const struct cloud *c, const json_t *nic)
+{
+        return find_by(at(nic, CONFIGURATIONS), ADDRESS, c->settings.address);
+}
+
+static int look(struct cloud *c)
+{
+        struct call call = { .url = cloud_text(c, "%s" VERSION, cloud_fact(c, "instance")) };
+        int r = call_api(c, &call);
+
+        if (r < 0)
+                return r;
+        c->seen = call.answer;
+        if (!at(c->seen, SUBNET))
+                return provider_misses(c, "IP configuration");
+        if (!configuration_of(c, c->seen))
+                return cloud_say(c, NOT_HELD, "it is not at %s", text_at(c->seen, "name"));
+        if (is_at(c->seen, STATE, "Succeeded"))
+                return HELD;
+        return cloud_say(c, is_at(c->seen, STATE, "Failed") ? NOT_HELD : -EAGAIN,
+                         "%s is in the state %s", text_at(c->seen, "name"),
+                         text_at(c->seen, STATE));
+}
+
+static bool is_other_owner(const json_t *nic, const void *userdata)
+{
+        const struct cloud *c = userdata;
+
+        return configuration_of(c, nic) &&
+               strcasecmp(text_at(nic, SUBNET), text_at(c->seen, SUBNET)) == 0 &&
+               strcasecmp(text_at(nic, "id"), text_at(c->seen, "id")) != 0;
+}
+
+static int find_owner(struct cloud *c, json_t **ret)
+{
+        const char *id = cloud_fact(c, "instance");
+
+        return azure_find(c, cloud_text(c, "%.*s" VERSION, (int)(last_part(id) - id) - 1, id),
+                          is_other_owner, c, ret);
+}
+
+static json_t *new_configuration(struct cloud *c)
+{
+        json_t *properties = json_pack("{s:s, s:s, s:b, s:{s:s}}", "privateIPAddress",
+                                       c->settings.address, "privateIPAllocationMethod", "Static",
+                                       "primary", false, "subnet", "id", text_at(c->seen, SUBNET));
+
+        /* All configurations of an interface must be in the same groups. */
+        put(properties, "applicationSecurityGroups",
+            json_incref(at(c->seen, CONFIGURATIONS ".0.properties.applicationSecurityGroups")));
+        if (c->settings.public_ip_id[0])
+                put(properties, "publicIPAddress",
+                    json_pack("{s:s}", "id", c->settings.public_ip_id));
+        return json_pack("{s:s, s:o}", "name", cloud_text(c, "failoverd-%s", c->settings.address),
+                         "properties", properties);
+}
+
+/* The whole interface is written back. By its etag that fails if it has changed since it was read. */
+static int set_address(struct cloud *c, const json_t *nic, bool is_wanted)
+{
+        const char *url = cloud_text(c, "%s" VERSION, text_at(nic, "id"));
+        const struct operation operation = {
+                .url = url, .status = STATE, .succeeded = "Succeeded", .failed = "Failed"
+        };
+        struct call call = { .method = "PUT",
+                             .url = url,
+                             .headers = { cloud_text(c, "If-Match: %s", text_at(nic, "etag")) } };
+        json_t *list;
+        int r;
+
+        if (json_is_true(at(configuration_of(c, nic), "properties.primary")))
+                return cloud_say(c, -EACCES, "it is the primary address of %s",
+                                 text_at(nic, "name"));
+        list = all_but(at(nic, CONFIGURATIONS), ADDRESS, c->settings.address);
+        if (is_wanted)
+                append(list, new_configuration(c));
+        call.json = json_deep_copy(nic);
+        put(at(call.json, "properties"), "ipConfigurations", list);
+        r = call_api(c, &call);
+        return r < 0 ? r : provider_await(c, &operation, call.answer);
+}
+
+static int claim(struct cloud *c)
+{
+        json_t *owner = NULL;
+        int r = find_owner(c, &owner);
+
+        if (owner)
+                r = set_address(c, owner, false);
+        return r < 0 ? r : set_address(c, c->seen, true);
+}
+
+static int release(struct cloud *c)
+{
+        return set_address(c, c->seen, false);
+}
+
+static int prove(struct cloud *c)
+{
+        json_t *owner = NULL;
+        int r = find_owner(c, &owner);
+        const struct {
+                const char *resource;
+                const char *action;
+        } needs[] = {
+                { text_at(c->seen, "id"), WRITE },
+                { text_at(owner, "id"), WRITE },
+                { text_at(c->seen, SUBNET),
+                  "Microsoft.Network/virtualNetworks/subnets/join/action" },
+                { text_at(c->seen, "properties.networkSecurityGroup.id"),
+                  "Microsoft.Network/networkSecurityGroups/join/action" },
+                { c->settings.public_ip_id, "Microsoft.Network/publicIPAddresses/join/action" },
+        };
+
+        for (size_t i = 0; r == 0 && i < sizeof(needs) / sizeof(needs[0]); i++)
+                if (needs[i].resource[0])
+                        r = azure_test_permission(c, needs[i].resource, needs[i].action);
+        return r < 0 ? r
+                     : cloud_say(c, 0, "the interfaces may be written, and their subnet joined");
+}
+
+const struct provider provider_azure_ip = {
+        .name = "azure-ip",
+        .endpoint = "https://management.azure.com",
+        .prepare = azure_prepare,
+        .look = look,
+        .claim = claim,
+        .release = release,
+        .prove = prove,
+};

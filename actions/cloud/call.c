@@ -1,0 +1,251 @@
+/*
+ * Each call has a connection of its own: one that was kept would not survive the move of this machine's public address,
+ * and one that is given up must take all that it has not delivered with it.
+ */
+#include "actions/cloud/call.h"
+
+#include "actions/cloud/errors.h"
+#include "actions/cloud/provider.h"
+#include "election/base/buffer.h"
+#include "election/base/cleanup.h"
+#include "election/base/memory.h"
+#include "election/base/version.h"
+#include "system/clock.h"
+
+#define TURN_MAX (100 * USEC_PER_MSEC) /* timers of the event loop are served that often */
+
+enum {
+        ANSWER_MAX = 16 * 1024 * 1024,
+        CLOCK_TOLERANCE_SEC = 60,
+};
+
+struct transfer {
+        struct cloud *cloud;
+        struct call *call;
+        bool writes;
+        int veto; /* why it was not sent */
+        CURL *easy;
+        struct curl_slist *headers;
+        struct buffer received;
+        char error[CURL_ERROR_SIZE];
+};
+
+static void transfer_done(struct transfer *t)
+{
+        (void)curl_multi_remove_handle(t->cloud->curl, t->easy); /* fails if it was not added */
+        curl_easy_cleanup(t->easy);
+        curl_slist_free_all(t->headers);
+        buffer_done(&t->received);
+}
+
+static size_t on_bytes(char *bytes, size_t size, size_t n, void *userdata)
+{
+        struct transfer *t = userdata;
+
+        if (t->received.n + size * n > ANSWER_MAX)
+                return 0;
+        buffer_put(&t->received, bytes, size * n);
+        return n;
+}
+
+/* After an ordinary close the kernel goes on sending for minutes, and delivers the request when a partition heals. */
+static int on_socket(void *userdata, curl_socket_t fd, curlsocktype purpose)
+{
+        const struct transfer *t = userdata;
+        const struct linger discard = { .l_onoff = 1 };
+
+        (void)purpose;
+        if (t->writes && setsockopt(fd, SOL_SOCKET, SO_LINGER, &discard, sizeof(discard)) < 0)
+                return CURL_SOCKOPT_ERROR;
+        return CURL_SOCKOPT_OK;
+}
+
+/* Names, TCP and TLS have taken their time: this is the last moment before the request leaves. */
+static int on_connected(void *userdata, char *peer, char *own, int peer_port, int own_port)
+{
+        struct transfer *t = userdata;
+
+        (void)peer, (void)own, (void)peer_port, (void)own_port;
+        t->veto = cloud_check(t->cloud, t->writes);
+        return t->veto < 0 ? CURL_PREREQFUNC_ABORT : CURL_PREREQFUNC_OK;
+}
+
+static void add_header(struct transfer *t, const char *header)
+{
+        if (!header)
+                return;
+        t->headers = curl_slist_append(t->headers, header);
+        if (!t->headers)
+                memory_end(0);
+}
+
+#define SET(option, value) (curl_easy_setopt(t->easy, CURLOPT_##option, value) == CURLE_OK)
+
+static bool set_request(struct transfer *t)
+{
+        const struct call *call = t->call;
+        _cleanup_(freep)
+        char *json = json_dumps(call->json, JSON_COMPACT);
+        const char *body = json ? json : call->form;
+
+        add_header(t, "Expect:");
+        add_header(t, json ? "Content-Type: application/json" : NULL);
+        for (size_t i = 0; i < CALL_HEADERS_MAX; i++)
+                add_header(t, call->headers[i]);
+        return SET(URL, call->url) && SET(CUSTOMREQUEST, call->method) &&
+               SET(HTTPHEADER, t->headers) &&
+               SET(USERAGENT, cloud_text(t->cloud, "failoverd/%s", failoverd_version)) &&
+               (!body || SET(COPYPOSTFIELDS, body));
+}
+
+static bool set_connection(struct transfer *t)
+{
+        const struct settings *s = &t->cloud->settings;
+
+        return SET(PROTOCOLS_STR, "http,https") && SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) &&
+               SET(PROXY, t->call->is_metadata ? "" : credential(t->cloud, "HTTPS_PROXY")) &&
+               SET(NOPROXY, credential(t->cloud, "NO_PROXY")) && SET(FORBID_REUSE, 1L) &&
+               SET(TIMEOUT_MS, (long)(s->timeout / USEC_PER_MSEC)) && SET(NOSIGNAL, 1L) &&
+               SET(QUICK_EXIT, 1L) && /* or giving up waits for the resolver */
+               (!s->ca_file[0] || (SET(CAINFO, s->ca_file) && SET(CAPATH, NULL)));
+}
+
+static bool set_callbacks(struct transfer *t)
+{
+        return SET(WRITEFUNCTION, on_bytes) && SET(WRITEDATA, t) &&
+               SET(SOCKOPTFUNCTION, on_socket) && SET(SOCKOPTDATA, t) &&
+               SET(PREREQFUNCTION, on_connected) && SET(PREREQDATA, t) &&
+               SET(ERRORBUFFER, t->error);
+}
+
+static bool wait_for_news(struct cloud *c)
+{
+        struct curl_waitfd link = { .fd = c->link_fd, .events = CURL_WAIT_POLLIN };
+        usec_t left = instant_until(cloud_deadline(c), clock_now());
+        int msec = (int)((left < TURN_MAX ? left : TURN_MAX) / USEC_PER_MSEC);
+
+        return curl_multi_poll(c->curl, &link, c->link_fd >= 0, msec, NULL) == CURLM_OK &&
+               event_base_loop(c->base, EVLOOP_NONBLOCK) >= 0;
+}
+
+static int perform(struct transfer *t)
+{
+        struct cloud *c = t->cloud;
+        const CURLMsg *end;
+        int n, r;
+
+        while (!(end = curl_multi_info_read(c->curl, &n))) {
+                if (!wait_for_news(c))
+                        return cloud_say(c, -EAGAIN, "cannot wait for an answer");
+                r = cloud_check(c, false);
+                if (r < 0)
+                        return r;
+                if (curl_multi_perform(c->curl, &n) != CURLM_OK)
+                        return cloud_say(c, -EAGAIN, "libcurl has failed");
+        }
+        if (t->veto < 0)
+                return t->veto;
+        if (end->data.result != CURLE_OK)
+                return cloud_say(c, -EAGAIN, "no answer: %s",
+                                 either(t->error, curl_easy_strerror(end->data.result)));
+        return cloud_check(c, false);
+}
+
+static const char *header_of(const struct transfer *t, const char *name)
+{
+        struct curl_header *h;
+
+        if (curl_easy_header(t->easy, name, 0, CURLH_HEADER, -1, &h) != CURLHE_OK)
+                return "";
+        return cloud_text(t->cloud, "%s", h->value);
+}
+
+static void read_answer(struct transfer *t)
+{
+        struct cloud *c = t->cloud;
+        struct call *call = t->call;
+        time_t date = call->is_metadata ? -1 : curl_getdate(header_of(t, "Date"), NULL);
+        curl_off_t seconds = 0;
+
+        (void)curl_easy_getinfo(t->easy, CURLINFO_RESPONSE_CODE, &call->status); /* or it stays 0 */
+        if (curl_easy_getinfo(t->easy, CURLINFO_RETRY_AFTER, &seconds) == CURLE_OK && seconds > 0)
+                c->retry_after = (usec_t)seconds * USEC_PER_SEC;
+        if (date > 0 && llabs(date - cloud_seconds(c)) > CLOCK_TOLERANCE_SEC)
+                c->clock_offset_sec += date - cloud_seconds(c);
+        buffer_put_u8(&t->received, 0);
+        call->text = cloud_text(c, "%s", (const char *)t->received.bytes);
+        call->answer = cloud_keep(c, call->text[0] == '<'
+                                             ? document_of_xml(call->text, strlen(call->text))
+                                             : json_loads(call->text, 0, NULL));
+        call->subject_token = header_of(t, "X-Subject-Token");
+}
+
+int call_run(struct cloud *c, struct call *call)
+{
+        _cleanup_(transfer_done)
+        struct transfer t = {
+                .cloud = c,
+                .call = call,
+                .writes = (call->method || call->json || call->form) && !call->is_harmless,
+                .easy = curl_easy_init(),
+        };
+        int r;
+
+        call->json = cloud_keep(c, call->json);
+        call->text = call->code = "";
+        if (!t.easy || !set_request(&t) || !set_connection(&t) || !set_callbacks(&t) ||
+            curl_multi_add_handle(c->curl, t.easy) != CURLM_OK)
+                return cloud_say(c, -EAGAIN, "libcurl cannot make the request");
+        r = perform(&t);
+        if (r < 0)
+                return r;
+        read_answer(&t);
+        return call->status / 100 == 2 ? 0 : errors_judge(c, call);
+}
+
+int call_api(struct cloud *c, struct call *call)
+{
+        call->url = cloud_text(c, "%s%s", c->settings.endpoint, call->url);
+        call->headers[CALL_HEADERS_MAX - 1] = cloud_text(c, "Authorization: Bearer %s",
+                                                         cloud_fact(c, "token"));
+        return call_run(c, call);
+}
+
+int call_metadata(struct cloud *c, struct call *call)
+{
+        int r;
+
+        call->url = cloud_text(c, "%s%s", c->settings.metadata_endpoint, call->url);
+        call->is_metadata = call->is_harmless = true;
+        r = call_run(c, call);
+        return r < 0 ? cloud_say(c, r, "metadata: %s", c->why) : 0;
+}
+
+int call_learn(struct cloud *c, const char *name, const char *path, const char *header)
+{
+        struct call call = { .url = path, .headers = { header } };
+        size_t n;
+        int r;
+
+        if (cloud_fact(c, name)[0])
+                return 0;
+        r = call_metadata(c, &call);
+        if (r < 0)
+                return r;
+        n = strcspn(call.text, " <{\r\n");
+        if (n == 0 || call.text[n + strspn(call.text + n, "\r\n")] != '\0')
+                return provider_misses(c, name);
+        cloud_learn(c, name, cloud_text(c, "%.*s", (int)n, call.text));
+        return 0;
+}
+
+const char *call_escape(struct cloud *c, const char *text)
+{
+        char *escaped = curl_easy_escape(NULL, text, 0);
+
+        if (!escaped)
+                memory_end(0);
+        text = cloud_text(c, "%s", escaped);
+        curl_free(escaped);
+        return text;
+}

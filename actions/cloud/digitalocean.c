@@ -1,0 +1,77 @@
+/* DigitalOcean: a reserved IP is assigned to a droplet. */
+#include "actions/cloud/provider.h"
+
+static int prepare(struct cloud *c)
+{
+        int r = token_from_credential(c, "DIGITALOCEAN_TOKEN");
+
+        return r < 0 ? r : call_learn(c, "instance", "/metadata/v1/id", NULL);
+}
+
+static const char *path(struct cloud *c, const char *rest)
+{
+        return cloud_text(c, "/v2/reserved_ips/%s%s", c->settings.address, rest);
+}
+
+static int look(struct cloud *c)
+{
+        struct call call = { .url = path(c, "") };
+        int r = call_api(c, &call);
+        const json_t *droplet = at(call.answer, "reserved_ip.droplet");
+
+        if (r < 0)
+                return r;
+        if (!is_at(call.answer, "reserved_ip.ip", c->settings.address))
+                return provider_misses(c, "such reserved IP");
+        return provider_found_at_number(c, json_is_object(droplet) ? at(droplet, "id") : droplet);
+}
+
+static int act(struct cloud *c, json_t *body)
+{
+        struct operation action = { .status = "action.status",
+                                    .succeeded = "completed",
+                                    .failed = "errored" };
+        struct call call = { .url = path(c, "/actions"), .json = body };
+        int r = call_api(c, &call);
+
+        if (r < 0)
+                return r;
+        action.url = path(c,
+                          cloud_text(c, "/actions/%" PRIu64, number_at(call.answer, "action.id")));
+        return provider_await(c, &action, call.answer);
+}
+
+static int claim(struct cloud *c)
+{
+        return act(c, json_pack("{s:s, s:I}", "type", "assign", "droplet_id",
+                                (json_int_t)number_at(c->facts, "instance")));
+}
+
+static int release(struct cloud *c)
+{
+        return act(c, json_pack("{s:s}", "type", "unassign"));
+}
+
+/* There is no dry run. An action without a type is forbidden to a token without the scope, and invalid for one with it. */
+static int prove(struct cloud *c)
+{
+        struct call call = { .url = path(c, "/actions"),
+                             .json = json_object(),
+                             .is_harmless = true };
+        int r = call_api(c, &call);
+
+        if (r < 0 && call.status != 400 && call.status != 422)
+                return r;
+        return cloud_say(c, 0,
+                         "the token may act: an empty action was found invalid, not forbidden");
+}
+
+const struct provider provider_digitalocean = {
+        .name = "digitalocean",
+        .endpoint = "https://api.digitalocean.com",
+        .prepare = prepare,
+        .look = look,
+        .claim = claim,
+        .release = release,
+        .prove = prove,
+};

@@ -1,0 +1,96 @@
+/* Hetzner Cloud: a floating IP is assigned to a server. */
+#include "actions/cloud/provider.h"
+
+static int prepare(struct cloud *c)
+{
+        int r = token_from_credential(c, "HCLOUD_TOKEN");
+
+        return r < 0 ? r : call_learn(c, "instance", "/hetzner/v1/metadata/instance-id", NULL);
+}
+
+/* Of IPv6 a whole /64 floats. */
+static const char *listed_as(struct cloud *c)
+{
+        struct address network = c->settings.parsed_address;
+        char text[INET6_ADDRSTRLEN];
+
+        if (network.family == AF_INET)
+                return c->settings.address;
+        memset(&network.v6.s6_addr[8], 0, 8);
+        address_print(&network, text, sizeof(text));
+        return cloud_text(c, "%s/64", text);
+}
+
+static int look(struct cloud *c)
+{
+        for (unsigned page = 1;; page++) {
+                struct call call = { .url = cloud_text(c, "/floating_ips?page=%u&per_page=50",
+                                                       page) };
+                int r = call_api(c, &call);
+
+                if (r < 0)
+                        return r;
+                if (!at(call.answer, "floating_ips"))
+                        return provider_misses(c, "floating_ips");
+                c->seen = find_by(at(call.answer, "floating_ips"), "ip", listed_as(c));
+                if (c->seen)
+                        return provider_found_at_number(c, at(c->seen, "server"));
+                if (number_at(call.answer, "meta.pagination.next_page") <= page)
+                        return cloud_say(c, -EACCES, "the token's project has no such floating IP");
+        }
+}
+
+static const char *path(struct cloud *c, const char *rest)
+{
+        return cloud_text(c, "/floating_ips/%" PRIu64 "%s", number_at(c->seen, "id"), rest);
+}
+
+static int act(struct cloud *c, const char *what, json_t *body)
+{
+        struct operation action = { .status = "action.status",
+                                    .succeeded = "success",
+                                    .failed = "error",
+                                    .error = "action.error.message" };
+        struct call call = { .url = path(c, what), .json = body };
+        int r = call_api(c, &call);
+
+        if (r < 0)
+                return r;
+        action.url = cloud_text(c, "/actions/%" PRIu64, number_at(call.answer, "action.id"));
+        return provider_await(c, &action, call.answer);
+}
+
+static int claim(struct cloud *c)
+{
+        return act(c, "/actions/assign",
+                   json_pack("{s:I}", "server", (json_int_t)number_at(c->facts, "instance")));
+}
+
+static int release(struct cloud *c)
+{
+        return act(c, "/actions/unassign", json_object());
+}
+
+/* A token may write everything or nothing. */
+static int prove(struct cloud *c)
+{
+        int r = call_api(c, &(struct call){ .url = cloud_text(c, "/servers/%s",
+                                                              cloud_fact(c, "instance")) });
+
+        if (r == 0)
+                r = call_api(c, &(struct call){ .method = "PUT",
+                                                .url = path(c, ""),
+                                                .json = json_object(),
+                                                .is_harmless = true });
+        return r < 0 ? r : cloud_say(c, 0, "the token may write: an empty update was accepted");
+}
+
+const struct provider provider_hetzner = {
+        .name = "hetzner",
+        .endpoint = "https://api.hetzner.cloud/v1",
+        .prepare = prepare,
+        .look = look,
+        .claim = claim,
+        .release = release,
+        .prove = prove,
+};

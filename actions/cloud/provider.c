@@ -1,0 +1,74 @@
+/* The table of providers, and what several of them do alike. */
+#include "actions/cloud/provider.h"
+
+static const struct provider *const providers[] = {
+        &provider_aws,          &provider_aws_private_ip, &provider_aws_route,
+        &provider_azure_ip,     &provider_azure_probe,    &provider_command,
+        &provider_digitalocean, &provider_gcp_alias,      &provider_gcp_route,
+        &provider_hetzner,      &provider_openstack,
+};
+
+const struct provider *provider_find(const char *name)
+{
+        for (size_t i = 0; i < sizeof(providers) / sizeof(providers[0]); i++)
+                if (strcmp(providers[i]->name, name) == 0)
+                        return providers[i];
+        return NULL;
+}
+
+int provider_look_anew(struct cloud *c)
+{
+        int r;
+
+        cloud_begin_round(c);
+        r = credentials_load(c);
+        if (r == 0 && c->provider->prepare)
+                r = c->provider->prepare(c);
+        return r < 0 ? r : c->provider->look(c);
+}
+
+int provider_found_at(struct cloud *c, const char *owner)
+{
+        if (!owner[0])
+                return cloud_say(c, NOT_HELD, "it is not assigned");
+        if (strcmp(owner, cloud_fact(c, "instance")) != 0)
+                return cloud_say(c, NOT_HELD, "it is at %s", last_part(owner));
+        return HELD;
+}
+
+int provider_found_at_number(struct cloud *c, const json_t *owner)
+{
+        if (json_is_null(owner))
+                return provider_found_at(c, "");
+        if (!json_is_integer(owner))
+                return provider_misses(c, "owner");
+        return provider_found_at(c, cloud_text(c, "%" PRIu64, number_at(owner, "")));
+}
+
+int provider_misses(struct cloud *c, const char *what)
+{
+        return cloud_say(c, -EAGAIN, "the answer has no %s", what);
+}
+
+int provider_await(struct cloud *c, const struct operation *o, const json_t *answer)
+{
+        for (unsigned attempt = 0;; attempt++) {
+                const char *error = o->error ? text_at(answer, o->error) : "";
+                struct call call = { .url = o->url };
+                int r;
+
+                if (error[0] || (o->failed && is_at(answer, o->status, o->failed)))
+                        return cloud_say(c, -EAGAIN, "the operation has failed: %s",
+                                         either(error, "no reason is given"));
+                if (is_at(answer, o->status, o->succeeded))
+                        return 0;
+                if (!at(answer, o->status))
+                        return provider_misses(c, o->status);
+                r = cloud_pause(c, attempt);
+                if (r == 0)
+                        r = call_api(c, &call);
+                if (r < 0)
+                        return r;
+                answer = call.answer;
+        }
+}

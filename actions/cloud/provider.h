@@ -1,0 +1,59 @@
+/* What differs from cloud to cloud, and all that a provider's file needs. Errors are those of cloud.h. */
+#pragma once
+
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include "actions/cloud/call.h"
+#include "actions/cloud/cloud.h"
+#include "actions/cloud/credentials.h"
+#include "actions/cloud/document.h"
+
+struct provider {
+        const char *name;
+        const char *endpoint; /* the default; NULL: it has none, or finds it */
+
+        /* Begins each round: sees to a token, and to the fact "instance". Or NULL. */
+        int (*prepare)(struct cloud *c);
+        /* HELD, NOT_HELD with words for where it is, or an error. Leaves in `seen` what the next three need. */
+        int (*look)(struct cloud *c);
+        /* After NOT_HELD: moves it here, from wherever an earlier attempt has stopped. */
+        int (*claim)(struct cloud *c);
+        /* After HELD: detaches it. NULL if drop() does. */
+        int (*release)(struct cloud *c);
+        /* Tries the rights that these two need, and moves nothing. Says how, also with 0. */
+        int (*prove)(struct cloud *c);
+        /* The lease is gone: ends what is held on this machine. Or NULL. */
+        void (*drop)(struct cloud *c);
+};
+
+extern const struct provider provider_aws, provider_aws_private_ip, provider_aws_route,
+        provider_azure_ip, provider_azure_probe, provider_command, provider_digitalocean,
+        provider_gcp_alias, provider_gcp_route, provider_hetzner, provider_openstack;
+
+const struct provider *provider_find(const char *name);
+
+/* Begins a round and looks. */
+int provider_look_anew(struct cloud *c);
+
+/* What look() returns when the address is at the instance @owner; "": at none. */
+int provider_found_at(struct cloud *c, const char *owner);
+
+/* The same where instances have numbers; JSON's null: at none. */
+int provider_found_at_number(struct cloud *c, const json_t *owner);
+
+/* The error for an answer that lacks @what. */
+int provider_misses(struct cloud *c, const char *what);
+
+/* Something that a cloud does after it has answered. */
+struct operation {
+        const char *url; /* for call_api() */
+        const char *status; /* the path of its state in an answer; that ends as */
+        const char *succeeded;
+        const char *failed; /* or NULL */
+        const char *error; /* the path of words that only a failure has, or NULL */
+};
+
+/* Asks until it has ended; @answer is the first word about it. */
+int provider_await(struct cloud *c, const struct operation *o, const json_t *answer);

@@ -1,0 +1,196 @@
+/* The loop that compares what the cloud says with what the lease says. It acts on states, never on events. */
+#include "actions/cloud/reconcile.h"
+
+#include <unistd.h>
+
+#include "actions/cloud/provider.h"
+#include "system/clock.h"
+#include "system/link.h"
+#include "system/timer.h"
+
+#define STATUS_INTERVAL USEC_PER_SEC /* the executor replaces who falls silent */
+
+enum { READ_BACKS = 4 }; /* reads may lag behind a move: so many more, before it is made again */
+
+struct reconciler {
+        struct cloud *cloud;
+        struct link *link;
+        struct timer *pulse;
+        uint64_t release_id;
+        enum whereabouts whereabouts;
+        char reason[WHY_SIZE];
+};
+
+static void tell(struct reconciler *x, json_t *message)
+{
+        if (link_send(x->link, message) < 0)
+                x->cloud->mandate.is_orphan = true;
+}
+
+static void tell_status(void *userdata)
+{
+        static const char *const words[] = {
+                [NOT_HELD] = "not held", [HELD] = "held", [UNKNOWN] = "unknown"
+        };
+        struct reconciler *x = userdata;
+        const struct pace *pace = &x->cloud->pace;
+
+        tell(x, json_pack("{s:s, s:I, s:s, s:s, s:b}", "type", "status", "epoch",
+                          (json_int_t)pace->epoch, "state", words[x->whereabouts], "reason",
+                          x->reason, "stuck", pace_is_stuck(pace, clock_now())));
+        timer_arm(x->pulse, instant_after(clock_now(), STATUS_INTERVAL));
+}
+
+static void report(struct reconciler *x, enum whereabouts whereabouts, const char *reason)
+{
+        x->whereabouts = whereabouts;
+        (void)snprintf(x->reason, sizeof(x->reason), "%s",
+                       whereabouts == HELD ? "" : reason); /* fits */
+        tell_status(x);
+}
+
+/* No answer to a change is believed. */
+static int read_back(struct cloud *c)
+{
+        int r = c->provider->look(c);
+
+        for (unsigned i = 0; r == NOT_HELD && i < READ_BACKS; i++) {
+                r = cloud_pause(c, i);
+                if (r == 0)
+                        r = c->provider->look(c);
+        }
+        return r;
+}
+
+static struct outcome outcome_of_look(int r)
+{
+        return r < 0 ? (struct outcome){ .whereabouts = UNKNOWN, .error = r }
+                     : (struct outcome){ .whereabouts = (enum whereabouts)r };
+}
+
+static struct outcome move_here(struct cloud *c)
+{
+        int r = c->provider->claim(c);
+
+        if (r < 0) {
+                bool may_have_moved = c->has_written && r != -EACCES && r != -EBUSY;
+
+                return (struct outcome){ .whereabouts = may_have_moved ? UNKNOWN : NOT_HELD,
+                                         .error = r };
+        }
+        r = read_back(c);
+        if (r == NOT_HELD)
+                return (struct outcome){
+                        .whereabouts = NOT_HELD,
+                        .error = cloud_say(c, -EAGAIN, "the move was accepted, but %s", c->why)
+                };
+        return outcome_of_look(r);
+}
+
+static void run_round(struct reconciler *x)
+{
+        struct cloud *c = x->cloud;
+        struct outcome o = outcome_of_look(provider_look_anew(c));
+
+        if (o.whereabouts == NOT_HELD && c->epoch != 0) {
+                if (c->pace.n_failures == 0)
+                        report(x, NOT_HELD, cloud_text(c, "%s; moving it here", c->why));
+                o = move_here(c);
+        }
+        o.now = clock_now();
+        o.has_written = c->has_written;
+        o.retry_after = c->retry_after;
+        pace_note(&c->pace, &o);
+        if (o.error != -ECANCELED)
+                report(x, o.whereabouts, c->why);
+}
+
+static void change_epoch(struct reconciler *x, uint64_t epoch)
+{
+        struct cloud *c = x->cloud;
+
+        if (epoch == 0 && c->provider->drop)
+                c->provider->drop(c);
+        pace_change(&c->pace, epoch, clock_now());
+        if (epoch != 0 && x->whereabouts == HELD) /* others may have had it since we looked */
+                report(x, UNKNOWN, "not confirmed under this lease yet");
+}
+
+static void leave(struct reconciler *x)
+{
+        struct cloud *c = x->cloud;
+
+        c->mandate.is_releasing = true;
+        if (c->settings.release && c->provider->release && provider_look_anew(c) == HELD &&
+            c->provider->release(c) < 0)
+                report(x, UNKNOWN, cloud_text(c, "cannot release it: %s", c->why));
+        c->mandate.is_releasing = false;
+        change_epoch(x, 0);
+        if (!c->mandate.is_leaving)
+                return; /* a hold has come meanwhile */
+        mandate_end(&c->mandate);
+        tell(x, json_pack("{s:s, s:I}", "type", "released", "id", (json_int_t)x->release_id));
+}
+
+static void step(struct reconciler *x)
+{
+        struct cloud *c = x->cloud;
+        struct instant now = clock_now();
+        uint64_t epoch = mandate_epoch(&c->mandate, now);
+
+        if (!c->provider)
+                cloud_turn(c, INSTANT_FOREVER);
+        else if (c->mandate.is_leaving)
+                leave(x);
+        else if (epoch != c->pace.epoch)
+                change_epoch(x, epoch);
+        else if (instant_reached(c->pace.next, now))
+                run_round(x);
+        else
+                cloud_turn(c, instant_earlier(c->pace.next,
+                                              mandate_deadline(&c->mandate, epoch, now)));
+}
+
+static void on_message(struct link *l, const char *type, json_t *message, void *userdata)
+{
+        struct reconciler *x = userdata;
+        struct cloud *c = x->cloud;
+
+        (void)l;
+        if (strcmp(type, "hello") == 0 && !c->hello) {
+                report(x, UNKNOWN,
+                       cloud_configure(c, message) < 0 ? c->why : "the cloud has not answered yet");
+        } else if (strcmp(type, "hold") == 0) {
+                mandate_hold(&c->mandate, number_at(message, "epoch"),
+                             (struct instant){ number_at(message, "demote_at") },
+                             (struct instant){ number_at(message, "close_by") });
+        } else if (strcmp(type, "release") == 0) {
+                x->release_id = number_at(message, "id");
+                mandate_leave(&c->mandate, (struct instant){ number_at(message, "by") });
+        }
+}
+
+static void on_closed(struct link *l, int r, void *userdata)
+{
+        (void)l, (void)r;
+        ((struct reconciler *)userdata)->cloud->mandate.is_orphan = true;
+}
+
+int reconcile(struct cloud *c)
+{
+        static const struct link_events events = { .message = on_message, .closed = on_closed };
+        struct reconciler x = { .cloud = c };
+        int r;
+
+        c->link_fd = STDIN_FILENO;
+        r = timer_new(c->base, tell_status, &x, &x.pulse);
+        if (r == 0)
+                r = link_new_between(c->base, STDIN_FILENO, STDOUT_FILENO, &events, &x, &x.link);
+        while (r == 0 && !c->mandate.is_orphan)
+                step(&x);
+        link_free(x.link);
+        timer_free(x.pulse);
+        if (r < 0)
+                fprintf(stderr, "failoverd-cloud: cannot talk to failoverd: %s\n", strerror(-r));
+        return r < 0;
+}
