@@ -139,6 +139,25 @@ static void compare_vips(const struct pair *p, const struct conf_service *a,
         }
 }
 
+static void compare_elastic_ips(const struct pair *of_service, const struct conf_service *a,
+                                const struct conf_service *b)
+{
+        char where[WHERE_SIZE + NAME_SIZE];
+        struct pair p = *of_service;
+
+        (void)snprintf(where, sizeof(where), "elastic_ip of %s", of_service->where); /* fits */
+        p.where = where;
+        if (a->n_elastic_ips != b->n_elastic_ips) {
+                add(p.changes, BY_RESTART, "%s was %s", where, a->n_elastic_ips < b->n_elastic_ips ? "added" : "removed");
+                return;
+        }
+        for (size_t i = 0; i < a->n_elastic_ips; i++) {
+                p.a = a->elastic_ips[i];
+                p.b = b->elastic_ips[i];
+                compare_options(&p, "elastic_ip");
+        }
+}
+
 static bool same_kind(const struct conf_database *a, const struct conf_database *b)
 {
         return a && b && strcmp(a->kind, b->kind) == 0;
@@ -180,6 +199,7 @@ static void compare_service(const struct conf *now, const struct conf *next,
                 return;
         }
         compare_options(&p, "service");
+        compare_elastic_ips(&p, a, b);
         compare_vips(&p, a, b, "was removed");
         compare_vips(&p, b, a, "was added");
         compare_databases(&p, a->database, b->database);

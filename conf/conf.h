@@ -23,6 +23,7 @@ enum {
         CONF_WORDS_MAX = 32, /* words of a command that no shell runs; PostgreSQL's agent takes no more */
         CONF_FILE_MAX = 1024 * 1024, /* bytes in one file */
         CONF_FILES_MAX = 128, /* files read for one configuration */
+        CONF_ELASTIC_IPS_MAX = 8, /* elastic_ip blocks in one service */
         CONF_VIPS_MAX = 16, /* vip blocks in one service */
         CONF_HANDLERS_MAX = 32, /* handler blocks */
         CONF_TEXTS_MAX = 64, /* values in a list of texts */
@@ -167,6 +168,27 @@ struct conf_mysql {
         bool keep_diverged; /* the data directory is renamed, not removed, before a clone */
 };
 
+struct conf_elastic_ip {
+        char *provider;
+        char *address;
+        char *instance; /* this machine in the cloud's terms; "": the metadata know */
+        char *private_address;
+        char *public_ip_id;
+        char *region;
+        char **route_tables; /* ends with NULL */
+        char *command;
+        char *credentials; /* a file */
+        char *endpoint;
+        char *metadata_endpoint;
+        char *ca_file;
+        char *user;
+        uint16_t port;
+        bool release;
+        usec_t interval;
+        usec_t timeout;
+        usec_t budget;
+};
+
 struct conf_vip {
         struct address address;
         unsigned prefix; /* length; that of the whole address if none was written */
@@ -191,6 +213,8 @@ struct conf_service {
         size_t n_members;
         bool has_member_list; /* they were named; otherwise all that may hold a service */
         struct conf_database *database; /* NULL if the service has none */
+        struct conf_elastic_ip *elastic_ips[CONF_ELASTIC_IPS_MAX];
+        size_t n_elastic_ips;
         struct conf_vip *vips[CONF_VIPS_MAX];
         size_t n_vips;
 };
@@ -362,6 +386,11 @@ struct conf_setting {
 void conf_each_setting(const struct conf_database *database,
                        void (*function)(const struct conf_setting *setting, void *userdata),
                        void *userdata);
+
+/* The same for an elastic address, without its list of route tables. */
+void conf_each_elastic_setting(const struct conf_elastic_ip *e,
+                               void (*function)(const struct conf_setting *setting, void *userdata),
+                               void *userdata);
 
 /* Whether the member @id may hold @service. */
 bool conf_service_has_member(const struct conf_service *service, node_id id);

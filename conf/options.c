@@ -17,6 +17,7 @@
 #define POSTGRES(field) offsetof(struct conf_postgres, field)
 #define MYSQL(field) offsetof(struct conf_mysql, field)
 #define AGENT(field) offsetof(struct conf_database, field)
+#define ELASTIC(field) offsetof(struct conf_elastic_ip, field)
 #define VIP(field) offsetof(struct conf_vip, field)
 #define GOSSIP(field) offsetof(struct conf_gossip, field)
 #define HANDLER(field) offsetof(struct conf_handler, field)
@@ -59,6 +60,9 @@ const struct conf_section conf_sections[] = {
           .meaning = "The MariaDB or MySQL server of this node that belongs to the service; see [mariadb.md](mariadb.md)." },
         { "agent", .parent = "service", DATABASE(conf_database), .check = check_agent,
           .meaning = "Any other server of this node that belongs to the service, by a program that looks after it; see [agents.md](agents.md)." },
+        { "elastic_ip", .parent = "service", LIST(conf_service, elastic_ips, conf_elastic_ip, "elastic_ip blocks in a service"),
+          .check = check_elastic_ip,
+          .meaning = "An address that a cloud has to lead to the master; a service may have several. See [cloud.md](cloud.md)." },
         { "vip", .parent = "service", LIST(conf_service, vips, conf_vip, "vip blocks in a service"), .check = check_vip,
           .meaning = "An address that moves with the master; a service may have several." },
         { "gossip", INSIDE(conf, gossip), .complete = complete_gossip, .check = check_gossip,
@@ -236,6 +240,43 @@ const struct conf_option conf_options[] = {
         { "agent", "health_interval", &type_duration, AGENT(health_interval), BY_RELOAD, RANGE(MSEC(50), SEC(3600)),
           .defaults = { "500ms" },
           .meaning = "How often the program must report the state of the server; after too long a silence, it is replaced." },
+
+        { "elastic_ip", "provider", &type_provider, ELASTIC(provider), BY_RESTART,
+          .meaning = "How it is moved: aws, aws-private-ip, aws-route, hetzner, digitalocean, openstack, gcp-alias, gcp-route, azure-ip, azure-probe or command." },
+        { "elastic_ip", "address", &type_address_text, ELASTIC(address), BY_RESTART,
+          .meaning = "The address that clients use." },
+        { "elastic_ip", "instance", &type_text, ELASTIC(instance), BY_RESTART, .defaults = { "" },
+          .meaning = "This machine, or its network interface, as the cloud names it; by default its metadata are asked." },
+        { "elastic_ip", "credentials", &type_path, ELASTIC(credentials), BY_RESTART, .defaults = { "" },
+          .meaning = "A file with the token or key; by default failoverd's environment, then the role of the machine." },
+        { "elastic_ip", "region", &type_text, ELASTIC(region), BY_RESTART, .defaults = { "" },
+          .meaning = "AWS and OpenStack: the region; by default that of the credentials, or of the metadata." },
+        { "elastic_ip", "private_address", &type_address_text, ELASTIC(private_address), BY_RESTART, .defaults = { "" },
+          .meaning = "aws and openstack: the address of this machine that it leads to; by default the primary one." },
+        { "elastic_ip", "route_tables", &type_route_tables, ELASTIC(route_tables), BY_RESTART, .defaults = { "" },
+          .meaning = "aws-route: the tables that get the route." },
+        { "elastic_ip", "public_ip_id", &type_text, ELASTIC(public_ip_id), BY_RESTART, .defaults = { "" },
+          .meaning = "azure-ip: the resource id of a public address that moves with the private one." },
+        { "elastic_ip", "port", &type_port, ELASTIC(port), BY_RESTART, .defaults = { "61000" },
+          .meaning = "azure-probe: the port that the load balancer probes." },
+        { "elastic_ip", "command", &type_command, ELASTIC(command), BY_RESTART, .defaults = { "" },
+          .meaning = "command: the executable, with its arguments." },
+        { "elastic_ip", "release", &type_bool, ELASTIC(release), BY_RESTART, .defaults = { "false" },
+          .meaning = "Whether a master that steps down detaches it; otherwise it stays until the next one takes it." },
+        { "elastic_ip", "interval", &type_duration, ELASTIC(interval), BY_RESTART, RANGE(MSEC(100), SEC(3600)), .defaults = { "20s" },
+          .meaning = "The longest time between two looks at where it is." },
+        { "elastic_ip", "timeout", &type_duration, ELASTIC(timeout), BY_RESTART, RANGE(MSEC(100), SEC(600)), .defaults = { "5s" },
+          .meaning = "How long one call may take; the end of the lease ends it sooner." },
+        { "elastic_ip", "budget", &type_duration, ELASTIC(budget), BY_RESTART, RANGE(SEC(1), SEC(3600)), .defaults = { "2min" },
+          .meaning = "How long a master tries to get it before it hands over to a node that reaches the cloud." },
+        { "elastic_ip", "endpoint", &type_url, ELASTIC(endpoint), BY_RESTART, .defaults = { "" },
+          .meaning = "The cloud's API; by default the public one." },
+        { "elastic_ip", "metadata_endpoint", &type_url, ELASTIC(metadata_endpoint), BY_RESTART, .defaults = { "http://169.254.169.254" },
+          .meaning = "The cloud's metadata service." },
+        { "elastic_ip", "ca_file", &type_path, ELASTIC(ca_file), BY_RESTART, .defaults = { "" },
+          .meaning = "The certificates that the API's must come from; by default those of the system." },
+        { "elastic_ip", "user", &type_name, ELASTIC(user), BY_RESTART, .defaults = { "failoverd-cloud" },
+          .meaning = "The user of the operating system who talks to the cloud, and must be able to read the credentials." },
 
         { "vip", "address", &type_prefix, 0, BY_RELOAD,
           .meaning = "The address with its prefix length, as in 10.0.0.100/24, which is the network whose machines reach it directly." },

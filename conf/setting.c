@@ -26,15 +26,29 @@ static void read_setting(const struct conf_option *o, const void *field, struct 
         }
 }
 
-void conf_each_setting(const struct conf_database *database,
-                       void (*function)(const struct conf_setting *setting, void *userdata), void *userdata)
+static void each_setting(const char *kind, const void *block,
+                         void (*function)(const struct conf_setting *setting, void *userdata), void *userdata)
 {
-        const struct conf_section *section = conf_section_find(database->kind);
+        const struct conf_section *section = conf_section_find(kind);
 
         for (const struct conf_option *o = NULL; (o = conf_option_next(section, o));) {
                 struct conf_setting setting = { .text = "" };
 
-                read_setting(o, (const char *)database + o->offset, &setting);
+                if (o->type->list_max > 0)
+                        continue;
+                read_setting(o, (const char *)block + o->offset, &setting);
                 function(&setting, userdata);
         }
+}
+
+void conf_each_setting(const struct conf_database *database,
+                       void (*function)(const struct conf_setting *setting, void *userdata), void *userdata)
+{
+        each_setting(database->kind, database, function, userdata);
+}
+
+void conf_each_elastic_setting(const struct conf_elastic_ip *e,
+                               void (*function)(const struct conf_setting *setting, void *userdata), void *userdata)
+{
+        each_setting("elastic_ip", e, function, userdata);
 }

@@ -7,7 +7,7 @@
 #include "election/base/memory.h"
 
 /* Adds @value, or makes an empty list for "". */
-static int add_text(const char *value, void *field)
+int add_text(const char *value, void *field)
 {
         char ***list = field;
         size_t n = 0;
@@ -22,7 +22,7 @@ static int add_text(const char *value, void *field)
         return 0;
 }
 
-static void release_texts(void *field)
+void release_texts(void *field)
 {
         char **list = *(char ***)field;
 

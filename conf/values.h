@@ -46,6 +46,10 @@ extern const struct conf_type type_interface; /* char *; of the network */
 extern const struct conf_type type_label; /* char *; of an address; may be empty */
 extern const struct conf_type type_address; /* struct address */
 extern const struct conf_type type_prefix; /* struct conf_vip: address and prefix */
+extern const struct conf_type type_provider; /* char *; of an elastic address */
+extern const struct conf_type type_address_text; /* char *; empty where that is the default */
+extern const struct conf_type type_url; /* char *; may be empty */
+extern const struct conf_type type_route_tables; /* a list of texts */
 extern const struct conf_type type_members; /* a list of names */
 extern const struct conf_type type_log_level; /* choices: an enum each */
 extern const struct conf_type type_profile;
@@ -66,6 +70,10 @@ extern const struct conf_type type_endpoint; /* char *; "ADDRESS:PORT"; may be e
 int text_set(const char *value, void *field);
 void text_print(const struct conf_option *option, const void *field, FILE *file);
 void text_release(void *field);
+
+/* The same for lists of texts. */
+int add_text(const char *value, void *field);
+void release_texts(void *field);
 
 enum {
         DURATION_SIZE = 32, /* bytes for a printed duration */

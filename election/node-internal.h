@@ -63,6 +63,7 @@ struct node_service {
         struct instant status_at; /* it came */
         bool addresses;
         char why_apart[FAILOVER_REASON_SIZE]; /* how the last attempt failed to start the database, or to make it follow */
+        struct failover_elastic elastic;
         char address_problem[FAILOVER_REASON_SIZE]; /* why this node cannot have them; empty: it can */
         bool looked_at; /* nothing has changed since the last look */
         struct instant report_at;

@@ -8,6 +8,7 @@
 enum extension {
         EXTENSION_SITE = 1,
         EXTENSION_ESCAPE = 2,
+        EXTENSION_ELASTIC = 5,
 };
 
 static void put_text(struct buffer *b, enum extension tag, const char *text)
@@ -18,8 +19,34 @@ static void put_text(struct buffer *b, enum extension tag, const char *text)
         buffer_put_string(b, text);
 }
 
+static void put_elastic(struct buffer *b, const struct failover_elastic *e)
+{
+        struct buffer blob = { 0 };
+
+        if (e->state == FAILOVER_ELASTIC_NONE)
+                return;
+        buffer_put_u8(&blob, (uint8_t)e->state);
+        buffer_put_u8(&blob, e->is_stuck);
+        buffer_put_string(&blob, e->reason);
+        buffer_put_u8(b, EXTENSION_ELASTIC);
+        buffer_put_blob(b, blob.bytes, blob.n);
+        buffer_done(&blob);
+}
+
+static void get_elastic(struct reader *r, struct failover_elastic *ret)
+{
+        struct reader blob = { 0 };
+
+        blob.bytes = reader_get_blob(r, &blob.n);
+        ret->state = reader_get_u8(&blob);
+        ret->is_stuck = reader_get_u8(&blob);
+        reader_get_string(&blob, ret->reason, sizeof(ret->reason));
+        r->failed |= blob.failed || ret->state > FAILOVER_ELASTIC_UNKNOWN;
+}
+
 static void put_extensions(struct buffer *b, const struct failover_report *r)
 {
+        put_elastic(b, &r->elastic);
         put_text(b, EXTENSION_SITE, r->site);
         put_text(b, EXTENSION_ESCAPE, r->escape);
 }
@@ -29,6 +56,9 @@ static void get_extension(struct reader *r, struct failover_report *ret)
         size_t n;
 
         switch (reader_get_u8(r)) {
+        case EXTENSION_ELASTIC:
+                get_elastic(r, &ret->elastic);
+                break;
         case EXTENSION_SITE:
                 reader_get_string(r, ret->site, sizeof(ret->site));
                 break;

@@ -73,6 +73,7 @@ static void own_report(struct node *n, struct node_service *s)
                 .round = d->streaming ? 0 : failover_frozen_round(s->failover, &s->view),
                 .epoch = s->view.epoch,
                 .position = d->position,
+                .elastic = s->elastic,
                 .upstream = d->upstream,
                 .priority = s->config.failover.priority
         };
@@ -498,6 +499,12 @@ static void got_addresses(struct node *n, const struct node_event *event)
         char problem[FAILOVER_REASON_SIZE];
         bool changed;
 
+        if (event->elastic) {
+                s->elastic = *event->elastic;
+                s->looked_at = false;
+                send_report(n, event->service);
+                return;
+        }
         (void)snprintf(problem, sizeof(problem), "%s", event->text ? event->text : "");
         changed = strcmp(problem, s->address_problem) != 0;
         s->addresses = event->ok;

@@ -191,6 +191,7 @@ struct node_event {
         bool ok;
         const char *text;
         const struct node_database_status *status;
+        const struct failover_elastic *elastic; /* NODE_HANDS_ADDRESSES: it is about these instead */
 };
 
 enum node_outcome {

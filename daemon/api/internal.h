@@ -186,3 +186,7 @@ json_t *api_events(struct api *a, const char *service);
 /* Of microseconds since 1970. */
 json_t *api_json_time(uint64_t wall);
 json_t *api_why_not(struct api *a, const struct api_target *t);
+
+/* Add "elastic_ip" to what is said of a node, and "elastic_ips" to a service. elastic.c */
+void api_put_elastic(json_t *node, const struct failover_report *r, const struct conf_service *s);
+void api_put_elastic_ips(json_t *service, const struct conf_service *s);

@@ -56,6 +56,7 @@ static json_t *node_json(const struct api *a, const struct api_target *t,
 
         if (!r->known)
                 return o;
+        api_put_elastic(o, r, t->conf);
         (void)json_object_update_new(
                 o, json_pack("{s:o, s:s, s:b, s:o, s:o, s:o}", "age_ms",
                              api_json_msec(instant_until(now, r->heard)), "state",
@@ -136,6 +137,7 @@ static json_t *service_json(const struct api *a, const struct api_target *t, str
                       "database", t->conf->database != NULL, "addresses_here", v.addresses);
         if (!o)
                 return NULL;
+        api_put_elastic_ips(o, t->conf);
         (void)json_object_set_new(o, "vips", vips_json(t->conf));
         (void)json_object_set_new(o, "writable_without_lease", intruders_json(a, t, &v));
         (void)json_object_set_new(o, "order", order_of(a, &v.order));
@@ -255,7 +257,9 @@ json_t *api_why_not(struct api *a, const struct api_target *t)
         struct failover_verdict verdicts[MEMBERS_MAX];
         unsigned n = node_why_not(engine_node(a->engine), t->service, clock_now(), verdicts);
         json_t *list = json_array();
+        struct node_service_view view;
 
+        node_service_view(engine_node(a->engine), t->service, clock_now(), &view);
         for (unsigned i = 0; i < n; i++) {
                 const struct failover_verdict *v = &verdicts[i];
 
@@ -265,6 +269,7 @@ json_t *api_why_not(struct api *a, const struct api_target *t)
                                         v->eligible, "rank",
                                         v->eligible ? api_json_u64(v->rank) : json_null(), "reason",
                                         api_json_string(v->reason)));
+                api_put_elastic(json_array_get(list, i), &view.reports[v->node], t->conf);
         }
         return json_pack("{s:s, s:o}", "service", t->conf->name, "verdicts", list);
 }

@@ -212,6 +212,17 @@ static void read_position(const json_t *message, struct failover_position *ret, 
         (void)message_get_u64(message, "lsn", &ret->lsn);
 }
 
+static void read_elastic(const json_t *message, struct failover_elastic *ret)
+{
+        const char *state = message_get_string(message, "state"), *reason = message_get_string(message, "reason");
+
+        ret->state = FAILOVER_ELASTIC_HELD;
+        while (ret->state < FAILOVER_ELASTIC_UNKNOWN && (!state || strcmp(state, failover_elastic_name(ret->state)) != 0))
+                ret->state++;
+        ret->is_stuck = message_is_true(message, "stuck");
+        (void)snprintf(ret->reason, sizeof(ret->reason), "%s", reason ? reason : ""); /* may be cut */
+}
+
 /* An agent that says nothing of it has no opinion. */
 static enum failover_disk read_disk(const char *name)
 {
@@ -275,6 +286,10 @@ bool hands_read_event(const struct conf *conf, const char *type, json_t *message
         } else if (strcmp(type, "closed") == 0) {
                 e->type = NODE_HANDS_CLOSED;
                 e->text = message_get_string(message, "reason");
+        } else if (strcmp(type, "elastic") == 0) {
+                e->type = NODE_HANDS_ADDRESSES;
+                read_elastic(message, &ret->elastic);
+                e->elastic = &ret->elastic;
         } else if (strcmp(type, "addresses") == 0) {
                 e->type = NODE_HANDS_ADDRESSES;
                 e->ok = message_is_true(message, "present");

@@ -24,6 +24,7 @@ size_t hands_read_holds(const struct conf *conf, const json_t *message, struct n
 /* An event with what it points to. */
 struct hands_event {
         struct node_event event;
+        struct failover_elastic elastic;
         struct node_database_status status;
 };
 

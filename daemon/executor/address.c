@@ -187,6 +187,7 @@ void addresses_look(struct service *s)
 int addresses_add(struct service *s, char *ret_error, size_t size)
 {
         s->addresses.wanted = true; /* from the first one on they must be taken away again */
+        elastic_want(s, true);
         for (size_t i = 0; i < s->addresses.n; i++)
                 s->addresses.list[i]->is_touched = true;
         look_at_all(s, ADDRESS_BUDGET);
@@ -202,6 +203,7 @@ int addresses_remove(struct service *s, char *ret_error, size_t size)
 {
         int r, result = 0;
 
+        elastic_want(s, false);
         for (size_t i = 0; i < s->addresses.n; i++) {
                 struct address_slot *a = s->addresses.list[i];
 

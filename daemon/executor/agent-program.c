@@ -55,15 +55,20 @@ static int print_directory(const struct conf_node *node, char ret[static CONF_VA
 
 int agent_program_find(const struct conf_node *node, const struct conf_database *database, struct agent_program *ret)
 {
+        if (!conf_database_is_ours(database))
+                return agent_program_split(database->command, ret) > 0 ? 0 : -ENOENT;
+        return agent_program_find_own(node, database->kind, ret);
+}
+
+int agent_program_find_own(const struct conf_node *node, const char *kind, struct agent_program *ret)
+{
         char directory[CONF_VALUE_MAX];
         int r;
 
-        if (!conf_database_is_ours(database))
-                return agent_program_split(database->command, ret) > 0 ? 0 : -ENOENT;
         r = print_directory(node, directory);
         if (r < 0)
                 return r;
-        (void)snprintf(ret->text, sizeof(ret->text), "%s/failoverd-%s", directory, database->kind); /* fits */
+        (void)snprintf(ret->text, sizeof(ret->text), "%s/failoverd-%s", directory, kind); /* fits */
         ret->path = ret->text;
         ret->argv[0] = strrchr(ret->text, '/') + 1;
         ret->argv[1] = NULL;

@@ -55,6 +55,7 @@ void engine_greet(struct executor *x)
         for (size_t i = 0; i < x->n_services; i++) {
                 struct service *s = &x->services[i];
 
+                elastic_greet(s);
                 if (s->addresses.n > 0) {
                         addresses_look(s);
                         addresses_report(s);

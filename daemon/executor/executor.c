@@ -212,6 +212,8 @@ static int service_init(struct service *s, struct executor *x, const struct conf
         r = grip_new(s);
         if (r == 0)
                 r = addresses_new(s);
+        if (r == 0)
+                r = elastic_new(s);
         if (r < 0)
                 return log_error(r, "cannot prepare the service %s", conf->name);
         return conf->database ? agent_new(s, conf->database) : 0;
@@ -346,6 +348,7 @@ static void tear_down(struct executor *x)
                 for (size_t j = 0; j < s->n_agents; j++)
                         agent_free(s->agents[j]);
                 addresses_done(s);
+                elastic_done(s);
                 grip_done(s);
         }
         free(x->services);

@@ -7,6 +7,7 @@
 #include "conf/conf.h"
 #include "daemon/executor/address.h"
 #include "daemon/executor/agent.h"
+#include "daemon/executor/elastic.h"
 #include "daemon/executor/grip.h"
 #include "daemon/executor/holding.h"
 
@@ -37,6 +38,7 @@ struct service {
 
         struct holdings holdings; /* all that follows */
         struct addresses addresses;
+        struct elastic elastic;
         struct agent *agents[AGENTS_MAX];
         size_t n_agents;
         json_t *address_step; /* of the engine, which waits for its turn; or NULL */

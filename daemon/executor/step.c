@@ -112,7 +112,8 @@ static void run_address_step(struct service *s, const struct request *q)
                                                 .epoch = q->epoch,
                                                 .took = instant_until(clock_now(), q->begun) },
                           is_add ? "addresses are in place" : "addresses are removed");
-        answer(s, q, error);
+        if (r < 0 || !elastic_delays(s, &(struct step){ .id = q->id, .epoch = q->epoch }))
+                answer(s, q, error);
         grip_reconsider(s);
 }
 

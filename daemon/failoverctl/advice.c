@@ -24,6 +24,7 @@ struct question {
         struct ctl *c;
         const char *word;
         const struct conf_service *service;
+        const struct conf_elastic_ip *elastic; /* whose agent is asked; NULL: that of the database */
         json_t *lines; /* what the program has said */
 };
 
@@ -43,6 +44,8 @@ static void name_master(struct ctl *c, const char *service, json_t *hello)
         json_array_foreach(json_object_get(a.body, "services"), i, o) {
                 if (strcmp(ctl_string(o, "name"), service) != 0)
                         continue;
+                (void)json_object_set_new(hello, "is_master", /* or unknown */
+                                          json_boolean(strcmp(ctl_string(o, "holder"), c->conf->node.name) == 0));
                 json_array_foreach(json_object_get(hello, "members"), k, member) {
                         if (strcmp(ctl_string(o, "holder"), ctl_string(member, "name")) == 0)
                                 (void)json_object_set(hello, "primary",
@@ -56,7 +59,7 @@ static void name_master(struct ctl *c, const char *service, json_t *hello)
 static int write_hello(const struct question *q)
 {
         struct conf_place places[MEMBERS_MAX];
-        json_t *hello = agent_hello_make(
+        json_t *hello = q->elastic ? agent_hello_elastic(q->c->conf, q->service, q->elastic) : agent_hello_make(
                 &(struct hello){ .conf = q->c->conf,
                                  .service = q->service,
                                  .database = q->service->database,
@@ -174,14 +177,20 @@ static enum ctl_exit ask(const struct question *q)
         struct user user;
         int r;
 
-        r = user_lookup(database->user, &user);
+        r = user_lookup(q->elastic ? q->elastic->user : database->user, &user);
+        if (r < 0 && q->elastic) {
+                fprintf(stderr, "failoverctl: the user \"%s\" of elastic IP %s does not exist here: run systemd-sysusers\n",
+                        q->elastic->user, q->elastic->address);
+                return CTL_NO;
+        }
         if (r < 0) {
                 fprintf(stderr,
                         "failoverctl: the database's user \"%s\" does not exist here: install the database first\n",
                         database->user);
                 return CTL_NO;
         }
-        r = agent_program_find(&q->c->conf->node, database, &program);
+        r = q->elastic ? agent_program_find_own(&q->c->conf->node, "cloud", &program)
+                       : agent_program_find(&q->c->conf->node, database, &program);
         if (r == 0)
                 r = run(q, &program, &user);
         if (r < 0)
@@ -322,12 +331,17 @@ enum ctl_exit ctl_preflight(struct ctl *c)
                 return exit_status;
         if (!q.service->database || !is_here(&q))
                 find(&q, "ok",
-                     "this machine has no database of this service: there is nothing to check");
+                     q.service->n_elastic_ips > 0 && is_here(&q) ? "this service has no database"
+                     : "this machine has no database of this service: there is nothing to check");
         else if (!conf_database_is_ours(q.service->database))
                 find(&q, "warn",
                      "the agent of this service is not one of failoverd's own, and cannot check anything");
         else
                 exit_status = ask(&q);
+        for (size_t i = 0; exit_status == CTL_YES && is_here(&q) && i < q.service->n_elastic_ips; i++) {
+                q.elastic = q.service->elastic_ips[i];
+                exit_status = ask(&q);
+        }
         if (exit_status == CTL_YES)
                 exit_status = print_findings(&q);
         json_decref(q.lines);

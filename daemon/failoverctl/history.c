@@ -146,6 +146,8 @@ static enum ctl_exit print_verdicts(struct ctl *c, const json_t *body, const cha
                 ctl_print_json(body);
         else
                 ctl_table_print(c, &t, 0, stdout);
+        if (!c->options.json)
+                ctl_print_elastic(json_object_get(body, "verdicts"), node);
         ctl_table_done(&t);
         return exit_status;
 }

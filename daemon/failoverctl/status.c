@@ -111,6 +111,7 @@ static void find_node_problems(const json_t *service, const json_t *node, json_t
                                 ctl_string(node, "node"), ctl_string(service, "name"));
                 return;
         }
+        (void)json_array_append_new(problems, ctl_elastic_problem(service, node)); /* fails if there is none */
         if (strcmp(ctl_string(node, "state"), "fenced") == 0)
                 problem(problems, "%s is fenced: it could not verify that it has released service %s",
                         ctl_string(node, "node"), ctl_string(service, "name"));
@@ -341,6 +342,8 @@ static void print_service_head(const struct ctl *c, const json_t *service, bool 
         }
         json_array_foreach(json_object_get(service, "vips"), i, vip)
                 printf("%s%s", i == 0 ? ", address " : " ", json_string_value(vip));
+        json_array_foreach(json_object_get(service, "elastic_ips"), i, vip)
+                printf("%s%s", i == 0 ? ", elastic IP " : " ", json_string_value(vip));
         if (strcmp(ctl_string(service, "mode"), "manual") == 0)
                 printf(", manual");
         if (ctl_bool(service, "paused"))
@@ -366,6 +369,7 @@ static void print_service(const struct ctl *c, const json_t *service, bool is_kn
         json_array_foreach(json_object_get(service, "nodes"), i, node)
                 put_node(&t, service, node);
         ctl_table_print(c, &t, 2, stdout);
+        ctl_print_elastic(json_object_get(service, "nodes"), NULL);
         ctl_table_done(&t);
 }
 

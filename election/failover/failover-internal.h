@@ -234,6 +234,9 @@ bool target_is_fit(const struct failover *f, const struct failover_view *v, node
 bool target_find(const struct failover *f, const struct failover_view *v, node_id *ret,
                  char ret_why_not[static FAILOVER_REASON_SIZE]);
 
+/* The same among those that can get the elastic addresses: when the cloud fails all nodes, nothing moves. */
+bool target_find_for_elastic(const struct failover *f, const struct failover_view *v, node_id *ret);
+
 /* rank.c */
 bool rank_finds_other(const struct failover *f, const struct failover_view *v, node_id *ret);
 bool rank_is_fresh(const struct failover_config *c, const struct failover_view *v, node_id node);

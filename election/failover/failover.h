@@ -97,6 +97,25 @@ enum failover_database_role {
         FAILOVER_ROLE_STANDBY,
 };
 
+/* Where the cloud has the elastic addresses, as a node sees it. The numbers are a format. */
+enum failover_elastic_state {
+        FAILOVER_ELASTIC_NONE, /* there are none */
+        FAILOVER_ELASTIC_HELD,
+        FAILOVER_ELASTIC_NOT_HELD,
+        FAILOVER_ELASTIC_UNKNOWN,
+};
+
+struct failover_elastic {
+        enum failover_elastic_state state;
+        bool is_stuck; /* as the master, now or lately, it has not got them within their budget */
+        char reason[FAILOVER_REASON_SIZE];
+};
+
+const char *failover_elastic_name(enum failover_elastic_state state);
+
+/* Whether that node has them, or can be expected to get them. */
+bool failover_elastic_works(const struct failover_elastic *e);
+
 /* What a node tells the others about its side of a service. */
 struct failover_report {
         bool known; /* ever heard */
@@ -118,6 +137,7 @@ struct failover_report {
         uint64_t epoch; /* of the mastership that it acts for, or knows */
         struct failover_position position;
         uint64_t n_errant; /* transactions that its master never had */
+        struct failover_elastic elastic;
         node_id upstream; /* from whom it streams, or nobody */
         uint32_t priority; /* higher is preferred among equals */
         char site[NAME_SIZE]; /* where its machine stands, or empty */

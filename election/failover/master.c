@@ -690,7 +690,7 @@ static bool look_at_addresses(struct failover *f, const struct failover_view *v)
         char why_not[FAILOVER_REASON_SIZE];
         node_id target;
 
-        if (!v->unaddressed) {
+        if (!v->unaddressed && !own_report(f, v)->elastic.is_stuck) {
                 f->unaddressed_until = INSTANT_NEVER;
                 f->address_patience = FAILOVER_ADDRESS_PATIENCE;
                 return false;
@@ -703,14 +703,14 @@ static bool look_at_addresses(struct failover *f, const struct failover_view *v)
                 f->wake = instant_earlier(f->wake, f->unaddressed_until);
                 return false;
         }
-        if (!target_find(f, v, &target, why_not))
+        if (v->unaddressed ? !target_find(f, v, &target, why_not) : !target_find_for_elastic(f, v, &target))
                 return false;
         f->unaddressed_until = INSTANT_NEVER;
         f->address_patience = f->address_patience * 2 < FAILOVER_ADDRESS_PATIENCE_MAX ? f->address_patience * 2
                                                                                       : FAILOVER_ADDRESS_PATIENCE_MAX;
         f->target = target;
         f->is_ordered = false;
-        return happen(f, v, MASTER_UNADDRESSED, own_report(f, v)->reason);
+        return happen(f, v, MASTER_UNADDRESSED, v->unaddressed ? own_report(f, v)->reason : own_report(f, v)->elastic.reason);
 }
 
 static bool look_at_health(struct failover *f, const struct failover_view *v)

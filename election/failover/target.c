@@ -79,3 +79,18 @@ bool target_find(const struct failover *f, const struct failover_view *v, node_i
         }
         return false;
 }
+
+bool target_find_for_elastic(const struct failover *f, const struct failover_view *v, node_id *ret)
+{
+        struct failover_verdict verdicts[MEMBERS_MAX];
+        unsigned n = failover_rank(&f->config, v, verdicts);
+        char why_not[FAILOVER_REASON_SIZE];
+
+        for (unsigned i = 0; i < n; i++) {
+                if (failover_elastic_works(&v->reports[verdicts[i].node].elastic) && is_fit(f, v, &verdicts[i], why_not)) {
+                        *ret = verdicts[i].node;
+                        return true;
+                }
+        }
+        return false;
+}

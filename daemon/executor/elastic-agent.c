@@ -1,0 +1,228 @@
+/* An agent of an elastic address keeps nothing that the cloud does not know: whenever in doubt, it is killed. */
+#include "daemon/executor/elastic-agent.h"
+
+#include <signal.h>
+#include <string.h>
+
+#include "daemon/base/journal.h"
+#include "daemon/executor/agent-hello.h"
+#include "daemon/executor/agent-program.h"
+#include "daemon/executor/internal.h"
+#include "election/base/charset.h"
+#include "election/base/memory.h"
+#include "system/io.h"
+#include "system/timer.h"
+
+/* The engine waits two seconds for addresses to be removed. */
+#define RELEASE_TIME (1200 * USEC_PER_MSEC)
+#define RELEASE_LIMIT (1400 * USEC_PER_MSEC)
+#define SILENCE_LIMIT (10 * USEC_PER_SEC)
+#define RESTART_PAUSE (5 * USEC_PER_SEC) /* of one that is stuck */
+
+enum { FAILURES_MAX = 5 }; /* then it is */
+
+/* Reasons that differ in their numbers only, such as times, are logged once. */
+static bool is_alike(const char *a, const char *b)
+{
+        for (;; a++, b++) {
+                a += strspn(a, "0123456789");
+                b += strspn(b, "0123456789");
+                if (*a != *b || *a == '\0')
+                        return *a == *b;
+        }
+}
+
+static void note(struct elastic_agent *a, const char *state, const char *reason, bool is_stuck)
+{
+        const struct service *s = a->service;
+        bool is_news = strcmp(a->state, state) != 0 || a->is_stuck != is_stuck;
+        bool is_trouble = is_stuck || (s->elastic.is_wanted && strcmp(state, "unknown") == 0);
+
+        if (!is_news && strcmp(a->reason, reason) == 0)
+                return;
+        is_news |= !is_alike(a->reason, reason);
+        (void)snprintf(a->state, sizeof(a->state), "%s", state); /* may be cut */
+        (void)snprintf(a->reason, sizeof(a->reason), "%s", reason);
+        charset_make_plain(a->reason);
+        a->is_stuck = is_stuck;
+        if (is_news)
+                log_event(&(struct log_fields){ .priority = is_trouble ? LOG_WARNING : LOG_INFO,
+                                                .service = s->conf->name },
+                          "elastic IP %s is %s%s%s", a->conf->address, a->state,
+                          a->reason[0] ? ": " : "", a->reason);
+        a->events->changed(a->service);
+}
+
+static void tell(struct elastic_agent *a, json_t *message)
+{
+        if (link_send(a->link, message) < 0)
+                child_signal(&a->child, SIGKILL);
+}
+
+static void arm_patience(struct elastic_agent *a)
+{
+        const struct elastic *e = &a->service->elastic;
+
+        timer_arm(a->timer, a->may_act && !e->is_wanted
+                                    ? instant_after(e->unwanted_since, RELEASE_LIMIT)
+                                    : instant_after(a->heard, SILENCE_LIMIT));
+}
+
+void elastic_agent_instruct(struct elastic_agent *a)
+{
+        const struct service *s = a->service;
+
+        if (!a->link)
+                return;
+        a->n_instructions++;
+        if (s->elastic.is_wanted && s->grip == GRIP_HELD) {
+                a->may_act = true;
+                tell(a, json_pack("{s:s, s:I, s:I, s:I}", "type", "hold", "epoch",
+                                  (json_int_t)s->hold.epoch, "demote_at",
+                                  (json_int_t)s->hold.demote_at.usec, "close_by",
+                                  (json_int_t)s->hold.close_by.usec));
+        } else if (a->may_act) {
+                tell(a, json_pack("{s:s, s:I, s:I}", "type", "release", "id",
+                                  (json_int_t)a->n_instructions, "by",
+                                  (json_int_t)instant_after(s->elastic.unwanted_since, RELEASE_TIME)
+                                          .usec));
+        }
+        arm_patience(a);
+}
+
+static void on_message(struct link *l, const char *type, json_t *message, void *userdata)
+{
+        const char *state = message_get_string(message, "state"),
+                   *reason = message_get_string(message, "reason");
+        struct elastic_agent *a = userdata;
+        uint64_t id;
+
+        (void)l;
+        a->heard = clock_now();
+        if (strcmp(type, "status") == 0 && state && reason) {
+                if (strcmp(state, "unknown") != 0)
+                        a->n_failures = 0;
+                note(a, state, reason,
+                     message_is_true(message, "stuck") || a->n_failures >= FAILURES_MAX);
+        } else if (strcmp(type, "released") == 0 && message_get_u64(message, "id", &id) &&
+                   id == a->n_instructions) {
+                a->may_act = false;
+                a->events->idle(a->service);
+        }
+        arm_patience(a);
+}
+
+static void on_closed(struct link *l, int r, void *userdata)
+{
+        struct elastic_agent *a = userdata;
+
+        (void)l, (void)r;
+        link_free(TAKE_PTR(a->link));
+        child_signal(&a->child, SIGKILL);
+}
+
+static void fail(struct elastic_agent *a, const char *why)
+{
+        bool is_stuck = ++a->n_failures >= FAILURES_MAX;
+        char reason[REASON_SIZE];
+
+        link_free(TAKE_PTR(a->link));
+        a->may_act = false;
+        timer_arm(a->timer,
+                  instant_after(clock_now(), is_stuck ? RESTART_PAUSE : child_backoff(&a->child)));
+        (void)snprintf(reason, sizeof(reason), "failoverd-cloud does not run: %.200s",
+                       why); /* fits */
+        note(a, "unknown", reason, is_stuck);
+        a->events->idle(a->service);
+}
+
+static void on_ended(struct child *c, int status, void *userdata)
+{
+        char words[REASON_SIZE];
+
+        (void)c;
+        child_describe_own_end(status, words, sizeof(words));
+        fail(userdata, words);
+}
+
+static int start(struct elastic_agent *a)
+{
+        static const struct link_events events = { .message = on_message, .closed = on_closed };
+        const struct executor *x = a->service->executor;
+        struct agent_program program;
+        int fds[2], r;
+
+        r = agent_program_find_own(&x->conf->node, "cloud", &program);
+        if (r == 0)
+                r = link_pair(fds);
+        if (r != 0)
+                return r;
+        r = link_new(x->base, fds[0], PRIORITY_ORDINARY, &events, a, &a->link);
+        if (r < 0)
+                closep(&fds[0]);
+        else
+                r = child_start(x->base,
+                                &(struct child_command){ .path = program.path,
+                                                         .argv = program.argv,
+                                                         .user = &a->user,
+                                                         .fd = fds[1],
+                                                         .fd_is_stdio = true },
+                                &a->child);
+        closep(&fds[1]);
+        if (r < 0)
+                return r;
+        a->heard = clock_now();
+        tell(a, agent_hello_elastic(x->conf, a->service->conf, a->conf));
+        elastic_agent_instruct(a);
+        return 0;
+}
+
+static void on_timer(void *userdata)
+{
+        struct elastic_agent *a = userdata;
+        int r = 0;
+
+        if (child_is_running(&a->child)) {
+                (void)log_warning(0, "replacing the agent of elastic IP %s: it does not answer",
+                                  a->conf->address);
+                child_signal(&a->child, SIGKILL);
+        } else if (!a->service->executor->is_stopping) {
+                r = start(a);
+        }
+        if (r < 0)
+                fail(a, strerror(-r));
+}
+
+int elastic_agent_new(struct service *s, const struct conf_elastic_ip *conf,
+                      const struct elastic_events *events, struct elastic_agent **ret)
+{
+        _cleanup_(freep)
+        struct elastic_agent *a = must_alloc(1, sizeof(*a));
+        int r;
+
+        *a = (struct elastic_agent){ .service = s,
+                                     .conf = conf,
+                                     .events = events,
+                                     .child = { .pid_fd = -1, .on_ended = on_ended, .userdata = a },
+                                     .state = "unknown",
+                                     .reason = "the cloud has not answered yet" };
+        r = geteuid() == 0 ? user_lookup(conf->user, &a->user) : user_self(&a->user);
+        if (r < 0)
+                return log_error(r, "cannot look up the user \"%s\" of elastic IP %s", conf->user,
+                                 conf->address);
+        r = timer_new(s->executor->base, on_timer, a, &a->timer);
+        if (r < 0)
+                return r;
+        timer_arm(a->timer, clock_now());
+        *ret = TAKE_PTR(a);
+        return 0;
+}
+
+void elastic_agent_free(struct elastic_agent *a)
+{
+        child_signal(&a->child, SIGKILL);
+        child_abandon(&a->child);
+        link_free(a->link);
+        timer_free(a->timer);
+        free(a);
+}

@@ -1,0 +1,36 @@
+/* The process of failoverd-cloud for one elastic address. */
+#pragma once
+
+#include "daemon/executor/child.h"
+#include "daemon/executor/service.h"
+
+struct elastic_events {
+        void (*changed)(struct service *s); /* state, reason or is_stuck */
+        void (*idle)(struct service *s); /* may_act is false now */
+};
+
+struct elastic_agent {
+        struct service *service;
+        const struct conf_elastic_ip *conf;
+        const struct elastic_events *events;
+        struct user user;
+        struct child child;
+        struct link *link;
+        struct timer *timer; /* for its start; while it runs, for the end of our patience */
+        struct instant heard;
+        unsigned n_failures; /* ends since it last knew where the address is */
+
+        bool may_act; /* it was given a hold, and has neither confirmed the release nor ended */
+        uint64_t n_instructions;
+
+        char state[16]; /* "held", "not held" or "unknown" */
+        char reason[REASON_SIZE];
+        bool is_stuck;
+};
+
+int elastic_agent_new(struct service *s, const struct conf_elastic_ip *conf,
+                      const struct elastic_events *events, struct elastic_agent **ret);
+void elastic_agent_free(struct elastic_agent *a);
+
+/* Sends the hold, or the release, as the service is now. */
+void elastic_agent_instruct(struct elastic_agent *a);

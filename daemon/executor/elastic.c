@@ -1,0 +1,155 @@
+/* The elastic addresses of a service as something that it holds, and as one report. */
+#include "daemon/executor/elastic.h"
+
+#include <signal.h>
+#include <string.h>
+
+#include "daemon/executor/elastic-agent.h"
+#include "daemon/executor/internal.h"
+
+static bool may_act(const struct elastic *e)
+{
+        for (size_t i = 0; i < e->n; i++)
+                if (e->agents[i]->may_act)
+                        return true;
+        return false;
+}
+
+static unsigned severity(const struct elastic_agent *a)
+{
+        if (a->is_stuck)
+                return 3;
+        return strcmp(a->state, "unknown") == 0 ? 2 : strcmp(a->state, "held") != 0;
+}
+
+/* Of several, the one that is worst off speaks for all. */
+static void report(struct service *s)
+{
+        const struct elastic_agent *worst = s->elastic.agents[0];
+
+        for (size_t i = 1; i < s->elastic.n; i++)
+                if (severity(s->elastic.agents[i]) > severity(worst))
+                        worst = s->elastic.agents[i];
+        executor_tell_engine(
+                s->executor,
+                json_pack("{s:s, s:s, s:s, s:b, s:o}", "type", "elastic", "service", s->conf->name,
+                          "state", worst->state, "stuck", (int)worst->is_stuck, "reason",
+                          s->elastic.n > 1 && worst->reason[0]
+                                  ? json_sprintf("%s: %s", worst->conf->address, worst->reason)
+                                  : json_string(worst->reason)));
+}
+
+static void answer_step(struct service *s, const char *error)
+{
+        struct elastic *e = &s->elastic;
+
+        if (e->has_step)
+                steps_answer(s, &e->step, error, instant_until(clock_now(), e->unwanted_since));
+        e->has_step = false;
+}
+
+static void on_idle(struct service *s)
+{
+        if (may_act(&s->elastic))
+                return;
+        answer_step(s, "");
+        grip_reconsider(s);
+}
+
+static void held(struct holding *h)
+{
+        const struct elastic *e = &h->service->elastic;
+
+        for (size_t i = 0; i < e->n; i++)
+                elastic_agent_instruct(e->agents[i]);
+}
+
+void elastic_want(struct service *s, bool is_wanted)
+{
+        struct elastic *e = &s->elastic;
+
+        if (e->n == 0 || e->is_wanted == is_wanted)
+                return;
+        answer_step(s, "the addresses are wanted again");
+        e->is_wanted = is_wanted;
+        e->unwanted_since = clock_now();
+        held(&e->holding);
+}
+
+bool elastic_delays(struct service *s, const struct step *step)
+{
+        struct elastic *e = &s->elastic;
+
+        if (e->is_wanted || !may_act(e))
+                return false;
+        answer_step(s, "a later step has taken its place");
+        e->step = *step;
+        e->has_step = true;
+        return true;
+}
+
+void elastic_greet(struct service *s)
+{
+        s->elastic.has_step = false; /* it was the last engine's */
+        if (s->elastic.n > 0)
+                report(s);
+}
+
+static void let_go(struct holding *h, enum let_go how)
+{
+        const struct elastic *e = &h->service->elastic;
+
+        elastic_want(h->service, false);
+        for (size_t i = 0; how != LET_GO_SOFTLY && i < e->n; i++)
+                if (e->agents[i]->may_act)
+                        child_signal(&e->agents[i]->child, SIGKILL);
+}
+
+static bool may_serve(const struct holding *h)
+{
+        return h->service->elastic.is_wanted || may_act(&h->service->elastic);
+}
+
+/* The other addresses save whether they are wanted, and are loaded first. */
+static int save(const struct holding *h, json_t *file)
+{
+        (void)h, (void)file;
+        return 0;
+}
+
+static void load(struct holding *h, const json_t *file)
+{
+        (void)file;
+        h->service->elastic.is_wanted = h->service->addresses.wanted;
+}
+
+static const struct holding_kind elastic_holding = {
+        .remains = "an elastic IP may still be moved here",
+        .held = held,
+        .let_go = let_go,
+        .may_serve = may_serve,
+        .save = save,
+        .load = load,
+};
+
+int elastic_new(struct service *s)
+{
+        static const struct elastic_events events = { .changed = report, .idle = on_idle };
+        struct elastic *e = &s->elastic;
+
+        for (; e->n < s->conf->n_elastic_ips; e->n++) {
+                int r = elastic_agent_new(s, s->conf->elastic_ips[e->n], &events, &e->agents[e->n]);
+
+                if (r < 0)
+                        return r;
+        }
+        if (e->n > 0)
+                holding_add(s, &elastic_holding, &e->holding);
+        return 0;
+}
+
+void elastic_done(struct service *s)
+{
+        while (s->elastic.n > 0)
+                elastic_agent_free(s->elastic.agents[--s->elastic.n]);
+}
