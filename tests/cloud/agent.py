@@ -1,0 +1,341 @@
+"""failoverd-cloud alone, one property at a time. The names are those of providers, or of tests."""
+
+import contextlib
+import datetime
+import importlib
+import json
+import os
+import signal
+import socket
+import ssl
+import sys
+import threading
+import time
+import traceback
+
+from expect import check, equal, now, run, wait_for
+from rig import KINDS, PATIENCE, QUICK, Agent, hello, kind_of, seal
+from storelab import ask, in_namespaces, options_of
+
+TESTS = []
+
+
+def test(*providers):
+    return lambda function: TESTS.extend((function, provider) for provider in providers or KINDS)
+
+
+class Bench(contextlib.ExitStack):
+    def __init__(self, options, provider):
+        super().__init__()
+        self.build, self.folder = options.build, options.inside
+        self.cloud = self.enter_context(kind_of(provider)(self.folder))
+
+    def agent(self, node=0, **options):
+        return self.enter_context(Agent(self.build, self.cloud, node, **options))
+
+    def preflight(self, node=0, **options):
+        """Its last finding."""
+        said = run(self.build + "/failoverd-cloud", "preflight", input=json.dumps(hello(self.cloud, node, **options)))
+        check(self.cloud.secret not in said, said)
+        return "%(verdict)s: %(text)s" % json.loads(said.splitlines()[-1])
+
+    def fail(self, fault, when=lambda request: True):
+        self.cloud.choose_fault = lambda request: fault if when(request) else ""
+
+    def keep_waiting(self, fault, when):
+        """Such calls stand until the event is set."""
+        event = threading.Event()
+        self.callback(event.set)
+        self.cloud.delay = lambda request: event.wait()
+        self.fail(fault, when)
+        return event
+
+    def victim(self):
+        return wait_for("a call to fail", lambda: [r for r in self.cloud.requests if r.fault], PATIENCE)[0]
+
+    def let_look(self, agent):
+        first = len(agent.statuses)
+        wait_for("more rounds", lambda: len(agent.statuses) >= first + 3, PATIENCE)
+
+
+def has(text, *parts):
+    check(all(part in text for part in parts), "%r lacks one of %s" % (text, parts))
+
+
+@test()
+def it_follows_the_lease_and_is_released_only_by_its_owner(b, cloud):
+    first, second = b.agent(0, release=True, interval=3600), b.agent(1, release=True)
+    second.expect("not held")
+    equal(cloud.writes(), [], "changes without a lease")
+    first.take(1)
+    check(cloud.is_at(0), "it is not at the first")
+    first.process.send_signal(signal.SIGSTOP)
+    second.take(2)
+    first.tell(type="release", id=1, by=2 ** 60)
+    before = len(cloud.writes())
+    first.process.send_signal(signal.SIGCONT)
+    check(first.released.wait(PATIENCE) and cloud.is_at(1), "the first has taken it from the second")
+    equal(len(cloud.writes()), before, "changes")
+    second.release()
+    check(cloud.is_at(None), "it is not released")
+
+
+@test()
+def preflight_proves_the_rights_and_moves_nothing(b, cloud):
+    has(b.preflight(), "ok: ")
+    equal(cloud.moves, [])
+    owner = b.agent(1)
+    owner.take(1)
+    owner.release()
+    cloud.moves.clear()
+    has(b.preflight(release=True), "ok: ")
+    cloud.forbid_writes()
+    has(b.preflight(), "missing: ", "refused")
+    check(not cloud.moves and cloud.is_at(1), "it has moved")
+
+
+@test()
+def throttling_refusal_and_silence_are_told_apart(b, cloud):
+    agent = b.agent(interval=0.1)
+    b.fail("throttle", cloud.is_write)
+    agent.hold(1, 600)
+    agent.expect("not held", "throttled")
+    b.fail("refusal", cloud.is_write)
+    agent.expect("not held", "refused")
+    b.fail("")
+    agent.expect("held")
+    b.fail("lost answer")
+    agent.expect("unknown", stuck=False)
+    check(cloud.secret not in str(agent.statuses), "a secret in %s" % agent.statuses)
+
+
+@test()
+def a_late_call_of_the_loser_fails_or_is_put_right(b, cloud):
+    loser, winner = b.agent(0), b.agent(1)
+    go_on = b.keep_waiting("late effect", lambda request: cloud.is_write(request) and request.node == 0)
+    loser.hold(1, 600)
+    late = b.victim()
+    loser.release(0)
+    winner.take(2)
+    go_on.set()
+    cloud.settle()
+    check(not cloud.is_conditional or all(request is not late for request, *_ in cloud.moves), "it has moved")
+    wait_for("it to be with the winner", lambda: cloud.is_at(1), PATIENCE)
+
+
+@test("aws", "gcp-alias", "azure-ip", "openstack")
+def a_key_in_a_file_is_used_instead_of_the_role(b, cloud):
+    cloud.use_key()
+    b.agent().take(1)
+    equal([r.path for r in cloud.requests if "/meta/" in r.path and ("credentials" in r.path or "/token" in r.path)
+           and r.method == "GET"], [])
+
+
+@test("aws")
+def keys_of_the_environment_are_signed_with_and_assume_roles(b, cloud):
+    key, known = cloud.make_key(), {"region": "eu-west-1", "instance": cloud.interfaces[0].id}
+    has(b.preflight(environment=key, **known), "ok: ")
+    has(b.preflight(environment={**key, "AWS_SECRET_ACCESS_KEY": "wrong"}, **known), "missing: ", "AuthFailure")
+    key = cloud.make_key(["sts:AssumeRole"])
+    has(b.preflight(environment=key, **known), "missing: ", "refused")
+    has(b.preflight(environment={**key, "AWS_ROLE_ARN": cloud.role.arn, "AWS_ENDPOINT_URL_STS": cloud.urls[0]},
+                    **known), "ok: ")
+    check(all(map(cloud.is_api, cloud.requests)), "the metadata were asked")
+
+
+@test("aws")
+def a_wrong_clock_does_not_prevent_a_takeover(b, cloud):
+    cloud.clock_offset = 7200
+    cloud.session.expiration += datetime.timedelta(hours=2)
+    b.agent().take(1)
+
+
+@test("aws-route")
+def half_of_the_tables_is_not_held(b, cloud):
+    b.fail("refusal", lambda request: request.form.get("RouteTableId") == cloud.tables[0].id)
+    agent = b.agent()
+    agent.hold(1, 600)
+    agent.expect("not held", "refused")
+    equal(cloud.owners(), {0, None})
+    cloud.interfaces[0].source_dest_check = True
+    has(b.preflight(), "missing: ", "source/destination check")
+
+
+@test("openstack")
+def neutron_is_found_in_the_catalog(b, cloud):
+    b.agent(endpoint="", region="one").take(1)
+    check(cloud.is_at(0), "it has not moved")
+    has(b.preflight(endpoint="", region="two"), "missing: ", "no network service")
+
+
+@test("gcp-route")
+def tokens_are_renewed_in_time_and_when_revoked(b, cloud):
+    agent = b.agent()
+    agent.expect("not held")
+    cloud.secret, cloud.lifetime = "another", 1
+    agent.take(1)
+    wait_for("tokens", lambda: sum(r.path.endswith("/token") for r in cloud.requests) >= 3, PATIENCE)
+
+
+@test("hetzner")
+def the_file_is_read_anew_and_never_quoted(b, cloud):
+    agent = b.agent(interval=0.1)
+    cloud.write_credentials("# ours\nthe token is " + cloud.secret)
+    agent.expect("unknown", cloud.file + ":2: write")
+    os.unlink(cloud.file)
+    agent.expect("unknown", "cannot read " + cloud.file)
+    cloud.write_credentials('export HCLOUD_TOKEN="%s"\r\n' % cloud.secret)
+    agent.take(1)
+    check(cloud.secret not in str(agent.statuses), "a secret in %s" % agent.statuses)
+
+
+@test("hetzner")
+def an_ipv6_address_moves_its_network(b, cloud):
+    cloud.address = "2001:db8:0:7::/64"
+    b.agent(address="2001:db8:0:7::1").take(1)
+
+
+@test("hetzner")
+def certificates_are_verified(b, cloud):
+    pem = b.folder + "/api.pem"
+    run("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=api", "-addext",
+        "subjectAltName=IP:127.0.0.1", "-keyout", pem + ".key", "-out", pem)
+    cloud.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    cloud.tls.load_cert_chain(pem, pem + ".key")
+    options = {"endpoint": cloud.urls[0].replace("http", "https") + "/v1", "instance": "4200000000"}
+    has(b.preflight(**options), "missing: ", "certificate")
+    equal(cloud.requests, [])
+    b.agent(ca_file=pem, **options).take(1)
+
+
+@test("digitalocean")
+def retry_after_is_obeyed(b, cloud):
+    cloud.error = lambda status: (429, {}, {"Retry-After": "1"})
+    b.fail("throttle", cloud.is_write)
+    b.agent(interval=0.1).hold(1, 600)
+    wait_for("two attempts", lambda: len(cloud.writes()) > 1, PATIENCE)
+    check(cloud.writes()[1].arrived - cloud.writes()[0].arrived >= 1, "too early")
+
+
+@test("digitalocean")
+def success_is_not_believed(b, cloud):
+    dispatch = cloud.dispatch
+    cloud.dispatch = lambda r: (201, cloud.action(1, "completed")) if cloud.is_write(r) else dispatch(r)
+    agent = b.agent(interval=0.1)
+    agent.hold(1, 600)
+    agent.expect("not held", "the move was accepted, but")
+    check(all(status["state"] != "held" for status in agent.statuses), "it was believed")
+
+
+@test("digitalocean", "command")
+def nothing_is_sent_near_the_end_of_a_lease_or_under_an_old_one(b, cloud):
+    agent = b.agent(ttl=600, interval=0.1)
+    agent.hold(5, 290)
+    agent.hold(4, 600)
+    wait_for("some rounds", lambda: len(cloud.requests) > 6, PATIENCE)
+    equal(cloud.writes(), [])
+    agent.take(5)
+
+
+@test("digitalocean", "command")
+def a_call_ends_with_the_lease_and_with_the_agent(b, cloud):
+    b.fail("timeout", cloud.is_write)
+    agent = b.agent()
+    agent.hold(1, 600)
+    call = b.victim()
+    check(cloud.secret not in run("ps", "-eww", "-o", "args"), "a secret in the process list")
+    agent.hold(1, 2)
+    check(call.given_up.wait(2), "the call outlives the lease")
+    cloud.requests.clear()
+    agent.hold(2, 600)
+    call = b.victim()
+    agent.kill()
+    check(call.given_up.wait(10), "the call outlives the agent")
+
+
+@test("digitalocean")
+def who_wakes_up_after_the_lease_does_not_go_on(b, cloud):
+    agent = b.agent(ttl=0.2, interval=0.1)
+    go_on = b.keep_waiting("late answer", cloud.is_api)
+    agent.hold(1, 600)
+    b.victim()
+    agent.process.send_signal(signal.SIGSTOP)
+    agent.hold(1, 0.2)
+    go_on.set()
+    wait_for("the end of the lease", lambda: time.time() > agent.lease.end)
+    agent.process.send_signal(signal.SIGCONT)
+    b.let_look(agent)
+    equal(cloud.writes(), [])
+
+
+@test("digitalocean")
+def a_request_that_is_caught_in_a_partition_is_not_delivered_later(b, cloud):
+    port = cloud.urls[0].rsplit(":", 1)[1]
+    run("nft", "add table ip cut; add chain ip cut in { type filter hook input priority 0; };"
+        "add rule ip cut in tcp dport %s @ih,0,32 0x%s counter drop" % (port, b"POST".hex()))
+    b.callback(run, "nft", "delete table ip cut")
+    agent = b.agent()
+    agent.hold(1, 600)
+    wait_for("a lost packet", lambda: "packets 0 " not in run("nft", "list table ip cut"), PATIENCE, 0.05)
+    agent.release(0)
+    agent.kill()
+    unsent = [line for line in run("ss", "-Htn", "state", "fin-wait-1", "dport", "=", port).splitlines()
+              if int(line.split()[1]) > 1]
+    equal(unsent, [], "what the kernel still tries to send")
+
+
+@test("command")
+def wrong_executables_are_explained(b, cloud):
+    for script, words in [("echo held", "no JSON line"), ("kill -9 $$", "status 137"), ("sleep 60", "timeout"),
+                          ("yes", "timeout"), ("echo $TOKEN is wrong; exit 77", "refused: **** is wrong"),
+                          ("""echo '{"state": "unknown", "reason": "fog"}'""", "fog")]:
+        has(b.preflight(command=["/bin/sh", "-c", script], timeout=0.2 if words == "timeout" else 30), "missing", words)
+    has(b.preflight(command=["/no/such/program"]), "missing: ", "cannot run /no/such/program")
+
+
+@test("azure-ip")
+def the_probe_is_answered_only_under_the_lease(b, cloud):
+    def is_open():
+        with socket.socket() as probe:
+            return probe.connect_ex(("127.0.0.1", 61000)) == 0
+
+    options = {"provider": "azure-probe", "port": 61000}
+    agent = b.agent(**options)
+    with socket.create_server(("", 61000)):
+        has(b.preflight(**options), "missing: ", "in use")
+    has(b.preflight(**options), "ok: ")
+    check(not is_open(), "open without a lease")
+    agent.take(1)
+    equal(ask("127.0.0.1", "GET", "/", port=61000)[0], 200)
+    agent.release()
+    check(not is_open(), "open after the release")
+    agent.take(2)
+    agent.hold(2)
+    wait_for("the port to close with the lease", lambda: not is_open(), agent.ttl, 0.05)
+
+
+def inside(options):
+    seal(options.inside)
+    tests = importlib.import_module("judges").TESTS if options.judges else TESTS
+    chosen = [(function, provider) for function, provider in tests
+              if provider in (options.names or QUICK) or (function.__name__ in options.names and provider in QUICK)]
+    failed = 0
+    for function, provider in chosen:
+        begun = now()
+        try:
+            with Bench(options, provider) as bench:
+                function(bench, bench.cloud)
+            print("ok      %s: %s (%.1f s)" % (provider, function.__name__, now() - begun), flush=True)
+        except Exception:  # a broken test must not hide the others' results
+            failed += 1
+            print("FAILED  %s: %s\n%s" % (provider, function.__name__, traceback.format_exc(-3)), flush=True)
+    print("%d passed, %d failed" % (len(chosen) - failed, failed))
+    return 1 if failed or not chosen else 0
+
+
+def add_options(parser):
+    parser.add_argument("--judges", action="store_true", help="the tests of judges.py instead")
+
+
+if __name__ == "__main__":
+    sys.exit(in_namespaces(options_of(__doc__, add_options), inside))

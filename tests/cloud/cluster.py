@@ -1,0 +1,173 @@
+"""Three failoverds with a service that is an elastic address and a load balancer's probe, and no database. Root."""
+
+import json
+import os
+import shutil
+import signal
+import socket
+import sys
+
+from expect import check, equal, kill_pids, run, wait_for
+from rig import seal
+from standins import DigitalOcean
+from storelab import NETWORK, Store, StoreLab, ask, main_of_lab, options_of
+
+LIMIT = 60
+
+
+class Node(Store):
+    def add_service(self, number):
+        self.number = number
+        with open(self.conf, encoding="ascii") as file:
+            text = file.read().replace("snapshot_size", 'libexec_dir = "%s"  snapshot_size' % self.lab.dir)
+        with open(self.conf, "w", encoding="ascii") as file:
+            file.write('%sservice "front" {\n  ttl = 5s\n%s'
+                       '  elastic_ip { provider = azure-probe  address = "192.0.2.1"  user = "nobody" }\n}\n' %
+                       (text, self.lab.cloud.block(number, "interval = 500ms  timeout = 3s  budget = 3s")))
+
+    def answers_probe(self):
+        with socket.socket() as probe:
+            probe.settimeout(2)
+            return probe.connect_ex((self.address, 61000)) == 0
+
+    def agents(self):
+        return set(map(int, run("pgrep", "-x", "failoverd-cloud", check=False).split())) & set(self.pids())
+
+    def says(self, text, *command):
+        wait_for("%s to say %r" % (command, text), lambda: text in self.ctl(*command, check_status=False), LIMIT, 0.2)
+
+    def service(self):
+        return ask(self.address, "GET", "/v1/status")[2]["services"][0]
+
+
+class CloudLab(StoreLab):
+    def __init__(self, options):
+        seal(options.inside)
+        super().__init__(options, kind=Node)
+        shutil.copy(self.build + "/failoverd-cloud", self.dir)
+        self.cloud = DigitalOcean(self.dir, NETWORK + "1")
+        os.unlink(self.cloud.file)
+        os.environ["DIGITALOCEAN_TOKEN"] = self.cloud.secret
+        for number, node in enumerate(self.stores):
+            node.add_service(number)
+
+    def fail(self, fault, when=lambda request: True):
+        self.cloud.choose_fault = lambda request: fault if when(request) else ""
+
+    def at_rest(self, without=None):
+        """The master, and another node."""
+        nodes = [node for node in self.stores if node is not without]
+
+        def master():
+            service = nodes[0].service()
+            states = {node["node"]: node.get("elastic_ip", {}).get("state") for node in service["nodes"]}
+            holders = [n for n in nodes if n.name == service["holder"] and self.cloud.is_at(n.number)]
+            return all(states[n.name] == ("held" if n in holders else "not held") for n in nodes) and holders
+
+        holder, = wait_for("the address to be with the master", master, LIMIT, 0.1)
+        equal([node.name for node in nodes if node.answers_probe()], [holder.name], "who answers the probe")
+        return holder, next(node for node in nodes if node is not holder)
+
+
+def every_member_tells_where_it_is(lab):
+    master, other = lab.at_rest()
+    other.says("All is well", "status")
+    other.says("elastic IP on %s: held" % master.name, "status")
+    master.says("elastic IP on %s: not held: %s: it is at 42" % (other.name, lab.cloud.address), "why-not", "front")
+
+
+def preflight_finds_a_missing_right(lab):
+    master, other = lab.at_rest()
+    check(json.loads(master.ctl("-o", "json", "preflight", "front"))["ok"], "the master is not ready")
+    lab.fail("refusal", lab.cloud.is_write)
+    other.says("missing  elastic IP %s: refused: HTTP 403" % lab.cloud.address, "preflight", "front")
+    lab.fail("")
+
+
+def a_silent_cloud_moves_nothing_and_a_stranger_is_overruled(lab):
+    master, other = lab.at_rest()
+    epoch, first = master.service()["epoch"], len(lab.cloud.requests)
+    lab.fail("throttle", lambda request: request.node == master.number)
+    other.says("%s cannot tell where the elastic IP of service front is" % master.name, "status")
+    wait_for("twice the budget", lambda: lab.cloud.requests[-1].arrived > lab.cloud.requests[first].arrived + 6, LIMIT)
+    lab.cloud.owner = other.number
+    lab.fail("")
+    equal(lab.at_rest()[0].service()["epoch"], epoch)
+
+
+def a_switchover_waits_for_a_change_that_is_under_way(lab):
+    master, other = lab.at_rest()
+    first = len(lab.cloud.writes())
+    lab.fail("timeout", lambda request: lab.cloud.is_write(request) and request.node == master.number)
+    lab.cloud.owner = None
+    wait_for("a call that hangs", lambda: lab.cloud.writes()[first:], LIMIT)
+    master.ctl("switchover", "front", "--to", other.name)
+    equal(lab.at_rest()[0].name, other.name)
+    lab.fail("")
+    *old, new = lab.cloud.writes()[first:]
+    check(all(call.given_up.wait(LIMIT) and call.given_up_at < new.arrived for call in old), "calls of two overlap")
+
+
+def agents_that_hang_or_die_are_replaced(lab):
+    master, other = lab.at_rest()
+    stopped = master.agents()
+    kill_pids(stopped, signal.SIGSTOP)
+    master.ctl("switchover", "front", "--to", other.name)
+    equal(stopped & master.agents(), set(), "agents that could wake up")
+    equal(lab.at_rest()[0].name, other.name)
+    killed = other.agents()
+    kill_pids(killed)
+    lab.cloud.owner = None
+    wait_for("new agents", lambda: len(other.agents() - killed) == 2 and other.answers_probe(), LIMIT, 0.1)
+    equal(lab.at_rest()[0].name, other.name)
+
+
+def a_restart_of_failoverd_moves_nothing(lab):
+    master, _ = lab.at_rest()
+    writes = len(lab.cloud.writes())
+    master.kill()
+    master.start()
+    wait_for("the probe", master.answers_probe, LIMIT, 0.1)
+    equal((lab.at_rest()[0].name, len(lab.cloud.writes())), (master.name, writes))
+
+
+def a_master_that_reaches_only_the_cloud_leaves_it_alone(lab):
+    master, _ = lab.at_rest()
+    first = len(lab.cloud.writes())
+    peers = [node.address for node in lab.stores if node is not master]
+    for peer in peers:
+        run("ip", "-n", master.name, "route", "add", "blackhole", peer)
+    lab.at_rest(without=master)
+    check(not master.answers_probe(), "two answer the probe")
+    for peer in peers:
+        run("ip", "-n", master.name, "route", "del", "blackhole", peer)
+    lab.at_rest()
+    check(all(call.node != master.number for call in lab.cloud.writes()[first:]), "it has taken it back")
+
+
+def who_cannot_get_it_hands_over_but_only_to_one_who_can(lab):
+    master, other = lab.at_rest()
+    able = next(node for node in lab.stores if node not in (master, other))
+    lab.fail("refusal", lambda r: r.node == other.number or (r.node == master.number and lab.cloud.is_write(r)))
+    first = len(other.log())
+    lab.cloud.owner = None
+    equal(lab.at_rest(without=other)[0].name, able.name)
+    check("192.0.2.1 is held" not in other.log()[first:], "it went to one that does not reach the cloud")
+    able.says("%s could not get the elastic IP" % master.name, "status")
+    lab.fail("")
+
+
+def no_secret_is_shown(lab):
+    shown = run("ps", "-eww", "-o", "args") + "".join(node.log() for node in lab.stores)
+    check("not for ****" in shown and lab.cloud.secret not in shown, "the token is in a log or among arguments")
+    equal(lab.cloud.violations, [])
+
+
+TESTS = [every_member_tells_where_it_is, preflight_finds_a_missing_right,
+         a_silent_cloud_moves_nothing_and_a_stranger_is_overruled, agents_that_hang_or_die_are_replaced,
+         a_restart_of_failoverd_moves_nothing, a_master_that_reaches_only_the_cloud_leaves_it_alone,
+         who_cannot_get_it_hands_over_but_only_to_one_who_can, a_switchover_waits_for_a_change_that_is_under_way,
+         no_secret_is_shown]
+
+if __name__ == "__main__":
+    sys.exit(main_of_lab(options_of(__doc__), TESTS, dependent=True, make=CloudLab))

@@ -1,0 +1,113 @@
+"""Random schedules: the lease goes among three agents, by release, expiry and kill, while the cloud fails a part of all
+calls. Then the faults stop. The names are those of providers. A seed gives the same plan, not the same timing."""
+
+import collections
+import contextlib
+import random
+import resource
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from counterpart import FAULTS, NODES
+from expect import check, wait_for
+from rig import PATIENCE, QUICK, Agent, kind_of, seal
+from storelab import in_namespaces, options_of
+
+TTL = 1.2
+
+
+def keep_lease(agent, epoch, what, condition):
+    wait_for(what, lambda: agent.hold(epoch) or condition(), PATIENCE, 0.05)
+
+
+def play_term(cloud, agent, epoch, plan):
+    """It ends after a number of the holder's calls, so that it hits all stages of a move on a machine of any speed."""
+    first, calls = len(cloud.requests), plan.randint(1, 14)
+    keep_lease(agent, epoch, "calls of the holder",
+               lambda: agent.has_address() or sum(r.node == agent.node for r in cloud.requests[first:]) >= calls)
+    end = plan.choice(["release", "release", "expiry", "kill"])
+    if end == "release":
+        agent.release(plan.choice([0, 0.3, 1.2]))
+    elif end == "kill":
+        agent.kill()
+    time.sleep(max(0, agent.lease.end - time.time()))
+
+
+def play(cloud, start, seed):
+    """Returns the leases."""
+    plan, dice = random.Random(seed), random.Random(-seed)
+    faults, rate, leases = plan.sample(FAULTS, plan.randint(1, 5)), plan.uniform(0.1, 0.6), []
+    cloud.choose_fault = lambda r: dice.choice(faults) if dice.random() < rate / (1 if cloud.is_write(r) else 3) else ""
+    cloud.delay = lambda request: time.sleep(dice.uniform(0, 2 * TTL))
+    agents = [start(node) for node in NODES]
+    for epoch in range(1, plan.randint(3, 5)):
+        agent = plan.choice(agents)
+        play_term(cloud, agent, epoch, plan)
+        leases.append(agent.lease)
+        if agent.process.returncode is not None:
+            agents[agent.node] = start(agent.node)
+    cloud.choose_fault = lambda request: ""
+    last, under_way = plan.choice(agents), list(cloud.threads)
+    keep_lease(last, 9, "the address to be with the holder, and all to know",
+               lambda: not any(thread.is_alive() for thread in under_way) and last.has_address()
+               and all(a is last or a.statuses[-1]["state"] == "not held" for a in agents) and cloud.is_at(last.node))
+    return leases + [last.lease]
+
+
+def judge(cloud, leases):
+    def lease_of(request):
+        found = [lease for lease in leases if lease.node == request.node and lease.begin <= request.arrived <= lease.end]
+        check(found, "%s came outside of %s" % (request, leases))
+        return found[-1]
+
+    counts = collections.Counter(calls=len(cloud.requests), faults=sum(bool(r.fault) for r in cloud.requests),
+                                 changes=len([lease_of(request) for request in cloud.writes()]), late=0, undone=0)
+    last_epoch = 0
+    for request, done, before in cloud.moves:
+        lease = lease_of(request)
+        counts["late"] += done > lease.end
+        counts["undone"] += lease.epoch < last_epoch and before != {None}
+        last_epoch = lease.epoch
+    check(not (cloud.is_conditional and counts["undone"]), "a late call has undone the move of a later master")
+    return counts
+
+
+def run_schedule(options, kind, seed):
+    try:
+        with kind(options.inside) as cloud, contextlib.ExitStack() as stack:
+            def start(node):
+                return stack.enter_context(Agent(options.build, cloud, node, TTL, timeout=cloud.timeout, interval=1.5,
+                                                 release=seed % 3 == 0))
+            return {"passed": 1, **judge(cloud, play(cloud, start, seed))}
+    except (AssertionError, OSError) as problem:
+        print("FAILED  %s, seed %d: %s" % (kind.provider, seed, problem), flush=True)
+        return {"failed": 1}
+
+
+def inside(options):
+    seal(options.inside)
+    resource.setrlimit(resource.RLIMIT_NOFILE, 2 * resource.getrlimit(resource.RLIMIT_NOFILE)[1:])
+    kinds, total = [kind_of(name) for name in options.names or QUICK], collections.Counter()
+    seeds = range(options.seed, options.seed + options.schedules)
+    with ThreadPoolExecutor(options.jobs) as pool:
+        for kind, runs in [(k, [pool.submit(run_schedule, options, k, seed) for seed in seeds]) for k in kinds]:
+            counts = collections.Counter()
+            for one in runs:
+                counts.update(one.result())
+            total.update(counts)
+            print("%-15s" % kind.provider, "%(passed)d schedules, %(calls)d calls, %(faults)d faults; %(changes)d "
+                  "changes, all sent under the lease; the cloud carried out %(late)d after its end, and %(undone)d "
+                  "of these undid a later move" % counts, flush=True)
+    print("%(passed)d passed, %(failed)d failed" % total)
+    return 1 if total["failed"] or not total["faults"] else 0
+
+
+def add_options(parser):
+    parser.add_argument("--schedules", type=int, default=200)
+    parser.add_argument("--seed", type=int, default=1, help="the first one")
+    parser.add_argument("--jobs", type=int, default=20)
+
+
+if __name__ == "__main__":
+    sys.exit(in_namespaces(options_of(__doc__, add_options), inside))
