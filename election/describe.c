@@ -334,6 +334,10 @@ void describe_effect(const struct node_effect *effect, const struct describe_nam
                 say(&t, "hold %s under lease %" PRIu64, service_name(names, effect->service),
                     effect->epoch);
                 break;
+        case NODE_SYNC:
+                say(&t, "commits of %s are to wait for %u of the set %#x", service_name(names, effect->service),
+                    effect->sync.number, effect->sync.standbys);
+                break;
         case NODE_LET_GO:
                 say(&t, "let go of %s, lease %" PRIu64, service_name(names, effect->service),
                     effect->epoch);

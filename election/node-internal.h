@@ -61,6 +61,9 @@ struct node_service {
         struct node_holder holder;
         struct node_database_status status;
         struct instant status_at; /* it came */
+        struct instant sync_order_at; /* the database is told again then, unless it has answered */
+        bool has_campaigned; /* since the last grant to anybody */
+        struct trail trail;
         bool addresses;
         char why_apart[FAILOVER_REASON_SIZE]; /* how the last attempt failed to start the database, or to make it follow */
         char address_problem[FAILOVER_REASON_SIZE]; /* why this node cannot have them; empty: it can */
@@ -455,6 +458,13 @@ bool node_service_has(const struct failover_config *c, node_id node);
 void node_history_look(struct node *n);
 struct instant node_history_deadline(const struct node *n);
 void node_history_done(struct node *n);
+
+/* node-sync.c */
+void node_sync_write(struct node *n, const struct node_service *s, struct sync_record record);
+/* Into the view; @key is all zero if the store has none. */
+void node_sync_read(struct node *n, size_t service, const struct store_view *key);
+/* Tells the database what the record says, until it has answered. */
+void node_sync_order(struct node *n, size_t service);
 
 /* node-order.c */
 

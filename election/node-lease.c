@@ -160,6 +160,8 @@ static void granted(struct node *n, size_t service, const struct store_result *r
         struct node_holder *h = &n->services[service].holder;
         const struct node_stamp *stamped;
 
+        n->services[service].view.is_in_turn = n->services[service].has_campaigned;
+        n->services[service].has_campaigned = false;
         note_news(n, NODE_NOTE_LEASE_GRANTED, service, r->epoch, r->origin.node);
         if (r->origin.node != n->config.self || r->origin.incarnation != n->config.incarnation)
                 return;
@@ -292,7 +294,7 @@ void node_lease_applied(struct node *n, const struct store_result *result)
 void node_lease_restored(struct node *n)
 {
         for (size_t i = 0; i < n->config.n_services; i++)
-                n->services[i].looked_at = false;
+                n->services[i].looked_at = n->services[i].has_campaigned = false;
 }
 
 /* Members of earlier versions, which need not have this service, could not read more. */

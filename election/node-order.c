@@ -46,11 +46,13 @@ void node_order_read_all(struct node *n)
         for (size_t i = 0; i < n->config.n_services; i++) {
                 struct node_service *s = &n->services[i];
                 struct store_view order = system_key(n, SERVICE_KEY_ORDER, s);
+                struct store_view sync = system_key(n, SERVICE_KEY_SYNC, s);
 
                 s->view.order = (struct failover_order){ 0 };
                 if (service_order_parse(order.value, &s->view.order))
                         s->view.order.id = order.modified;
                 s->view.paused = system_key(n, SERVICE_KEY_PAUSED, s).value != NULL;
+                node_sync_read(n, i, &sync);
                 s->looked_at = false;
         }
 }

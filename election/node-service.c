@@ -77,7 +77,9 @@ static void own_report(struct node *n, struct node_service *s)
                 .priority = s->config.failover.priority
         };
         r->n_errant = failover_errant(s->failover, &errant);
-        r->frozen = r->round != 0 && r->round == s->view.freed;
+        r->frozen = r->round != 0 && r->round == s->view.freed && !(d->has_more && sync_exists(&s->view.sync));
+        memcpy(r->site, s->config.failover.site, sizeof(r->site));
+        memcpy(r->escape, d->escape, sizeof(r->escape));
         /* Whoever is no master has closed it, or does so now: an old answer is no reason for an alarm elsewhere. */
         if ((r->state == FAILOVER_STANDBY || r->state == FAILOVER_CANDIDATE) && is_outdated(n, s))
                 r->writable = false;
@@ -127,6 +129,7 @@ void node_service_refresh(struct node *n, size_t service)
         v->lease = node_lease_state(n, service);
         v->valid_until = s->holder.valid_until;
         v->demote_at = s->holder.demote_at;
+        v->sync_answer = s->status.sync;
         v->has_address_problem = s->address_problem[0] != '\0';
         v->unaddressed = v->has_address_problem && !s->addresses;
         if (l) {
@@ -207,6 +210,7 @@ static void run_step(struct node *n, size_t service, const struct failover_effec
 
         e->service = service;
         e->epoch = s->view.epoch;
+        e->sync = sync_order_for(&s->view.sync, n->config.self);
         e->run = (struct node_run){ .id = f->id,
                                     .step = f->step,
                                     .deadline = f->deadline,
@@ -264,6 +268,7 @@ static bool carry_out(struct node *n, size_t service, const struct failover_effe
 
         switch (f->type) {
         case FAILOVER_CAMPAIGN:
+                s->has_campaigned = true;
                 node_lease_campaign(n, service);
                 return false;
         case FAILOVER_RELEASE:
@@ -281,6 +286,9 @@ static bool carry_out(struct node *n, size_t service, const struct failover_effe
         }
         case FAILOVER_REPORT:
                 return true;
+        case FAILOVER_RECORD:
+                node_sync_write(n, s, f->record);
+                return false;
         case FAILOVER_END_ORDER:
                 node_order_ended(n, s, f);
                 note_text(n, service, f);
@@ -308,6 +316,7 @@ void node_service_event(struct node *n, size_t service, const struct failover_ev
         struct failover_effects effects;
         bool report = false;
 
+        node_order_read_all(n);
         node_service_refresh(n, service);
         look_for_intruder(n, service, n->config.self);
         failover_step(s->failover, event, &s->view, &effects);
@@ -344,8 +353,10 @@ void node_service_look(struct node *n)
                         s->looked_at = true;
                         continue;
                 }
-                if (n->current)
+                if (n->current) {
+                        node_sync_order(n, i);
                         look(n, i);
+                }
                 if (instant_reached(s->report_at, n->now))
                         send_report(n, i);
         }
@@ -368,6 +379,8 @@ void node_service_reported(struct node *n, node_id from, size_t service,
 
         s->view.reports[from] = *report;
         s->view.reports[from].heard = n->now;
+        if (from == s->view.holder && report->writable)
+                trail_add(&s->trail, report->position.lsn, n->now);
         s->looked_at = false;
         node_service_refresh(n, service);
         look_for_intruder(n, service, from);
@@ -380,7 +393,7 @@ static bool differs(const struct node_database_status *a, const struct node_data
                a->writable != b->writable || a->streaming != b->streaming ||
                a->frozen != b->frozen || a->clean != b->clean || a->outdated != b->outdated ||
                a->disk != b->disk || a->unsure != b->unsure || a->upstream != b->upstream ||
-               !position_is_on_line(&a->position, &b->position);
+               a->has_more != b->has_more || !position_is_on_line(&a->position, &b->position);
 }
 
 static void got_status(struct node *n, size_t service, const struct node_database_status *status)
@@ -390,6 +403,8 @@ static void got_status(struct node *n, size_t service, const struct node_databas
 
         s->status = *status;
         s->status_at = n->now;
+        if (n->config.self == s->view.holder && status->writable)
+                trail_add(&s->trail, status->position.lsn, n->now);
         s->looked_at = false;
         if (changed && s->failover)
                 send_report(n, service);
@@ -616,6 +631,7 @@ void node_service_configure(struct node *n, const struct node_service_config *se
                 c->max_loss = next->max_loss;
                 c->max_lost_transactions = next->max_lost_transactions;
                 c->priority = next->priority;
+                c->sync = next->sync;
                 s->looked_at = false;
                 if (s->failover)
                         failover_configure(s->failover, c);
@@ -659,6 +675,8 @@ void node_service_view(const struct node *n, size_t service, struct instant now,
                 .paused = s->view.paused,
                 .addresses = s->addresses,
                 .order = s->view.order,
+                .sync = s->view.sync,
+                .trail = &s->trail,
         };
         ret->holds = ret->lease == FAILOVER_LEASE_OURS && !instant_reached(ret->valid_until, now);
         if (s->failover)

@@ -14,6 +14,7 @@
 #include "election/base/names.h"
 #include "election/base/time.h"
 #include "election/failover/failover.h"
+#include "election/failover/trail.h"
 #include "election/gossip/gossip.h"
 #include "election/history.h"
 #include "election/members.h"
@@ -108,6 +109,9 @@ struct node_database_status {
         enum failover_disk disk;
         struct failover_position position;
         node_id upstream;
+        bool has_more; /* on its disk than the position says, perhaps: it has not read all since its start */
+        struct sync_answer sync;
+        char escape[FAILOVER_REASON_SIZE];
         char reason[FAILOVER_REASON_SIZE];
 };
 
@@ -209,6 +213,7 @@ enum node_effect_type {
         NODE_LET_GO, /* the lease of @service, @epoch is over and all is closed: disarm */
         NODE_RUN, /* step @run of @service under @epoch */
         NODE_CANCEL, /* step @id of @service is no longer wanted */
+        NODE_SYNC, /* the database of @service is to follow @sync, which each NODE_RUN has, too */
         NODE_WOKEN, /* @watchers of the store have something to take */
         NODE_MEMBERS, /* node_members() or node_contacts() has changed; also in the first step */
         /*
@@ -301,6 +306,7 @@ struct node_effect {
         uint64_t id;
         struct node_hold hold;
         struct node_run run;
+        struct sync_order sync;
         const uint64_t *watchers;
         size_t n_watchers;
         struct node_note note;
@@ -380,6 +386,8 @@ struct node_service_view {
         bool addresses; /* in place here, and reached by clients */
         char stays[FAILOVER_REASON_SIZE]; /* why the last drain has left it here, or empty */
         struct failover_order order;
+        struct sync_record sync;
+        const struct trail *trail; /* of the master; valid until the next step */
         struct failover_report reports[MEMBERS_MAX + 1];
         bool intruders[MEMBERS_MAX + 1]; /* whose databases accept writes without the lease */
 };

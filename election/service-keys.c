@@ -13,6 +13,7 @@ void service_key_path(enum service_key key, const char *service, char ret[static
                 [SERVICE_KEY_ORDER] = "order",
                 [SERVICE_KEY_RESULT] = "result",
                 [SERVICE_KEY_PAUSED] = "paused",
+                [SERVICE_KEY_SYNC] = "sync",
                 [SERVICE_KEY_HISTORY] = "history",
         };
 
@@ -79,5 +80,25 @@ bool service_change_parse(const char *value, struct service_change *ret)
                 return false;
         change.text = value + n;
         *ret = change;
+        return true;
+}
+
+void service_sync_print(const struct sync_record *record, char ret[static SERVICE_KEY_VALUE_SIZE])
+{
+        (void)snprintf(ret, SERVICE_KEY_VALUE_SIZE, "%" PRIu64 " %u %u %u %" PRIu64 " %u %u %" PRIu64, record->epoch,
+                       record->master, record->members, record->copies, record->floor, record->order.standbys,
+                       record->order.number, record->since);
+}
+
+bool service_sync_parse(const char *value, struct sync_record *ret)
+{
+        struct sync_record r = { 0 };
+
+        if (!value ||
+            sscanf(value, "%" SCNu64 " %" SCNu8 " %" SCNu16 " %u %" SCNu64 " %" SCNu16 " %u %" SCNu64, &r.epoch,
+                   &r.master, &r.members, &r.copies, &r.floor, &r.order.standbys, &r.order.number, &r.since) != 8 ||
+            r.master > MEMBERS_MAX || !node_set_has(r.members, r.master))
+                return false;
+        *ret = r;
         return true;
 }

@@ -5,6 +5,8 @@
  *      order/SERVICE           TYPE EPOCH TARGET               switchover or failover; a target of 0 is the best node
  *      result/SERVICE          EPOCH ok|failed TEXT            how the last order ended
  *      paused/SERVICE          1                               only while the service is paused
+ *      sync/SERVICE            EPOCH MASTER MEMBERS COPIES FLOOR STANDBYS NUMBER SINCE
+ *                                                              struct sync_record; sets have a bit for each node
  *      history/SERVICE/NUMBER  EPOCH NODE WALL TOOK TEXT       a change of master; times in microseconds
  */
 #pragma once
@@ -25,6 +27,7 @@ enum service_key {
         SERVICE_KEY_ORDER,
         SERVICE_KEY_RESULT,
         SERVICE_KEY_PAUSED,
+        SERVICE_KEY_SYNC,
         SERVICE_KEY_HISTORY, /* a directory */
 };
 
@@ -49,8 +52,10 @@ struct service_change {
 void service_order_print(const struct failover_order *order, char ret[static SERVICE_KEY_VALUE_SIZE]);
 void service_result_print(const struct service_result *result, char ret[static SERVICE_KEY_VALUE_SIZE]);
 void service_change_print(const struct service_change *change, char ret[static SERVICE_KEY_VALUE_SIZE]);
+void service_sync_print(const struct sync_record *record, char ret[static SERVICE_KEY_VALUE_SIZE]);
 
 /* False if @value, which may be NULL, is none. An order's id is not part of it. */
 bool service_order_parse(const char *value, struct failover_order *ret);
 bool service_result_parse(const char *value, struct service_result *ret);
 bool service_change_parse(const char *value, struct service_change *ret);
+bool service_sync_parse(const char *value, struct sync_record *ret);

@@ -181,6 +181,7 @@ static void carry_out(struct engine *e, const struct node_effect *effect)
                 break;
         case NODE_HOLD:
         case NODE_LET_GO:
+        case NODE_SYNC:
         case NODE_RUN:
         case NODE_CANCEL:
                 hands_tell(e->link, e->conf, effect);

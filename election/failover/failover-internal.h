@@ -94,6 +94,25 @@ struct failover_errant {
         char text[FAILOVER_REASON_SIZE];
 };
 
+/* What a master has seen of a standby; see standbys.c. */
+struct failover_standby {
+        struct instant until; /* it is counted on */
+        bool keeps_up;
+        uint64_t lsn; /* where it last went on to, */
+        uint64_t goal; /* and where the master was then */
+};
+
+/* See sync.c. */
+struct failover_sync {
+        uint64_t campaign_lsn; /* with which this node asked for the lease */
+        uint64_t new_epoch; /* the mastership that this process has begun, until a standby follows */
+        uint64_t doubted; /* the version of the record at which the last standby was lost; or 0 */
+        uint64_t written_over; /* the version that the last write replaces */
+        struct instant written_at;
+        bool is_watching;
+        struct failover_standby standbys[MEMBERS_MAX + 1]; /* by node */
+};
+
 struct failover {
         struct failover_config config;
         enum failover_state state;
@@ -129,6 +148,7 @@ struct failover {
         struct instant began; /* of the role change that is under way */
         char why[FAILOVER_REASON_SIZE]; /* it is in its state */
         char cause[FAILOVER_REASON_SIZE]; /* of the role change that is under way */
+        struct failover_sync sync;
 
         /* The database while the service is not ours; see care.c. */
         uint64_t care_step; /* id of the running step, or 0 */
@@ -197,6 +217,30 @@ void care_bootstrap(struct failover *f, const struct failover_view *v, enum fail
 
 void care_run(struct failover *f, const struct failover_view *v, enum failover_step step, usec_t limit, node_id peer);
 
+/* sync.c */
+enum sync_claim {
+        CLAIM_RECORDED, /* or there is nothing to record: the promotion may begin */
+        CLAIM_PENDING,
+        CLAIM_VOID, /* commits may have been acknowledged since this node was found to have all */
+};
+void sync_campaign(struct failover *f, const struct failover_view *v);
+/* The lease is ours: the record has to name this node before its database opens. */
+enum sync_claim sync_claim(struct failover *f, const struct failover_view *v);
+void sync_look(struct failover *f, const struct failover_view *v);
+
+/* standbys.c */
+node_set standbys_all(const struct failover *f);
+void standbys_watch(struct failover *f, const struct failover_view *v);
+struct sync_order standbys_choose(const struct failover *f, const struct failover_view *v);
+/* So many of @among that any @number of them, which is not 0, are where the policy wants a commit. */
+node_set standbys_by_site(const struct failover *f, const struct failover_view *v, node_set among, unsigned number);
+/* How many of @among follow this node and have reached @lsn. */
+unsigned standbys_count_at(const struct failover *f, const struct failover_view *v, node_set among, uint64_t lsn);
+
+/* quorum.c: whether @node has every acknowledged commit. There is a record. */
+bool quorum_admits(const struct failover_config *c, const struct failover_view *v, node_id node,
+                   char ret_why_not[static FAILOVER_REASON_SIZE]);
+
 /* errant.c */
 void errant_look(struct failover *f, const struct failover_view *v);
 
@@ -235,6 +279,8 @@ bool target_find(const struct failover *f, const struct failover_view *v, node_i
                  char ret_why_not[static FAILOVER_REASON_SIZE]);
 
 /* rank.c */
+/* As failover_rank(), for a hand-over: that gives its target everything, synchronous standby or not. */
+unsigned rank_targets(const struct failover_config *c, const struct failover_view *v, struct failover_verdict *ret);
 bool rank_finds_other(const struct failover *f, const struct failover_view *v, node_id *ret);
 bool rank_is_fresh(const struct failover_config *c, const struct failover_view *v, node_id node);
 /*

@@ -15,6 +15,7 @@
 #include "election/base/names.h"
 #include "election/base/time.h"
 #include "election/failover/position.h"
+#include "election/failover/sync.h"
 
 enum {
         FAILOVER_REASON_SIZE = 160, /* bytes of a reason as text, with the final NUL */
@@ -171,6 +172,9 @@ struct failover_view {
         struct instant demote_at; /* OURS: closing begins here at the latest */
         bool has_address_problem; /* the hands know what is wrong with the addresses here, and try again; perhaps: */
         bool unaddressed; /* clients do not reach this node at them */
+        bool is_in_turn; /* OURS: nobody has had the lease since this process asked for it */
+        struct sync_record sync;
+        struct sync_answer sync_answer; /* of the database here */
         bool paused;
         enum failover_drain drain; /* of this node */
         uint64_t drain_id; /* tells it from the one before */
@@ -204,6 +208,7 @@ enum failover_effect_type {
         FAILOVER_RUN, /* a step: @step, @id, @deadline, @mode, @bootstrap, @peer */
         FAILOVER_CANCEL, /* step @id is no longer wanted */
         FAILOVER_REPORT, /* tell the others about us at once */
+        FAILOVER_RECORD, /* @record replaces the version that it names; one without members removes it */
         FAILOVER_END_ORDER, /* the operator's order is done or refused: @text says which */
         FAILOVER_RESTARTED, /* the restart that was ordered here has ended: @ok, @took without the database, @text */
         FAILOVER_HISTORY, /* a change of master is complete: @text is why, @took how long */
@@ -222,6 +227,7 @@ struct failover_effect {
         node_id peer;
         enum failover_state from;
         enum failover_state to;
+        struct sync_record record;
         usec_t took;
         bool ok;
         char text[FAILOVER_REASON_SIZE];
@@ -246,6 +252,8 @@ struct failover_config {
         bool upgrade_restart; /* a database whose programs were replaced is restarted by itself */
         uint64_t max_loss; /* bytes */
         uint64_t max_lost_transactions; /* instead, where they have names */
+        struct sync_policy sync;
+        char site[NAME_SIZE];
         uint32_t priority;
         usec_t health_interval; /* between two looks at the database, by which its position is known */
         usec_t ttl;

@@ -50,6 +50,7 @@ static void campaign(struct failover *f, const struct failover_view *v)
         else
                 set_cause(f, "%s released the lease", last);
         f->began = v->freed_at.usec ? v->freed_at : v->now;
+        sync_campaign(f, v);
         failover_add(f, FAILOVER_CAMPAIGN);
         set_deadline(f, v, f->config.ttl / 2);
 }
@@ -425,6 +426,21 @@ bool failover_is_closed(const struct failover *f)
                f->state == FAILOVER_CAMPAIGNING || f->state == FAILOVER_RELEASING;
 }
 
+static bool look_at_grant(struct failover *f, const struct failover_view *v)
+{
+        if (!master_rule_for(f->state, MASTER_LEASE_OURS))
+                return false;
+        switch (sync_claim(f, v)) {
+        case CLAIM_RECORDED:
+                return happen(f, v, MASTER_LEASE_OURS, "");
+        case CLAIM_VOID:
+                return happen(f, v, MASTER_LEASE_EARLIER, "another master may have acknowledged commits meanwhile");
+        case CLAIM_PENDING:
+                break;
+        }
+        return false;
+}
+
 static bool look_at_lease(struct failover *f, const struct failover_view *v)
 {
         bool ours = v->lease == FAILOVER_LEASE_OURS && !instant_reached(v->demote_at, v->now);
@@ -434,7 +450,7 @@ static bool look_at_lease(struct failover *f, const struct failover_view *v)
                 return !ours && happen(f, v, MASTER_LEASE_ENDED, "");
         }
         if (ours)
-                return happen(f, v, MASTER_LEASE_OURS, "");
+                return look_at_grant(f, v);
         switch (v->lease) {
         case FAILOVER_LEASE_FREE:
                 if (f->state == FAILOVER_STANDBY && !candidate_may_run(f, v))
@@ -873,6 +889,7 @@ static void look(struct failover *f, const struct failover_view *v)
                 i = moved ? 0 : i + 1;
         }
         errant_look(f, v);
+        sync_look(f, v);
         if (f->state == FAILOVER_STANDBY || f->state == FAILOVER_CANDIDATE)
                 care_look(f, v);
 }

@@ -63,7 +63,8 @@ static bool data_fit(const struct failover_config *c, const struct failover_view
         case POSITION_AHEAD:
                 return true;
         case POSITION_BEHIND:
-                return forced || loss_fits(c, v, loss, ret);
+                /* With a record, what is missing may never have been acknowledged: the quorum decides. */
+                return forced || v->sync.copies > 0 || loss_fits(c, v, loss, ret);
         case POSITION_DIVERGED:
                 if (forced || position_order(&r->position, &v->recorded) > 0)
                         return true;
@@ -112,6 +113,18 @@ static bool fit(const struct failover_config *c, const struct failover_view *v,
         return database_fit(v, r, ret) && data_fit(c, v, r, ret);
 }
 
+static bool has_all_commits(const struct failover_config *c, const struct failover_view *v,
+                            struct failover_verdict *ret)
+{
+        return !c->has_database || !sync_exists(&v->sync) || is_forced(v, ret->node) || v->reserved_for == ret->node ||
+               quorum_admits(c, v, ret->node, ret->reason);
+}
+
+static bool is_at_masters_site(const struct failover_view *v, node_id node)
+{
+        return v->reports[node].site[0] != '\0' && strcmp(v->reports[node].site, v->reports[v->holder].site) == 0;
+}
+
 bool rank_is_unhealthy(const struct failover_config *c, const struct failover_view *v, node_id node)
 {
         const struct failover_report *r = &v->reports[node];
@@ -141,6 +154,8 @@ static bool goes_before(const struct failover_config *c, const struct failover_v
                 return order > 0;
         if (ra->priority != rb->priority)
                 return ra->priority > rb->priority;
+        if (is_at_masters_site(v, a->node) != is_at_masters_site(v, b->node))
+                return is_at_masters_site(v, a->node);
         return a->node < b->node;
 }
 
@@ -162,6 +177,8 @@ static void describe_place(const struct failover_config *c, const struct failove
                 (void)reject(ret, "fit, but on an older timeline than the best");
         else if (relation == POSITION_BEHIND)
                 (void)reject(ret, "fit, but %s behind the best", text);
+        else if (is_at_masters_site(v, best->node) && !is_at_masters_site(v, ret->node))
+                (void)reject(ret, "fit, but at another site than the master");
         else
                 (void)reject(ret, "fit, but the best is preferred by priority or name");
 }
@@ -180,8 +197,8 @@ static void add_doubt(const struct failover_config *c, const struct failover_vie
                 (void)snprintf(ret->reason + n, sizeof(ret->reason) - n, ", but %s", r->reason);
 }
 
-unsigned failover_rank(const struct failover_config *c, const struct failover_view *view,
-                       struct failover_verdict *ret)
+static unsigned rank(const struct failover_config *c, const struct failover_view *view, bool is_planned,
+                     struct failover_verdict *ret)
 {
         unsigned n = 0;
 
@@ -189,7 +206,7 @@ unsigned failover_rank(const struct failover_config *c, const struct failover_vi
                 struct failover_verdict verdict = { .node = c->members[i] };
                 unsigned at = n;
 
-                verdict.eligible = fit(c, view, &verdict);
+                verdict.eligible = fit(c, view, &verdict) && (is_planned || has_all_commits(c, view, &verdict));
                 for (; at > 0 && goes_before(c, view, &verdict, &ret[at - 1]); at--)
                         ret[at] = ret[at - 1];
                 ret[at] = verdict;
@@ -201,6 +218,17 @@ unsigned failover_rank(const struct failover_config *c, const struct failover_vi
                 add_doubt(c, view, &ret[i]);
         }
         return n;
+}
+
+unsigned failover_rank(const struct failover_config *c, const struct failover_view *view,
+                       struct failover_verdict *ret)
+{
+        return rank(c, view, false, ret);
+}
+
+unsigned rank_targets(const struct failover_config *c, const struct failover_view *v, struct failover_verdict *ret)
+{
+        return rank(c, v, true, ret);
 }
 
 bool rank_finds_other(const struct failover *f, const struct failover_view *v, node_id *ret)

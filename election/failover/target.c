@@ -48,7 +48,7 @@ bool target_is_fit(const struct failover *f, const struct failover_view *v, node
                    char ret_why_not[static FAILOVER_REASON_SIZE])
 {
         struct failover_verdict verdicts[MEMBERS_MAX];
-        unsigned n = failover_rank(&f->config, v, verdicts);
+        unsigned n = rank_targets(&f->config, v, verdicts);
 
         for (unsigned i = 0; i < n; i++) {
                 if (verdicts[i].node == target)
@@ -62,7 +62,7 @@ bool target_find(const struct failover *f, const struct failover_view *v, node_i
                  char ret_why_not[static FAILOVER_REASON_SIZE])
 {
         struct failover_verdict verdicts[MEMBERS_MAX];
-        unsigned n = failover_rank(&f->config, v, verdicts);
+        unsigned n = rank_targets(&f->config, v, verdicts);
         char why_not[FAILOVER_REASON_SIZE];
         bool has_other = false;
 

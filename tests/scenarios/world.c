@@ -187,6 +187,7 @@ static void carry_out(struct world *w, struct machine *m, const struct node_effe
                 return;
         case NODE_HOLD:
         case NODE_LET_GO:
+        case NODE_SYNC:
         case NODE_RUN:
         case NODE_CANCEL:
                 world_plan(w, TALK_DELAY, m, hands_hear)->effect = *e;

@@ -130,7 +130,7 @@ void check_promotion(struct sim *s, struct machine *m, size_t service)
         struct handover *h = &s->handovers[service];
         uint64_t lsn = m->hands[service].database.lsn;
 
-        if (s->calm_since != 0 && !check_clock_lies(s))
+        if (s->calm_since != 0 && !check_clock_lies(s) && s->plan.sync.mode == SYNC_ASYNC)
                 check_choice(s, m, service);
         if (h->to == m->id && lsn < h->lsn)
                 sim_fail(s, "the hand-over of %s to %s lost %" PRIu64 " bytes",

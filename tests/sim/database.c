@@ -74,6 +74,7 @@ void database_status(const struct sim *s, const struct machine *m, size_t servic
                 .clean = !d->running && d->clean,
                 .position = { .system_id = d->system_id, .timeline = d->timeline, .lsn = d->lsn },
                 .upstream = d->streaming ? d->upstream : NODE_NOBODY,
+                .sync = d->answer,
         };
         name_transactions(s, service, d, &ret->position.gtids);
         if (!s->plan.has_database) {
@@ -180,6 +181,8 @@ void database_tick(struct sim *s, struct occurrence *o)
                                 take_writes(s, sim_machine(s, (node_id)i), k);
                                 follow(s, sim_machine(s, (node_id)i), k);
                         }
+        for (size_t k = 0; k < s->plan.n_services; k++)
+                commits_acknowledge(s, k);
         queue_plan_again(&s->queue, o, s->now + TICK);
 }
 
@@ -359,6 +362,7 @@ static const char *promote(struct sim *s, struct machine *m, size_t service)
         if (!d->running || d->hung || d->recovering)
                 return "the database does not run";
         check_promotion(s, m, service);
+        commits_open(s, m, service);
         if (!d->primary || d->guarded)
                 new_timeline(s, service, d);
         run_as(d, true);
@@ -366,12 +370,15 @@ static const char *promote(struct sim *s, struct machine *m, size_t service)
         return NULL;
 }
 
-static const char *restart(struct sim *s, size_t service, struct database *d)
+static const char *restart(struct sim *s, struct machine *m, size_t service)
 {
+        struct database *d = database_of(m, service);
+
         if (!d->exists || !d->primary)
                 return "there is no primary to start";
         if (d->running && d->recovering)
                 return "the database recovers";
+        commits_open(s, m, service);
         if (d->guarded)
                 new_timeline(s, service, d);
         run_as(d, true);
@@ -462,7 +469,7 @@ const char *database_step(struct sim *s, struct machine *m, size_t service,
         case FAILOVER_STEP_DEMOTE:
                 return demote(s, m, service, step->run.mode);
         case FAILOVER_STEP_RESTART:
-                return restart(s, service, d);
+                return restart(s, m, service);
         case FAILOVER_STEP_START:
                 return start_standby(s, m, service);
         case FAILOVER_STEP_FREEZE:

@@ -312,6 +312,7 @@ static void carry_out_one(struct sim *s, struct machine *m, const struct node_ef
         case NODE_LET_GO:
                 hands_let_go(s, m, e);
                 return;
+        case NODE_SYNC:
         case NODE_RUN:
                 hands_run(s, m, e);
                 return;

@@ -390,6 +390,7 @@ static void order_failover(struct sim *s, struct machine *m)
 {
         size_t service = some_service(s);
 
+        s->is_forced[service] = true;
         client_order(s, m, NODE_ORDER_FAILOVER, service, some_target(s));
 }
 

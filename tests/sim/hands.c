@@ -588,6 +588,7 @@ static void take_run(struct sim *s, struct machine *m, const struct node_effect 
                 return;
         }
         h->epoch_seen = e->epoch;
+        h->database.ordered = e->sync;
         begin_step(s, m, e->service, step);
 }
 
@@ -618,6 +619,9 @@ static void executor_hears(struct sim *s, struct occurrence *o)
                 return;
         case NODE_RUN:
                 take_run(s, m, e, o->number);
+                return;
+        case NODE_SYNC:
+                commits_order(s, m, e);
                 return;
         case NODE_CANCEL:
                 take_cancel(s, m, e, o->number);

@@ -76,7 +76,8 @@ static bool service_is_whole(struct sim *s, size_t service)
                                         s->services[service].name, sim_node_name(s, (node_id)i),
                                         sim_node_name(s, master));
         }
-        return true;
+        return commits_are_protected(s, service) ||
+               wait_for(s, "commits of %s are not protected", s->services[service].name);
 }
 
 static bool stores_are_equal(struct sim *s)

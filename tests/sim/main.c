@@ -47,6 +47,7 @@ struct arguments {
         unsigned jobs;
         uint64_t changes; /* of the members that must be carried out; 0: as the seeds draw */
         bool one;
+        bool sync;
         bool verbose;
         bool keep_going;
         bool self_test;
@@ -79,7 +80,7 @@ static void work(struct shared *sh, unsigned worker, const struct arguments *a)
                (seed = atomic_fetch_add(&sh->seed_next, 1)) <= a->seed_last) {
                 struct sim_options options = { .seed = seed,
                                                .length = a->length,
-                                               .members = a->changes > 0 };
+                                               .members = a->changes > 0, .sync = a->sync };
                 struct sim *s;
 
                 sh->workers[worker].seed = seed;
@@ -257,6 +258,9 @@ static const struct {
         { "changes told to watchers",             offsetof(struct tally, watched),             true },
         { "watchers who came too late",           offsetof(struct tally, watches_cleared),     false },
         { "writes of the databases",              offsetof(struct tally, database_writes),     true },
+        { "commits that waited for standbys",     offsetof(struct tally, commits_protected),   false },
+        { "commits of a master that was alone",   offsetof(struct tally, commits_alone),       false },
+        { "openings that had to have them all",   offsetof(struct tally, openings_checked),    false },
 };
 /* clang-format on */
 
@@ -269,13 +273,14 @@ static uint64_t count_of(const struct tally *t, size_t i)
 }
 
 /* A simulator that never sees a failover proves nothing. Returns whether all happened. */
-static bool report(const struct tally *t, double took)
+static bool report(const struct arguments *a, const struct tally *t, double took)
 {
         bool ok = true;
 
         for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
-                bool missing = counts[i].must_happen && count_of(t, i) == 0 &&
-                               t->seeds >= SEEDS_THAT_SHOW_ALL;
+                bool must_happen = a->sync ? counts[i].offset >= offsetof(struct tally, commits_protected)
+                                           : counts[i].must_happen;
+                bool missing = must_happen && count_of(t, i) == 0 && t->seeds >= SEEDS_THAT_SHOW_ALL;
 
                 printf("%12" PRIu64 "  %s%s\n", count_of(t, i), counts[i].what,
                        missing ? "  <- must happen, or this proves nothing" : "");
@@ -294,7 +299,7 @@ static bool report(const struct tally *t, double took)
 static void show_failure(uint64_t seed, const struct arguments *a)
 {
         struct sim_options options = {
-                .seed = seed, .length = a->length, .members = a->changes > 0, .print = true
+                .seed = seed, .length = a->length, .members = a->changes > 0, .sync = a->sync, .print = true
         };
         pid_t pid;
 
@@ -329,7 +334,7 @@ static int run_many(const struct arguments *a)
         atomic_store(&sh->seed_next, a->seed_first);
         supervise(sh, a);
         sum = total(sh, a->jobs);
-        ok = report(&sum, now_seconds() - since);
+        ok = report(a, &sum, now_seconds() - since);
         if (sum.member_changes < a->changes) {
                 printf("only %" PRIu64 " of %" PRIu64 " changes of the members were carried out\n",
                        sum.member_changes, a->changes);
@@ -343,7 +348,7 @@ static int run_many(const struct arguments *a)
         if (n > 0)
                 printf("replay: sim --seed %" PRIu64 " --seconds %" PRIu64 "%s --verbose\n",
                        sh->failures[0].seed, a->length / USEC_PER_SEC,
-                       a->changes > 0 ? " --changes 1" : "");
+                       a->changes > 0 ? " --changes 1" : a->sync ? " --sync" : "");
         (void)munmap(sh, sizeof(*sh));
         return n > 0 || !ok;
 }
@@ -353,7 +358,7 @@ static int run_one(const struct arguments *a)
         struct sim_options options = {
                 .seed = a->seed_first,
                 .length = a->length,
-                .members = a->changes > 0,
+                .members = a->changes > 0, .sync = a->sync,
                 .record = true,
                 .print = a->verbose,
         };
@@ -398,7 +403,8 @@ static void usage(void)
 {
         fputs("usage: sim [--seeds FIRST-LAST] [--seconds N] [--jobs N] [--keep-going] [--quiet]\n"
               "           [--changes N]   members come and go in each seed, N times in all\n"
-              "       sim --seed N [--seconds N] [--changes 1] [--verbose]\n"
+              "           [--sync]        replication is synchronous in each seed\n"
+              "       sim --seed N [--seconds N] [--changes 1] [--sync] [--verbose]\n"
               "       sim --self-test [--seeds FIRST-LAST]\n",
               stderr);
 }
@@ -422,6 +428,7 @@ static bool parse(int argc, char **argv, struct arguments *a)
                 { "jobs", required_argument, NULL, 'j' },
                 { "changes", required_argument, NULL, 'c' },
                 { "verbose", no_argument, NULL, 'v' },
+                { "sync", no_argument, NULL, 'y' },
                 { "keep-going", no_argument, NULL, 'k' },
                 { "self-test", no_argument, NULL, 'x' },
                 { "quiet", no_argument, NULL, 'q' },
@@ -448,6 +455,9 @@ static bool parse(int argc, char **argv, struct arguments *a)
                         break;
                 case 'c':
                         a->changes = strtoull(optarg, NULL, 10);
+                        break;
+                case 'y':
+                        a->sync = true;
                         break;
                 case 'v':
                         a->verbose = true;

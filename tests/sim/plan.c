@@ -219,3 +219,30 @@ void sim_plan_draw(struct sim_plan *p, uint64_t seed, usec_t length, bool member
         p->heal_bound = 30 * USEC_PER_SEC + 6 * p->ttl;
         draw_hints(p, &r);
 }
+
+void sim_plan_draw_sync(struct sim_plan *p)
+{
+        static const struct {
+                unsigned nodes, candidates;
+        } shapes[] = { { 3, 2 }, { 3, 2 }, { 3, 2 }, { 3, 3 }, { 3, 3 }, { 3, 3 }, { 5, 3 }, { 5, 4 } };
+        struct random r = { .state = p->seed * 0x9e3779b97f4a7c15u + 2 };
+        size_t i = random_below(&r, sizeof(shapes) / sizeof(shapes[0]));
+
+        p->n_machines = p->n_nodes = shapes[i].nodes;
+        p->n_candidates = shapes[i].candidates;
+        p->n_services = 1;
+        p->has_database = true;
+        p->sync.mode = chance(&r, 500) ? SYNC_SYNC : SYNC_STRICT;
+        p->sync.number = chance(&r, 600) ? 1 : (unsigned)between(&r, 1, p->n_candidates - 1);
+        p->sync.any = chance(&r, 500);
+        p->sync.is_nameless = p->gtids != GTID_NONE;
+        draw_faults(p, &r);
+        p->fault_weight[FAULT_DATABASE_LAG] += 5;
+        p->fault_weight[FAULT_FAILOVER] *= chance(&r, 100);
+        /* Nobody stays away for good while there are faults: it may be the only one that has all commits. */
+        p->fault_weight[FAULT_DISK_ROT] = p->fault_weight[FAULT_DISK_COPY] = 0;
+        p->heal_all = true;
+        p->change_every = 0;
+        p->large_permille = 0;
+        p->request_every = USEC_PER_SEC;
+}

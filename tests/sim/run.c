@@ -75,6 +75,7 @@ static void configure_service(struct sim *s, size_t i)
                                                 .crash_restart = p->crash_restart,
                                                 .health_failover = true,
                                                 .max_loss = p->max_loss,
+                                                .sync = p->sync,
                                                 .max_lost_transactions = p->max_loss,
                                                 .ttl = p->ttl,
                                                 .report_interval = p->renew,
@@ -91,6 +92,8 @@ static struct sim *sim_new(const struct sim_options *options)
         struct sim *s = must_alloc(1, sizeof(*s));
 
         sim_plan_draw(&s->plan, options->seed, options->length, options->members);
+        if (options->sync)
+                sim_plan_draw_sync(&s->plan);
         s->history = history_new();
         s->random.state = options->seed ^ 0x6a09e667f3bcc908u;
         s->story.recording = options->record || options->print;

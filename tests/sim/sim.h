@@ -121,6 +121,7 @@ struct sim_plan {
         bool crash_restart;
         bool priorities; /* later nodes are preferred */
         uint64_t max_loss;
+        struct sync_policy sync;
         enum gtid_kind gtids; /* by which the databases name their transactions */
         unsigned loss_permille;
         unsigned duplicate_permille;
@@ -232,6 +233,8 @@ struct database {
         uint64_t timeline;
         uint64_t lsn;
         usec_t busy_until; /* steps of the agent follow one another */
+        struct sync_order ordered, in_force;
+        struct sync_answer answer;
 };
 
 struct hands_step {
@@ -423,6 +426,9 @@ struct tally {
         uint64_t watches_cleared;
         uint64_t committed;
         uint64_t database_writes;
+        uint64_t commits_protected;
+        uint64_t commits_alone;
+        uint64_t openings_checked;
         usec_t heal_usec;
         usec_t heal_max_usec;
 };
@@ -472,6 +478,9 @@ struct sim {
         usec_t accepting_since[SIM_SERVICES_MAX];
         uint64_t epoch_expired[SIM_SERVICES_MAX];
         struct handover handovers[SIM_SERVICES_MAX];
+        struct database acknowledged[SIM_SERVICES_MAX]; /* has all that was, and no more */
+        usec_t acknowledged_at[SIM_SERVICES_MAX];
+        bool is_forced[SIM_SERVICES_MAX]; /* an operator has accepted a loss */
         uint64_t timelines[SIM_SERVICES_MAX];
         uint64_t timeline_fork[SIM_SERVICES_MAX][512]; /* where each one begins */
         uint64_t timeline_parent[SIM_SERVICES_MAX][512];
@@ -496,6 +505,7 @@ struct sim_options {
         uint64_t seed;
         usec_t length;
         bool members; /* come and go in each seed */
+        bool sync; /* replication is synchronous in each seed */
         bool record; /* keep the last lines of the story */
         bool print; /* the whole story to standard output */
 };
@@ -519,6 +529,8 @@ struct occurrence *sim_plan_at(struct sim *s, usec_t at, occurrence_fn *happen, 
 /* plan.c: draws the plan of a seed. */
 /* @members: in any case with members that come and go. */
 void sim_plan_draw(struct sim_plan *p, uint64_t seed, usec_t length, bool members);
+/* Makes it a plan with synchronous replication, whose time goes into the databases rather than the store. */
+void sim_plan_draw_sync(struct sim_plan *p);
 
 /* story.c: what happened, in words, for people. Costs nothing unless somebody reads it. */
 void story_tell(struct sim *s, const struct machine *m, const char *format, ...)
@@ -657,6 +669,14 @@ bool database_has_all(const struct sim *s, size_t service, const struct database
 /* Ends the server; @clean: after its standbys have everything. */
 void database_close(struct sim *s, struct machine *m, size_t service, bool clean);
 void database_tick(struct sim *s, struct occurrence *o);
+
+/* commits.c: what the databases acknowledge under synchronous replication. */
+void commits_order(struct sim *s, struct machine *m, const struct node_effect *e);
+/* The database on @m is about to accept writes. */
+void commits_open(struct sim *s, struct machine *m, size_t service);
+void commits_acknowledge(struct sim *s, size_t service);
+/* Whether the master, which there is, acknowledges commits as the policy says. */
+bool commits_are_protected(const struct sim *s, size_t service);
 
 /* client.c: requests to the store, and what their answers must be. */
 void client_start(struct sim *s);

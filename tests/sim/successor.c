@@ -94,7 +94,7 @@ static void lose(struct sim *s, struct occurrence *o)
         size_t service = o->service;
         bool disturbed = o->epoch;
 
-        if (!m || !heal_can_spare(s, m)) {
+        if (!m || !heal_can_spare(s, m) || !commits_are_protected(s, service)) {
                 s->over = true;
                 return;
         }

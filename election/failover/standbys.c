@@ -1,0 +1,193 @@
+/* Which standbys the commits of a master should wait for. A bad choice costs time, never a commit: see sync.c. */
+#include <string.h>
+
+#include "election/failover/failover-internal.h"
+
+#define RECONNECT_GRACE (500 * USEC_PER_MSEC) /* for one that says itself that it does not stream */
+#define LOOKS_MISSED_MAX 3 /* at its database, without progress */
+
+node_set standbys_all(const struct failover *f)
+{
+        node_set all = 0;
+
+        for (unsigned i = 0; i < f->config.n_members; i++)
+                if (f->config.members[i] != f->config.self)
+                        all |= node_set_of(f->config.members[i]);
+        return all;
+}
+
+static bool is_standby(const struct failover *f, const struct failover_view *v, node_id node)
+{
+        const struct failover_report *r = &v->reports[node];
+
+        return node_set_has(standbys_all(f), node) && rank_is_fresh(&f->config, v, node) &&
+               r->database == FAILOVER_DATABASE_RUNNING && r->role == FAILOVER_ROLE_STANDBY;
+}
+
+static bool follows(const struct failover *f, const struct failover_view *v, node_id node)
+{
+        const struct failover_report *r = &v->reports[node];
+
+        return is_standby(f, v, node) && r->streaming && r->upstream == f->config.self && r->epoch == v->epoch;
+}
+
+unsigned standbys_count_at(const struct failover *f, const struct failover_view *v, node_set among, uint64_t lsn)
+{
+        unsigned n = 0;
+
+        for (node_id node = 1; node <= MEMBERS_MAX; node++)
+                n += node_set_has(among, node) && follows(f, v, node) &&
+                     v->reports[node].position.lsn >= lsn + v->reports[node].n_errant;
+        return n;
+}
+
+/* --- Who keeps up */
+
+static struct instant patience_ends(const struct failover *f, const struct failover_view *v)
+{
+        usec_t looks = LOOKS_MISSED_MAX * f->config.health_interval;
+
+        return instant_after(v->now, looks > f->config.ttl ? looks : f->config.ttl);
+}
+
+/* Those that run get the time to find their master; so do those of which a new process has not heard yet. */
+static void begin_watching(struct failover *f, const struct failover_view *v)
+{
+        for (node_id node = 1; node <= MEMBERS_MAX; node++) {
+                bool is_awaited = is_standby(f, v, node) ||
+                                  (f->sync.new_epoch != v->epoch && node_set_has(v->sync.order.standbys, node));
+
+                f->sync.standbys[node] =
+                        (struct failover_standby){ .until = is_awaited ? patience_ends(f, v) : INSTANT_NEVER };
+        }
+        f->sync.is_watching = true;
+}
+
+/* Commits would stand still until one that is far behind has caught up: it has to be near, or where we just were. */
+static bool is_near(const struct failover *f, const struct failover_view *v, node_id node)
+{
+        const struct failover_position *own = &own_report(f, v)->position, *theirs = &v->reports[node].position;
+        uint64_t goal = f->sync.standbys[node].goal;
+
+        return (goal != 0 && theirs->lsn >= goal) ||
+               position_missing(theirs, own) <=
+                       (position_counts_transactions(own) ? FAILOVER_LAG_TRANSACTIONS_MAX : FAILOVER_LAG_MAX);
+}
+
+static void watch(struct failover *f, const struct failover_view *v, node_id node)
+{
+        struct failover_standby *s = &f->sync.standbys[node];
+        uint64_t own = own_report(f, v)->position.lsn, lsn = v->reports[node].position.lsn;
+
+        if (follows(f, v, node) && (lsn != s->lsn || lsn >= own)) {
+                s->keeps_up = s->keeps_up || is_near(f, v, node);
+                s->until = s->keeps_up ? patience_ends(f, v) : s->until;
+                s->lsn = lsn;
+                s->goal = own;
+                f->sync.new_epoch = 0;
+        } else if (s->keeps_up && rank_is_fresh(&f->config, v, node) && !v->reports[node].streaming &&
+                   v->reports[node].database != FAILOVER_DATABASE_UNKNOWN) {
+                s->until = instant_earlier(s->until, instant_after(v->now, RECONNECT_GRACE));
+        }
+        if (instant_reached(s->until, v->now))
+                s->keeps_up = false;
+        else
+                f->wake = instant_earlier(f->wake, s->until);
+}
+
+void standbys_watch(struct failover *f, const struct failover_view *v)
+{
+        if (!f->sync.is_watching)
+                begin_watching(f, v);
+        for (unsigned i = 0; i < f->config.n_members; i++)
+                if (f->config.members[i] != f->config.self)
+                        watch(f, v, f->config.members[i]);
+}
+
+/* --- The choice */
+
+static node_set at_other_sites(const struct failover *f, const struct failover_view *v, node_set among)
+{
+        node_set set = 0;
+
+        for (node_id node = 1; node <= MEMBERS_MAX; node++)
+                if (v->reports[node].site[0] != '\0' && strcmp(v->reports[node].site, f->config.site) != 0)
+                        set |= node_set_of(node);
+        return set & among;
+}
+
+/* One that keeps up, that could take over, that people prefer, that is near, that is chosen already. */
+static uint64_t merit_of(const struct failover *f, const struct failover_view *v, node_id node)
+{
+        const struct failover_report *r = &v->reports[node];
+        uint64_t merit = !instant_reached(f->sync.standbys[node].until, v->now);
+
+        merit = merit << 1 | (r->healthy && !r->drained);
+        merit = merit << 32 | r->priority;
+        merit = merit << 1 | (strcmp(r->site, f->config.site) == 0);
+        return merit << 1 | node_set_has(v->sync.order.standbys, node);
+}
+
+static node_set best_of(const struct failover *f, const struct failover_view *v, node_set among, unsigned n)
+{
+        while (node_set_count(among) > n) {
+                node_id worst = NODE_NOBODY;
+
+                for (node_id node = 1; node <= MEMBERS_MAX; node++)
+                        if (node_set_has(among, node) &&
+                            (worst == NODE_NOBODY || merit_of(f, v, node) <= merit_of(f, v, worst)))
+                                worst = node;
+                among ^= node_set_of(worst);
+        }
+        return among;
+}
+
+node_set standbys_by_site(const struct failover *f, const struct failover_view *v, node_set among, unsigned number)
+{
+        node_set far = at_other_sites(f, v, among);
+
+        if (!f->config.sync.spans_sites || (far == 0 && f->config.sync.mode != SYNC_STRICT))
+                return among;
+        return far | best_of(f, v, among ^ far, number - 1);
+}
+
+/* Those that keep up, and those that are chosen and still awaited. @ret_awaits: somebody may yet come. */
+static node_set find_usable(const struct failover *f, const struct failover_view *v, bool *ret_awaits)
+{
+        node_set usable = 0;
+
+        *ret_awaits = false;
+        for (node_id node = 1; node <= MEMBERS_MAX; node++) {
+                const struct failover_standby *s = &f->sync.standbys[node];
+
+                if (!node_set_has(standbys_all(f), node) || instant_reached(s->until, v->now))
+                        continue;
+                *ret_awaits = true;
+                if (node_set_has(v->sync.order.standbys, node) || (s->keeps_up && follows(f, v, node)))
+                        usable |= node_set_of(node);
+        }
+        return usable;
+}
+
+struct sync_order standbys_choose(const struct failover *f, const struct failover_view *v)
+{
+        const struct sync_policy *p = &f->config.sync;
+        bool awaits;
+        node_set set = find_usable(f, v, &awaits);
+        unsigned number = p->number;
+
+        if (p->mode == SYNC_ASYNC || (p->mode == SYNC_SYNC && !awaits))
+                return (struct sync_order){ 0 };
+        if (p->mode == SYNC_SYNC && set == 0)
+                return v->sync.order;
+        if (p->mode == SYNC_SYNC && node_set_count(set) < number)
+                number = node_set_count(set);
+        if (p->is_nameless && (p->mode == SYNC_STRICT || !p->spans_sites))
+                set = standbys_all(f);
+        /* Those that were lost stay while there are no others: commits go on as soon as they are back. */
+        if (p->mode == SYNC_STRICT && node_set_count(standbys_by_site(f, v, set, number)) < number)
+                set |= v->sync.order.standbys & standbys_all(f);
+        set = standbys_by_site(f, v, set, number);
+        return (struct sync_order){ .standbys = p->any || p->is_nameless ? set : best_of(f, v, set, number),
+                                    .number = number };
+}

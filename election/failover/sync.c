@@ -1,0 +1,209 @@
+/*
+ * The master keeps the record of synchronous replication true (sync.h). Its database is told only what the store has,
+ * so each change has two halves: the record is widened until it is true of the old order and of the new one, and it is
+ * narrowed when the database has answered and the standbys have what was acknowledged before.
+ */
+#include "election/failover/sync.h"
+
+#include "election/failover/failover-internal.h"
+
+#define WRITE_RETRY (200 * USEC_PER_MSEC)
+#define FLOOR_INTERVAL (30 * USEC_PER_SEC) /* the floor follows, and so tells a restored backup from a standby */
+
+bool sync_relies_on(const struct sync_record *r, node_id node)
+{
+        return r->copies > 0 && r->copies == r->order.number && node_set_has(r->order.standbys, node);
+}
+
+struct sync_order sync_order_for(const struct sync_record *r, node_id node)
+{
+        bool is_left_out = r->order.standbys != 0 && !node_set_has(r->order.standbys, node);
+
+        if (!sync_exists(r) || r->master == node)
+                return r->order;
+        return (struct sync_order){ .id = r->order.id, .standbys = is_left_out ? 0 : node_set_of(node), .number = 1 };
+}
+
+static unsigned least(unsigned a, unsigned b)
+{
+        return a < b ? a : b;
+}
+
+/* The store takes it only in the place of the version that we see, so that a late one changes nothing. */
+static void write_record(struct failover *f, const struct failover_view *v, struct sync_record next)
+{
+        struct failover_sync *s = &f->sync;
+
+        if (s->written_over != v->sync.order.id || instant_reached(instant_after(s->written_at, WRITE_RETRY), v->now)) {
+                next.order.id = v->sync.order.id;
+                failover_add(f, FAILOVER_RECORD)->record = next;
+                s->written_over = v->sync.order.id;
+                s->written_at = v->now;
+        }
+        f->wake = instant_earlier(f->wake, instant_after(s->written_at, WRITE_RETRY));
+}
+
+/* Who can have acknowledged a commit under @order. */
+static node_set members_under(const struct failover *f, const struct sync_order *order)
+{
+        node_set self = node_set_of(f->config.self);
+
+        if (order->number == 0)
+                return self;
+        return self | (f->config.sync.is_nameless ? standbys_all(f) : order->standbys);
+}
+
+static struct sync_record alone(const struct failover *f, const struct failover_view *v)
+{
+        return (struct sync_record){ .epoch = v->epoch,
+                                     .master = f->config.self,
+                                     .members = node_set_of(f->config.self) };
+}
+
+static struct sync_record widened(const struct failover *f, struct sync_record r, struct sync_order order)
+{
+        r.order = order;
+        r.members |= members_under(f, &order);
+        r.copies = least(r.copies, order.number);
+        return r;
+}
+
+static struct sync_record narrowed(const struct failover *f, struct sync_record r, const struct sync_answer *answer)
+{
+        r.members = members_under(f, &r.order);
+        r.copies = least(r.order.number, answer->number);
+        r.floor = answer->lsn;
+        return r;
+}
+
+/* --- Before the promotion */
+
+/* A database that knows its standbys waits for nobody until it is seen who follows: others may have other histories. */
+static struct sync_order first_order(const struct failover *f, const struct failover_view *v, unsigned copies)
+{
+        const struct sync_policy *p = &f->config.sync;
+        unsigned number = p->mode == SYNC_STRICT ? p->number : copies;
+
+        if (number == 0 || !p->is_nameless)
+                return (struct sync_order){ .number = number };
+        return (struct sync_order){ .standbys = standbys_by_site(f, v, standbys_all(f), number), .number = number };
+}
+
+/* The members stay, so that another one can take over if the promotion fails. */
+static struct sync_record claimed(const struct failover *f, const struct failover_view *v, struct sync_record r)
+{
+        r.epoch = v->epoch;
+        r.master = f->config.self;
+        if (f->sync.campaign_lsn < r.floor) /* the operator has accepted the loss */
+                r.floor = f->sync.campaign_lsn;
+        return widened(f, r, first_order(f, v, r.copies));
+}
+
+void sync_campaign(struct failover *f, const struct failover_view *v)
+{
+        f->sync.campaign_lsn = own_report(f, v)->position.lsn;
+}
+
+static bool is_off(const struct failover *f, const struct failover_view *v)
+{
+        return !f->config.has_database || (!sync_exists(&v->sync) && f->config.sync.mode == SYNC_ASYNC);
+}
+
+enum sync_claim sync_claim(struct failover *f, const struct failover_view *v)
+{
+        if (is_off(f, v) || v->sync.epoch == v->epoch)
+                return CLAIM_RECORDED;
+        if (sync_exists(&v->sync) && !v->is_in_turn)
+                return CLAIM_VOID;
+        f->sync.new_epoch = v->epoch;
+        write_record(f, v, claimed(f, v, sync_exists(&v->sync) ? v->sync : alone(f, v)));
+        return CLAIM_PENDING;
+}
+
+/* --- As the master */
+
+static bool is_answered(const struct failover_view *v)
+{
+        return v->sync_answer.id == v->sync.order.id && v->sync_answer.lsn != 0;
+}
+
+/*
+ * Standbys also fall away when it is the database here that has failed, and then one of them is to take over. So that
+ * has to answer once more first, unless it was promoted just now.
+ */
+static void go_alone(struct failover *f, const struct failover_view *v)
+{
+        struct failover_sync *s = &f->sync;
+
+        if (s->doubted == 0)
+                s->doubted = v->sync.order.id;
+        if (s->new_epoch == v->epoch || (s->doubted != v->sync.order.id && is_answered(v)))
+                write_record(f, v, alone(f, v));
+        else if (s->doubted == v->sync.order.id)
+                write_record(f, v, v->sync);
+}
+
+/* Nothing was acknowledged beyond the answer, so the floor stands for the members of before, and nobody need wait. */
+static void unblock(struct failover *f, const struct failover_view *v, struct sync_order wanted)
+{
+        const struct sync_answer answer = { .number = wanted.number, .lsn = v->sync_answer.lsn };
+        struct sync_record next = v->sync;
+
+        next.order = wanted;
+        if (is_answered(v) && wanted.standbys != 0)
+                write_record(f, v, narrowed(f, next, &answer));
+}
+
+static void narrow(struct failover *f, const struct failover_view *v)
+{
+        const struct sync_record *r = &v->sync;
+        struct sync_record next = narrowed(f, *r, &v->sync_answer);
+        bool is_floor_due = r->copies > 0 && r->floor < own_report(f, v)->position.lsn &&
+                            instant_reached(instant_after(f->sync.written_at, FLOOR_INTERVAL), v->now);
+
+        if (!is_answered(v) || standbys_count_at(f, v, r->order.standbys, next.floor) < next.copies)
+                return;
+        if (next.members != r->members || next.copies != r->copies || is_floor_due)
+                write_record(f, v, next);
+}
+
+static void approach(struct failover *f, const struct failover_view *v, struct sync_order wanted)
+{
+        const struct sync_record *r = &v->sync;
+
+        if (wanted.number == 0 && r->order.number > 0) {
+                go_alone(f, v);
+                return;
+        }
+        f->sync.doubted = 0;
+        if (f->config.sync.mode == SYNC_ASYNC && is_answered(v))
+                write_record(f, v, (struct sync_record){ 0 });
+        else if (sync_is_blocked(r) && !f->config.sync.is_nameless)
+                unblock(f, v, wanted);
+        else if (wanted.standbys != r->order.standbys || wanted.number != r->order.number)
+                write_record(f, v, widened(f, *r, wanted));
+        else
+                narrow(f, v);
+}
+
+static bool is_serving(const struct failover *f, const struct failover_view *v)
+{
+        const struct failover_report *own = own_report(f, v);
+
+        return (f->state == FAILOVER_MASTER || f->state == FAILOVER_PROMOTING) && own->writable &&
+               own->database == FAILOVER_DATABASE_RUNNING && own->disk == FAILOVER_DISK_WELL;
+}
+
+void sync_look(struct failover *f, const struct failover_view *v)
+{
+        if (is_off(f, v) || !is_serving(f, v)) {
+                f->sync.is_watching = false;
+                f->sync.doubted = 0;
+                return;
+        }
+        standbys_watch(f, v);
+        if (v->sync.epoch != v->epoch)
+                write_record(f, v, claimed(f, v, alone(f, v)));
+        else
+                approach(f, v, standbys_choose(f, v));
+}
