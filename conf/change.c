@@ -252,6 +252,7 @@ static void compare_handlers(const struct conf *now, const struct conf *next,
 static void compare_member(const struct pair *p, bool is_self)
 {
         compare_option(p, conf_option_find("member", "address"), BY_RELOAD);
+        compare_option(p, conf_option_find("member", "site"), BY_RELOAD);
         compare_option(p, conf_option_find("member", "gossip_port"),
                        is_self ? BY_RESTART : BY_RELOAD);
 }

@@ -130,6 +130,8 @@ int check_service(const struct loading *l, const void *block)
         r = check_renew(l, s);
         if (r == 0)
                 r = check_chain(l, s);
+        if (r == 0)
+                r = check_replication(l, s);
         if (r < 0)
                 return r;
         warn_of_kernel_lifetime(l, s);

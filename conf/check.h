@@ -9,6 +9,7 @@
 int check_cluster(const struct loading *l, const void *block); /* check-cluster.c */
 int check_member(const struct loading *l, const void *block);
 int check_service(const struct loading *l, const void *block); /* check-service.c */
+int check_replication(const struct loading *l, const struct conf_service *s);
 int check_database(const struct loading *l, const void *block); /* check-database.c; of any kind */
 int check_agent(const struct loading *l, const void *block);
 int check_vip(const struct loading *l, const void *block); /* check-vip.c */

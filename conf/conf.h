@@ -103,6 +103,7 @@ struct conf_member {
         uint16_t api_port;
         uint16_t raft_port;
         uint16_t gossip_port;
+        char site[NAME_SIZE]; /* or empty */
 };
 
 struct conf_cluster {
@@ -174,6 +175,22 @@ struct conf_vip {
         char *label; /* "": none */
 };
 
+enum conf_replication {
+        CONF_ASYNC,
+        CONF_SYNC,
+        CONF_STRICT,
+};
+
+enum conf_sync_site {
+        CONF_ANY_SITE,
+        CONF_OTHER_SITE,
+};
+
+struct conf_standbys {
+        unsigned number;
+        bool any;
+};
+
 struct conf_service {
         char *name;
         usec_t ttl;
@@ -181,6 +198,9 @@ struct conf_service {
         enum conf_mode mode;
         uint64_t max_loss; /* bytes */
         unsigned max_lost_transactions; /* instead, where they have names */
+        enum conf_replication replication;
+        struct conf_standbys sync_standbys;
+        enum conf_sync_site sync_site;
         unsigned priority; /* of this node for this service, higher is preferred */
         usec_t demote_soft; /* A_soft: what a clean release may take */
         usec_t demote_hard; /* A_hard: what a forced release may take after that */

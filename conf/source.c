@@ -173,6 +173,20 @@ static int copy_number(struct scanner *s)
         return 0;
 }
 
+/* "ANY 2" without quotes, as PostgreSQL has it, is one value. */
+static bool copy_quorum(struct scanner *s)
+{
+        size_t n = strlen("ANY ");
+
+        if (s->before != '=' || !(sees(s, "ANY ") || sees(s, "any ")) || !isdigit((unsigned char)s->at[n]))
+                return false;
+        buffer_put_u8(s->text, '"');
+        for (n += strspn(s->at + n, "0123456789"); n > 0; n--)
+                keep(s);
+        buffer_put_u8(s->text, '"');
+        return true;
+}
+
 static int open_brace(struct scanner *s)
 {
         bool is_list = s->before == '=', is_square = *s->at == '[';
@@ -358,7 +372,7 @@ static int scan_one(struct scanner *s)
                 r = close_brace(s);
         else if (isdigit((unsigned char)c) && s->before == '=')
                 r = copy_number(s);
-        else if (!copy_bracketed(s))
+        else if (!copy_bracketed(s) && !copy_quorum(s))
                 keep(s);
         if (!strchr(" \t\r\n", c))
                 s->before = c;

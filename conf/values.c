@@ -230,6 +230,42 @@ static int parse_name(const struct conf_option *o, const char *value, void *fiel
         return name_is_valid(value) ? text_set(value, field) : -EINVAL;
 }
 
+static int parse_site(const struct conf_option *o, const char *value, void *field)
+{
+        (void)o;
+        if (value[0] != '\0' && !name_is_valid(value))
+                return -EINVAL;
+        (void)snprintf(field, NAME_SIZE, "%s", value);
+        return 0;
+}
+
+static void show_site(const struct conf_option *o, const void *field, FILE *file)
+{
+        (void)o;
+        (void)fputs(field, file);
+}
+
+static int parse_standbys(const struct conf_option *o, const char *value, void *field)
+{
+        bool any = strncasecmp(value, "ANY ", strlen("ANY ")) == 0;
+        const char *number = any ? value + strlen("ANY") : value;
+
+        (void)o;
+        number += strspn(number, " ");
+        if (number[0] < '1' || number[0] >= '0' + MEMBERS_MAX || number[1] != '\0')
+                return -EINVAL;
+        *(struct conf_standbys *)field = (struct conf_standbys){ .number = (unsigned)(number[0] - '0'), .any = any };
+        return 0;
+}
+
+static void show_standbys(const struct conf_option *o, const void *field, FILE *file)
+{
+        const struct conf_standbys *standbys = field;
+
+        (void)o;
+        (void)fprintf(file, "%s%u", standbys->any ? "ANY " : "", standbys->number);
+}
+
 /* As the kernel's dev_valid_name(); empty for the one that is found by the network. */
 static int parse_interface(const struct conf_option *o, const char *value, void *field)
 {
@@ -327,6 +363,8 @@ static const char *const log_levels[] = { "error", "warning", "notice", "info", 
 static const char *const profiles[] = { "fast", "lan", "cloud", NULL };
 static const char *const roles[] = { "member", "witness", "observer", NULL };
 static const char *const modes[] = { "automatic", "manual", NULL };
+static const char *const replications[] = { "async", "sync", "strict", NULL };
+static const char *const sync_sites[] = { "any", "other", NULL };
 static const char *const on_crash[] = { "failover", "restart", NULL };
 static const char *const gossip_profiles[] = { "lan", "wan", "local", NULL };
 static const char *const rejoins[] = { "manual", "rewind", "clone", "rewind,clone", NULL };
@@ -406,6 +444,22 @@ const struct conf_type type_role = {
 const struct conf_type type_mode = {
         .noun = "a mode", .accepted = "automatic or manual",
         .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = modes, .is_bare = true,
+};
+const struct conf_type type_replication = {
+        .noun = "a kind of replication", .accepted = "async, sync or strict",
+        .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = replications, .is_bare = true,
+};
+const struct conf_type type_sync_site = {
+        .noun = "a choice of sites", .accepted = "any or other",
+        .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = sync_sites, .is_bare = true,
+};
+const struct conf_type type_standbys = {
+        .noun = "a number of standbys", .accepted = "1 to 8, or \"ANY 1\" to \"ANY 8\"",
+        .size = sizeof(struct conf_standbys), .parse = parse_standbys, .print = show_standbys,
+};
+const struct conf_type type_site = {
+        .noun = "a name", .accepted = "at most 63 letters, digits, \".\", \"_\" and \"-\", with a letter or digit first",
+        .size = NAME_SIZE, .parse = parse_site, .print = show_site,
 };
 const struct conf_type type_on_crash = {
         .noun = "an answer to a crash", .accepted = "failover or restart",

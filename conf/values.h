@@ -47,11 +47,15 @@ extern const struct conf_type type_label; /* char *; of an address; may be empty
 extern const struct conf_type type_address; /* struct address */
 extern const struct conf_type type_prefix; /* struct conf_vip: address and prefix */
 extern const struct conf_type type_members; /* a list of names */
+extern const struct conf_type type_site; /* char[NAME_SIZE]; a name, or empty */
+extern const struct conf_type type_standbys; /* struct conf_standbys */
 extern const struct conf_type type_log_level; /* choices: an enum each */
 extern const struct conf_type type_profile;
 extern const struct conf_type type_role;
 extern const struct conf_type type_mode;
 extern const struct conf_type type_on_crash;
+extern const struct conf_type type_replication;
+extern const struct conf_type type_sync_site;
 extern const struct conf_type type_rejoin; /* unsigned: bits of enum conf_rejoin */
 extern const struct conf_type type_gossip_profile;
 

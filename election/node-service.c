@@ -632,6 +632,7 @@ void node_service_configure(struct node *n, const struct node_service_config *se
                 c->max_lost_transactions = next->max_lost_transactions;
                 c->priority = next->priority;
                 c->sync = next->sync;
+                memcpy(c->site, next->site, sizeof(c->site));
                 s->looked_at = false;
                 if (s->failover)
                         failover_configure(s->failover, c);

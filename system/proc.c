@@ -106,6 +106,13 @@ pid_t proc_parent(pid_t pid)
         return read_stat(pid, &stat) < 0 || is_dead(stat.state) ? 0 : stat.parent;
 }
 
+bool proc_is_asleep(pid_t pid)
+{
+        struct proc_stat stat;
+
+        return read_stat(pid, &stat) == 0 && stat.state == 'S';
+}
+
 bool proc_is_stopped(pid_t pid)
 {
         struct proc_stat stat;

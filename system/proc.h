@@ -19,6 +19,9 @@ uint64_t proc_start(pid_t pid);
 /* Who has started it; 0 likewise. */
 pid_t proc_parent(pid_t pid);
 
+/* Whether it waits for something in a way that a signal would end. */
+bool proc_is_asleep(pid_t pid);
+
 /* Whether it is stopped by a signal or a tracer. */
 bool proc_is_stopped(pid_t pid);
 

@@ -64,7 +64,8 @@ static int run(const struct database *d, work_job *job, const json_t *hello, str
 {
         _cleanup_(freep)
         struct findings *found = calloc(1, d->findings_size + 1);
-        struct work w = { .settings = s, .environment = d->environment, .found = found };
+        static const struct sync_wanted no_order;
+        struct work w = { .settings = s, .environment = d->environment, .sync = &no_order, .found = found };
         int r;
 
         if (!found)

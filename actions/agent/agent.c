@@ -58,6 +58,7 @@ void agent_server_gone(struct agent *a, bool crashed)
         a->promoting = false;
         a->database->gone(a);
         upgrade_forget(a);
+        sync_forget(a);
         if (a->closing.active) {
                 closing_gone(a);
         } else {
@@ -177,6 +178,12 @@ static void take_run(struct agent *a, const json_t *message)
         status_send(a, false);
 }
 
+static void take_sync(struct agent *a, const json_t *message)
+{
+        sync_take(a, json_object_get(message, "sync"));
+        sync_look(a);
+}
+
 static void take_retire(struct agent *a, const json_t *message)
 {
         (void)message;
@@ -190,7 +197,7 @@ static const struct {
 } messages[] = {
         { "hello", take_hello, false },    { "hold", hold_take, true },
         { "release", hold_release, true }, { "run", take_run, true },
-        { "retire", take_retire, false },
+        { "retire", take_retire, false },  { "sync", take_sync, true },
 };
 
 static void on_message(struct link *l, const char *type, json_t *message, void *userdata)
@@ -264,6 +271,7 @@ void agent_free(struct agent *a)
         process_cancel(a->closing.command);
         process_cancel(a->disk.writer);
         process_cancel(a->upgrade.trial);
+        sync_yield(a);
         a->database->done(a);
         event_freep(a->health.tick);
         event_freep(a->watch.ended);

@@ -19,6 +19,7 @@
 #include "actions/agent/settings.h"
 #include "actions/agent/status.h"
 #include "actions/agent/step.h"
+#include "actions/agent/sync.h"
 #include "actions/agent/upgrade.h"
 #include "actions/agent/watch.h"
 #include "actions/agent/work.h"
@@ -57,6 +58,7 @@ struct agent {
         struct health health;
         struct disk disk;
         struct upgrade upgrade;
+        struct sync sync;
         struct step *step;
         struct status sent;
 };

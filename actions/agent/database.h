@@ -82,6 +82,7 @@ struct database {
         void (*prepare)(struct work *w, struct settings *s);
         work_job *inspect; /* what is in the data directory of a server that is closed */
         work_job *after_close; /* the same, and makes sure that whoever starts it next gets no writable one */
+        work_job *synchronize; /* puts w->sync in force in the running server, see sync.h; or NULL */
         /* Keeps what one of these has found, or nothing if that is NULL. Returns whether it was closed in good order. */
         bool (*inspected)(struct agent *a, const struct findings *found);
 

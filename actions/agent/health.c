@@ -50,6 +50,7 @@ static void on_tick(evutil_socket_t fd, short what, void *userdata)
         disk_look(a);
         status_send(a, true);
         step_poll(a);
+        sync_look(a);
         if (a->database->tend)
                 a->database->tend(a);
 }

@@ -116,6 +116,14 @@ static json_t *with_space(json_t *status, const struct disk_space *space)
         return status;
 }
 
+static json_t *with_sync(json_t *status, const struct agent *a)
+{
+        if (a->sent.has_more)
+                (void)json_object_set_new(status, "has_more", json_true());
+        (void)json_object_set_new(status, "sync", sync_json(a)); /* takes no NULL */
+        return status;
+}
+
 void status_send(struct agent *a, bool always)
 {
         struct status s;
@@ -131,5 +139,5 @@ void status_send(struct agent *a, bool always)
                 return;
         memcpy(&a->sent, &s, sizeof(s));
         /* Whoever does not read will miss it. */
-        (void)link_send(a->link, with_space(status_json(&s), disk_fullest(&a->disk)));
+        (void)link_send(a->link, with_space(with_sync(status_json(&s), a), disk_fullest(&a->disk)));
 }

@@ -14,7 +14,7 @@ struct agent;
 struct status {
         const char *state;
         const char *role;
-        bool writable, healthy, streaming, frozen, needs_rewind, clean, outdated, unsure;
+        bool writable, healthy, streaming, frozen, needs_rewind, clean, outdated, unsure, has_more;
         const char *disk;
         char reason[TEXT_SIZE];
         pid_t postmaster;

@@ -184,6 +184,8 @@ static void end(struct agent *a, const char *error)
                 agent_log(a, "warning", "%s was cancelled: %s", s->name, plain);
         event_free(s->timer);
         step_free(s);
+        if (!error)
+                sync_look(a);
 }
 
 void step_cancel(struct agent *a, const char *why)
@@ -407,6 +409,7 @@ static int begin(struct agent *a, struct step *s)
         if (!s->timer || event_add(s->timer, &tv) < 0)
                 return -ENOMEM;
         a->step = s;
+        sync_yield(a);
         step_poll(a);
         return 0;
 }
@@ -445,6 +448,8 @@ void step_run(struct agent *a, const json_t *message)
                 why = make_room(a, s);
         if (!why) {
                 (void)epoch_accept(a, s->epoch); /* compared above */
+                if (s->type != TYPE_DEMOTE) /* which the executor may have ordered itself */
+                        sync_take(a, json_object_get(json_object_get(message, "args"), "sync"));
                 if (begin(a, s) < 0)
                         why = "no memory";
         }

@@ -47,6 +47,8 @@ static int run_job(void *arg)
         struct work w = { .settings = &settings,
                           .environment = a->database->environment,
                           .order = *j->order,
+                          .sync = &a->sync.wanted,
+                          .sync_found = a->sync.found,
                           .found = (struct findings *)j->report->found };
         struct work_result *result = &j->report->result;
         int r;
@@ -54,7 +56,7 @@ static int run_job(void *arg)
         if (a->database->prepare)
                 a->database->prepare(&w, &settings);
         r = j->function(&w);
-        *result = (struct work_result){ .ok = r >= 0, .diverged = w.diverged, .found = w.found };
+        *result = (struct work_result){ .ok = r >= 0, .diverged = w.diverged, .found = w.found, .sync = w.sync_found };
         snprintf(result->error, sizeof(result->error), "%s", r < 0 && w.error[0] == '\0' ? strerror(-r) : w.error);
         j->report->is_whole = true;
         return 0;

@@ -12,6 +12,7 @@
 #include <sys/types.h>
 
 #include "actions/agent/settings.h"
+#include "actions/agent/sync.h"
 #include "election/base/time.h"
 #include "system/process.h"
 
@@ -34,6 +35,7 @@ struct work_result {
         bool diverged; /* this server's history is not part of the primary's */
         char error[TEXT_SIZE];
         const struct findings *found; /* all zero if the job was cut off */
+        struct sync_found sync;
 };
 
 /* The child's side. */
@@ -41,6 +43,8 @@ struct work {
         const struct settings *settings; /* as they are here and now */
         const char *const *environment; /* variables of the programs that it runs, NULL at the end; or NULL */
         struct work_order order;
+        const struct sync_wanted *sync;
+        struct sync_found sync_found;
         bool diverged;
         char error[TEXT_SIZE];
         struct findings *found;

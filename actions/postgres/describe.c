@@ -87,6 +87,7 @@ static void describe_alive(const struct agent *a, struct status *s)
                 return;
         s->streaming = v->streaming;
         s->frozen = v->frozen;
+        s->has_more = v->has_more;
         snprintf(s->system_id, sizeof(s->system_id), "%s", v->system_id);
         s->timeline = v->timeline;
         s->lsn = v->lsn;

@@ -73,6 +73,7 @@ work_job work_find_end; /* where the WAL ends behind order.lsn, into control.rec
 work_job work_restart; /* starts the server as the primary that it was */
 work_job work_follow; /* points a running standby to order.primary */
 work_job work_freeze; /* points it to nobody */
+work_job work_synchronize; /* sets whom commits wait for */
 work_job work_fitness; /* whether a running standby could take over */
 work_job work_limits; /* only whether its settings are enough */
 work_job work_hidden_limits; /* whether a primary that others have started has what the files say */

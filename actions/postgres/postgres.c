@@ -181,6 +181,7 @@ const struct database postgres = {
         .prepare = jobs_prepare,
         .inspect = work_inspect,
         .after_close = work_after_close,
+        .synchronize = work_synchronize,
         .inspected = inspected,
 
         .grants = work_grants,

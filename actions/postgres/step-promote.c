@@ -2,6 +2,8 @@
 #include <stdio.h>
 
 #include "actions/postgres/stages.h"
+#include "actions/postgres/work-files.h"
+#include "system/files.h"
 
 #define CHECKPOINT_LIMIT (3600 * USEC_PER_SEC)
 #define REFUSED_LIMIT (3 * USEC_PER_SEC)
@@ -98,6 +100,17 @@ static enum progress start_again(struct agent *a, struct step *s)
         return step_goto(s, stage_start);
 }
 
+/* No commit is acknowledged but as the store has it. Without an order, an earlier one must not keep commits waiting. */
+static enum progress promote_synchronize(struct agent *a, struct step *s)
+{
+        char path[PATH_SIZE + sizeof(WORK_SYNC_CONF)];
+
+        snprintf(path, sizeof(path), "%s/" WORK_SYNC_CONF, a->settings.state_dir);
+        if (s->fresh && (is_writable(a) || (a->sync.wanted.id == 0 && !file_exists(path))))
+                return STEP_NEXT;
+        return stage_work(a, s, work_synchronize);
+}
+
 static enum progress promote_open(struct agent *a, struct step *s)
 {
         if (a->watch.state != WATCH_ALIVE && !s->notes->started_again)
@@ -174,6 +187,7 @@ static step_stage *const promote_stages[] = {
         promote_compare,
         stage_start,
         stage_known,
+        promote_synchronize,
         promote_open,
         promote_opened,
         stage_guarded,

@@ -39,6 +39,7 @@ enum column {
         COLUMN_FROZEN,
         COLUMN_HAS_ARCHIVE,
         COLUMN_PAUSED,
+        COLUMN_HAS_MORE,
         COLUMN_VERSION,
         COLUMN_COUNT,
 };
@@ -65,6 +66,10 @@ const char view_sql[] =
         " w.last_msg_send_time <> w.last_msg_receipt_time,"
         " current_setting('primary_conninfo') = '', current_setting('restore_command') <> '',"
         " CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END,"
+        " CASE WHEN pg_is_in_recovery() AND pg_last_wal_receive_lsn() IS NULL THEN NOT EXISTS"
+        "  (SELECT FROM pg_stat_get_activity(NULL)"
+        "   WHERE wait_event IN ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream'))"
+        " END,"
         " current_setting('server_version_num') FROM pg_stat_get_wal_receiver() w";
 
 static const char *text_of(const PGresult *result, enum column column)
@@ -132,6 +137,7 @@ static void take_standby(struct agent *a, const PGresult *result)
         v->streaming = does_stream(v, result);
         v->has_archive = is_true(result, COLUMN_HAS_ARCHIVE);
         v->paused = is_true(result, COLUMN_PAUSED);
+        v->has_more = is_true(result, COLUMN_HAS_MORE);
         v->frozen = is_true(result, COLUMN_FROZEN) && !v->receiver;
         snprintf(v->upstream, sizeof(v->upstream), "%s", text_of(result, COLUMN_SENDER_HOST));
         v->upstream_port = (uint16_t)number_of(result, COLUMN_SENDER_PORT);
@@ -145,7 +151,7 @@ static void take_primary(struct agent *a, const PGresult *result)
         v->timeline = number_of(result, COLUMN_WRITE_TIMELINE);
         v->lsn = lsn_of(result, COLUMN_FLUSHED);
         v->replayed = v->lsn;
-        v->receiver = v->streaming = v->frozen = v->paused = false;
+        v->receiver = v->streaming = v->frozen = v->paused = v->has_more = false;
         v->upstream[0] = '\0';
         a->needs_rewind = false;
 }

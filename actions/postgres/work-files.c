@@ -201,6 +201,9 @@ static void put_upstream(struct work *w, struct buffer *b, const char *dir, cons
         text_setting_put(b, "primary_slot_name", slot);
         work_state_path(w, CONF_STANDBY, path);
         text_setting_put(b, "include_if_exists", path);
+        work_state_path(w, WORK_SYNC_CONF, path);
+        if (file_exists(path))
+                text_setting_put(b, "include_if_exists", path);
         free(conninfo);
 }
 
@@ -332,6 +335,31 @@ int work_write_replication_conf(struct work *w, const char *dir, const struct me
         if (r == 0 && primary)
                 r = write_upstream(w, primary);
         return r;
+}
+
+int work_write_sync_conf(struct work *w, const char *text)
+{
+        _cleanup_(buffer_done)
+        struct buffer b = { 0 };
+        _cleanup_(freep)
+        char *ours = NULL;
+        char path[PATH_SIZE], includer[PATH_SIZE];
+        int r;
+
+        work_state_path(w, WORK_SYNC_CONF, path);
+        r = write_if_new(w, path, text);
+        if (r < 0)
+                return r;
+        work_path(w, WORK_REPLICATION_CONF, includer);
+        r = file_read(includer, &ours);
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot read %s", includer);
+        if (strstr(ours, "/" WORK_SYNC_CONF))
+                return 0;
+        buffer_put_text(&b, ours);
+        text_setting_put(&b, "include_if_exists", path);
+        buffer_put_u8(&b, '\0');
+        return write_if_new(w, includer, (const char *)b.bytes);
 }
 
 int work_include_conf(struct work *w, const char *dir)

@@ -13,6 +13,8 @@
 #define WORK_COPY_MARK "copied"
 /* Likewise: where the standby.signal of a running primary leads. */
 #define WORK_GUARD "closed"
+/* Likewise, so that a backup that is restored elsewhere does not wait for standbys. */
+#define WORK_SYNC_CONF "sync.conf"
 
 /* Reads version and control data of @dir into the result; a missing directory is marked absent. */
 int work_look(struct work *w, const char *dir);
@@ -60,6 +62,9 @@ enum archive_use {
  * takes recovery settings out of postgresql.auto.conf, which is read later.
  */
 int work_write_replication_conf(struct work *w, const char *dir, const struct member *primary, enum archive_use archive);
+
+/* Writes @text as WORK_SYNC_CONF, and sees to it that the server reads that. */
+int work_write_sync_conf(struct work *w, const char *text);
 
 /* Makes the server's configuration include ours at its end. */
 int work_include_conf(struct work *w, const char *dir);

@@ -34,6 +34,15 @@ int work_connect_locally(struct work *w, const char *dbname, enum refusal *ret_r
         return work_connect_any(w, "the server", (const char *)b.bytes, w->settings->own->dbname, ret_refusal, ret);
 }
 
+int work_ask(struct work *w, PGconn *conn, const char *sql, char ret[static TEXT_SIZE])
+{
+        _cleanup_(clearp)
+        PGresult *result = PQexec(conn, sql);
+
+        snprintf(ret, TEXT_SIZE, "%s", PQntuples(result) > 0 ? PQgetvalue(result, 0, 0) : "");
+        return PQresultStatus(result) == PGRES_TUPLES_OK ? 0 : work_fail(w, "%s", PQerrorMessage(conn));
+}
+
 int work_get_setting(struct work *w, PGconn *conn, const char *name, char **ret)
 {
         const struct settings *s = w->settings;

@@ -11,5 +11,8 @@
  */
 int work_connect_locally(struct work *w, const char *dbname, enum refusal *ret_refusal, PGconn **ret);
 
+/* The first value of what @sql gives, cut if it is long; empty if there is none. Returns 0, or fails the job. */
+int work_ask(struct work *w, PGconn *conn, const char *sql, char ret[static TEXT_SIZE]);
+
 /* What a setting is: of the server at @conn, or with NULL of the one that the files would make. free() it. */
 int work_get_setting(struct work *w, PGconn *conn, const char *name, char **ret);

@@ -123,6 +123,48 @@ bool health_is_read_only(const struct health_question *q, char reason[static HEA
         return health_is_primary(q, reason) || health_is_replica(q, reason);
 }
 
+bool health_is_by_quorum(const struct conf_service *s, const struct sync_record *r)
+{
+        return s->sync_standbys.any || node_set_count(r->order.standbys) > r->order.number;
+}
+
+/* One that is cut off does not hear that it was dropped. */
+static bool is_relied_on(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
+{
+        if (!health_is_replica(q, reason))
+                return false;
+        if (!q->has_leader || !q->is_current)
+                return no(reason, "this node has no contact with a quorum");
+        return sync_relies_on(&q->view->sync, q->conf->self) || no(reason, "commits do not wait for this standby");
+}
+
+bool health_is_sync(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
+{
+        return is_relied_on(q, reason) && (!health_is_by_quorum(q->service, &q->view->sync) ||
+                                           no(reason, "commits wait for a quorum of standbys: see /quorum"));
+}
+
+bool health_is_quorum(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
+{
+        return is_relied_on(q, reason) && (health_is_by_quorum(q->service, &q->view->sync) ||
+                                           no(reason, "commits wait for chosen standbys: see /sync"));
+}
+
+bool health_is_async(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
+{
+        return health_is_replica(q, reason) && (!health_is_sync(q, reason) || no(reason, "commits wait for this standby"));
+}
+
+bool health_is_read_only_sync(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
+{
+        return health_is_primary(q, reason) || health_is_sync(q, reason);
+}
+
+bool health_is_read_only_quorum(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
+{
+        return health_is_primary(q, reason) || health_is_quorum(q, reason);
+}
+
 bool health_is_alive(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
 {
         (void)q;

@@ -31,6 +31,14 @@ static const struct health_check checks[] = {
         { "readiness",  health_is_ready,     NULL },
         { "cluster",    NULL,                api_cluster },
         { "history",    NULL,                api_history },
+
+        { "sync",             health_is_sync,             NULL },
+        { "synchronous",      health_is_sync,             NULL },
+        { "quorum",           health_is_quorum,           NULL },
+        { "async",            health_is_async,            NULL },
+        { "asynchronous",     health_is_async,            NULL },
+        { "read-only-sync",   health_is_read_only_sync,   NULL },
+        { "read-only-quorum", health_is_read_only_quorum, NULL },
 };
 /* clang-format on */
 

@@ -32,9 +32,17 @@ typedef bool health_answer(const struct health_question *q, char reason[static H
 health_answer health_is_primary;
 health_answer health_is_replica;
 health_answer health_is_read_only;
+health_answer health_is_sync;
+health_answer health_is_quorum;
+health_answer health_is_async;
+health_answer health_is_read_only_sync;
+health_answer health_is_read_only_quorum;
 health_answer health_is_up;
 health_answer health_is_alive;
 health_answer health_is_ready;
+
+/* Whether commits wait for some of the synchronous standbys, and not for each. */
+bool health_is_by_quorum(const struct conf_service *s, const struct sync_record *r);
 
 /*
  * Reads ?lag= ("10MB", "16MiB", or a number of bytes or transactions) and ?replication_state=. Returns false, and what is wrong

@@ -2,7 +2,9 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "daemon/api/health.h"
 #include "daemon/api/internal.h"
+#include "daemon/api/replication.h"
 #include "system/clock.h"
 
 static json_t *order_of(const struct api *a, const struct failover_order *order)
@@ -71,6 +73,10 @@ static json_t *node_json(const struct api *a, const struct api_target *t,
                                      r->frozen, "outdated", r->outdated, "timeline", api_json_timeline(&r->position),
                                      "lsn", api_json_lsn(&r->position), "lag", lag_of(v, id),
                                      "upstream", api_json_string(api_member_name(a, r->upstream))));
+        if (t->conf->database)
+                api_put_node_replication(v, id, o);
+        if (r->site[0] != '\0')
+                (void)json_object_set_new(o, "site", api_json_string(r->site));
         if (t->conf->database && position_counts_transactions(&r->position))
                 (void)json_object_set_new(o, "gtid", api_json_gtids(&r->position.gtids));
         return o;
@@ -141,6 +147,7 @@ static json_t *service_json(const struct api *a, const struct api_target *t, str
         (void)json_object_set_new(o, "order", order_of(a, &v.order));
         (void)json_object_set_new(o, "step_here", step_json(&a->steps[t->service]));
         (void)json_object_set_new(o, "nodes", nodes_json(a, t, &v, now));
+        api_put_replication(a, t, o);
         return o;
 }
 
@@ -212,6 +219,13 @@ void api_status(struct api *a, struct http_request *r)
         api_reply_json(r, HTTP_OK, api_status_json(a));
 }
 
+static const char *standby_role(const struct api_target *t, const struct node_service_view *v, node_id id)
+{
+        if (!sync_relies_on(&v->sync, id))
+                return "replica";
+        return health_is_by_quorum(t->conf, &v->sync) ? "quorum_standby" : "sync_standby";
+}
+
 /* As Patroni's /cluster lists members. */
 static json_t *cluster_member_json(const struct api *a, const struct api_target *t,
                                    const struct node_service_view *v, node_id id)
@@ -227,7 +241,7 @@ static json_t *cluster_member_json(const struct api *a, const struct api_target 
         if (!r->known)
                 state = "unknown";
         o = json_pack("{s:s, s:s, s:s, s:o, s:i, s:o}", "name", m->name, "role",
-                      leads ? "leader" : "replica", "state", state, "host",
+                      leads ? "leader" : standby_role(t, v, id), "state", state, "host",
                       api_json_address(&m->address), "port",
                       t->conf->database ? t->conf->database->port : 0, "timeline",
                       api_json_timeline(&r->position));
@@ -254,7 +268,7 @@ json_t *api_why_not(struct api *a, const struct api_target *t)
 {
         struct failover_verdict verdicts[MEMBERS_MAX];
         unsigned n = node_why_not(engine_node(a->engine), t->service, clock_now(), verdicts);
-        json_t *list = json_array();
+        json_t *list = json_array(), *answer;
 
         for (unsigned i = 0; i < n; i++) {
                 const struct failover_verdict *v = &verdicts[i];
@@ -266,5 +280,7 @@ json_t *api_why_not(struct api *a, const struct api_target *t)
                                         v->eligible ? api_json_u64(v->rank) : json_null(), "reason",
                                         api_json_string(v->reason)));
         }
-        return json_pack("{s:s, s:o}", "service", t->conf->name, "verdicts", list);
+        answer = json_pack("{s:s, s:o}", "service", t->conf->name, "verdicts", list);
+        api_put_replication(a, t, answer);
+        return answer;
 }

@@ -40,6 +40,28 @@ static const char *name_of(const struct conf *conf, node_id id)
         return m ? m->name : NULL;
 }
 
+static json_t *sync_object(const struct conf *conf, const struct sync_order *order)
+{
+        json_t *standbys;
+
+        if (order->id == 0)
+                return NULL;
+        standbys = json_array();
+        for (node_id id = 1; id <= MEMBERS_MAX; id++)
+                if (node_set_has(order->standbys, id) && name_of(conf, id))
+                        (void)json_array_append_new(standbys, json_string(name_of(conf, id))); /* or commits wait */
+        return json_pack("{s:I, s:i, s:o}", "id", integer(order->id), "number", (int)order->number, "standbys", standbys);
+}
+
+/* A new agent must know it before it opens the database, or lets it follow. */
+static json_t *with_sync(const struct conf *conf, const struct sync_order *order, json_t *args)
+{
+        if (order->id == 0 || json_object_set_new(args, "sync", sync_object(conf, order)) == 0)
+                return args;
+        json_decref(args);
+        return NULL;
+}
+
 /* What a step needs to know, by the agent protocol. */
 static json_t *step_arguments(const struct conf *conf, const struct conf_service *s,
                               const struct node_run *run)
@@ -89,7 +111,11 @@ void hands_tell(struct link *l, const struct conf *conf, const struct node_effec
                                s->name, "id", integer(effect->run.id), "epoch",
                                integer(effect->epoch), "step", failover_step_name(effect->run.step),
                                "deadline", integer(effect->run.deadline.usec), "args",
-                               step_arguments(conf, s, &effect->run)));
+                               with_sync(conf, &effect->sync, step_arguments(conf, s, &effect->run))));
+                break;
+        case NODE_SYNC:
+                tell(l, json_pack("{s:s, s:s, s:o*}", "type", "sync", "service", s->name, "sync",
+                                  sync_object(conf, &effect->sync)));
                 break;
         case NODE_CANCEL:
                 tell(l, json_pack("{s:s, s:s, s:I}", "type", "cancel", "service", s->name, "id",
@@ -220,6 +246,18 @@ static enum failover_disk read_disk(const char *name)
         return name && strcmp(name, "refuses") == 0 ? FAILOVER_DISK_REFUSES : FAILOVER_DISK_WELL;
 }
 
+static void read_sync(const json_t *sync, struct node_database_status *ret)
+{
+        const char *escape = message_get_string(sync, "escape");
+        uint64_t number = 0;
+
+        (void)message_get_u64(sync, "id", &ret->sync.id); /* 0 if it is not told */
+        (void)message_get_u64(sync, "lsn", &ret->sync.lsn);
+        (void)message_get_u64(sync, "number", &number);
+        ret->sync.number = number < MEMBERS_MAX ? (unsigned)number : 0;
+        (void)snprintf(ret->escape, sizeof(ret->escape), "%s", escape ? escape : "");
+}
+
 static void read_status(const struct conf *conf, const json_t *message,
                         struct node_database_status *ret)
 {
@@ -235,12 +273,14 @@ static void read_status(const struct conf *conf, const json_t *message,
                 .writable = message_is_true(message, "writable"),
                 .streaming = message_is_true(message, "streaming"),
                 .frozen = message_is_true(message, "frozen"),
+                .has_more = message_is_true(message, "has_more"),
                 .clean = message_is_true(message, "clean"),
                 .outdated = message_is_true(message, "outdated"),
                 .disk = read_disk(message_get_string(message, "disk")),
                 .upstream = upstream ? conf_member_id(conf, upstream) : NODE_NOBODY,
         };
         read_position(message, &ret->position, gtid_error);
+        read_sync(json_object_get(message, "sync"), ret);
         if (reason && reason[0] != '\0')
                 (void)strncpy(ret->reason, reason, sizeof(ret->reason) - 1);
         else if (gtid_error[0] != '\0')

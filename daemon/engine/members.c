@@ -121,6 +121,8 @@ void engine_members_follow(struct engine *e)
                                                    .raft_port = m->peer.port,
                                                    .gossip_port = known ? known->gossip_port
                                                                         : GOSSIP_PORT };
+                if (known)
+                        memcpy(members[i].site, known->site, sizeof(known->site));
         }
         conf_adopt(e->conf, members, list->n);
         memset(e->names.members, 0, sizeof(e->names.members));

@@ -70,9 +70,23 @@ int engine_log_open(struct engine *e)
         return r < 0 ? log_error(r, "cannot start the thread for snapshots%s", reason_of_thread(r)) : 0;
 }
 
+static struct sync_policy sync_policy_of(const struct conf_service *s)
+{
+        static const enum sync_mode modes[] = { [CONF_ASYNC] = SYNC_ASYNC,
+                                                [CONF_SYNC] = SYNC_SYNC,
+                                                [CONF_STRICT] = SYNC_STRICT };
+
+        return (struct sync_policy){ .mode = modes[s->replication],
+                                     .number = s->sync_standbys.number,
+                                     .any = s->sync_standbys.any,
+                                     .spans_sites = s->sync_site == CONF_OTHER_SITE,
+                                     .is_nameless = s->database && strcmp(s->database->kind, "postgres") != 0 };
+}
+
 static void configure_service(const struct conf *conf, const struct conf_service *s,
                               struct node_service_config *ret)
 {
+        const struct conf_member *self = conf_member_by_name(conf, conf->node.name);
         struct failover_config *f = &ret->failover;
 
         *ret = (struct node_service_config){
@@ -97,6 +111,7 @@ static void configure_service(const struct conf *conf, const struct conf_service
                 .upgrade_restart = s->on_upgrade == CONF_AUTOMATIC,
                 .max_loss = s->max_loss,
                 .max_lost_transactions = s->max_lost_transactions,
+                .sync = sync_policy_of(s),
                 .priority = s->priority,
                 .ttl = s->ttl,
                 .report_interval = s->renew > REPORT_INTERVAL_MIN ? s->renew : REPORT_INTERVAL_MIN,
@@ -104,6 +119,8 @@ static void configure_service(const struct conf *conf, const struct conf_service
                 .demote_hard = s->demote_hard,
         };
         memcpy(f->members, s->members, sizeof(f->members));
+        if (self)
+                memcpy(f->site, self->site, sizeof(f->site));
 }
 
 static int durable_of(struct engine *e, struct raft_entry **ret_entries, struct raft_durable *ret)

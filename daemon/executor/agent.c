@@ -476,6 +476,11 @@ void agent_configure(struct agent *a)
         tell(a, agent_hello(a));
 }
 
+void agent_pass_on(struct agent *a, json_t *message)
+{
+        tell(a, json_incref(message));
+}
+
 static usec_t answer_limit(const struct agent *a)
 {
         const struct conf_service *c = a->holding.service->conf;

@@ -44,6 +44,8 @@ void agent_free(struct agent *a);
 void agent_start(struct agent *a);
 /* Tells it the configuration again. */
 void agent_configure(struct agent *a);
+/* Gives it a message of the engine, which repeats what an agent has missed. */
+void agent_pass_on(struct agent *a, json_t *message);
 /* Tells a new engine what it said last. */
 void agent_tell_status(const struct agent *a);
 void agent_check(struct agent *a, struct instant now);

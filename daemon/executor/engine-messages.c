@@ -85,6 +85,13 @@ static void on_run(struct executor *x, struct service *s, json_t *message)
         step_run(s, message);
 }
 
+static void on_sync(struct executor *x, struct service *s, json_t *message)
+{
+        (void)x;
+        if (s->conf->database)
+                agent_pass_on(service_database(s), message);
+}
+
 static void on_release(struct executor *x, struct service *s, json_t *message)
 {
         uint64_t epoch;
@@ -153,6 +160,7 @@ static const struct {
         void (*take)(struct executor *x, struct service *s, json_t *message);
 } messages[] = {
         { "hold", true, on_hold },          { "run", true, on_run },
+        { "sync", true, on_sync },
         { "release", true, on_release },    { "cancel", true, on_cancel },
         { "state", true, on_state },        { "ready", false, on_ready },
         { "handler", false, on_handler },   { "alive", false, on_alive },

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "daemon/failoverctl/ctl.h"
+#include "daemon/failoverctl/replication.h"
 
 /* The only service of the cluster, when none is named; "" if it has none. Anything but CTL_YES comes after a complaint. */
 static enum ctl_exit only_service(struct ctl *c, char ret[static NAME_SIZE])
@@ -146,6 +147,8 @@ static enum ctl_exit print_verdicts(struct ctl *c, const json_t *body, const cha
                 ctl_print_json(body);
         else
                 ctl_table_print(c, &t, 0, stdout);
+        if (!c->options.json && !node)
+                ctl_explain_replication(body);
         ctl_table_done(&t);
         return exit_status;
 }

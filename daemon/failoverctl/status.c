@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "daemon/failoverctl/ctl.h"
+#include "daemon/failoverctl/replication.h"
 
 /* What is wrong, as a list of strings. */
 __attribute__((format(printf, 2, 3))) static void problem(json_t *problems, const char *format, ...)
@@ -177,6 +178,7 @@ static void find_service_problems(const json_t *service, json_t *problems)
                         name);
         json_array_foreach(json_object_get(service, "nodes"), i, node)
                 find_node_problems(service, node, problems);
+        ctl_find_replication_problems(service, name, problems);
 }
 
 /* Whoever has changed the files of this machine expects it to count. */
@@ -367,6 +369,7 @@ static void print_service(const struct ctl *c, const json_t *service, bool is_kn
                 put_node(&t, service, node);
         ctl_table_print(c, &t, 2, stdout);
         ctl_table_done(&t);
+        ctl_print_replication(service, "  ");
 }
 
 /* Nothing to complain of yet, but nobody could take over from a master without it. */

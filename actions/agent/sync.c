@@ -1,0 +1,113 @@
+/* Keeping the server to the order of synchronous replication. */
+#include "actions/agent/sync.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "actions/agent/agent.h"
+
+#define LOOK_INTERVAL (5 * USEC_PER_SEC)
+#define RETRY (500 * USEC_PER_MSEC)
+#define JOB_LIMIT (10 * USEC_PER_SEC)
+
+bool sync_names(const struct sync_wanted *wanted, const char *name)
+{
+        for (unsigned i = 0; i < wanted->n_standbys; i++)
+                if (strcmp(wanted->standbys[i], name) == 0)
+                        return true;
+        return false;
+}
+
+void sync_take(struct agent *a, const json_t *order)
+{
+        const json_t *standbys = json_object_get(order, "standbys");
+        struct sync_wanted wanted = { .id = (uint64_t)json_integer_value(json_object_get(order, "id")),
+                                      .number = (unsigned)json_integer_value(json_object_get(order, "number")) };
+
+        /* A step may have waited in the executor while a later order passed. */
+        if (wanted.id != 0 && wanted.id < a->sync.wanted.id)
+                return;
+        for (size_t i = 0; i < json_array_size(standbys) && i < MEMBERS_MAX; i++) {
+                const char *name = json_string_value(json_array_get(standbys, i));
+
+                if (name && name_is_valid(name))
+                        snprintf(wanted.standbys[wanted.n_standbys++], NAME_SIZE, "%s", name);
+        }
+        a->sync.wanted = wanted;
+}
+
+/* The position stays that of the first answer: standbys are to reach it. */
+static void take_answer(struct agent *a, const struct sync_found *found)
+{
+        struct sync *s = &a->sync;
+
+        if (s->found.id != s->id_begun || s->found.lsn == 0 || found->lsn == 0)
+                s->found.lsn = found->lsn;
+        s->found.id = s->id_begun;
+        s->found.number = found->number;
+        agent_warn(a, s->found.escape, found->escape);
+}
+
+static void on_done(struct agent *a, const struct work_result *result)
+{
+        struct sync *s = &a->sync;
+        char trouble[TEXT_SIZE] = "";
+
+        s->worker = NULL;
+        s->again = instant_after(clock_now(), result->ok ? LOOK_INTERVAL : RETRY);
+        if (result->ok)
+                take_answer(a, &result->sync);
+        else
+                snprintf(trouble, sizeof(trouble), "cannot verify synchronous replication: %.200s", result->error);
+        agent_warn(a, s->trouble, trouble);
+        status_send(a, true);
+        sync_look(a);
+}
+
+static bool is_undisturbed(const struct agent *a)
+{
+        return a->locked && a->watch.state == WATCH_ALIVE && !a->watch.foreign && !a->closing.active &&
+               a->database->role(a) != ROLE_UNKNOWN && (!a->step || a->step->type == TYPE_CHECKPOINT);
+}
+
+void sync_look(struct agent *a)
+{
+        struct instant now = clock_now();
+        const struct work_order order = { .epoch = a->epoch.highest, .deadline = instant_after(now, JOB_LIMIT / 2) };
+        struct sync *s = &a->sync;
+        bool is_primary;
+
+        if (!a->database->synchronize || (s->wanted.id == 0 && s->found.id == 0) || s->worker || !is_undisturbed(a))
+                return;
+        is_primary = a->database->role(a) == ROLE_PRIMARY;
+        if (s->id_begun == s->wanted.id && s->was_primary == is_primary && !instant_reached(s->again, now))
+                return;
+        s->id_begun = s->wanted.id;
+        s->was_primary = is_primary;
+        s->again = INSTANT_NEVER;
+        if (s->wanted.number == 0) /* also if the job is cut off */
+                s->found.number = 0;
+        (void)agent_work(a, a->database->synchronize, &order, JOB_LIMIT, on_done, &s->worker); /* or the next time */
+}
+
+void sync_yield(struct agent *a)
+{
+        process_cancel(a->sync.worker);
+        a->sync.worker = NULL;
+}
+
+void sync_forget(struct agent *a)
+{
+        sync_yield(a);
+        a->sync = (struct sync){ .wanted = a->sync.wanted };
+}
+
+json_t *sync_json(const struct agent *a)
+{
+        const struct sync *s = &a->sync;
+
+        if (s->wanted.id == 0 && s->found.id == 0)
+                return NULL;
+        return json_pack("{s:I, s:i, s:I, s:s}", "id", (json_int_t)s->found.id, "number", (int)s->found.number, "lsn",
+                         (json_int_t)s->found.lsn, "escape", s->trouble[0] ? s->trouble : s->found.escape);
+}

@@ -1,0 +1,55 @@
+/*
+ * Synchronous replication: the agent is told whom commits are to wait for, has its database put that in force, looks
+ * again from time to time, and answers in its status.
+ */
+#pragma once
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "actions/agent/settings.h"
+#include "election/base/time.h"
+
+struct agent;
+struct process;
+
+/* Commits wait for @number of @standbys: for ever if there are fewer, and not at all if it is 0. */
+struct sync_wanted {
+        uint64_t id; /* 0: there is no order, and all this is the administrator's */
+        unsigned number;
+        char standbys[MEMBERS_MAX][NAME_SIZE]; /* on a standby its own name, if it is to acknowledge */
+        unsigned n_standbys;
+};
+
+/* What the job has achieved. It begins with what the last one said of the same server, or zeros. */
+struct sync_found {
+        uint64_t id; /* of the order; not for the job to change */
+        unsigned number; /* of standbys that commits really wait for */
+        uint64_t lsn; /* of a primary, read when the order was in force; 0 on a standby */
+        char escape[TEXT_SIZE]; /* how commits can be acknowledged all the same, or empty */
+};
+
+struct sync {
+        struct sync_wanted wanted;
+        struct sync_found found;
+        uint64_t id_begun; /* the order that the last job was for, */
+        bool was_primary; /* and the role of the server then */
+        struct instant again;
+        struct process *worker;
+        char trouble[TEXT_SIZE]; /* why that has failed */
+};
+
+bool sync_names(const struct sync_wanted *wanted, const char *name);
+
+/* The order from now on; NULL is none. */
+void sync_take(struct agent *a, const json_t *order);
+/* Begins the job if it is due, and no step is in the way. */
+void sync_look(struct agent *a);
+/* Ends it, because a step begins. */
+void sync_yield(struct agent *a);
+/* The server is gone. */
+void sync_forget(struct agent *a);
+
+/* The answer, as a part of the status; NULL if there is nothing to say. */
+json_t *sync_json(const struct agent *a);

@@ -1,0 +1,12 @@
+/* How a commit can be acknowledged without being on the disk of a synchronous standby. For jobs. */
+#pragma once
+
+#include <libpq-fe.h>
+
+#include "actions/postgres/jobs.h"
+
+/* Something has happened that leaves no trace in the server: it is told for a while. */
+void escapes_note(struct work *w, const char *text);
+
+/* All that is found, into w->sync_found.escape. Returns 0, or fails the job. */
+int escapes_find(struct work *w, PGconn *conn);

@@ -1,0 +1,104 @@
+/* The record of synchronous replication, and the lag of the next master, for people and their monitoring. */
+#include "daemon/api/replication.h"
+
+#include "system/clock.h"
+
+static json_t *names_json(const struct api *a, node_set set)
+{
+        json_t *list = json_array();
+
+        for (node_id id = 1; id <= MEMBERS_MAX; id++)
+                if (node_set_has(set, id) && api_member_name(a, id))
+                        (void)json_array_append_new(list, json_string(api_member_name(a, id)));
+        return list;
+}
+
+static bool is_heard(const struct api_target *t, const struct failover_report *r)
+{
+        return r->known && !instant_reached(instant_after(r->heard, t->conf->ttl), clock_now());
+}
+
+static json_t *escapes_json(const struct api *a, const struct api_target *t, const struct node_service_view *v)
+{
+        json_t *list = json_array();
+
+        for (size_t i = 0; i < t->conf->n_members; i++) {
+                const struct failover_report *r = &v->reports[t->conf->members[i]];
+
+                if (r->escape[0] != '\0' && is_heard(t, r))
+                        (void)json_array_append_new(list, json_pack("{s:s, s:o}", "node",
+                                                                    api_member_name(a, t->conf->members[i]), "text",
+                                                                    api_json_string(r->escape)));
+        }
+        return list;
+}
+
+static bool lacks_standbys(const struct api_target *t, const struct node_service_view *v)
+{
+        unsigned n = 0;
+
+        for (node_id id = 1; id <= MEMBERS_MAX; id++)
+                n += node_set_has(v->sync.order.standbys, id) && is_heard(t, &v->reports[id]) &&
+                     v->reports[id].streaming && v->reports[id].upstream == v->sync.master;
+        return v->lease != FAILOVER_LEASE_FREE && n < v->sync.order.number;
+}
+
+static json_t *replication_json(const struct api *a, const struct api_target *t, const struct node_service_view *v)
+{
+        static const char *const modes[] = { [CONF_ASYNC] = "async", [CONF_SYNC] = "sync", [CONF_STRICT] = "strict" };
+        const struct sync_record *r = &v->sync;
+
+        return json_pack("{s:s, s:b, s:b, s:i, s:i, s:o, s:o, s:o, s:o}", "mode", modes[t->conf->replication],
+                         "protected", r->copies > 0, "waits", lacks_standbys(t, v), "copies", (int)r->copies, "wanted",
+                         t->conf->replication == CONF_ASYNC ? 0 : (int)t->conf->sync_standbys.number, "standbys",
+                         names_json(a, r->order.standbys), "members", names_json(a, r->members), "since",
+                         r->since ? api_json_time(r->since) : json_null(), "escapes", escapes_json(a, t, v));
+}
+
+static json_t *lag_time_json(const struct node_service_view *v, node_id id)
+{
+        usec_t time = 0;
+        uint64_t lag;
+
+        if (!api_lag(v, id, &lag) || (lag > 0 && !trail_lag(v->trail, v->reports[id].position.lsn, &time)))
+                return json_null();
+        return api_json_msec(time);
+}
+
+/* With the best standby: the one that would be chosen, or else the one that an operator would name. */
+static json_t *loss_json(const struct api *a, const struct api_target *t, const struct node_service_view *v)
+{
+        struct failover_verdict verdicts[MEMBERS_MAX];
+        unsigned n = node_why_not(engine_node(a->engine), t->service, clock_now(), verdicts);
+
+        for (unsigned i = 0; i < n; i++) {
+                node_id id = verdicts[i].node;
+                bool has_all = verdicts[i].eligible && v->sync.copies > 0 && v->reports[v->holder].escape[0] == '\0';
+                uint64_t lag = 0;
+
+                if (id == v->holder || (!has_all && !api_lag(v, id, &lag)))
+                        continue;
+                return json_pack("{s:o, s:o, s:s, s:o}", "node", api_json_string(api_member_name(a, id)), "amount",
+                                 api_json_u64(lag), "unit",
+                                 position_counts_transactions(&v->reports[id].position) ? "transactions" : "bytes", "ms",
+                                 has_all ? api_json_msec(0) : lag_time_json(v, id));
+        }
+        return json_null();
+}
+
+void api_put_replication(const struct api *a, const struct api_target *t, json_t *object)
+{
+        struct node_service_view v;
+
+        if (!t->conf->database)
+                return;
+        node_service_view(engine_node(a->engine), t->service, clock_now(), &v);
+        (void)json_object_set_new(object, "replication", replication_json(a, t, &v));
+        (void)json_object_set_new(object, "possible_loss", loss_json(a, t, &v));
+}
+
+void api_put_node_replication(const struct node_service_view *v, node_id id, json_t *object)
+{
+        (void)json_object_set_new(object, "lag_ms", lag_time_json(v, id));
+        (void)json_object_set_new(object, "synchronous", json_boolean(sync_relies_on(&v->sync, id)));
+}

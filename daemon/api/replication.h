@@ -1,0 +1,10 @@
+/* What is promised of a service's commits, and what a failover could lose, as JSON. Private to the API. */
+#pragma once
+
+#include "daemon/api/internal.h"
+
+/* Adds "replication" and "possible_loss" to @object, if the service has a database. */
+void api_put_replication(const struct api *a, const struct api_target *t, json_t *object);
+
+/* Adds what there is to say of it about the node @id. */
+void api_put_node_replication(const struct node_service_view *v, node_id id, json_t *object);

@@ -1,0 +1,94 @@
+/* Synchronous replication and the possible loss, for status and why-not. */
+#include "daemon/failoverctl/replication.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "daemon/failoverctl/ctl.h"
+
+static void print_promise(const json_t *replication, const char *indent)
+{
+        const json_t *standbys = json_object_get(replication, "standbys"), *name;
+        int64_t copies = ctl_number(replication, "copies");
+        size_t i;
+
+        if (copies == 0 || json_array_size(standbys) == 0)
+                return;
+        printf("%sReplication is %s: commits wait for ", indent, ctl_string(replication, "mode"));
+        if ((size_t)copies != json_array_size(standbys))
+                printf("%" PRId64 " of ", copies);
+        json_array_foreach(standbys, i, name)
+                printf("%s%s", i > 0 ? ", " : "", json_string_value(name));
+        printf(".\n");
+}
+
+static void print_loss(const json_t *loss, bool is_protected, const char *indent)
+{
+        int64_t amount = ctl_number(loss, "amount");
+        char text[32];
+
+        printf("%sA failover to %s would lose ", indent, ctl_string(loss, "node"));
+        if (amount == 0 && is_protected) {
+                printf("no acknowledged commit.\n");
+                return;
+        }
+        if (strcmp(ctl_string(loss, "unit"), "bytes") == 0)
+                printf("%s", ctl_print_bytes((uint64_t)amount, text));
+        else
+                printf("%" PRId64 " transaction%s", amount, amount == 1 ? "" : "s");
+        if (ctl_has(loss, "ms"))
+                printf(", %s of writes", ctl_print_msec(ctl_number(loss, "ms"), text));
+        printf(", by the last reports.\n");
+}
+
+void ctl_print_replication(const json_t *service, const char *indent)
+{
+        const json_t *replication = json_object_get(service, "replication");
+        bool can_escape = json_array_size(json_object_get(replication, "escapes")) > 0;
+
+        print_promise(replication, indent);
+        if (ctl_has(service, "possible_loss"))
+                print_loss(json_object_get(service, "possible_loss"), ctl_bool(replication, "protected") && !can_escape,
+                           indent);
+}
+
+static json_t *find_shortfall(const json_t *replication, const char *name)
+{
+        int64_t copies = ctl_number(replication, "copies"), wanted = ctl_number(replication, "wanted");
+
+        if (ctl_bool(replication, "waits"))
+                return json_sprintf("commits of service %s wait: too few synchronous standbys stream", name);
+        if (copies >= wanted || !ctl_has(replication, "since"))
+                return NULL;
+        if (copies == 0)
+                return json_sprintf("service %s has had no synchronous standby since %s: its commits are safe on the "
+                                    "master only, and there is no automatic failover",
+                                    name, ctl_string(replication, "since"));
+        return json_sprintf("commits of service %s wait for %" PRId64 " of the %" PRId64 " standbys that are wanted", name,
+                            copies, wanted);
+}
+
+void ctl_find_replication_problems(const json_t *service, const char *name, json_t *problems)
+{
+        const json_t *replication = json_object_get(service, "replication"), *escape;
+        size_t i;
+
+        (void)json_array_append_new(problems, find_shortfall(replication, name)); /* takes no NULL */
+        json_array_foreach(json_object_get(replication, "escapes"), i, escape)
+                (void)json_array_append_new(problems,
+                                            json_sprintf("commits of service %s can escape synchronous replication on %s: %s",
+                                                         name, ctl_string(escape, "node"), ctl_string(escape, "text")));
+}
+
+void ctl_explain_replication(const json_t *service)
+{
+        json_t *problems = json_array();
+        const json_t *problem;
+        size_t i;
+
+        ctl_print_replication(service, "");
+        ctl_find_replication_problems(service, ctl_string(service, "service"), problems);
+        json_array_foreach(problems, i, problem)
+                printf("! %s\n", json_string_value(problem));
+        json_decref(problems);
+}
