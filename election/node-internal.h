@@ -63,7 +63,6 @@ struct node_service {
         struct instant status_at; /* it came */
         struct instant sync_order_at; /* the database is told again then, unless it has answered */
         bool has_campaigned; /* since the last grant to anybody */
-        struct trail trail;
         bool addresses;
         char why_apart[FAILOVER_REASON_SIZE]; /* how the last attempt failed to start the database, or to make it follow */
         char address_problem[FAILOVER_REASON_SIZE]; /* why this node cannot have them; empty: it can */

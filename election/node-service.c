@@ -379,8 +379,6 @@ void node_service_reported(struct node *n, node_id from, size_t service,
 
         s->view.reports[from] = *report;
         s->view.reports[from].heard = n->now;
-        if (from == s->view.holder && report->writable)
-                trail_add(&s->trail, report->position.lsn, n->now);
         s->looked_at = false;
         node_service_refresh(n, service);
         look_for_intruder(n, service, from);
@@ -403,8 +401,6 @@ static void got_status(struct node *n, size_t service, const struct node_databas
 
         s->status = *status;
         s->status_at = n->now;
-        if (n->config.self == s->view.holder && status->writable)
-                trail_add(&s->trail, status->position.lsn, n->now);
         s->looked_at = false;
         if (changed && s->failover)
                 send_report(n, service);
@@ -677,7 +673,6 @@ void node_service_view(const struct node *n, size_t service, struct instant now,
                 .addresses = s->addresses,
                 .order = s->view.order,
                 .sync = s->view.sync,
-                .trail = &s->trail,
         };
         ret->holds = ret->lease == FAILOVER_LEASE_OURS && !instant_reached(ret->valid_until, now);
         if (s->failover)

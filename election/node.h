@@ -14,7 +14,6 @@
 #include "election/base/names.h"
 #include "election/base/time.h"
 #include "election/failover/failover.h"
-#include "election/failover/trail.h"
 #include "election/gossip/gossip.h"
 #include "election/history.h"
 #include "election/members.h"
@@ -387,7 +386,6 @@ struct node_service_view {
         char stays[FAILOVER_REASON_SIZE]; /* why the last drain has left it here, or empty */
         struct failover_order order;
         struct sync_record sync;
-        const struct trail *trail; /* of the master; valid until the next step */
         struct failover_report reports[MEMBERS_MAX + 1];
         bool intruders[MEMBERS_MAX + 1]; /* whose databases accept writes without the lease */
 };

@@ -55,14 +55,12 @@ static json_t *replication_json(const struct api *a, const struct api_target *t,
                          r->since ? api_json_time(r->since) : json_null(), "escapes", escapes_json(a, t, v));
 }
 
-static json_t *lag_time_json(const struct node_service_view *v, node_id id)
+static json_t *loss_time_json(const struct trail *trail, const struct node_service_view *v, uint64_t lag)
 {
+        uint64_t end = v->reports[v->holder].position.lsn;
         usec_t time = 0;
-        uint64_t lag;
 
-        if (!api_lag(v, id, &lag) || (lag > 0 && !trail_lag(v->trail, v->reports[id].position.lsn, &time)))
-                return json_null();
-        return api_json_msec(time);
+        return lag == 0 || (lag <= end && trail_loss(trail, end - lag, &time)) ? api_json_msec(time) : json_null();
 }
 
 /* With the best standby: the one that would be chosen, or else the one that an operator would name. */
@@ -81,24 +79,19 @@ static json_t *loss_json(const struct api *a, const struct api_target *t, const 
                 return json_pack("{s:o, s:o, s:s, s:o}", "node", api_json_string(api_member_name(a, id)), "amount",
                                  api_json_u64(lag), "unit",
                                  position_counts_transactions(&v->reports[id].position) ? "transactions" : "bytes", "ms",
-                                 has_all ? api_json_msec(0) : lag_time_json(v, id));
+                                 loss_time_json(&a->tallies[t->service].trail, v, lag));
         }
         return json_null();
 }
 
-void api_put_replication(const struct api *a, const struct api_target *t, json_t *object)
+void api_put_replication(struct api *a, const struct api_target *t, json_t *object)
 {
         struct node_service_view v;
 
         if (!t->conf->database)
                 return;
+        tally_look(&a->tallies[t->service], engine_node(a->engine), t->service, clock_now());
         node_service_view(engine_node(a->engine), t->service, clock_now(), &v);
         (void)json_object_set_new(object, "replication", replication_json(a, t, &v));
         (void)json_object_set_new(object, "possible_loss", loss_json(a, t, &v));
-}
-
-void api_put_node_replication(const struct node_service_view *v, node_id id, json_t *object)
-{
-        (void)json_object_set_new(object, "lag_ms", lag_time_json(v, id));
-        (void)json_object_set_new(object, "synchronous", json_boolean(sync_relies_on(&v->sync, id)));
 }

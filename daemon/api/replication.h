@@ -4,7 +4,4 @@
 #include "daemon/api/internal.h"
 
 /* Adds "replication" and "possible_loss" to @object, if the service has a database. */
-void api_put_replication(const struct api *a, const struct api_target *t, json_t *object);
-
-/* Adds what there is to say of it about the node @id. */
-void api_put_node_replication(const struct node_service_view *v, node_id id, json_t *object);
+void api_put_replication(struct api *a, const struct api_target *t, json_t *object);

@@ -74,7 +74,7 @@ static json_t *node_json(const struct api *a, const struct api_target *t,
                                      "lsn", api_json_lsn(&r->position), "lag", lag_of(v, id),
                                      "upstream", api_json_string(api_member_name(a, r->upstream))));
         if (t->conf->database)
-                api_put_node_replication(v, id, o);
+                (void)json_object_set_new(o, "synchronous", json_boolean(sync_relies_on(&v->sync, id)));
         if (r->site[0] != '\0')
                 (void)json_object_set_new(o, "site", api_json_string(r->site));
         if (t->conf->database && position_counts_transactions(&r->position))
@@ -124,7 +124,7 @@ static json_t *intruders_json(const struct api *a, const struct api_target *t,
         return list;
 }
 
-static json_t *service_json(const struct api *a, const struct api_target *t, struct instant now)
+static json_t *service_json(struct api *a, const struct api_target *t, struct instant now)
 {
         struct node *n = engine_node(a->engine);
         const struct store_lease *l = store_lease(node_store(n), t->conf->name);
@@ -151,7 +151,7 @@ static json_t *service_json(const struct api *a, const struct api_target *t, str
         return o;
 }
 
-static json_t *services_json(const struct api *a, struct instant now)
+static json_t *services_json(struct api *a, struct instant now)
 {
         json_t *list = json_array();
 

@@ -25,11 +25,13 @@ void trail_add(struct trail *t, uint64_t position, struct instant at)
 {
         while (t->n > 0 && t->marks[t->n - 1].position > position)
                 t->n--;
-        if (t->n > 0 && t->marks[t->n - 1].position == position)
+        if (t->n > 0 && t->marks[t->n - 1].position == position) {
+                t->marks[t->n - 1].until = at;
                 return;
+        }
         if (t->n == TRAIL_MARKS_MAX)
                 thin_out(t, at);
-        t->marks[t->n++] = (struct trail_mark){ position, at };
+        t->marks[t->n++] = (struct trail_mark){ position, at, at };
 }
 
 usec_t trail_lag(const struct trail *t, uint64_t position, struct instant at)
@@ -38,4 +40,15 @@ usec_t trail_lag(const struct trail *t, uint64_t position, struct instant at)
                 if (t->marks[i].position > position)
                         return instant_until(at, t->marks[i].at);
         return 0;
+}
+
+bool trail_loss(const struct trail *t, uint64_t position, usec_t *ret)
+{
+        for (size_t i = t->n; i-- > 0;) {
+                if (t->marks[i].position <= position) {
+                        *ret = instant_until(t->marks[t->n - 1].at, t->marks[i].until);
+                        return true;
+                }
+        }
+        return false;
 }

@@ -4,6 +4,7 @@
  */
 #pragma once
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -15,7 +16,7 @@ enum { TRAIL_MARKS_MAX = 64 };
 struct trail {
         struct trail_mark {
                 uint64_t position;
-                struct instant at;
+                struct instant at, until; /* it was first and last seen there */
         } marks[TRAIL_MARKS_MAX]; /* oldest first */
         size_t n;
 };
@@ -25,3 +26,6 @@ void trail_add(struct trail *t, uint64_t position, struct instant at);
 
 /* For how long, at least, the master has had something that @position lacks at @at. */
 usec_t trail_lag(const struct trail *t, uint64_t position, struct instant at);
+
+/* For how long, at most, the master has written what @position lacks. False if the trail begins later. */
+bool trail_loss(const struct trail *t, uint64_t position, usec_t *ret);
