@@ -7,6 +7,7 @@ from expect import run, wait_for
 from lab import SERVICE, VIP, Writer
 
 PORT = 3306
+AS_MYSQL = ("setpriv", "--reuid", "mysql", "--regid", "mysql", "--clear-groups")
 OPTIONS = """[mariadb]
 log_bin = mysql-bin
 log_slave_updates = ON
@@ -37,10 +38,32 @@ class Node(lab.Node):
     def postmaster(self):
         return next(iter(self.database_pids()), 0)
 
+    def client(self, statement):
+        return [*AS_MYSQL, "mariadb", "--no-defaults", "--skip-ssl", "-S", self.socket, "-NBe", statement]
+
     def sql(self, statement, check=True):
-        return run(*self.inside("setpriv", "--reuid", "mysql", "--regid", "mysql", "--clear-groups", "mariadb",
-                                "--no-defaults", "-S", self.socket, "-NBe", statement),
-                   check=check, cwd="/").strip()
+        return run(*self.client(statement), check=check, cwd="/").strip()
+
+    def write_by_force(self, statement):
+        """On a standby, as an administrator can."""
+        self.sql(statement)
+
+    def lock_ledger(self):
+        """Nothing is applied to it until the client that is returned is stopped."""
+        lock = self.lab.follow_program(self.namespace, *self.client("LOCK TABLES test.ledger READ; SELECT sleep(600)"))
+        wait_for("the lock", lambda: "SELECT sleep" in self.sql("SHOW PROCESSLIST"), 30, 0.1)
+        return lock
+
+    def waits_for_standby(self):
+        return "semi-sync ACK" in self.sql("SHOW PROCESSLIST")
+
+    def server(self, *options):
+        return [*AS_MYSQL, self.lab.server, "--defaults-file=%s/my.cnf" % self.dir, "--datadir=" + self.data_dir,
+                "--socket=" + self.socket, *options]
+
+    def start_server(self, *options):
+        """As the distribution's unit does, with nothing of failoverd."""
+        return self.lab.follow_program(self.namespace, *self.server(*options))
 
     def is_primary(self):
         return self.sql("SELECT @@global.read_only", check=False) == "0"
@@ -56,6 +79,7 @@ class Node(lab.Node):
 
 class Lab(lab.Lab):
     make_node = Node
+    server = "/usr/sbin/mariadbd"
 
     def database(self, node):
         return """  mysql {

@@ -3,9 +3,20 @@
 import marialab
 import mysqls
 
+# Memory and files that a server would fill at each start.
+SMALL = """loose_innodb_redo_log_capacity = 16M
+innodb_log_buffer_size = 4M
+performance_schema_digests_size = 0
+performance_schema_error_size = 0
+performance_schema_events_statements_history_long_size = 0
+"""
+
 
 class Node(marialab.Node):
-    options = mysqls.OPTIONS + "skip_name_resolve = ON\n"
+    options = mysqls.OPTIONS + "skip_name_resolve = ON\n" + SMALL
+
+    def write_by_force(self, statement):
+        self.sql("SET GLOBAL super_read_only = OFF; %s; SET GLOBAL super_read_only = ON" % statement)
 
     def streams(self):
         status = self.sql("SHOW REPLICA STATUS\\G", check=False)
@@ -18,6 +29,7 @@ class Lab(marialab.Lab):
 
     def __init__(self, *args, **kwargs):
         self.programs = mysqls.BIN or mysqls.find_programs("9")
+        self.server = self.programs + "/mysqld"
         super().__init__(*args, **kwargs)
 
     def database(self, node):

@@ -1,0 +1,112 @@
+"""What the matrix of faults runs on: machines whose power can fail, and clients that remember what they were told."""
+
+import bisect
+import contextlib
+import fcntl
+import os
+import signal
+
+import marialab
+import mysqllab
+from expect import check, kill_pids, now, run, wait_for
+from lab import VIP, Writer
+from loopdisk import LoopDisk
+from power import EXT4_IOC_SHUTDOWN, WITHOUT_LOG
+
+MEGABYTES = 1024  # a server, its copy, and the one before
+INTERVAL_MSEC = 50
+PATIENCE_MSEC = 3000
+
+
+class PowerDisk(LoopDisk):
+    def lose_power(self):
+        """What was not synced is gone."""
+        folder = os.open(self.path, os.O_RDONLY)
+        fcntl.ioctl(folder, EXT4_IOC_SHUTDOWN, WITHOUT_LOG)
+        os.close(folder)
+
+    def mount_again(self):
+        run("umount", "--lazy", self.path)
+        os.rmdir(self.path)  # which ends the mount for the other machines, too: each has a view of its own
+        wait_for("the disk to be free", lambda: not run("losetup", "--associated", self.image), 60, 0.1)
+        os.mkdir(self.path)
+        run("mount", "-o", "loop", self.image, self.path)
+
+
+class Machines(marialab.Lab):
+    """Each database has a disk, and its failoverd another one."""
+
+    def __init__(self, build, replication):
+        super().__init__(build=build, extra="" if replication == "async" else "  replication = %s\n" % replication)
+        self.replication = replication
+        self.disks = {node: [] for node in self.nodes.values()}
+
+    def start(self):
+        for node in self.databases():
+            for path, owner in ((os.path.dirname(node.data_dir), node.user), (node.dir + "/lib", "root")):
+                image = os.path.join(self.memory, "%s-%s.disk" % (node.name, owner))
+                self.disks[node].append(PowerDisk(image, path, MEGABYTES, owner))
+        super().start()
+
+    def data_disk(self, node):
+        return self.disks[node][0]
+
+    def cut_power(self, node):
+        run("ip", "-n", node.namespace, "link", "set", "eth0", "down")
+        kill_pids(node.pids(), signal.SIGSTOP)
+        for disk in self.disks[node]:
+            disk.lose_power()
+        node.crash()
+        # The kernel would go on sending what the dead have written.
+        run(*node.inside("ss", "--kill", "--tcp", "state", "connected"), check=False)
+        for disk in self.disks[node]:
+            disk.mount_again()
+
+    def close(self):
+        for disks in self.disks.values():
+            while disks:
+                disks.pop().close()
+        super().close()
+
+
+class MySqlMachines(Machines, mysqllab.Lab):
+    pass
+
+
+class Clients:
+    """Writers of unique values: one through the address, one at each server's socket. They outlive the machines."""
+
+    def __init__(self, lab):
+        def writer(number, *where):
+            return lab._follow(Writer, lab.client, "writer-mysql", "-i", str(INTERVAL_MSEC), "-t", str(PATIENCE_MSEC),
+                               "-f", str(number * 10 ** 9), *where)
+        self.remote = writer(1, VIP, str(marialab.PORT))
+        self.local = {node: writer(number, node.socket) for number, node in enumerate(lab.databases(), 2)}
+        self.writers = [self.remote, *self.local.values()]
+
+    def acks(self):
+        return [ack for writer in self.writers for ack in writer.acks()]
+
+    def wait_for_writes(self, node, seconds=0.0):
+        """Through the address and on @node, for so long."""
+        end = now() + seconds
+        wait_for("writes on " + node.name, lambda: min(self.remote.last_ack(), self.local[node].last_ack()) > end,
+                 60, 0.05)
+
+    @contextlib.contextmanager
+    def resting(self):
+        pids = [writer.process.pid for writer in self.writers]
+        kill_pids(pids, signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            kill_pids(pids, signal.SIGCONT)
+
+    def check_one_writable(self):
+        """A server that takes two values in a row was open in between: the other one has taken none then."""
+        first, second = (writer.acks() for writer in self.local.values())
+        for ours, theirs in ((first, second), (second, first)):
+            times = [at for _, at in theirs]
+            for (number, begin), (following, end) in zip(ours, ours[1:]):
+                check(following != number + 1 or bisect.bisect(times, begin) == bisect.bisect(times, end),
+                      "both servers accepted writes %.1f s ago" % (now() - begin))
