@@ -74,7 +74,7 @@ void server_describe(const struct agent *a, struct status *ret)
                 return;
         /* Whoever cannot apply what has come cannot take over. */
         ret->healthy = ret->healthy && v->applier_error[0] == '\0' && a->server->apply_error[0] == '\0';
-        ret->streaming = v->is_read_only && v->receives;
+        ret->streaming = v->is_read_only && v->receives && v->applier_error[0] == '\0'; /* so it is rejoined */
         ret->frozen = v->is_read_only && !v->is_receiver_on;
         ret->timeline = v->timeline;
         ret->lsn = v->lsn;

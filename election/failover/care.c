@@ -224,7 +224,7 @@ static void follow_master(struct failover *f, const struct failover_view *v)
 
         if (v->holder == f->config.self || (!care_master_serves(f, v) && f->frozen_epoch != v->epoch))
                 return;
-        if (running && own->streaming && own->upstream == v->holder && !f->is_ahead) {
+        if (running && own->streaming && own->upstream == v->holder && !f->is_ahead && f->errant.n == 0) {
                 if (own->outdated && f->config.upgrade_restart && care_master_serves(f, v))
                         close_for_upgrade(f, v);
                 return;
