@@ -171,6 +171,19 @@ static int change_source(struct work *w, MYSQL *m)
                        w->settings->replication_user, d->source, quoted, d->source, d->source, d->source_options);
 }
 
+/* A power failure can tear the files in which a replica keeps its source and relay log. The primary has it all. */
+static int start_replica(struct work *w, MYSQL *m)
+{
+        int r;
+
+        if (change_source(w, m) == 0 && sql_run(w, m, "START REPLICA") == 0)
+                return 0;
+        r = sql_run(w, m, "RESET REPLICA ALL");
+        if (r == 0)
+                r = change_source(w, m);
+        return r < 0 ? r : sql_run(w, m, "START REPLICA");
+}
+
 static bool follows(const struct replica *here, const struct member *primary)
 {
         return here->has_source && here->receives && here->applies && strcmp(here->host, primary->address) == 0 &&
@@ -208,7 +221,5 @@ int work_follow(struct work *w)
                 r = sql_run(w, here, "STOP REPLICA");
         if (r == 0)
                 r = prepare(w, here);
-        if (r == 0)
-                r = change_source(w, here);
-        return r < 0 ? r : sql_run(w, here, "START REPLICA");
+        return r < 0 ? r : start_replica(w, here);
 }
