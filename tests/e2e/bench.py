@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """The outage that a client sees, by kind of fault: minimum, median, maximum; and what an idle node
-costs; with PostgreSQL, and with MariaDB beside it. Figures for people: nothing here passes or fails.
+costs; with PostgreSQL, and with MariaDB and MySQL beside it. Figures for people: nothing here passes or fails.
 
     bench.py [--build DIR] [--rounds N] [--profile lan|fast] [--database NAME] [KIND...]"""
 
@@ -91,7 +91,8 @@ def main():
     parser.add_argument("--database", choices=LABS)
     parser.add_argument("kinds", nargs="*", choices=[[], "idle", *KINDS])
     options = parser.parse_args()
-    plans = [("postgres", "lan", ["idle", *KINDS]), ("mariadb", "lan", [*KINDS]), ("postgres", "fast", ["node"])]
+    plans = [("postgres", "lan", ["idle", *KINDS]), ("postgres", "fast", ["node"]), ("mariadb", "lan", [*KINDS]),
+             ("mysql", "lan", [*KINDS])]  # last: where it cannot be had, the run ends
     if options.profile or options.database:
         plans = [(options.database or "postgres", options.profile or "lan", options.kinds or ["idle", *KINDS])]
     number = 100

@@ -28,7 +28,7 @@ e2e-takeover: all $(E2E_TOOLS)
 
 # The outage that a client sees, for each kind of fault.
 bench: all $(E2E_TOOLS)
-	$(Q)python3 tests/e2e/bench.py --build $(BUILD)
+	$(Q)python3 tests/e2e/bench.py --build $(BUILD) $(DATABASE:%=--database %) $(BENCH)
 
 # The PostgreSQL agent alone against real servers.
 CHECKS_BESIDE += e2e-agent
