@@ -1,0 +1,68 @@
+# shellcheck shell=sh disable=SC2154
+# Another suite of Debian in a folder, for postgres.sh and mariadb.sh. They set $here, the top of this repository, $root,
+# the folder, $suite, and $also, a second suite or nothing.
+
+make_root()
+{
+        mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' | head -n 1)
+        keys=/usr/share/keyrings/debian-archive-keyring.gpg
+        script=/usr/share/debootstrap/scripts/$suite
+
+        "$here/tests/lib/deps.sh" debootstrap
+        [ -e "$script" ] || script=/usr/share/debootstrap/scripts/sid
+        debootstrap --variant=minbase --keyring="$keys" "$suite" "$root.part" "$mirror" "$script" || return
+        cp /etc/resolv.conf "$root.part/etc/"
+        for file in /etc/apt/apt.conf.d/99*; do # how this machine reaches its packages
+                [ ! -e "$file" ] || cp "$file" "$root.part/etc/apt/apt.conf.d/"
+        done
+        [ -z "$also" ] || echo "deb [signed-by=$keys] $mirror $also main" >"$root.part/etc/apt/sources.list.d/also.list"
+        mkdir -p "$root.part/etc/postgresql-common"
+        echo 'create_main_cluster = false' >"$root.part/etc/postgresql-common/createcluster.conf"
+        printf '#!/bin/sh\nexit 101\n' >"$root.part/usr/sbin/policy-rc.d" # no package starts its server
+        chmod 755 "$root.part/usr/sbin/policy-rc.d"
+        export DEBIAN_FRONTEND=noninteractive LC_ALL=C
+        inside "$root.part" sh -c 'apt-get update && apt-get install -y --no-install-recommends "$@"' sh \
+                libevent-dev libmnl-dev libcurl4-openssl-dev libjansson-dev libconfuse-dev libpq-dev libmariadb-dev \
+                libsystemd-dev libpcre2-dev libssl-dev python3 iproute2 nftables procps e2fsprogs "$@" || return
+        mv "$root.part" "$root"
+}
+
+# Runs a command in a tree, with this repository at /src.
+inside()
+{
+        tree=$1
+        shift
+        # shellcheck disable=SC2016 # it is the inner shell that expands
+        unshare --mount --pid --fork --kill-child sh -c '
+                set -eu
+                tree=$1 here=$2
+                shift 2
+                mount --make-rprivate /
+                mount --bind "$tree" "$tree"
+                mkdir -p "$tree/src"
+                mount --bind "$here" "$tree/src"
+                mount --rbind /dev "$tree/dev"
+                mount --rbind /sys "$tree/sys"
+                mount -t proc proc "$tree/proc"
+                # By chroot alone /proc would show longer paths of processes with mounts of their own.
+                cd "$tree"
+                pivot_root . mnt
+                cd /src
+                umount -l /mnt
+                exec "$@"' sh "$tree" "$here" "$@"
+}
+
+# Makes the folder with these packages, unless it is there.
+need_root()
+(
+        mkdir -p "${root%/*}"
+        exec 9>"$root.lock" # somebody else may be making it
+        flock 9
+        [ ! -d "$root" ] || exit 0
+        rm -rf "$root.part"
+        echo "making $root, a Debian $suite"
+        if ! make_root "$@" >"$root.log" 2>&1; then
+                tail "$root.log"
+                exit 1
+        fi
+)
