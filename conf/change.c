@@ -182,6 +182,7 @@ static void compare_service(const struct conf *now, const struct conf *next,
         compare_options(&p, "service");
         compare_vips(&p, a, b, "was removed");
         compare_vips(&p, b, a, "was added");
+        compare_databases(&p, a->observer, b->observer);
         compare_databases(&p, a->database, b->database);
 }
 
@@ -440,6 +441,8 @@ static void take_options(const char *section, void *now, void *next)
 static void take_service(struct conf_service *now, struct conf_service *next)
 {
         take_options("service", now, next);
+        if (same_kind(now->observer, next->observer))
+                take_options(now->observer->kind, now->observer, next->observer);
         if (same_kind(now->database, next->database))
                 take_options(now->database->kind, now->database, next->database);
         swap(now->vips, next->vips, sizeof(now->vips));

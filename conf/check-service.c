@@ -133,7 +133,7 @@ int check_service(const struct loading *l, const void *block)
         if (r < 0)
                 return r;
         warn_of_kernel_lifetime(l, s);
-        if (!s->database && s->n_vips == 0)
+        if (!s->database && !s->observer && s->n_vips == 0)
                 WARN(l, s, NULL,
                      "service \"%s\" has neither postgres nor vip, nor another agent: it does nothing",
                      s->name);

@@ -11,6 +11,7 @@ int check_member(const struct loading *l, const void *block);
 int check_service(const struct loading *l, const void *block); /* check-service.c */
 int check_database(const struct loading *l, const void *block); /* check-database.c; of any kind */
 int check_agent(const struct loading *l, const void *block);
+int complete_observer(const struct loading *l, void *block);
 int check_vip(const struct loading *l, const void *block); /* check-vip.c */
 int check_gossip(const struct loading *l, const void *block); /* check-gossip.c */
 int check_handler(const struct loading *l, const void *block);

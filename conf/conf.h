@@ -117,6 +117,7 @@ struct conf_cluster {
 struct conf_database {
         const char *kind; /* the name of its block, "postgres" */
         char *command; /* its agent, with arguments; "" or NULL: failoverd-KIND */
+        const char *observed_by; /* "failoverd-THIS observe" only looks at it; NULL: it is managed */
         char *data_dir;
         char *user; /* of the operating system, runs the agent and the database */
         uint16_t port;
@@ -128,6 +129,12 @@ static inline bool conf_database_is_ours(const struct conf_database *d)
 {
         return !d->command || !d->command[0];
 }
+
+struct conf_mysql_cluster {
+        struct conf_database database;
+        char *socket;
+        usec_t health_timeout;
+};
 
 struct conf_postgres {
         struct conf_database database;
@@ -189,6 +196,7 @@ struct conf_service {
         node_id members[MEMBERS_MAX]; /* ascending; who may hold the service */
         size_t n_members;
         bool has_member_list; /* they were named; otherwise all that may hold a service */
+        struct conf_database *observer; /* instead of the next, of one that elects for itself; or NULL */
         struct conf_database *database; /* NULL if the service has none */
         struct conf_vip *vips[CONF_VIPS_MAX];
         size_t n_vips;

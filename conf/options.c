@@ -16,6 +16,7 @@
 #define SERVICE(field) offsetof(struct conf_service, field)
 #define POSTGRES(field) offsetof(struct conf_postgres, field)
 #define MYSQL(field) offsetof(struct conf_mysql, field)
+#define MYSQL_CLUSTER(field) offsetof(struct conf_mysql_cluster, field)
 #define AGENT(field) offsetof(struct conf_database, field)
 #define VIP(field) offsetof(struct conf_vip, field)
 #define GOSSIP(field) offsetof(struct conf_gossip, field)
@@ -57,6 +58,9 @@ const struct conf_section conf_sections[] = {
           .meaning = "The PostgreSQL server of this node that belongs to the service." },
         { "mysql", .parent = "service", DATABASE(conf_mysql), .check = check_database,
           .meaning = "The MariaDB or MySQL server of this node that belongs to the service; see [mariadb.md](mariadb.md)." },
+        { "mysql_cluster", .parent = "service", .at = SERVICE(observer), .size = sizeof(struct conf_mysql_cluster), .max = 1,
+          .plural = "mysql_cluster block in a service", .complete = complete_observer,
+          .meaning = "This node's server of a Galera cluster or of Group Replication, which is only observed; see [mysql-clusters.md](mysql-clusters.md)." },
         { "agent", .parent = "service", DATABASE(conf_database), .check = check_agent,
           .meaning = "Any other server of this node that belongs to the service, by a program that looks after it; see [agents.md](agents.md)." },
         { "vip", .parent = "service", LIST(conf_service, vips, conf_vip, "vip blocks in a service"), .check = check_vip,
@@ -222,6 +226,17 @@ const struct conf_option conf_options[] = {
           .meaning = "Whether a former master whose last transactions the new one does not have gets a new copy by itself, or waits for an operator (manual)." },
         { "mysql", "keep_diverged", &type_bool, MYSQL(keep_diverged), BY_RELOAD, .defaults = { "true" },
           .meaning = "Whether a new copy leaves the old data directory under another name." },
+
+        { "mysql_cluster", "user", &type_name, MYSQL_CLUSTER(database.user), BY_RESTART, .defaults = { "mysql" },
+          .meaning = "The user of the operating system who observes, and the account of that name that the server lets in by its socket." },
+        { "mysql_cluster", "socket", &type_path, MYSQL_CLUSTER(socket), BY_RESTART, .defaults = { "/run/mysqld/mysqld.sock" },
+          .meaning = "The local socket of the database." },
+        { "mysql_cluster", "health_interval", &type_duration, MYSQL_CLUSTER(database.health_interval), BY_RELOAD,
+          RANGE(MSEC(50), SEC(3600)), .defaults = { "200ms" },
+          .meaning = "Interval between two looks at the server." },
+        { "mysql_cluster", "health_timeout", &type_duration, MYSQL_CLUSTER(health_timeout), BY_RELOAD,
+          RANGE(MSEC(10), SEC(3600)), .defaults = { "3s" },
+          .meaning = "How long the server may be silent before it loses the service." },
 
         { "agent", "command", &type_command, AGENT(command), BY_STANDBY,
           .meaning = "The program that looks after the server, with its arguments; it speaks the [agent protocol](agent-protocol.md)." },

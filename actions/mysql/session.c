@@ -281,6 +281,11 @@ const char *session_trouble(const struct session *s)
         return s->trouble;
 }
 
+bool session_is_absent(const struct session *s)
+{
+        return s->error == CR_CONNECTION_ERROR;
+}
+
 bool session_is_refused(const struct session *s)
 {
         return s->error != 0 && (s->error < CR_MIN_ERROR || s->error > CR_MAX_ERROR);

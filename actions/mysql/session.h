@@ -48,6 +48,9 @@ const struct dialect *session_dialect(const struct session *s);
 /* Why there is no connection; empty if nothing is known to be wrong. */
 const char *session_trouble(const struct session *s);
 
+/* Whether nobody listened at the last try to connect. */
+bool session_is_absent(const struct session *s);
+
 /* Whether the server has answered the last try to connect with a refusal: it lives. */
 bool session_is_refused(const struct session *s);
 

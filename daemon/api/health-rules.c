@@ -57,6 +57,9 @@ bool health_is_primary(const struct health_question *q, char reason[static HEALT
                                own_report(q)->reason[0] ? ": " : "", own_report(q)->reason);
                 return false;
         }
+        if (q->service->observer && own_report(q)->database != FAILOVER_DATABASE_UNKNOWN &&
+            own_report(q)->role != FAILOVER_ROLE_PRIMARY)
+                return no(reason, "the database is not a primary of its cluster");
         if (q->service->database && !own_report(q)->writable)
                 return no(reason, "the database is not writable");
         if (q->service->database && own_report(q)->disk != FAILOVER_DISK_WELL) {

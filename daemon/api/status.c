@@ -71,6 +71,10 @@ static json_t *node_json(const struct api *a, const struct api_target *t,
                                      r->frozen, "outdated", r->outdated, "timeline", api_json_timeline(&r->position),
                                      "lsn", api_json_lsn(&r->position), "lag", lag_of(v, id),
                                      "upstream", api_json_string(api_member_name(a, r->upstream))));
+        if (t->conf->observer)
+                (void)json_object_update_new(
+                        o, json_pack("{s:s, s:s, s:b}", "database", failover_database_state_name(r->database), "role",
+                                     failover_database_role_name(r->role), "healthy", r->healthy));
         if (t->conf->database && position_counts_transactions(&r->position))
                 (void)json_object_set_new(o, "gtid", api_json_gtids(&r->position.gtids));
         return o;
@@ -136,6 +140,8 @@ static json_t *service_json(const struct api *a, const struct api_target *t, str
                       "database", t->conf->database != NULL, "addresses_here", v.addresses);
         if (!o)
                 return NULL;
+        if (t->conf->observer)
+                (void)json_object_set_new(o, "observed", json_true());
         (void)json_object_set_new(o, "vips", vips_json(t->conf));
         (void)json_object_set_new(o, "writable_without_lease", intruders_json(a, t, &v));
         (void)json_object_set_new(o, "order", order_of(a, &v.order));

@@ -89,6 +89,7 @@ static void configure_service(const struct conf *conf, const struct conf_service
                 .self = conf->self,
                 .n_members = (unsigned)s->n_members,
                 .has_database = s->database != NULL,
+                .observes = s->observer != NULL,
                 .has_address = true, /* the executor knows which, and one may come while we run */
                 .automatic = s->mode == CONF_AUTOMATIC,
                 .crash_restart = s->on_crash == CONF_CRASH_RESTART,

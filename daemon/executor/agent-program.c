@@ -63,9 +63,11 @@ int agent_program_find(const struct conf_node *node, const struct conf_database 
         r = print_directory(node, directory);
         if (r < 0)
                 return r;
-        (void)snprintf(ret->text, sizeof(ret->text), "%s/failoverd-%s", directory, database->kind); /* fits */
+        (void)snprintf(ret->text, sizeof(ret->text), "%s/failoverd-%s", directory,
+                       database->observed_by ? database->observed_by : database->kind); /* fits */
         ret->path = ret->text;
         ret->argv[0] = strrchr(ret->text, '/') + 1;
-        ret->argv[1] = NULL;
+        ret->argv[1] = database->observed_by ? "observe" : NULL;
+        ret->argv[2] = NULL;
         return 0;
 }

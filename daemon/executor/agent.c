@@ -91,7 +91,7 @@ static void tell_hold(struct agent *a)
 {
         const struct hold *hold = &a->holding.service->hold;
 
-        if (!a->link)
+        if (!a->link || a->conf->observed_by)
                 return;
         if (a->hold_unanswered.usec == INSTANT_NEVER.usec)
                 a->hold_unanswered = clock_now();
@@ -255,7 +255,8 @@ static void on_status(struct agent *a, json_t *message)
         if (instant_reached(instant_after(a->started, WORKS), a->last_status))
                 a->n_failures = 0;
         look_whether_calm(a);
-        database_status(a, message);
+        if (!a->conf->observed_by)
+                database_status(a, message);
         if (json_object_set_new(message, "service", json_string(service_name(a))) < 0)
                 return;
         json_decref(a->status);
@@ -358,7 +359,8 @@ static void note_crash(const struct agent *a, json_t *status)
 /* Nobody looks at the database: people and the other members have to know, and steps must not wait for ever. */
 static void tell_failure(struct agent *a, const char *end)
 {
-        json_t *status = a->status ? json_copy(a->status)
+        bool is_lasting = a->status && !a->conf->observed_by; /* nobody but us changes its role */
+        json_t *status = is_lasting ? json_copy(a->status)
                                    : json_pack("{s:s, s:s, s:s, s:s}", "type", "status", "service", service_name(a),
                                                "state", "unknown", "role", "none");
         json_t *news = json_pack("{s:b, s:b, s:o}", "healthy", 0, "unsure", 1, "reason",
@@ -521,7 +523,9 @@ int agent_new(struct service *s, const struct conf_database *database)
         assert(s->n_agents < AGENTS_MAX);
         a->conf = database;
         s->agents[s->n_agents++] = a;
-        holding_add(s, &agent_holding, &a->holding);
+        a->holding.service = s;
+        if (!database->observed_by) /* what is not held is never closed */
+                holding_add(s, &agent_holding, &a->holding);
         a->steps.service = s;
         a->child.pid_fd = a->killer.pid_fd = -1;
         a->child.on_ended = on_ended;

@@ -214,6 +214,8 @@ static int service_init(struct service *s, struct executor *x, const struct conf
                 r = addresses_new(s);
         if (r < 0)
                 return log_error(r, "cannot prepare the service %s", conf->name);
+        if (conf->observer)
+                return agent_new(s, conf->observer);
         return conf->database ? agent_new(s, conf->database) : 0;
 }
 

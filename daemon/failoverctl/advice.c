@@ -320,7 +320,9 @@ enum ctl_exit ctl_preflight(struct ctl *c)
         exit_status = begin(c, "preflight", &q);
         if (exit_status != CTL_YES)
                 return exit_status;
-        if (!q.service->database || !is_here(&q))
+        if (q.service->observer)
+                find(&q, "warn", "this database is only observed: \"failoverctl status\" says what is in the way");
+        else if (!q.service->database || !is_here(&q))
                 find(&q, "ok",
                      "this machine has no database of this service: there is nothing to check");
         else if (!conf_database_is_ours(q.service->database))

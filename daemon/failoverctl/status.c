@@ -119,6 +119,11 @@ static void find_node_problems(const json_t *service, const json_t *node, json_t
                         is_holder(service, node) ? "%s is the master of service %s, but: %s"
                                                  : "%s cannot take over service %s: %s",
                         ctl_string(node, "node"), ctl_string(service, "name"), ctl_string(node, "reason"));
+        else if (ctl_bool(service, "observed") && ctl_has(node, "reason"))
+                problem(problems, "the database on %s: %s", ctl_string(node, "node"), ctl_string(node, "reason"));
+        else if (ctl_bool(service, "observed") && is_holder(service, node) &&
+                 strcmp(ctl_string(node, "role"), "standby") == 0)
+                problem(problems, "the database on %s is not writable", ctl_string(node, "node"));
         else if (ctl_bool(service, "database") && !is_rejoining(node) &&
                  (strcmp(ctl_string(service, "lease"), "unused") != 0 || has_no_agent(node)))
                 find_database_problems(service, node, problems);
@@ -319,6 +324,10 @@ static void put_node(struct ctl_table *t, const json_t *service, const json_t *n
                 ctl_cell(&row[1], color_of_state(state), "%s", state);
         if (ctl_bool(service, "database"))
                 put_database(row, service, node);
+        if (ctl_bool(service, "observed")) {
+                ctl_cell(&row[2], ctl_bool(node, "healthy") ? CTL_PLAIN : CTL_RED, "%s", ctl_string(node, "database"));
+                ctl_cell(&row[3], CTL_PLAIN, "%s", ctl_string(node, "role"));
+        }
 }
 
 static void print_service_head(const struct ctl *c, const json_t *service, bool is_known)
@@ -362,7 +371,7 @@ static void print_service(const struct ctl *c, const json_t *service, bool is_kn
         size_t i;
 
         print_service_head(c, service, is_known);
-        put_headings(&t, headings, has_database ? 8 : 2);
+        put_headings(&t, headings, has_database ? 8 : ctl_bool(service, "observed") ? 4 : 2);
         json_array_foreach(json_object_get(service, "nodes"), i, node)
                 put_node(&t, service, node);
         ctl_table_print(c, &t, 2, stdout);

@@ -49,6 +49,7 @@ enum master_event {
         MASTER_STEPS_DONE,
         MASTER_STEPS_FAILED,
         MASTER_DATABASE_LOST, /* and another node can take over */
+        MASTER_NOT_PRIMARY, /* an observed database, by its own cluster */
         MASTER_RECOVERY_LONG, /* of its database, and another node can take over */
         MASTER_DATABASE_READ_ONLY, /* others than us have started it */
         MASTER_DATABASE_RESTARTABLE, /* lost, and this node is the best place for it */

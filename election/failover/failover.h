@@ -238,6 +238,7 @@ struct failover_config {
         node_id members[MEMBERS_MAX]; /* who can be master of this service */
         unsigned n_members;
         const char *names[MEMBERS_MAX + 1]; /* by node; borrowed for as long as the service lives */
+        bool observes; /* a database that elects for itself, and is not ours: see observed.h */
         bool has_database;
         bool has_address;
         bool automatic; /* otherwise only an operator makes a master */

@@ -11,6 +11,7 @@
 
 #include "election/base/memory.h"
 #include "election/failover/failover-internal.h"
+#include "election/failover/observed.h"
 #include "election/failover/master.h"
 
 static void set_deadline(struct failover *f, const struct failover_view *v, usec_t limit)
@@ -262,6 +263,7 @@ static const struct master_rule rules[] = {
         { FAILOVER_MASTER,      MASTER_UNADDRESSED,    hand_over,      FAILOVER_SWITCHING,   "clients cannot reach this node, and another node can take over" },
         { FAILOVER_MASTER,      MASTER_UNHEALTHY,      hand_over,      FAILOVER_SWITCHING,   "the service is unhealthy here, and another node can take over" },
         { FAILOVER_MASTER,      MASTER_DATABASE_LOST,  demote,         FAILOVER_DEMOTING,    "the database failed and another node can take over" },
+        { FAILOVER_MASTER,      MASTER_NOT_PRIMARY,    demote,         FAILOVER_DEMOTING,    "this node no longer has a primary" },
         { FAILOVER_MASTER,      MASTER_RECOVERY_LONG,  close_by_force, FAILOVER_DEMOTING,    "the database is slow to recover, and another node can take over" },
         { FAILOVER_MASTER,      MASTER_DATABASE_RESTARTABLE, restart,  FAILOVER_RESTARTING,  "the database failed and is being restarted here" },
         { FAILOVER_MASTER,      MASTER_DATABASE_READ_ONLY, restart,    FAILOVER_RESTARTING,  "somebody else started the database, which accepts no writes: opening it" },
@@ -548,6 +550,13 @@ static bool look_at_database(struct failover *f, const struct failover_view *v)
         if (f->config.crash_restart || !f->config.automatic || !rank_finds_other(f, v, &other))
                 return happen(f, v, MASTER_DATABASE_RESTARTABLE, trouble);
         return happen(f, v, MASTER_DATABASE_LOST, trouble);
+}
+
+static bool look_at_observed(struct failover *f, const struct failover_view *v)
+{
+        char why[FAILOVER_REASON_SIZE];
+
+        return observed_is_lost(f, v, why) && happen(f, v, MASTER_NOT_PRIMARY, why);
 }
 
 /* Whether the database of @node has all that was written here before the crash. */
@@ -857,7 +866,7 @@ static bool look_at_clock(struct failover *f, const struct failover_view *v)
 static void look(struct failover *f, const struct failover_view *v)
 {
         static bool (*const looks[])(struct failover *, const struct failover_view *) = {
-                look_at_lease,    look_at_steps, look_at_target,       look_at_drain,   look_at_database,
+                look_at_lease,    look_at_steps, look_at_target,       look_at_drain,   look_at_database, look_at_observed,
                 look_at_recovery, look_at_order, look_at_forced_order, look_at_addresses, look_at_health,
                 look_at_restart,  look_at_upgrade, look_at_clock,      look_at_choice,
         };

@@ -123,6 +123,7 @@ const char *master_event_name(enum master_event e)
                 [MASTER_STEPS_DONE] = "steps_done",
                 [MASTER_STEPS_FAILED] = "steps_failed",
                 [MASTER_DATABASE_LOST] = "database_lost",
+                [MASTER_NOT_PRIMARY] = "not_primary",
                 [MASTER_RECOVERY_LONG] = "recovery_long",
                 [MASTER_DATABASE_READ_ONLY] = "database_read_only",
                 [MASTER_DATABASE_RESTARTABLE] = "database_restartable",

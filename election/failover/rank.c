@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "election/failover/failover-internal.h"
+#include "election/failover/observed.h"
 
 /* A report older than this many intervals says nothing about now. */
 enum { REPORTS_MISSED_MAX = 4 };
@@ -108,7 +109,7 @@ static bool fit(const struct failover_config *c, const struct failover_view *v,
                               strncmp(r->reason, address, strlen(address)) == 0 ? r->reason
                                                                                 : "it is being drained");
         if (!c->has_database)
-                return true;
+                return !c->observes || observed_is_primary(r, ret->reason);
         return database_fit(v, r, ret) && data_fit(c, v, r, ret);
 }
 

@@ -32,6 +32,12 @@ def whole_and_equal(lab):
     return primary, standby
 
 
+def reconfigure(node, text):
+    with open(node.conf, "w", encoding="ascii") as file:
+        file.write(text)
+    node.ctl("reload")
+
+
 def tables_are_equal_behind_switchovers_under_load(lab):
     """Also transactions of several statements are there as a whole, or not at all."""
     lab.db1.sql("CREATE TABLE test.money (account INT PRIMARY KEY, amount BIGINT)")
@@ -129,8 +135,9 @@ def semi_synchronous_master_does_not_wait_for_itself(lab):
 
 
 def standby_that_somebody_has_written_to_does_not_take_over(lab):
-    """An account with all privileges writes on it; the service goes on, and a copy makes it whole."""
+    """An account with all privileges writes on it; with "rejoin = manual" it waits for the order to copy."""
     primary, standby = lab.wait_whole()
+    reconfigure(standby, lab.configuration(standby).replace("mysql {", "mysql { rejoin = manual"))
     standby.sql("INSERT INTO test.ledger (n) VALUES (-1)")
     primary.sql("INSERT INTO test.ledger (n) VALUES (-2)")
 
@@ -142,6 +149,7 @@ def standby_that_somebody_has_written_to_does_not_take_over(lab):
     check("GTID" in reason or "transaction" in reason, reason)
     check("refused" in primary.ctl("switchover", SERVICE, check=False), "it was to take over all the same")
     standby.ctl("clone", SERVICE)
+    reconfigure(standby, lab.configuration(standby))
     whole_and_equal(lab)
     equal(primary.sql("SELECT n FROM test.ledger WHERE n < 0"), "-2", "rows of by hand")
 
@@ -149,10 +157,7 @@ def standby_that_somebody_has_written_to_does_not_take_over(lab):
 def what_is_received_is_applied_before_it_is_opened(lab):
     """The master's machine fails while the standby is behind with applying."""
     primary, standby = lab.wait_whole()
-    lock = lab.follow_program(standby.namespace, "setpriv", "--reuid", "mysql", "--regid", "mysql", "--clear-groups",
-                              "mariadb", "--no-defaults", "-S", standby.socket, "-e",
-                              "LOCK TABLES test.ledger READ; SELECT sleep(100)")
-    wait_for("the lock", lambda: "sleep" in standby.sql("SHOW PROCESSLIST"), 5)
+    lock = standby.lock_ledger()
     observer = Observer(lab)
     since = now()
     time.sleep(1)  # of writes that the standby receives and cannot apply

@@ -25,3 +25,10 @@ e2e-mysql: all $(E2E_TOOLS)
 # Every fault, six minutes.
 mysql-faults: all $(E2E_TOOLS)
 	$(Q)python3 tests/e2e/faults.py --build $(BUILD) --database mysql $(TESTS)
+
+.PHONY: mysql-matrix e2e-group-replication
+mysql-matrix: all $(E2E_TOOLS)
+	$(Q)python3 tests/e2e/matrix.py --build $(BUILD) --database mysql $(MATRIX)
+
+e2e-group-replication: all $(E2E_TOOLS)
+	$(Q)MYSQL=9 python3 tests/e2e/mysql-clusters.py --build $(BUILD) $(TESTS)
