@@ -18,6 +18,8 @@ from mysqllab import Lab as MySqlLab
 from mysqls import BIN
 
 DISABLED = "REPLICA_SIDE_DISABLED" if BIN else "SLAVESIDE_DISABLED"
+SOURCE, REPLICA = ("source", "replica") if BIN else ("master", "slave")
+PLUGINS = "plugin_load_add = semisync_source.so;semisync_replica.so\n" if BIN else ""
 SWITCHOVERS = int(os.environ.get("SWITCHOVERS", "10"))
 
 
@@ -117,8 +119,8 @@ def semi_synchronous_master_does_not_wait_for_itself(lab):
     """With a time-out of an hour, as people set it who want to lose nothing."""
     for node in lab.databases():
         with open(os.path.join(node.dir, "my.cnf"), "a", encoding="ascii") as file:
-            file.write("rpl_semi_sync_master_enabled = ON\nrpl_semi_sync_slave_enabled = ON\n"
-                       "rpl_semi_sync_master_timeout = 3600000\n")
+            file.write(PLUGINS + "rpl_semi_sync_%s_enabled = ON\nrpl_semi_sync_%s_enabled = ON\n"
+                       "rpl_semi_sync_%s_timeout = 3600000\n" % (SOURCE, REPLICA, SOURCE))
     for node in lab.wait_whole()[::-1]:
         # The step that has made it a standby may still be tidying up.
         wait_for("a restart", lambda: "failoverctl: " not in node.ctl("restart", SERVICE, check=False), 20, 0.2)
@@ -130,7 +132,7 @@ def semi_synchronous_master_does_not_wait_for_itself(lab):
         lab.wait_whole()
         wait_for("the client's next write", lambda: observer.client.last_ack() > since, 10)
         wait_for("commits to wait for the standby", lambda: lab.wait_whole()[0].sql(
-            "SELECT @@global.rpl_semi_sync_master_enabled") == "1", 20)
+            "SELECT @@global.rpl_semi_sync_%s_enabled" % SOURCE) == "1", 20)
     observer.stop()
 
 

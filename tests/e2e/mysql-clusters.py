@@ -46,7 +46,6 @@ loose_group_replication_communication_stack = XCOM
 loose_group_replication_local_address = {node.address}:33061
 loose_group_replication_group_seeds = 10.77.0.11:33061,10.77.0.12:33061,10.77.0.13:33061
 loose_group_replication_start_on_boot = OFF
-loose_group_replication_member_expel_timeout = 0
 """
 
 
@@ -231,7 +230,8 @@ def dropping(node, *matches):
 def lost_lease_leaves_the_server_alone(lab):
     """Only failoverd is cut off."""
     old = lab.wait_whole()
-    with dropping(old, "tcp sport != %d tcp dport != %d" % (lab.port, lab.port)):
+    ports = "{ %d, %d }" % (lab.port, marialab.PORT)
+    with dropping(old, "tcp sport != %s tcp dport != %s" % (ports, ports)):
         wait_for("the address to go", lambda: not old.has_address(), LIMIT, POLL)
         wait_for("the end of the lease", lambda: lab.master() != old.name, LIMIT, POLL)
     lab.wait_whole()
@@ -242,8 +242,11 @@ def killed_server_loses_the_address_for_good(lab):
     old = lab.wait_whole()
     since = now()
     old.kill_server()
+    wait_for("the cluster to go on", lambda: any(not node.sql("REPLACE INTO test.ledger VALUES (0)", check=False)
+                                                 for node in lab.others(old)), LIMIT, POLL)
+    own = now() - since
     new = lab.wait_served(lab.others(old))
-    print("        outage %.1f s" % lab.writer.outage(since))
+    print("        outage %.1f s; the cluster itself took %.1f s" % (lab.writer.outage(since), own))
     equal(old.database_pids(), [], "servers that were started")
     if isinstance(lab, Galera):  # a donor would give way
         old.launch("--wsrep-sst-donor=" + next(node.name for node in lab.others(old) if node is not new))

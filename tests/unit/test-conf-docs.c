@@ -121,7 +121,7 @@ static bool follow_block(const char *s, const struct conf_section **section)
         }
         if (*s == '#' || !strchr(s, '{') || strchr(s, '='))
                 return false;
-        assert_int_equal(sscanf(s, "%63[a-z]", name), 1);
+        assert_int_equal(sscanf(s, "%63[a-z_]", name), 1);
         *section = conf_section_find(name);
         assert_non_null(*section);
         return true;

@@ -139,7 +139,8 @@ static void transactions_that_the_master_never_had_are_named_when_found_twice(vo
         expect_errant(&w, 0, "");
         hear(&w, "0-1-20");
         expect_errant(&w, 2, "has 2 transactions that the master does not have: 0-2-17..18");
-        assert_int_equal(w.effects.n, 1);
+        assert_int_equal(w.effects.n, 2);
+        assert_non_null(find_step(&w, FAILOVER_STEP_REJOIN));
         assert_string_equal(w.effects.list[0].text,
                             "the database here has 2 transactions that the master does not have: 0-2-17..18");
         hear(&w, "0-1-20"); /* said once */
