@@ -45,6 +45,8 @@ static const struct dialect dialects[] = {
                 .change_source = "CHANGE MASTER",
                 .source = "master",
                 .source_options = "master_use_gtid = slave_pos",
+                /* From 11.4 on a server makes its own certificate, which a replica verifies by the password. */
+                .without_password = ", master_ssl_verify_server_cert = 0",
                 .network_timeout = "slave_net_timeout",
                 .semi_sync = "rpl_semi_sync_master_enabled",
 

@@ -67,6 +67,7 @@ struct dialect {
         const char *wait; /* a function of a set of GTIDs and seconds; 0: they are applied */
         const char *change_source, *source; /* the statement, and what the names of its options begin with */
         const char *source_options; /* that only this one has */
+        const char *without_password; /* more of them, for an account that has none; or NULL */
         const char *network_timeout;
         const char *semi_sync; /* an option: commits wait until a standby has them */
 

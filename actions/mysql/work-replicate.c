@@ -166,9 +166,10 @@ static int change_source(struct work *w, MYSQL *m)
         sql_quote(m, password, quoted, sizeof(quoted));
         return sql_run(w, m,
                        "%s TO %s_host = '%s', %s_port = %u, %s_user = '%s', %s_password = %s, %s_connect_retry = 1,"
-                       " %s_heartbeat_period = " HEARTBEAT ", %s",
+                       " %s_heartbeat_period = " HEARTBEAT ", %s%s",
                        d->change_source, d->source, p->address, d->source, p->port, d->source,
-                       w->settings->replication_user, d->source, quoted, d->source, d->source, d->source_options);
+                       w->settings->replication_user, d->source, quoted, d->source, d->source, d->source_options,
+                       password[0] == '\0' && d->without_password ? d->without_password : "");
 }
 
 /* A power failure can tear the files in which a replica keeps its source and relay log. The primary has it all. */
