@@ -49,7 +49,10 @@ class Round:
 
     def wait_whole(self):
         def is_well():
-            nodes = [n for n in self.service()["nodes"] if n["known"]]
+            service = self.service()
+            if self.lab.replication != "async" and not service["replication"]["protected"]:
+                return False
+            nodes = [n for n in service["nodes"] if n["known"]]
             return sum(n["healthy"] and not n["reason"] for n in nodes) == 2 and any(n["streaming"] for n in nodes)
         wait_for("two healthy servers", is_well, LIMIT, POLL)
         return self.lab.wait_whole(LIMIT)
@@ -139,7 +142,8 @@ def replica_lagging(r):
             r.lab.cut_power(r.primary)
     wait_for("the end of the lease", lambda: r.lab.master() != r.primary.name, LIMIT, POLL)
     lock.stop()
-    r.wait_for_takeover()
+    if r.lab.replication != "sync":  # where the master may have gone on alone, and then has no successor
+        r.wait_for_takeover()
     r.primary.boot()
 
 
