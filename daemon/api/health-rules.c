@@ -57,6 +57,9 @@ bool health_is_primary(const struct health_question *q, char reason[static HEALT
                                own_report(q)->reason[0] ? ": " : "", own_report(q)->reason);
                 return false;
         }
+        if (q->service->observer && own_report(q)->database != FAILOVER_DATABASE_UNKNOWN &&
+            own_report(q)->role != FAILOVER_ROLE_PRIMARY)
+                return no(reason, "the database is not a primary of its cluster");
         if (q->service->database && !own_report(q)->writable)
                 return no(reason, "the database is not writable");
         if (q->service->database && own_report(q)->disk != FAILOVER_DISK_WELL) {
@@ -121,6 +124,48 @@ bool health_is_replica(const struct health_question *q, char reason[static HEALT
 bool health_is_read_only(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
 {
         return health_is_primary(q, reason) || health_is_replica(q, reason);
+}
+
+bool health_is_by_quorum(const struct conf_service *s, const struct sync_record *r)
+{
+        return s->sync_standbys.any || node_set_count(r->order.standbys) > r->order.number;
+}
+
+/* One that is cut off does not hear that it was dropped. */
+static bool is_relied_on(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
+{
+        if (!health_is_replica(q, reason))
+                return false;
+        if (!q->has_leader || !q->is_current)
+                return no(reason, "this node has no contact with a quorum");
+        return sync_relies_on(&q->view->sync, q->conf->self) || no(reason, "commits do not wait for this standby");
+}
+
+bool health_is_sync(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
+{
+        return is_relied_on(q, reason) && (!health_is_by_quorum(q->service, &q->view->sync) ||
+                                           no(reason, "commits wait for a quorum of standbys: see /quorum"));
+}
+
+bool health_is_quorum(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
+{
+        return is_relied_on(q, reason) && (health_is_by_quorum(q->service, &q->view->sync) ||
+                                           no(reason, "commits wait for chosen standbys: see /sync"));
+}
+
+bool health_is_async(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
+{
+        return health_is_replica(q, reason) && (!health_is_sync(q, reason) || no(reason, "commits wait for this standby"));
+}
+
+bool health_is_read_only_sync(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
+{
+        return health_is_primary(q, reason) || health_is_sync(q, reason);
+}
+
+bool health_is_read_only_quorum(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
+{
+        return health_is_primary(q, reason) || health_is_quorum(q, reason);
 }
 
 bool health_is_alive(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])

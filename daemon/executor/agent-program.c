@@ -55,9 +55,14 @@ static int print_directory(const struct conf_node *node, char ret[static CONF_VA
 
 int agent_program_find(const struct conf_node *node, const struct conf_database *database, struct agent_program *ret)
 {
+        int r;
+
         if (!conf_database_is_ours(database))
                 return agent_program_split(database->command, ret) > 0 ? 0 : -ENOENT;
-        return agent_program_find_own(node, database->kind, ret);
+        r = agent_program_find_own(node, database->observed_by ? database->observed_by : database->kind, ret);
+        ret->argv[1] = database->observed_by ? "observe" : NULL;
+        ret->argv[2] = NULL;
+        return r;
 }
 
 int agent_program_find_own(const struct conf_node *node, const char *kind, struct agent_program *ret)

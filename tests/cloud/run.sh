@@ -26,4 +26,6 @@ if ! fetch "$@" 9>"$cache/cloud.lock"; then
         echo "SKIPPED $script: the counterparts of the clouds cannot be installed"
         exit 0
 fi
-PYTHONPATH=$here/../e2e exec "$cache/cloud/bin/python" "$here/$script" "$@"
+# Of these large packages only what is used is compiled, once.
+unset PYTHONDONTWRITEBYTECODE
+PYTHONPYCACHEPREFIX=$cache/cloud/compiled PYTHONPATH=$here/../e2e exec "$cache/cloud/bin/python" "$here/$script" "$@"
