@@ -28,7 +28,7 @@ static const struct provider_rules {
         { "gcp-alias",      HTTP,                           NULL,           false, "projects/?*/zones/?*/instances/?*", "projects/PROJECT/zones/ZONE/instances/NAME" },
         { "gcp-route",      HTTP,                           NULL,           false, "projects/?*/zones/?*/instances/?*", "projects/PROJECT/zones/ZONE/instances/NAME" },
         { "azure-ip",       HTTP "public_ip_id ",           NULL,           false, "/subscriptions/*/network[Ii]nterfaces/?*", "the resource id of a network interface, /subscriptions/..." },
-        { "azure-probe",    " port ",                       NULL,           true,  "*", "" },
+        { "azure-probe",    " probe_port ",                 NULL,           true,  "*", "" },
         { "command",        " instance credentials release command ", "command", true, "*", "" },
         /* clang-format on */
 };
@@ -166,8 +166,8 @@ static int check_differ(const struct loading *l, const struct conf_elastic_ip *e
                                         e->address, s->name);
                 } else if (other->port == e->port) {
                         return REFUSE(
-                                l, e, "port",
-                                "port: %u is also that of a probe of service \"%s\"; give each its own",
+                                l, e, "probe_port",
+                                "probe_port: %u is also that of a probe of service \"%s\"; give each its own",
                                 e->port, s->name);
                 }
         }

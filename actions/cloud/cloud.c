@@ -44,7 +44,7 @@ int cloud_configure(struct cloud *c, json_t *hello)
                 .ca_file = text_at(config, "ca_file"),
                 .route_tables = at(config, "route_tables"),
                 .command = at(config, "command"),
-                .port = (uint16_t)number_at(config, "port"),
+                .port = (uint16_t)number_at(config, "probe_port"),
                 .release = json_is_true(at(config, "release")),
                 .timeout = number_at(config, "timeout_usec"),
         };

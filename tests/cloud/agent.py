@@ -299,7 +299,7 @@ def the_probe_is_answered_only_under_the_lease(b, cloud):
         with socket.socket() as probe:
             return probe.connect_ex(("127.0.0.1", 61000)) == 0
 
-    options = {"provider": "azure-probe", "port": 61000}
+    options = {"provider": "azure-probe", "probe_port": 61000}
     agent = b.agent(**options)
     with socket.create_server(("", 61000)):
         has(b.preflight(**options), "missing: ", "in use")

@@ -3,6 +3,7 @@ with the packages of unpack-openstack.sh in its path."""
 
 import os
 import sys
+import unittest.mock
 import wsgiref.simple_server
 
 
@@ -14,7 +15,8 @@ def keystone(configuration):
     application = wsgi.initialize_public_application()
     with sql.session_for_write() as session:
         sql.ModelBase.metadata.create_all(session.get_bind())
-    first = bootstrap.Bootstrapper()
+    with unittest.mock.patch.object(bootstrap.backends, "load_backends"):  # they are loaded
+        first = bootstrap.Bootstrapper()
     first.admin_username = first.admin_password = first.project_name = first.admin_role_name = "admin"
     first.service_name, first.region_id = "keystone", "one"
     first.public_url = first.internal_url = "http://127.0.0.1:5000/v3"
