@@ -9,7 +9,7 @@ Q := $(if $(filter 1,$(V)),,@)
 # Each has a room actions/NAME with a main.c, and becomes an agent, failoverd-NAME. LIBS_NAME is what only it needs.
 DATABASES := postgres mysql
 
-LIBS_daemon      := libevent_core libevent_extra libsystemd jansson libcrypto
+LIBS_daemon      := libevent_core libevent_extra libsystemd jansson libssl libcrypto
 LIBS_netlink     := libmnl
 LIBS_conf        := libconfuse
 LIBS_gossip      := libpcre2-8
@@ -42,6 +42,7 @@ ROOM_netlink     := netlink
 ROOM_conf        := conf
 ROOM_agent       := actions/agent
 ROOM_ground      := daemon/base
+ROOM_tls         := daemon/tls
 ROOM_disk        := daemon/disk
 ROOM_http        := daemon/http
 ROOM_pool        := daemon/gossip
@@ -54,7 +55,7 @@ ROOM_failoverctl := daemon/failoverctl
 ROOM_manual      := packaging/manual
 ROOM_sim         := tests/sim
 ROOM_testlib     := tests/lib
-ROOMS := base raft store gossip failover node system netlink conf agent $(DATABASES) ground disk http peers pool \
+ROOMS := base raft store gossip failover node system netlink conf agent $(DATABASES) ground tls disk http peers pool \
          executor engine api daemon failoverctl manual sim testlib
 
 NEEDS_base        := base
@@ -67,7 +68,7 @@ NEEDS_system      := system base
 NEEDS_netlink     := netlink base
 NEEDS_conf        := conf system base
 NEEDS_agent       := agent system base
-NEEDS_daemon      := daemon api engine executor peers pool http disk ground conf netlink system gossip \
+NEEDS_daemon      := daemon api engine executor peers pool http disk tls ground conf netlink system gossip \
                      $(NEEDS_node)
 NEEDS_failoverctl := failoverctl executor conf system base
 NEEDS_manual      := manual daemon $(NEEDS_failoverctl)

@@ -298,6 +298,10 @@ int conf_compare(const struct conf *now, const struct conf *next, struct conf_ch
         p.where = "cluster";
         compare_options(&p, "cluster");
         compare_members(now, next, ret);
+        p.a = &now->tls;
+        p.b = &next->tls;
+        p.where = "tls";
+        compare_options(&p, "tls");
         compare_services(now, next, ret);
         p.a = &now->gossip;
         p.b = &next->gossip;
@@ -464,6 +468,7 @@ void conf_take(struct conf *now, struct conf *next)
 {
         take_members(now, next);
         take_options("node", &now->node, &next->node);
+        take_options("tls", &now->tls, &next->tls);
         take_options("gossip", &now->gossip, &next->gossip);
         swap(now->gossip.handlers, next->gossip.handlers, sizeof(now->gossip.handlers));
         swap(&now->gossip.n_handlers, &next->gossip.n_handlers, sizeof(now->gossip.n_handlers));

@@ -8,6 +8,7 @@
 
 int check_cluster(const struct loading *l, const void *block); /* check-cluster.c */
 int check_member(const struct loading *l, const void *block);
+int check_tls(const struct loading *l, const void *block); /* tls.c */
 int check_service(const struct loading *l, const void *block); /* check-service.c */
 int check_database(const struct loading *l, const void *block); /* check-database.c; of any kind */
 int check_agent(const struct loading *l, const void *block);

@@ -227,9 +227,25 @@ struct conf_gossip {
         size_t n_handlers;
 };
 
+enum conf_need {
+        CONF_REQUIRED,
+        CONF_OPTIONAL,
+};
+
+struct conf_tls {
+        bool enabled;
+        enum conf_need peers;
+        enum conf_need clients;
+        char *ca_file; /* all three "": those of the cluster's own CA, see conf_tls_path() */
+        char *cert_file;
+        char *key_file;
+        char *crl_file; /* "": none */
+};
+
 struct conf {
         struct conf_node node;
         struct conf_cluster cluster;
+        struct conf_tls tls;
         struct conf_gossip gossip; /* complete also when no block was written */
         /*
          * Above, a hash of the cluster's name; in the lower half, of the members' names in order.
@@ -268,6 +284,23 @@ int conf_dump(const struct conf *conf, FILE *file);
  * unless another one has it now.
  */
 void conf_adopt(struct conf *conf, const struct conf_member *members, size_t n);
+
+enum conf_tls_file {
+        CONF_TLS_DIR, /* in which failoverd keeps its own */
+        CONF_TLS_CA,
+        CONF_TLS_CA_KEY,
+        CONF_TLS_CERT,
+        CONF_TLS_KEY,
+};
+
+/* Where a file of TLS is: conf_tls_path(conf, file).s */
+struct conf_path {
+        char s[CONF_VALUE_MAX + NAME_SIZE];
+};
+struct conf_path conf_tls_path(const struct conf *conf, enum conf_tls_file file);
+/* Whether TLS is on, with certificates that failoverd makes. */
+bool conf_tls_uses_cluster_ca(const struct conf *conf);
+bool conf_tls_is_required_of_clients(const struct conf *conf);
 
 /* Something that is another in one configuration than in the one before. */
 struct conf_change {

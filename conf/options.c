@@ -13,6 +13,7 @@
 #define NODE(field) offsetof(struct conf_node, field)
 #define CLUSTER(field) offsetof(struct conf_cluster, field)
 #define MEMBER(field) offsetof(struct conf_member, field)
+#define TLS(field) offsetof(struct conf_tls, field)
 #define SERVICE(field) offsetof(struct conf_service, field)
 #define POSTGRES(field) offsetof(struct conf_postgres, field)
 #define MYSQL(field) offsetof(struct conf_mysql, field)
@@ -49,6 +50,8 @@ const struct conf_section conf_sections[] = {
         { "member", .parent = "cluster", .is_titled = true, LIST(conf_cluster, members, conf_member, "members in a cluster"),
           .check = check_member,
           .meaning = "One machine of the cluster; its title is the title of the node block there." },
+        { "tls", INSIDE(conf, tls), .complete = complete_tls, .check = check_tls,
+          .meaning = "Encryption and certificates, between members and for clients; see [security.md](security.md)." },
         { "service", .is_titled = true, LIST(conf, services, conf_service, "services"),
           .complete = complete_service, .check = check_service,
           .meaning = "What has one master at a time: a database, addresses, or both." },
@@ -109,6 +112,21 @@ const struct conf_option conf_options[] = {
           .meaning = "The port for the other members." },
         { "member", "gossip_port", &type_port, MEMBER(gossip_port), BY_RESTART, .defaults = { "7946" },
           .meaning = "The port for gossip, TCP and UDP." },
+
+        { "tls", "enabled", &type_bool, TLS(enabled), BY_RELOAD, .computed = "true if the block is written",
+          .meaning = "Whether this member uses TLS." },
+        { "tls", "peers", &type_need, TLS(peers), BY_RELOAD, .defaults = { "required" },
+          .meaning = "Whether the other members must use TLS; optional keeps nobody out, and is for the time in which a cluster goes over." },
+        { "tls", "clients", &type_need, TLS(clients), BY_RELOAD, .defaults = { "required" },
+          .meaning = "Whether clients on other machines must use TLS; health checks never have to." },
+        { "tls", "ca_file", &type_path, TLS(ca_file), BY_RELOAD, .defaults = { "" }, .computed = "DATA_DIR/tls/ca.crt",
+          .meaning = "The certificates of the CAs that are trusted, if you have your own. All files are in PEM format, and are read again when they change." },
+        { "tls", "cert_file", &type_path, TLS(cert_file), BY_RELOAD, .defaults = { "" }, .computed = "DATA_DIR/tls/member.crt",
+          .meaning = "The certificate of this member, with its name in it, followed by those of intermediate CAs." },
+        { "tls", "key_file", &type_path, TLS(key_file), BY_RELOAD, .defaults = { "" }, .computed = "DATA_DIR/tls/member.key",
+          .meaning = "Its key, without a passphrase, readable for the user of the engine." },
+        { "tls", "crl_file", &type_path, TLS(crl_file), BY_RELOAD, .defaults = { "" },
+          .meaning = "The revocation lists of your CAs; none if empty." },
 
         { "service", "ttl", &type_duration, SERVICE(ttl), BY_ALL, RANGE(MSEC(500), SEC(3600)),
           .defaults = { "1s", "3s", "10s" },
@@ -267,7 +285,7 @@ const struct conf_option conf_options[] = {
           .meaning = "The token that serf's client must give as -rpc-auth; none if empty." },
 
         { "handler", "events", &type_events, HANDLER(events), BY_RELOAD, .computed = "its title",
-          .meaning = "The events that it is run for: member-join, member-leave, member-failed, member-update, member-reap, user, user:NAME, query, query:NAME, all of these by `*`; master-changed, promoted, demoted, fenced, failover-impossible, failover-possible, quorum-lost, quorum-back, split-suspected." },
+          .meaning = "The events that it is run for: member-join, member-leave, member-failed, member-update, member-reap, user, user:NAME, query, query:NAME, all of these by `*`; master-changed, promoted, demoted, fenced, certificate-expiring, failover-impossible, failover-possible, quorum-lost, quorum-back, split-suspected." },
         { "handler", "command", &type_text, HANDLER(command), BY_RELOAD,
           .meaning = "What /bin/sh runs." },
         { "handler", "user", &type_name, HANDLER(user), BY_RELOAD, .defaults = { "nobody" },

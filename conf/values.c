@@ -325,6 +325,7 @@ _Static_assert(sizeof(enum conf_mode) == sizeof(unsigned), "choices are stored a
 
 static const char *const log_levels[] = { "error", "warning", "notice", "info", "debug", NULL };
 static const char *const profiles[] = { "fast", "lan", "cloud", NULL };
+static const char *const needs[] = { "required", "optional", NULL };
 static const char *const roles[] = { "member", "witness", "observer", NULL };
 static const char *const modes[] = { "automatic", "manual", NULL };
 static const char *const on_crash[] = { "failover", "restart", NULL };
@@ -402,6 +403,10 @@ const struct conf_type type_profile = {
 const struct conf_type type_role = {
         .noun = "a role", .accepted = "member, witness or observer",
         .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = roles, .is_bare = true,
+};
+const struct conf_type type_need = {
+        .noun = "a need", .accepted = "required or optional",
+        .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = needs, .is_bare = true,
 };
 const struct conf_type type_mode = {
         .noun = "a mode", .accepted = "automatic or manual",

@@ -14,14 +14,20 @@
 
 /* clang-format off */
 static const struct arguments_option options[] = {
-        { "config",  'c', "FILE",   FIELD(config),        "configuration file; default: " CONFIG_DEFAULT },
-        { "join",    0,   "TOKEN",  FIELD(join),          "create the data directory of a new member, and exit; TOKEN is\n"
-                                                          "what \"failoverctl member add\" has printed" },
-        { "restore", 0,   "BACKUP", FIELD(restore),       "create the data directory of a restored cluster, and exit;\n"
-                                                          "BACKUP is a file from \"failoverctl backup\"" },
-        { "engine",  0,   NULL,     FIELD(is_engine),     "internal: run as the unprivileged engine" },
-        { "version", 0,   NULL,     FIELD(wants_version), "print the version" },
-        { "help",    'h', NULL,     FIELD(wants_help),    "print this help" },
+        { "config",     'c', "FILE",   FIELD(config),        "configuration file; default: " CONFIG_DEFAULT },
+        { "join",       0,   "TOKEN",  FIELD(join),          "create the data directory of a new member, get a certificate,\n"
+                                                             "or both, and exit; TOKEN is what \"failoverctl member add\"\n"
+                                                             "or --init-ca has printed" },
+        { "restore",    0,   "BACKUP", FIELD(restore),       "create the data directory of a restored cluster, and exit;\n"
+                                                             "BACKUP is a file from \"failoverctl backup\"" },
+        { "init-ca",    0,   NULL,     FIELD(inits_ca),      "create the cluster's CA if there is none, and a certificate for\n"
+                                                             "this member; print a token for each of the others, and exit" },
+        { "replace-ca", 0,   NULL,     FIELD(replaces_ca),   "the same with a new CA; the old one stays trusted" },
+        { "issue",      0,   "NAME",   FIELD(issue),         "write NAME.crt, NAME.key and ca.crt for a client, and exit" },
+        { "days",       0,   "N",      FIELD(days),          "with --issue: how long it is valid; default: 3650" },
+        { "engine",     0,   NULL,     FIELD(is_engine),     "internal: run as the unprivileged engine" },
+        { "version",    0,   NULL,     FIELD(wants_version), "print the version" },
+        { "help",       'h', NULL,     FIELD(wants_help),    "print this help" },
 };
 /* clang-format on */
 
@@ -53,7 +59,7 @@ static void print_option(const struct arguments_option *o, FILE *file)
 
 static void print_usage(FILE *file)
 {
-        fputs("usage: failoverd [-c FILE] [--join TOKEN | --restore BACKUP]\n"
+        fputs("usage: failoverd [-c FILE] [--join TOKEN | --restore BACKUP | --init-ca | --replace-ca | --issue NAME]\n"
               "\n"
               "Runs this machine's part of a failover cluster in the foreground.\n"
               "\n",
@@ -104,6 +110,11 @@ static void take(const struct arguments_option *o, struct arguments *arguments)
                 *(bool *)field = true;
 }
 
+int arguments_count_tasks(const struct arguments *a)
+{
+        return !!a->join + !!a->restore + !!a->issue + a->inits_ca + a->replaces_ca;
+}
+
 int arguments_parse(int argc, char **argv, struct arguments *ret)
 {
         struct option long_options[N_OPTIONS + 1];
@@ -121,7 +132,7 @@ int arguments_parse(int argc, char **argv, struct arguments *ret)
                 else
                         is_wrong = true;
         }
-        if (is_wrong || optind < argc) {
+        if (is_wrong || optind < argc || arguments_count_tasks(ret) > 1 || (ret->days && !ret->issue)) {
                 print_usage(stderr);
                 return EX_USAGE;
         }

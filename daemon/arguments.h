@@ -8,6 +8,10 @@ struct arguments {
         const char *config;
         const char *join; /* a token, or NULL */
         const char *restore; /* a backup, or NULL */
+        const char *issue; /* the name of a client, or NULL */
+        const char *days; /* of its certificate, or NULL */
+        bool inits_ca;
+        bool replaces_ca;
         bool is_engine;
         bool wants_version;
         bool wants_help;
@@ -20,6 +24,9 @@ struct arguments_option {
         size_t field; /* of struct arguments: a string, or of a flag a bool */
         const char *meaning; /* in lines of the help */
 };
+
+/* How many things are asked for that are done in place of running the service. */
+int arguments_count_tasks(const struct arguments *a);
 
 /* The table, one after the other from @i = 0; NULL behind the last. */
 const struct arguments_option *arguments_option_at(size_t i);

@@ -14,6 +14,7 @@
 
 #include "daemon/base/entropy.h"
 #include "daemon/base/journal.h"
+#include "daemon/certifying.h"
 #include "daemon/disk/snapshots.h"
 #include "daemon/engine/joining.h"
 #include "daemon/executor/ownership.h"
@@ -42,8 +43,7 @@ static uint64_t index_behind(uint64_t index)
         return index > by_time ? index : by_time;
 }
 
-/* Becomes the engine's user, whose the data are, in a data directory that exists. */
-static int enter(const struct conf *conf, char dir[PATH_MAX])
+int founding_enter(const struct conf *conf)
 {
         const char *data_dir = conf->node.data_dir;
         struct user user;
@@ -63,8 +63,35 @@ static int enter(const struct conf *conf, char dir[PATH_MAX])
         r = geteuid() == 0 ? user_become(&user) : 0;
         if (r < 0)
                 return log_error(r, "cannot become %s", user.name);
-        (void)snprintf(dir, PATH_MAX, "%s/raft", data_dir);
         return 0;
+}
+
+static int enter(const struct conf *conf, char dir[PATH_MAX])
+{
+        (void)snprintf(dir, PATH_MAX, "%s/raft", conf->node.data_dir);
+        return founding_enter(conf);
+}
+
+/* An invitation works once: it is used when nothing else stands in the way. */
+static int join(const struct conf *conf, const char *dir, const struct joining *j)
+{
+        char complaint[JOINING_COMPLAINT_SIZE];
+        int r = joining_check(dir, complaint);
+
+        if (r == 0 && j->invitation.name[0]) {
+                int status = certifying_enrol(conf, &j->invitation);
+
+                if (status != EXIT_SUCCESS)
+                        return status;
+        }
+        if (r == 0)
+                r = joining_prepare(dir, j, complaint);
+        if (r < 0) {
+                (void)log_error(r, "%s", complaint);
+                return EXIT_FAILURE;
+        }
+        printf("%s will join the cluster when failoverd is started\n", conf->node.name);
+        return EXIT_SUCCESS;
 }
 
 int founding_join(const struct conf *conf, const char *token)
@@ -72,13 +99,12 @@ int founding_join(const struct conf *conf, const char *token)
         char complaint[JOINING_COMPLAINT_SIZE], dir[PATH_MAX];
         struct joining j;
         const char *name;
-        int r;
 
         if (joining_parse(token, &j, complaint) < 0) {
                 (void)log_error(-EINVAL, "%s", complaint);
                 return EX_USAGE;
         }
-        name = members_by_id(&j.members, j.node)->name;
+        name = j.node == NODE_NOBODY ? j.invitation.name : members_by_id(&j.members, j.node)->name;
         if (strcmp(name, conf->node.name) != 0) {
                 (void)log_error(-EINVAL,
                                 "the token is for member \"%s\", but this node is \"%s\"; write "
@@ -88,13 +114,7 @@ int founding_join(const struct conf *conf, const char *token)
         }
         if (enter(conf, dir) < 0)
                 return EXIT_FAILURE;
-        r = joining_prepare(dir, &j, complaint);
-        if (r < 0) {
-                (void)log_error(r, "%s", complaint);
-                return EXIT_FAILURE;
-        }
-        printf("%s will join the cluster when failoverd is started\n", name);
-        return EXIT_SUCCESS;
+        return j.node == NODE_NOBODY ? certifying_enrol(conf, &j.invitation) : join(conf, dir, &j);
 }
 
 /* Restoring. */

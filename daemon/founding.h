@@ -6,6 +6,9 @@
 
 #include "conf/conf.h"
 
+/* Becomes the engine's user, whose the data are, in a data directory that exists; or says why not. */
+int founding_enter(const struct conf *conf);
+
 /* Each says on stdout what it has done, or in the journal why not, and returns an exit status. */
 int founding_join(const struct conf *conf, const char *token);
 int founding_restore(const struct conf *conf, const char *backup);

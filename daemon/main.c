@@ -12,6 +12,7 @@
 #include "daemon/api/api.h"
 #include "daemon/arguments.h"
 #include "daemon/base/journal.h"
+#include "daemon/certifying.h"
 #include "daemon/engine/engine.h"
 #include "daemon/executor/child-guard.h"
 #include "daemon/executor/executor.h"
@@ -89,7 +90,7 @@ static int run_executor(struct conf *conf, const char *path)
 /* Whether this process is one that the service manager keeps running. */
 static bool is_service(const struct arguments *a)
 {
-        return !a->is_engine && !a->join && !a->restore;
+        return !a->is_engine && arguments_count_tasks(a) == 0;
 }
 
 int main(int argc, char **argv)
@@ -123,6 +124,10 @@ int main(int argc, char **argv)
                 return founding_join(conf, arguments.join);
         if (arguments.restore)
                 return founding_restore(conf, arguments.restore);
+        if (arguments.inits_ca || arguments.replaces_ca)
+                return certifying_init(conf, arguments.replaces_ca);
+        if (arguments.issue)
+                return certifying_issue(conf, &(struct certifying_client){ arguments.issue, arguments.days });
         refusal_forget();
         for (size_t i = 0; i < conf->n_warnings; i++)
                 log_complaint(&conf->warnings[i], LOG_WARNING);

@@ -12,6 +12,7 @@
 #include "daemon/api/gossip.h"
 #include "daemon/api/internal.h"
 #include "daemon/api/members.h"
+#include "daemon/api/tls.h"
 #include "system/clock.h"
 
 /* Answers. */
@@ -274,6 +275,8 @@ static void route(void *userdata, struct http_request *r)
         struct api *a = userdata;
         const char *rest;
 
+        if (!api_tls_admits(a, r))
+                return;
         if (r->method == HTTP_OPTIONS && !is_health_check(r->path)) {
                 api_reply_text(r, HTTP_OK, "");
                 return;
@@ -351,6 +354,7 @@ static int api_open(struct engine *e, struct api **ret)
                 free(a);
                 return r;
         }
+        http_use_tls(a->http, engine_tls(e));
         api_members_changed(a);
         *ret = a;
         return 0;

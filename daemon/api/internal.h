@@ -11,6 +11,7 @@
 #include "daemon/engine/engine.h"
 #include "daemon/http/http.h"
 
+struct joining;
 struct watching;
 
 enum {
@@ -125,6 +126,8 @@ bool api_may_order(const struct http_request *r);
 /* Appends a line of the agent; one that was true for a moment only is replaced by the next one of that kind. */
 void api_keep_saying(struct api_sayings *s, const json_t *message);
 
+/* What @m needs to join; false if it has joined already, and @r has been answered. */
+bool api_joining(struct api *a, struct http_request *r, const struct member *m, struct joining *ret);
 void api_join_token(struct api *a, struct http_request *r, const struct member *m);
 void api_backup(struct api *a, struct http_request *r);
 void api_drain(struct api *a, struct http_request *r, const struct form *form);

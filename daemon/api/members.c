@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "daemon/api/members.h"
+#include "daemon/api/tls.h"
 #include "election/base/memory.h"
 
 #define MEMBERS_METHODS "GET,POST,DELETE,PUT"
@@ -112,22 +113,22 @@ void api_member_id_print(uint64_t etcd_id, char ret[static API_MEMBER_ID_SIZE])
         (void)snprintf(ret, API_MEMBER_ID_SIZE, "%" PRIx64, etcd_id);
 }
 
-static void print_url(const struct endpoint *e, char ret[static API_URL_SIZE])
+static void print_url(const char *scheme, const struct endpoint *e, char ret[static API_URL_SIZE])
 {
         char text[ADDRESS_SIZE];
 
         endpoint_print(e, text, sizeof(text));
-        (void)snprintf(ret, API_URL_SIZE, "http://%s", text);
+        (void)snprintf(ret, API_URL_SIZE, "%s://%s", scheme, text);
 }
 
-static json_t *member_json(const struct api_member *m)
+static json_t *member_json(const char *scheme, const struct api_member *m)
 {
         char id[API_MEMBER_ID_SIZE], peer[API_URL_SIZE], client[API_URL_SIZE];
         json_t *clients = json_array();
 
         api_member_id_print(m->etcd_id, id);
-        print_url(&m->member.peer, peer);
-        print_url(&m->member.api, client);
+        print_url(scheme, &m->member.peer, peer);
+        print_url(scheme, &m->member.api, client);
         if (m->has_started)
                 (void)json_array_append_new(clients, json_string(client));
         return json_pack("{s:s, s:s, s:[s], s:o}", "id", id, "name",
@@ -169,7 +170,7 @@ static void list_members(struct api *a, struct http_request *r)
         json_t *list = json_array();
 
         for (size_t i = 0; i < n; i++)
-                (void)json_array_append_new(list, member_json(&members[i]));
+                (void)json_array_append_new(list, member_json(api_tls_scheme(a, r), &members[i]));
         reply_line(a, r, HTTP_OK, json_pack("{s:o}", "members", list));
 }
 
@@ -181,7 +182,7 @@ static void show_leader(struct api *a, struct http_request *r)
 
         for (size_t i = 0; i < n; i++) {
                 if (members[i].member.id == leader) {
-                        reply_line(a, r, HTTP_OK, member_json(&members[i]));
+                        reply_line(a, r, HTTP_OK, member_json(api_tls_scheme(a, r), &members[i]));
                         return;
                 }
         }
@@ -206,7 +207,7 @@ void api_machines(struct api *a, struct http_request *r)
         }
         for (size_t i = 0; i < n; i++) {
                 if (members[i].has_started)
-                        print_url(&members[i].member.api, urls[n_urls++]);
+                        print_url(api_tls_scheme(a, r), &members[i].member.api, urls[n_urls++]);
         }
         qsort(urls, n_urls, sizeof(urls[0]), compare_urls);
         for (size_t i = 0; i < n_urls; i++) {
@@ -222,11 +223,11 @@ void api_machines(struct api *a, struct http_request *r)
 /* A URL of a member, in the words of etcd for what is wrong with it. */
 static bool parse_url(const char *url, struct endpoint *ret, char message[static API_MESSAGE_SIZE])
 {
-        static const char scheme[] = "http://";
+        const char *scheme = strncmp(url, "https:", strlen("https:")) == 0 ? "https://" : "http://";
         const char *rest = url + strlen(scheme), *slash, *flaw;
 
         if (strncmp(url, scheme, strlen(scheme)) != 0) {
-                (void)snprintf(message, API_MESSAGE_SIZE, "URL scheme must be http: %.128s", url);
+                (void)snprintf(message, API_MESSAGE_SIZE, "URL scheme must be http or https: %.128s", url);
                 return false;
         }
         slash = strchr(rest, '/');
@@ -457,7 +458,7 @@ static void reply_member(struct api *a, struct http_request *r, int status,
 
         for (size_t i = 0; i < n; i++) {
                 if (strcmp(members[i].member.name, c->name) == 0) {
-                        reply_line(a, r, status, member_json(&members[i]));
+                        reply_line(a, r, status, member_json(api_tls_scheme(a, r), &members[i]));
                         return;
                 }
         }

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "daemon/api/internal.h"
+#include "daemon/api/tls.h"
 #include "election/base/memory.h"
 #include "election/service-keys.h"
 #include "system/clock.h"
@@ -425,6 +426,10 @@ static void route(struct api *a, struct http_request *r, const char *path, const
 
         if (strncmp(path, services, strlen(services)) == 0) {
                 route_service(a, r, path + strlen(services), form);
+                return;
+        }
+        if (strncmp(path, "/tls", strlen("/tls")) == 0) {
+                api_tls(a, r, path + strlen("/tls"), form);
                 return;
         }
         if (strcmp(path, "/drain") == 0) {

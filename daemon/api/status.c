@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "daemon/api/internal.h"
+#include "daemon/api/tls.h"
 #include "system/clock.h"
 
 static json_t *order_of(const struct api *a, const struct failover_order *order)
@@ -199,8 +200,9 @@ static json_t *raft_json(const struct api *a)
 json_t *api_status_json(struct api *a)
 {
         struct instant now = clock_now();
-        json_t *o = json_pack("{s:s, s:s, s:o, s:o, s:o}", "cluster", a->conf->cluster.name, "node",
-                              api_member_name(a, a->conf->self), "raft", raft_json(a), "members",
+        json_t *o = json_pack("{s:s, s:s, s:o, s:o, s:o, s:o}", "cluster", a->conf->cluster.name, "node",
+                              api_member_name(a, a->conf->self), "raft", raft_json(a),
+                              "tls", api_tls_status(a), "members",
                               members_json(a), "services", services_json(a, now));
 
         api_add_vitals(a, o, now);

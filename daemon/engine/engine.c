@@ -20,6 +20,7 @@
 #include "daemon/engine/internal.h"
 #include "daemon/gossip/gossip.h"
 #include "daemon/peers/peers.h"
+#include "daemon/tls/tls.h"
 #include "election/base/memory.h"
 #include "election/describe.h"
 #include "system/clock.h"
@@ -509,6 +510,7 @@ static void on_alive(evutil_socket_t fd, short what, void *userdata)
         (void)what;
         (void)link_send(e->link, json_pack("{s:s}", "type", "alive")); /* or the link ends us */
         e->is_preferred = e->is_preferred || session_prefer();
+        engine_tls_refresh(e);
         engine_marks_second(e);
         engine_vitals_second(e);
         engine_handlers_second(e);
@@ -548,6 +550,7 @@ static int start_peers(struct engine *e)
                                                    .recognise = recognise,
                                                    .is_for_all = node_message_is_for_all };
 
+        config.tls = e->tls = tls_new(e->conf);
         config.n_members = engine_members_peers(e, config.members);
         name_ourselves(e, &config);
         return peers_new(e->base, &config, &callbacks, &e->peers);
@@ -691,6 +694,7 @@ static void done(struct engine *e)
         e->calls->close(e->api);
         engine_gossip_done(e);
         peers_free(e->peers);
+        tls_free(e->tls);
         engine_handlers_done(e);
         engine_vitals_done(e);
         link_free(e->link);

@@ -10,6 +10,9 @@
 #include "conf/conf.h"
 #include "election/node.h"
 
+/* A key for each certificate that is revoked, by its serial number. */
+#define ENGINE_REVOKED_DIRECTORY STORE_SYSTEM_DIRECTORY "/revoked"
+
 enum {
         ENGINE_REQUESTS_MAX = NODE_REQUESTS_MAX, /* requests that wait for the core's answer */
 };
@@ -18,6 +21,8 @@ struct api;
 struct engine;
 struct event_base;
 struct gossiper;
+struct tls;
+struct tls_session;
 
 /* What the engine calls in the API, which stands above it. @a is NULL before open() and if that failed. */
 struct engine_api {
@@ -54,6 +59,11 @@ uint64_t engine_incarnation(const struct engine *e);
 
 /* The same on all members, however each of them is configured. */
 uint64_t engine_cluster_id(const struct engine *e);
+
+struct tls *engine_tls(const struct engine *e);
+/* With the member @id, or NULL; and why a new one could not take its place, or "". */
+const struct tls_session *engine_tls_session(const struct engine *e, node_id id);
+const char *engine_tls_refusal(const struct engine *e, node_id id);
 
 /* Whether this member can send to @id, and why not; always true for ourselves. */
 bool engine_is_connected(const struct engine *e, node_id id, char *ret_reason, size_t size);

@@ -64,6 +64,8 @@ struct engine {
         struct disk *disk;
         struct snapshots *snapshots;
         struct peers *peers;
+        struct tls *tls;
+        struct instant expiry_warning_due; /* of our certificate */
         struct marks marks; /* when our log was received */
         bool keeps_marks; /* the executor takes them */
         unsigned n_seconds; /* since they were given to it */
@@ -140,6 +142,9 @@ void engine_start_forget(struct engine *e);
 
 /* Goes by what can change while the node lives, after the configuration was read again. */
 void engine_node_configure(struct engine *e);
+
+/* tls.c: each second, and after a reload. */
+void engine_tls_refresh(struct engine *e);
 
 /* reload.c */
 

@@ -22,17 +22,62 @@ static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwx
 
 enum {
         FORMAT = 1,
+        FORMAT_INVITING = 2, /* an invitation stands in front, and the rest may be missing */
         CRC_BYTES = 4,
         BYTES_MAX = (JOINING_TOKEN_SIZE - 1) / 4 * 3,
 };
 
-static void encode(const struct joining *j, struct buffer *b)
+static void put_invitation(struct buffer *b, const struct tls_invitation *i)
 {
-        buffer_put_u8(b, FORMAT);
-        buffer_put_u64(b, j->cluster_id);
-        buffer_put_u8(b, j->node);
-        members_encode(&j->members, b);
+        char issuer[ADDRESS_SIZE];
+
+        endpoint_print(&i->issuer, issuer, sizeof(issuer));
+        buffer_put_string(b, i->name);
+        buffer_put_string(b, issuer);
+        buffer_put_string(b, i->fingerprint);
+        buffer_put_string(b, i->secret);
+}
+
+static bool get_invitation(struct reader *r, struct tls_invitation *ret)
+{
+        char issuer[ADDRESS_SIZE];
+
+        reader_get_string(r, ret->name, sizeof(ret->name));
+        reader_get_string(r, issuer, sizeof(issuer));
+        reader_get_string(r, ret->fingerprint, sizeof(ret->fingerprint));
+        reader_get_string(r, ret->secret, sizeof(ret->secret));
+        return !r->failed && name_is_valid(ret->name) && name_is_valid(ret->secret) &&
+               endpoint_parse(issuer, 0, &ret->issuer) == 0 && ret->issuer.port != 0;
+}
+
+static void encode(const struct joining *j, bool invites, struct buffer *b)
+{
+        buffer_put_u8(b, invites ? FORMAT_INVITING : FORMAT);
+        if (invites)
+                put_invitation(b, &j->invitation);
+        if (j->node != NODE_NOBODY) {
+                buffer_put_u64(b, j->cluster_id);
+                buffer_put_u8(b, j->node);
+                members_encode(&j->members, b);
+        }
         buffer_put_u32(b, crc32c(0, b->bytes, b->n));
+}
+
+static bool get_place(struct reader *r, struct joining *ret)
+{
+        ret->cluster_id = reader_get_u64(r);
+        ret->node = reader_get_u8(r);
+        return !r->failed && members_decode(r->bytes, r->n, &ret->members) &&
+               members_by_id(&ret->members, ret->node);
+}
+
+static bool get_joining(struct reader *r, struct joining *ret)
+{
+        uint8_t format = reader_get_u8(r);
+
+        if (format == FORMAT_INVITING)
+                return get_invitation(r, &ret->invitation) && (reader_done(r) || get_place(r, ret));
+        return format == FORMAT && get_place(r, ret);
 }
 
 static int decode(const uint8_t *bytes, size_t n, struct joining *ret)
@@ -44,12 +89,7 @@ static int decode(const uint8_t *bytes, size_t n, struct joining *ret)
         if (n < CRC_BYTES || reader_get_u32(&end) != crc32c(0, bytes, n - CRC_BYTES))
                 return -EBADMSG;
         r.n -= CRC_BYTES;
-        if (reader_get_u8(&r) != FORMAT)
-                return -EBADMSG;
-        j.cluster_id = reader_get_u64(&r);
-        j.node = reader_get_u8(&r);
-        if (r.failed || !members_decode(r.bytes, r.n, &j.members) ||
-            !members_by_id(&j.members, j.node))
+        if (!get_joining(&r, &j))
                 return -EBADMSG;
         *ret = j;
         return 0;
@@ -60,7 +100,7 @@ void joining_print(const struct joining *j, char *ret)
         struct buffer b = { 0 };
         size_t n = 0;
 
-        encode(j, &b); /* nine members with the longest names and addresses fit */
+        encode(j, j->invitation.name[0], &b); /* nine members with the longest names and addresses fit */
         for (size_t i = 0; i < b.n; i += 3) {
                 size_t left = b.n - i < 3 ? b.n - i : 3;
                 uint32_t group = (uint32_t)b.bytes[i] << 16;
@@ -132,7 +172,7 @@ static int write_into(int dir_fd, const struct joining *j)
 
         if (fd < 0)
                 return -errno;
-        encode(j, &b);
+        encode(j, false, &b);
         r = write_all(fd, b.bytes, b.n);
         if (r == 0 && fsync(fd) < 0)
                 r = -errno;
@@ -154,12 +194,18 @@ static int write_file(const char *dir, const struct joining *j)
 }
 
 /* A log that is there stays as it is: what says of it whom it joined, too. */
-static bool has_log(const char *dir)
+int joining_check(const char *dir, char complaint[static JOINING_COMPLAINT_SIZE])
 {
         char path[PATH_MAX];
 
         (void)snprintf(path, sizeof(path), "%s/" WAL_META_NAME, dir);
-        return access(path, F_OK) == 0;
+        if (access(path, F_OK) < 0)
+                return 0;
+        (void)snprintf(complaint, JOINING_COMPLAINT_SIZE,
+                       "%.100s already holds a log. Use another data directory, or move this one away if its "
+                       "contents are not needed",
+                       dir);
+        return -EEXIST;
 }
 
 int joining_prepare(const char *dir, const struct joining *j,
@@ -174,13 +220,9 @@ int joining_prepare(const char *dir, const struct joining *j,
                 (void)snprintf(complaint, JOINING_COMPLAINT_SIZE, "cannot create %.200s", dir);
                 return r;
         }
-        if (has_log(dir)) {
-                (void)snprintf(complaint, JOINING_COMPLAINT_SIZE,
-                               "%.100s already holds a log. Use another data directory, or move this one away if its "
-                               "contents are not needed",
-                               dir);
-                return -EEXIST;
-        }
+        r = joining_check(dir, complaint);
+        if (r < 0)
+                return r;
         r = write_file(dir, j);
         if (r < 0) {
                 (void)snprintf(complaint, JOINING_COMPLAINT_SIZE, "cannot write into %.200s", dir);

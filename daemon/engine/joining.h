@@ -7,6 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "daemon/tls/invitation.h"
 #include "election/members.h"
 
 enum {
@@ -16,8 +17,9 @@ enum {
 
 struct joining {
         uint64_t cluster_id;
-        node_id node; /* of the list: who joins */
+        node_id node; /* of the list: who joins; NODE_NOBODY: the token is only for a certificate */
         struct members members;
+        struct tls_invitation invitation; /* in tokens only, never on disk */
 };
 
 /* Prints a token into @ret of JOINING_TOKEN_SIZE bytes: letters, digits, '-' and '_'. */
@@ -26,6 +28,9 @@ void joining_print(const struct joining *j, char *ret);
 /* Returns 0, or -EINVAL and why it is no token, or one that was damaged. */
 int joining_parse(const char *token, struct joining *ret,
                   char complaint[static JOINING_COMPLAINT_SIZE]);
+
+/* Returns 0 if a member can join in @dir, or -EEXIST and why not. */
+int joining_check(const char *dir, char complaint[static JOINING_COMPLAINT_SIZE]);
 
 /*
  * Makes the log of a member that joins in @dir, which is created if need be, and notes there whom it

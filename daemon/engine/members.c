@@ -87,10 +87,12 @@ unsigned engine_members_peers(const struct engine *e, struct peers_member ret[ME
 
         if (list->n == 0)
                 list = &e->joined;
-        for (unsigned i = 0; i < list->n; i++)
+        for (unsigned i = 0; i < list->n; i++) {
                 ret[i] = (struct peers_member){ .node = list->list[i].id,
                                                 .endpoint = list->list[i].peer,
                                                 .incarnation = list->list[i].incarnation };
+                memcpy(ret[i].name, list->list[i].name, sizeof(ret[i].name));
+        }
         return list->n;
 }
 

@@ -146,6 +146,7 @@ int ownership_of_engine(int fd, const struct conf *conf, const struct user *engi
         if ((st.st_mode & ALLPERMS) != 0711 && fchmod(fd, 0711) < 0)
                 return -errno;
         ownership_give(fd, dir, "raft", engine);
+        ownership_give(fd, dir, "tls", engine);
         give_file(fd, dir, "gossip", engine);
         if (keyring)
                 give_file(fd, dir, keyring, engine);

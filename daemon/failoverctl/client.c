@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "daemon/failoverctl/ctl.h"
+#include "daemon/failoverctl/https.h"
 #include "election/base/memory.h"
 
 #define CONNECT_TIMEOUT USEC_PER_SEC
@@ -253,7 +254,8 @@ void ctl_ask_one(struct ctl *c, size_t i, const struct ctl_question *q, struct c
         struct transfer t = {
                 .curl = curl, .question = q, .timeout = time_of(q), .began = ctl_now()
         };
-        struct curl_slist *headers = NULL;
+        struct curl_slist *headers = NULL, *places = NULL;
+        char detail[CURL_ERROR_SIZE] = ""; /* what TLS has found wrong */
         char url[CTL_URL_SIZE + ADDRESS_SIZE + 16];
         CURLcode code = CURLE_OUT_OF_MEMORY;
 
@@ -263,6 +265,10 @@ void ctl_ask_one(struct ctl *c, size_t i, const struct ctl_question *q, struct c
         (void)snprintf(url, sizeof(url), "http://%s%s", e->host_port, q->path);
         if (curl && c->transfers) {
                 prepare(curl, url, &t, &headers);
+                if (e->has_tls) {
+                        places = ctl_https_prepare(c, e, q->path, curl);
+                        (void)curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, detail);
+                }
                 code = perform(c, curl, &t);
         }
         if (code == CURLE_OUT_OF_MEMORY)
@@ -274,13 +280,14 @@ void ctl_ask_one(struct ctl *c, size_t i, const struct ctl_question *q, struct c
                 ret->is_late = code == CURLE_OPERATION_TIMEDOUT;
                 ret->is_open = is_change(q) && curl && !is_unsent(curl);
                 ret->index = t.index; /* a wait that nothing ended tells where it began */
-                (void)snprintf(ret->problem, sizeof(ret->problem), "%s%s%s: %s", e->name,
+                (void)snprintf(ret->problem, sizeof(ret->problem), "%s%s%s: %.120s", e->name,
                                e->name[0] ? " at " : "", e->host_port,
                                t.is_too_long ? "the answer is larger than 64 MiB; ask for less" :
-                                               curl_easy_strerror(code));
+                                               detail[0] ? detail : curl_easy_strerror(code));
         }
         curl_slist_free_all(headers);
         curl_easy_cleanup(curl);
+        curl_slist_free_all(places);
         buffer_done(&t.body);
 }
 

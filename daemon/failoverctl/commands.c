@@ -126,6 +126,11 @@ static const struct ctl_command commands[] = {
           "member promote|remove ID\n"
           "member update ID ADDRESS [ADDRESS-FOR-CLIENTS]\n"
           "ID is the number or name of a member; ADDRESS may have a port, or be a URL." },
+        { "tls", "status|token|revoke ...", "show, renew or revoke certificates",
+          1, 2, 0, false, true, ctl_tls,
+          "tls status          certificates, connections and refusals; exit status 1: there are problems\n"
+          "tls token MEMBER    prints a token by which failoverd --join gets a new certificate there\n"
+          "tls revoke SERIAL   all members refuse the certificate with this serial number, for good" },
         { "backup", "FILE", "write a backup of the store to a file",
           1, 1, 0, false, true, ctl_backup,
           "Run it on a member, as root or as failoverd's own user. failoverd --restore creates a new\n"

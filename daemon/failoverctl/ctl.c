@@ -6,35 +6,38 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "daemon/failoverctl/https.h"
 #include "election/base/endpoint.h"
 #include "election/base/memory.h"
 #include "election/base/version.h"
 
 #define API_PORT_DEFAULT 4001
 
-static void add_endpoint(struct ctl *c, const char *name, const struct endpoint *at)
+static void add_endpoint(struct ctl *c, const char *name, const struct endpoint *at, bool has_tls)
 {
         struct ctl_endpoint *e = &c->endpoints[c->n_endpoints++];
 
         (void)snprintf(e->name, sizeof(e->name), "%s", name);
         endpoint_print(at, e->host_port, sizeof(e->host_port));
+        e->has_tls = has_tls || c->options.cacert || c->options.cert;
 }
 
-/* "10.0.0.1:4001", or as etcdctl has it "http://10.0.0.1:4001". */
+/* "10.0.0.1:4001", or as etcdctl has it "https://10.0.0.1:4001". */
 static bool take_one(struct ctl *c, char *text)
 {
-        static const char scheme[] = "http://";
+        bool has_tls = strncmp(text, "https:", strlen("https:")) == 0;
+        const char *scheme = has_tls ? "https://" : "http://";
         struct endpoint at;
         size_t n;
 
-        if (strncmp(text, scheme, sizeof(scheme) - 1) == 0)
-                text += sizeof(scheme) - 1;
+        if (strncmp(text, scheme, strlen(scheme)) == 0)
+                text += strlen(scheme);
         n = strlen(text);
         if (n > 0 && text[n - 1] == '/')
                 text[n - 1] = '\0';
         if (c->n_endpoints == CTL_ENDPOINTS_MAX || endpoint_parse(text, API_PORT_DEFAULT, &at) < 0)
                 return false;
-        add_endpoint(c, "", &at);
+        add_endpoint(c, "", &at, has_tls);
         return true;
 }
 
@@ -79,13 +82,13 @@ static enum ctl_exit take_configuration(struct ctl *c)
         self = conf_member_by_id(c->conf, c->conf->self);
         here = find_member(self, places, n);
         (void)address_parse("127.0.0.1", &here.address); /* is one */
-        add_endpoint(c, self->name, &here);
+        add_endpoint(c, self->name, &here, false);
         for (size_t i = 0; i < c->conf->cluster.n_members; i++) {
                 const struct conf_member *m = c->conf->cluster.members[i];
                 const struct endpoint at = find_member(m, places, n);
 
                 if (m != self)
-                        add_endpoint(c, m->name, &at);
+                        add_endpoint(c, m->name, &at, conf_tls_is_required_of_clients(c->conf));
         }
         return CTL_YES;
 }
@@ -102,6 +105,8 @@ static enum ctl_exit run(struct ctl *c, const struct ctl_command *command)
         enum ctl_exit exit_status = CTL_YES;
 
         c->color = wants_color(&c->options);
+        if (command->needs_cluster && !ctl_https_complete(&c->options))
+                return CTL_USAGE;
         if (command->needs_cluster)
                 exit_status = c->options.endpoint ? take_endpoints(c) : take_configuration(c);
         if (exit_status == CTL_YES)

@@ -88,6 +88,7 @@ struct ctl_options {
         unsigned given; /* bits of enum ctl_option */
         const char *config;
         const char *endpoint; /* NULL: those of the configuration */
+        const char *cacert, *cert, *key; /* files for TLS, or NULL */
         bool json;
         bool extended; /* keys with their indices */
         bool no_color;
@@ -131,6 +132,7 @@ struct ctl_options {
 struct ctl_endpoint {
         char name[NAME_SIZE]; /* "" if it was only given by its address */
         char host_port[ADDRESS_SIZE];
+        bool has_tls;
 };
 
 struct ctl {
@@ -370,6 +372,7 @@ enum ctl_exit ctl_exec_watch(struct ctl *c);
 enum ctl_exit ctl_lock(struct ctl *c);
 enum ctl_exit ctl_elect(struct ctl *c);
 enum ctl_exit ctl_member(struct ctl *c);
+enum ctl_exit ctl_tls(struct ctl *c);
 enum ctl_exit ctl_backup(struct ctl *c);
 enum ctl_exit ctl_members(struct ctl *c);
 enum ctl_exit ctl_join(struct ctl *c);

@@ -158,6 +158,7 @@ void machine_look(struct machine *m)
         machine_look_at_addresses(m);
         machine_look_at_ports(m);
         look_at_user(m);
+        machine_look_at_tls(m);
         machine_look_at_room(m, conf->node.data_dir, 6 * conf->node.snapshot_size + STORE_SPARE);
         look_at_clock(m);
         look_at_commands(m);

@@ -33,9 +33,10 @@ void machine_find(struct machine *m, enum machine_verdict verdict, const char *f
 /* Looks at all of it. */
 void machine_look(struct machine *m);
 
-/* The parts. machine-net.c, machine-ports.c, machine-postgres.c */
+/* The parts. machine-net.c, machine-ports.c, machine-postgres.c, machine-tls.c */
 void machine_look_at_addresses(struct machine *m);
 void machine_look_at_ports(struct machine *m);
+void machine_look_at_tls(struct machine *m);
 void machine_look_at_database(struct machine *m, const struct conf_service *s);
 
 /* The file system of @dir, or of the folder in which it would be made, must have @wanted bytes free. */

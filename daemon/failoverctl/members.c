@@ -184,6 +184,16 @@ static enum ctl_exit send_place(struct ctl *c, enum ctl_method method, const cha
         return exit_status;
 }
 
+/* In place of the token in @a, one that also brings a certificate. */
+static void ask_for_invitation(struct ctl *c, struct ctl_answer *a)
+{
+        char path[CTL_URL_SIZE] = "/v1/tls/token?join=true";
+
+        ctl_url_add(path, "member", ctl_string(a->body, "member"));
+        ctl_answer_done(a);
+        ctl_ask(c, &(struct ctl_question){ .method = CTL_POST, .path = path, .timeout = c->options.timeout }, a);
+}
+
 /* What the new machine is told, so that it finds the others. */
 static enum ctl_exit show_token(struct ctl *c, const char *name)
 {
@@ -197,6 +207,8 @@ static enum ctl_exit show_token(struct ctl *c, const char *name)
         ctl_url_append(path, id, false);
         ctl_url_append(path, "/token", true);
         ask_members(c, path, &a);
+        if (ctl_bool(a.body, "needs_certificate"))
+                ask_for_invitation(c, &a);
         if (a.status != 200)
                 exit_status = ctl_complain(c, &a);
         else if (c->options.json)

@@ -47,6 +47,24 @@ static int take_endpoint(struct ctl_options *o, const char *s)
         return 0;
 }
 
+static int take_cacert(struct ctl_options *o, const char *s)
+{
+        o->cacert = s;
+        return 0;
+}
+
+static int take_cert(struct ctl_options *o, const char *s)
+{
+        o->cert = s;
+        return 0;
+}
+
+static int take_key(struct ctl_options *o, const char *s)
+{
+        o->key = s;
+        return 0;
+}
+
 static int take_timeout(struct ctl_options *o, const char *s)
 {
         if (duration_parse(s, USEC_PER_SEC, &o->timeout) < 0 || o->timeout == 0)
@@ -154,6 +172,9 @@ static const struct ctl_option_row rows[] = {
         { "endpoint",        0,   0,                    TAKE(take_endpoint), "HOST:PORT",      "ask only this member; needs no configuration; commas separate several" },
         { "endpoints",       0,   0,                    TAKE(take_endpoint), NULL,             NULL },
         { "output",          'o', 0,                    TAKE(take_output),   "json|table",     "format of the output; default: table; for keys, also extended" },
+        { "cacert",          0,   0,                    TAKE(take_cacert),   "FILE",           "use TLS, and trust this CA; or FAILOVERCTL_CACERT" },
+        { "cert",            0,   0,                    TAKE(take_cert),     "FILE",           "use TLS, and show this certificate; or FAILOVERCTL_CERT" },
+        { "key",             0,   0,                    TAKE(take_key),      "FILE",           "the key of that certificate; or FAILOVERCTL_KEY" },
         { "timeout",         0,   0,                    TAKE(take_timeout),  "DURATION",       "give up after this time, as in 500ms, 10s or 2min" },
         { "no-color",        0,   0,                    FLAG(no_color),      NULL,             "no colours; NO_COLOR in the environment does the same" },
         { "version",         0,   0,                    FLAG(version),       NULL,             "print the version" },

@@ -201,6 +201,7 @@ static json_t *find_problems(const struct ctl *c, const json_t *status)
         const json_t *service;
         size_t i;
 
+        (void)json_array_extend(problems, json_object_get(json_object_get(status, "tls"), "problems")); /* if any */
         find_member_problems(status, problems);
         find_moved_members(c, problems);
         if (!is_current(status)) {

@@ -65,7 +65,7 @@ static void keep_unsent(struct connection *c, const uint8_t *bytes, size_t n)
         h->n_output += n;
 }
 
-void connection_send(struct connection *c, const uint8_t *bytes, size_t n)
+void connection_write(struct connection *c, const uint8_t *bytes, size_t n)
 {
         ssize_t sent = 0;
 
@@ -82,6 +82,14 @@ void connection_send(struct connection *c, const uint8_t *bytes, size_t n)
         }
         if ((size_t)sent < n)
                 keep_unsent(c, bytes + sent, n - (size_t)sent);
+}
+
+void connection_send(struct connection *c, const uint8_t *bytes, size_t n)
+{
+        if (c->session)
+                encryption_send(c, bytes, n);
+        else
+                connection_write(c, bytes, n);
 }
 
 void connection_drop_output(struct connection *c)
@@ -283,6 +291,9 @@ static bool close_if_over(struct connection *c)
         }
         if (!c->is_closing)
                 return false;
+        encryption_end(c);
+        if (connection_is_sending(c))
+                return false;
         /* Closed at once with input unread, the kernel would throw the answer away, too. */
         drop_input(c, c->in.n);
         c->is_lingering = true;
@@ -348,6 +359,9 @@ static void received(struct connection *c, char *bytes, size_t n)
 {
         size_t used = 0;
 
+        encryption_detect(c, (uint8_t)bytes[0]);
+        if (c->session)
+                bytes = encryption_receive(c, bytes, &n);
         if (c->in.n > 0 || c->is_busy || connection_is_sending(c)) {
                 keep_input(c, bytes, n);
                 process(c);

@@ -20,6 +20,7 @@
 #define SWEEP_INTERVAL_SEC 1
 #define ACCEPT_MAX 64 /* connections that are accepted before others get their turn */
 #define ACCEPT_FULL_MAX 8 /* the same where each takes the place of another */
+#define ACCEPT_TLS_MAX (2 * USEC_PER_MSEC) /* the same as a time, where each may cost a handshake */
 
 size_t http_connections(const struct http *h)
 {
@@ -55,7 +56,8 @@ void connection_settle(struct connection *c)
         leave_list(c);
         if (c->is_busy)
                 join_list(c, CONNECTION_KEPT);
-        else if (connection_is_sending(c) || connection_is_receiving(c) || c->is_lingering)
+        else if (connection_is_sending(c) || connection_is_receiving(c) || c->is_lingering ||
+                 c->is_shaking)
                 join_list(c, CONNECTION_MOVING);
         else
                 join_list(c, CONNECTION_SILENT);
@@ -98,6 +100,8 @@ static unsigned limit_of(const struct connection *c)
 {
         if (c->is_lingering)
                 return HTTP_LINGER_MAX_SEC;
+        if (c->is_shaking)
+                return HTTP_HANDSHAKE_MAX_SEC;
         if (connection_is_sending(c))
                 return HTTP_SEND_MAX_SEC;
         if (connection_is_receiving(c))
@@ -138,11 +142,13 @@ static bool sweep(struct http *h, enum connection_state state)
         DL_FOREACH_SAFE(h->connections[state], c, next) {
                 unsigned limit = limit_of(c);
 
-                if (limit > 0 &&
-                    instant_reached(instant_after(c->since, limit * USEC_PER_SEC), now))
-                        connection_close(c);
-                else
+                if (limit == 0 ||
+                    !instant_reached(instant_after(c->since, limit * USEC_PER_SEC), now))
                         again |= limit > 0;
+                else if (c->is_shaking)
+                        handshake_refuse(c, "its handshake takes too long");
+                else
+                        connection_close(c);
         }
         return again;
 }
@@ -174,6 +180,7 @@ void connection_close(struct connection *c)
         if (c->is_due)
                 DL_DELETE2(h->due, c, prev_due, next_due);
         turn_forget(c);
+        encryption_done(c);
         leave_list(c);
         h->n_connections--;
         connection_drop_output(c);
@@ -227,6 +234,7 @@ static void on_connection(evutil_socket_t listen_fd, short what, void *userdata)
 {
         struct http *h = userdata;
         unsigned n_max = h->n_connections < h->connections_max ? ACCEPT_MAX : ACCEPT_FULL_MAX;
+        struct instant end = instant_after(clock_now(), ACCEPT_TLS_MAX);
 
         (void)what;
         for (unsigned i = 0; i < n_max; i++) {
@@ -237,6 +245,8 @@ static void on_connection(evutil_socket_t listen_fd, short what, void *userdata)
                         if (h->n_connections >= h->connections_max)
                                 (void)make_room(h); /* there is one: not all may be kept */
                         begin_connection(h, fd);
+                        if (tls_is_ready(h->tls) && instant_reached(end, clock_now()))
+                                return;
                 } else if (is_passing_error(-r)) {
                         return;
                 } else if (!is_shortage(-r) || !make_room(h)) {
@@ -338,6 +348,7 @@ void http_free(struct http *h)
         if (h->share_over)
                 event_free(h->share_over);
         buffer_done(&h->answer);
+        tls_output_done(&h->records);
         free(h->scratch);
         free(h);
 }

@@ -15,6 +15,7 @@
 #include "election/base/endpoint.h"
 
 struct event_base;
+struct tls;
 
 enum {
         HTTP_CONNECTIONS_MAX = 16384, /* at a time; for more, silent ones are closed */
@@ -29,6 +30,8 @@ enum {
         HTTP_STREAM_MAX = 4 * 1024 * 1024, /* bytes that the reader of a stream may be behind */
         HTTP_RECEIVE_MAX_SEC = 30, /* from the first byte of a request to its last */
         HTTP_SEND_MAX_SEC = 30, /* without progress while an answer is sent */
+        HTTP_HANDSHAKES_MAX = 512, /* under way at a time; for more, the oldest is closed */
+        HTTP_HANDSHAKE_MAX_SEC = 5, /* from its first byte to its last */
         HTTP_LINGER_MAX_SEC = 2, /* for a client to read why it is cut off */
         HTTP_PATIENCE_SEC = 1, /* for a client to get on before it has to make room */
 };
@@ -92,6 +95,13 @@ void http_free(struct http *h);
 DEFINE_CLEANUP(struct http *, http_free)
 
 size_t http_connections(const struct http *h);
+
+/* Clients may use TLS whenever @tls, which outlives @h, is ready. */
+void http_use_tls(struct http *h, struct tls *tls);
+bool http_is_encrypted(const struct http_request *r);
+/* The common name in the client's certificate, which is trusted now; NULL if it has shown none. */
+const char *http_client_name(const struct http_request *r);
+struct address http_client_address(const struct http_request *r);
 
 /*
  * Whether @r may be kept. The last connections are for requests that are answered at once, such as checks

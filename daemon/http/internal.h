@@ -4,6 +4,7 @@
 #include <event2/event.h>
 
 #include "daemon/http/http.h"
+#include "daemon/tls/tls.h"
 #include "election/base/time.h"
 
 enum {
@@ -27,15 +28,19 @@ struct connection {
         struct connection *prev, *next;
         struct connection *prev_due, *next_due;
         struct connection *prev_in_turn, *next_in_turn;
+        struct connection *prev_shaking, *next_shaking;
         struct event *readable;
         struct event *writable;
         int fd;
+        struct tls_session *session; /* NULL: in the clear */
         struct http_parser parser;
         struct buffer in; /* read, and not yet used */
         struct buffer out; /* to be sent */
         size_t n_out; /* bytes of it that were sent */
         struct instant since; /* of what it does now: silence, a request, an answer */
         bool is_local;
+        bool has_spoken; /* its first byte has come */
+        bool is_shaking; /* its handshake is under way */
         bool is_busy; /* a request waits for its answer */
         bool is_processing; /* in the loop over what was read */
         bool is_due; /* it is looked at before the loop goes on */
@@ -73,6 +78,10 @@ struct http {
         uint64_t date_second;
         char date[DATE_SIZE];
         char *scratch; /* HTTP_READ_MAX bytes and one */
+        struct tls *tls; /* or NULL */
+        struct tls_output records; /* in which all sessions work */
+        struct connection *shaking; /* the oldest first */
+        size_t n_shaking;
         http_handler *handler;
         void *userdata;
 };
@@ -99,6 +108,8 @@ bool connection_is_sending(const struct connection *c);
 bool connection_is_receiving(const struct connection *c);
 /* Sends now, or keeps what the client does not take. */
 void connection_send(struct connection *c, const uint8_t *bytes, size_t n);
+/* The same, below TLS. */
+void connection_write(struct connection *c, const uint8_t *bytes, size_t n);
 /* It is looked at again before the loop waits: what is on the stack may still use it. */
 void connection_look_later(struct connection *c);
 /* It is closed then. */
@@ -111,6 +122,19 @@ void connection_writable(evutil_socket_t fd, short what, void *userdata);
 void connection_drop_output(struct connection *c);
 /* Gives memory back that is not used and more than @keep bytes. */
 void release_if_empty(struct buffer *b, size_t keep);
+
+/* encryption.c */
+
+/* Gives it a session if @first is the first byte that it has sent, and that of TLS. */
+void encryption_detect(struct connection *c, uint8_t first);
+/* Returns what @n received bytes mean, which may be nothing, with a byte of room behind; @n follows. */
+char *encryption_receive(struct connection *c, const char *bytes, size_t *n);
+void encryption_send(struct connection *c, const uint8_t *bytes, size_t n);
+/* Tells a client with TLS that it has got all. */
+void encryption_end(struct connection *c);
+void encryption_done(struct connection *c);
+/* Closes it for a limit: @c is gone afterwards. */
+void handshake_refuse(struct connection *c, const char *why);
 
 /* turn.c */
 

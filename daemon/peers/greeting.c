@@ -123,6 +123,9 @@ static void adopt(struct conn *conn, struct peer *peer, const struct peers_greet
         /* What we send goes to this one, and to no copy elsewhere. */
         if (peer->out && !address_equal(&peer->out->to.address, &conn->from))
                 peer_lose_out(peer, "it has moved");
+        /* What has kept it from taking our TLS may be over. */
+        if (conn->session)
+                succession_try(peer);
         /* It lives: no need to wait until the next attempt is due. */
         if (!peer->out) {
                 peer->backoff = BACKOFF_MIN_USEC;
@@ -172,6 +175,8 @@ static void hear_greeting(struct conn *conn, const struct peers_greeting *greeti
         bool is_listed = peer && address_equal(&peer->member.endpoint.address, &conn->from);
         char address[ADDRESS_SIZE], reason[PEERS_REASON_SIZE];
 
+        if (!conn_tls_check(conn, peer))
+                return;
         if (!peer) {
                 (void)refuse(reason, "there is no other member %u: it was removed, or not added yet", greeting->from);
                 conn_refuse(conn, greeting, reason);
@@ -209,7 +214,7 @@ static void hear_answer(struct conn *conn, const struct peers_greeting *greeting
         char reason[PEERS_REASON_SIZE];
 
         if (greeting->is_outdated && was_overtaken(conn)) {
-                peer_lose_out(peer, "the log here has changed meanwhile");
+                conn_lose(conn, "the log here has changed meanwhile");
                 return;
         }
         if (greeting->is_outdated && greeting->from == peer->member.node &&
@@ -224,9 +229,12 @@ static void hear_answer(struct conn *conn, const struct peers_greeting *greeting
                 reason[0] = '\0';
         if (reason[0]) {
                 peers_tell_refusal(peer, type, reason);
-                peer_lose_out(peer, reason);
+                conn_lose(conn, reason);
                 return;
         }
+        if (conn == peer->successor)
+                succession_complete(peer);
+        peer->succession_problem[0] = '\0';
         peer->incarnation = greeting->incarnation;
         peer->backoff = BACKOFF_MIN_USEC;
         peer->refusal[0] = '\0';

@@ -2,10 +2,15 @@
 #pragma once
 
 #include "daemon/peers/peers.h"
+#include "daemon/tls/tls.h"
 #include "election/base/buffer.h"
+#include "election/base/pace.h"
 #include "election/base/random.h"
 
+#define PEERS_CLOSED "the other side closed the connection"
+
 struct bufferevent;
+struct evbuffer;
 struct event;
 
 enum {
@@ -14,6 +19,8 @@ enum {
 };
 
 enum conn_state {
+        CONN_ACCEPTED, /* waits for the bytes that tell whether it has TLS */
+        CONN_HANDSHAKE,
         CONN_GREETING, /* waits for the other side's greeting */
         CONN_OPEN,
         CONN_CLOSING, /* has been refused; ends when the refusal is written */
@@ -31,6 +38,9 @@ struct conn {
         struct address own; /* our end of one that we made */
         struct endpoint to; /* the other end of it */
         struct bufferevent *bev;
+        struct tls_session *session; /* NULL: in the clear */
+        struct evbuffer *plain; /* what has come in the session, and is not used yet */
+        uint64_t generation; /* of TLS, when we made it */
         struct buffer corked; /* frames that go out with the next peers_flush() */
         struct event *deadline;
         struct conn *next; /* of those without a peer, newest first */
@@ -41,10 +51,17 @@ struct peer {
         struct peers *p;
         struct peers_member member;
         struct conn *out; /* what we send goes here */
+        struct conn *successor; /* of that, until it is open; see succession.c */
+        uint64_t succession_generation; /* of TLS, when the last one was tried */
+        struct instant succession_due; /* when the next one is, if that stays the same */
+        char succession_problem[PEERS_REASON_SIZE];
+        bool tries_clear; /* the next time: it has turned down TLS, which is optional */
+        struct pace handshakes; /* from its address */
         struct conn *in; /* what it sends comes here */
         struct conn *aside; /* it has come from where the list does not have it */
         struct endpoint elsewhere; /* where it lived or comes from, in place of the list's; or port 0 */
         unsigned n_tries; /* to connect */
+        struct endpoint tried; /* the last time */
         struct event *retry;
         usec_t backoff;
         uint64_t incarnation; /* as it named it first; 0: never heard */
@@ -80,6 +97,8 @@ struct peers {
         unsigned n_pending;
         struct instant stranger_next; /* not before then is the next one told */
         struct buffer scratch;
+        struct tls_output records; /* in which all sessions work */
+        struct pace handshakes; /* from addresses that no member has */
 };
 
 /* peers.c */
@@ -93,18 +112,47 @@ void peers_tell(struct peers *p, enum peers_event_type type, node_id node, const
 /* The same refusal at every attempt to connect is told once. */
 void peers_tell_refusal(struct peer *peer, enum peers_event_type type, const char *reason);
 void peers_tell_stranger(struct peers *p, const struct address *from, const char *what);
+/* Begins a connection for what we send. NULL, and why, if it cannot. */
+struct conn *peer_connect(struct peer *peer, const struct endpoint *to,
+                          char reason[static PEERS_REASON_SIZE]);
 /* Ends the connection that we send on, and plans the next. */
 void peer_lose_out(struct peer *peer, const char *reason);
 /* Ends @conn, whatever it is. It is gone afterwards. */
 void conn_lose(struct conn *conn, const char *reason);
+/* The same where the other side is there, and may only be unable to speak TLS with us. */
+void conn_rebuffed(struct conn *conn, const char *reason);
 void conn_free(struct conn *conn);
 /* It is none of those without a peer any more. */
 void conn_forget(struct conn *conn);
+/* Bytes for the socket: left to the loop, or written at once as far as it takes them. */
+void conn_queue(struct conn *conn, const void *bytes, size_t n);
+void conn_transmit(struct conn *conn, const struct buffer *b);
 /* Sends a frame, before messages may be sent. */
 void conn_write(struct conn *conn, const void *bytes, size_t n);
 /* From now on messages come, not greetings. */
 void conn_open(struct conn *conn);
 void conn_ended(struct bufferevent *bev, short what, void *userdata);
+
+/* encryption.c */
+
+/* Begins the handshake; the greeting follows by itself. */
+void conn_tls_connect(struct conn *conn);
+/* Takes what has come. Returns where frames are; NULL if there are none, and @conn may be gone. */
+struct evbuffer *conn_tls_receive(struct conn *conn);
+/* What the socket is to get for @frames; valid until the next call. */
+const struct buffer *conn_tls_send(struct conn *conn, const struct buffer *frames);
+/* Whether TLS lets @conn go on, as that of @peer unless this is NULL. If not, it is gone. */
+bool conn_tls_check(struct conn *conn, const struct peer *peer);
+void conn_tls_done(struct conn *conn);
+
+/* succession.c */
+
+/* Begins a successor of the connection that we send on, if that is outdated. */
+void succession_try(struct peer *peer);
+/* Whether the other side may take the successor any moment. Messages wait, or they would be lost. */
+bool succession_is_near(const struct peer *peer);
+void succession_complete(struct peer *peer);
+void succession_fail(struct peer *peer, const char *reason);
 
 /* greeting.c */
 

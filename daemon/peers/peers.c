@@ -103,6 +103,7 @@ void conn_free(struct conn *conn)
         if (!conn->peer)
                 conn_forget(conn);
         bufferevent_free(conn->bev);
+        conn_tls_done(conn);
         buffer_done(&conn->corked);
         event_free(conn->deadline);
         free(conn);
@@ -114,6 +115,8 @@ void peer_lose_out(struct peer *peer, const char *reason)
 
         if (peer->out)
                 conn_free(TAKE_PTR(peer->out));
+        if (peer->successor)
+                conn_free(TAKE_PTR(peer->successor));
         half = peer->backoff / 2;
         peers_arm(peer->retry, half + random_below(&peer->p->random, half + 1));
         peer->backoff = peer->backoff * 2 < BACKOFF_MAX_USEC ? peer->backoff * 2 : BACKOFF_MAX_USEC;
@@ -137,7 +140,11 @@ void conn_lose(struct conn *conn, const char *reason)
         struct peers *p = conn->p;
         struct address from = conn->from;
 
-        if (conn->is_ours) {
+        if (conn->is_ours && conn == conn->peer->successor) {
+                succession_fail(conn->peer, reason);
+        } else if (conn->is_ours && succession_is_near(conn->peer)) {
+                succession_complete(conn->peer); /* the other side has done so already */
+        } else if (conn->is_ours) {
                 peer_lose_out(conn->peer, reason);
         } else if (conn->peer && conn == conn->peer->aside) {
                 conn_free(TAKE_PTR(conn->peer->aside));
@@ -154,17 +161,45 @@ void conn_lose(struct conn *conn, const char *reason)
         }
 }
 
-void conn_write(struct conn *conn, const void *bytes, size_t n)
+void conn_rebuffed(struct conn *conn, const char *reason)
+{
+        struct peer *peer = conn->peer;
+        bool falls_back = conn->is_ours && conn == peer->out && conn->session &&
+                          conn->state != CONN_OPEN;
+
+        conn_lose(conn, reason);
+        if (!falls_back || tls_is_required_of_peers(peer->p->config.tls))
+                return;
+        peer->tries_clear = true;
+        peers_arm(peer->retry, 0);
+}
+
+static void put_frame(struct buffer *b, const void *bytes, size_t n)
 {
         struct peers_frame frame = peers_frame_of(bytes, n);
         uint8_t header[PEERS_FRAME_HEADER];
-        int r;
 
         peers_frame_put(header, &frame);
-        r = bufferevent_write(conn->bev, header, sizeof(header));
-        if (r == 0 && n > 0)
-                r = bufferevent_write(conn->bev, bytes, n);
+        buffer_put(b, header, sizeof(header));
+        buffer_put(b, bytes, n);
+}
+
+void conn_queue(struct conn *conn, const void *bytes, size_t n)
+{
+        int r = n > 0 ? bufferevent_write(conn->bev, bytes, n) : 0;
+
         assert(r == 0); /* fails only without memory */
+}
+
+void conn_write(struct conn *conn, const void *bytes, size_t n)
+{
+        struct buffer frame = { 0 };
+        const struct buffer *wire;
+
+        put_frame(&frame, bytes, n);
+        wire = conn_tls_send(conn, &frame);
+        conn_queue(conn, wire->bytes, wire->n);
+        buffer_done(&frame);
 }
 
 static size_t bytes_queued(const struct conn *conn)
@@ -172,36 +207,28 @@ static size_t bytes_queued(const struct conn *conn)
         return conn->corked.n + evbuffer_get_length(bufferevent_get_output(conn->bev));
 }
 
-static void conn_send(struct conn *conn, const void *bytes, size_t n)
+/* The rest, and errors, are left to the loop. */
+void conn_transmit(struct conn *conn, const struct buffer *b)
 {
-        struct peers_frame frame = peers_frame_of(bytes, n);
-        uint8_t header[PEERS_FRAME_HEADER];
-
-        peers_frame_put(header, &frame);
-        buffer_put(&conn->corked, header, sizeof(header));
-        buffer_put(&conn->corked, bytes, n);
-}
-
-/*
- * Writes what is corked, as far as the socket takes it: the messages of one turn of the loop then
- * cost one system call, and no further turn. The rest, and errors, are left to the loop.
- */
-static void conn_flush(struct conn *conn)
-{
-        const struct buffer *b = &conn->corked;
         ssize_t done = 0;
         size_t sent;
-        int r = 0;
 
         if (evbuffer_get_length(bufferevent_get_output(conn->bev)) == 0)
                 done = send(bufferevent_getfd(conn->bev), b->bytes, b->n,
                             MSG_DONTWAIT | MSG_NOSIGNAL);
         sent = done > 0 ? (size_t)done : 0;
         if (sent < b->n)
-                r = bufferevent_write(conn->bev, b->bytes + sent, b->n - sent);
-        assert(r == 0); /* fails only without memory */
-        if (b->n_max > CORKED_KEPT)
+                conn_queue(conn, b->bytes + sent, b->n - sent);
+}
+
+/* The messages of one turn of the loop cost one system call, and no further turn. */
+static void conn_flush(struct conn *conn)
+{
+        conn_transmit(conn, conn_tls_send(conn, &conn->corked));
+        if (conn->corked.n_max > CORKED_KEPT) {
                 buffer_done(&conn->corked);
+                buffer_done(&conn->p->records.wire);
+        }
         buffer_clear(&conn->corked);
 }
 
@@ -212,7 +239,9 @@ void conn_ended(struct bufferevent *bev, short what, void *userdata)
 
         (void)bev;
         if (what & BEV_EVENT_EOF)
-                conn_lose(conn, "the other side closed the connection");
+                conn_rebuffed(conn, PEERS_CLOSED);
+        else if (error == ECONNRESET)
+                conn_rebuffed(conn, strerror(error));
         else
                 conn_lose(conn, strerror(error));
 }
@@ -278,10 +307,13 @@ static bool take_frame(struct conn *conn, struct evbuffer *input, const struct p
 
 static void on_readable(struct bufferevent *bev, void *userdata)
 {
-        struct evbuffer *input = bufferevent_get_input(bev);
         struct conn *conn = userdata;
+        struct evbuffer *input = conn_tls_receive(conn);
         struct peers_frame frame;
 
+        (void)bev;
+        if (!input)
+                return;
         if (conn->is_ours && conn->state == CONN_OPEN) {
                 conn_lose(conn, "received a message on the wrong connection");
                 return;
@@ -357,28 +389,62 @@ static const struct endpoint *place_of(struct peer *peer)
         return &peer->member.endpoint;
 }
 
-static void start_connecting(struct peer *peer)
+/* Returns the socket, or an error and why. */
+static int open_socket(struct peers *p, const struct endpoint *to, struct address *ret_own,
+                       char reason[static PEERS_REASON_SIZE])
 {
-        const struct endpoint to = *place_of(peer);
+        int fd = connect_from_home(p, to, ret_own);
+        char address[ADDRESS_SIZE];
+
+        look_at_address(p, fd == -EADDRNOTAVAIL);
+        address_print(&p->own, address, sizeof(address));
+        if (fd == -EADDRNOTAVAIL)
+                (void)snprintf(reason, PEERS_REASON_SIZE, "this machine does not have the address %s", address);
+        else if (fd < 0)
+                (void)snprintf(reason, PEERS_REASON_SIZE, "%s", strerror(-fd));
+        return fd;
+}
+
+struct conn *peer_connect(struct peer *peer, const struct endpoint *to,
+                          char reason[static PEERS_REASON_SIZE])
+{
         struct peers *p = peer->p;
-        char address[ADDRESS_SIZE], reason[PEERS_REASON_SIZE];
+        bool has_tls = tls_is_ready(p->config.tls) && !peer->tries_clear;
         struct address own;
+        struct conn *conn;
         int fd;
 
-        fd = connect_from_home(p, &to, &own);
-        look_at_address(p, fd == -EADDRNOTAVAIL);
-        if (fd < 0) {
-                address_print(&p->own, address, sizeof(address));
-                (void)snprintf(reason, sizeof(reason), "this machine does not have the address %s", address);
-                peer_lose_out(peer, fd == -EADDRNOTAVAIL ? reason : strerror(-fd));
-                return;
+        peer->tries_clear = false;
+        if (!has_tls && tls_is_required_of_peers(p->config.tls)) {
+                (void)snprintf(reason, PEERS_REASON_SIZE, "this member has no certificate");
+                return NULL;
         }
-        peer->out = conn_new(p, fd, p->config.connect_timeout);
-        peer->out->is_ours = true;
-        peer->out->peer = peer;
-        peer->out->own = own;
-        peer->out->to = to;
-        conn_greet(peer->out, peer->member.node, NULL);
+        fd = open_socket(p, to, &own, reason);
+        if (fd < 0)
+                return NULL;
+        conn = conn_new(p, fd, p->config.connect_timeout * (has_tls ? 2 : 1));
+        conn->state = CONN_GREETING;
+        conn->is_ours = true;
+        conn->peer = peer;
+        conn->own = own;
+        conn->to = *to;
+        conn->generation = tls_generation(p->config.tls);
+        if (has_tls)
+                conn_tls_connect(conn);
+        else
+                conn_greet(conn, peer->member.node, NULL);
+        return conn;
+}
+
+static void start_connecting(struct peer *peer)
+{
+        const struct endpoint to = peer->tries_clear ? peer->tried : *place_of(peer);
+        char reason[PEERS_REASON_SIZE];
+
+        peer->tried = to;
+        peer->out = peer_connect(peer, &to, reason);
+        if (!peer->out)
+                peer_lose_out(peer, reason);
 }
 
 static void on_retry(evutil_socket_t fd, short what, void *userdata)
@@ -505,6 +571,8 @@ static void drop_peer(struct peer *peer)
 {
         if (peer->out)
                 conn_free(peer->out);
+        if (peer->successor)
+                conn_free(peer->successor);
         if (peer->in)
                 conn_free(peer->in);
         if (peer->aside)
@@ -516,7 +584,7 @@ static void drop_peer(struct peer *peer)
 /* Whether a member can go on with the connections that it has. */
 static bool is_still(const struct peer *peer, const struct peers_member *member)
 {
-        return peer->member.node == member->node &&
+        return peer->member.node == member->node && strcmp(peer->member.name, member->name) == 0 &&
                (member->incarnation == 0 || peer->incarnation == 0 ||
                 member->incarnation == peer->incarnation);
 }
@@ -672,6 +740,7 @@ void peers_free(struct peers *p)
         event_free(p->settle);
         event_free(p->accept_again);
         buffer_done(&p->scratch);
+        tls_output_done(&p->records);
         free(p);
 }
 
@@ -692,7 +761,7 @@ int peers_send(struct peers *p, node_id to, const void *bytes, size_t n)
                 peer->status.n_dropped++;
                 return r;
         }
-        conn_send(peer->out, bytes, n);
+        put_frame(&peer->out->corked, bytes, n);
         peer->status.n_sent++;
         return 0;
 }
@@ -702,7 +771,8 @@ void peers_flush(struct peers *p)
         for (unsigned i = 0; i < MEMBERS_MAX; i++) {
                 struct conn *out = p->peers[i].out;
 
-                if (out && out->corked.n > 0)
+                if (out && out->corked.n > 0 && out->state == CONN_OPEN &&
+                    !succession_is_near(&p->peers[i]))
                         conn_flush(out);
         }
 }

@@ -26,11 +26,14 @@ enum {
 
 struct event_base;
 struct peers;
+struct tls;
+struct tls_session;
 
 struct peers_member {
         node_id node;
         struct endpoint endpoint; /* where it listens, and the address that it votes from */
         uint64_t incarnation; /* of its disk; 0: that of the first one that introduces itself */
+        char name[NAME_SIZE]; /* that its certificate must have */
 };
 
 struct peers_config {
@@ -44,6 +47,7 @@ struct peers_config {
         usec_t connect_timeout; /* until a connection stands, greetings included; 0: 500 ms */
         usec_t silence_max; /* until a connection with unanswered bytes is given up; 0: 1 s */
         uint64_t seed; /* of the back-off's jitter */
+        struct tls *tls; /* the caller's, or NULL */
 };
 
 enum peers_event_type {
@@ -109,6 +113,16 @@ int peers_send(struct peers *p, node_id to, const void *bytes, size_t n);
 
 /* Lets what was sent since the last flush go, without waiting: once a turn of the loop. */
 void peers_flush(struct peers *p);
+
+/*
+ * Ends connections that TLS does not allow any more, and replaces those that are not as it would make
+ * them now. After each tls_refresh(); not from a callback.
+ */
+void peers_review(struct peers *p);
+/* The session in which @node sends to us, if both directions have TLS; or NULL. */
+const struct tls_session *peers_session(const struct peers *p, node_id node);
+/* Why our connection to @node could not be replaced, or "". */
+const char *peers_succession_problem(const struct peers *p, node_id node);
 
 struct peers_status {
         bool is_up; /* we can send */

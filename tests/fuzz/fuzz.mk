@@ -8,6 +8,7 @@ FUZZ_SOURCES_conf          := $(wildcard conf/*.c)
 FUZZ_SOURCES_store-command := $(wildcard election/store/*.c)
 FUZZ_SOURCES_store-snapshot := $(wildcard election/store/*.c)
 FUZZ_LOG := daemon/base/journal.c daemon/base/systemd.c
+FUZZ_TLS := $(wildcard daemon/tls/*.c conf/*.c) daemon/base/sockaddr.c $(FUZZ_LOG)
 FUZZ_SOURCES_snapshot      := election/snapshot.c $(wildcard election/store/*.c election/raft/*.c)
 FUZZ_SOURCES_members       := election/members.c daemon/engine/joining.c $(wildcard daemon/disk/wal*.c)
 FUZZ_SOURCES_raft-message  := $(wildcard election/raft/*.c)
@@ -17,7 +18,7 @@ FUZZ_SOURCES_lines         := actions/agent/settings.c actions/postgres/own-sett
                               actions/postgres/version.c
 FUZZ_SOURCES_wal           := $(wildcard daemon/disk/wal*.c) tests/lib/scratch.c
 FUZZ_SOURCES_peers-wire    := daemon/peers/wire.c
-FUZZ_SOURCES_peers         := $(wildcard daemon/peers/*.c) daemon/base/tcp.c daemon/base/port.c daemon/base/sockaddr.c $(FUZZ_LOG)
+FUZZ_SOURCES_peers         := $(wildcard daemon/peers/*.c) daemon/base/tcp.c daemon/base/port.c $(FUZZ_TLS)
 FUZZ_SOURCES_gossip        := $(wildcard election/gossip/*.c)
 FUZZ_SOURCES_envelope      := daemon/gossip/envelope.c daemon/gossip/seal.c $(wildcard election/gossip/*.c)
 FUZZ_SOURCES_http          := daemon/http/parse.c daemon/api/form.c daemon/api/keys-parse.c election/store/path.c
@@ -35,7 +36,7 @@ fuzz_objects = $(patsubst %.c,$(BUILD)/fuzz/obj/%.o,tests/fuzz/fuzz-$(1).c $(FUZ
 $(BUILD)/fuzz/fuzz-%: $$(call fuzz_objects,$$*)
 	@echo "  LD   $@"
 	$(Q)clang -fsanitize=fuzzer,address,undefined -o $@ $^ \
-		$(call pkg_libs,libconfuse libevent_core jansson libsystemd libcrypto $(LIBS_gossip)) -lm
+		$(call pkg_libs,libconfuse libevent_core jansson libsystemd libssl libcrypto $(LIBS_gossip)) -lm
 
 .PHONY: fuzz fuzz-corpus
 fuzz: $(FUZZ:%=$(BUILD)/fuzz/fuzz-%)

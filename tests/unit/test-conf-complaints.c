@@ -240,9 +240,9 @@ static const struct bad bad[] = {
           "rpc_listen: \"127.0.0.1\" is not an address with a port; write for example \"127.0.0.1:7373\" or \"[::1]:7373\"" },
         { HEAD "gossip { handler \"a\" {\n events = { user, member-gone } } }", 3,
           "events: \"member-gone\" is not an event; write member-join, member-leave, member-failed, member-update, member-reap, user, user:NAME, query, "
-          "query:NAME, \"*\", master-changed, promoted, demoted, fenced, failover-impossible, failover-possible, quorum-lost, quorum-back or split-suspected" },
+          "query:NAME, \"*\", master-changed, promoted, demoted, fenced, certificate-expiring, failover-impossible, failover-possible, quorum-lost, quorum-back or split-suspected" },
         { HEAD "gossip {\n handler \"page-me\" { command = true } }", 3,
-          "this handler block does not say what it is for: write events = { … } with some of member-join, member-leave, member-failed, member-update, member-reap, user, user:NAME, query, query:NAME, \"*\", master-changed, promoted, demoted, fenced, failover-impossible, failover-possible, quorum-lost, quorum-back or split-suspected" },
+          "this handler block does not say what it is for: write events = { … } with some of member-join, member-leave, member-failed, member-update, member-reap, user, user:NAME, query, query:NAME, \"*\", master-changed, promoted, demoted, fenced, certificate-expiring, failover-impossible, failover-possible, quorum-lost, quorum-back or split-suspected" },
         { HEAD "gossip { handler \"user\" {\n command = \"\" } }", 3, "command: the command is empty; write what /bin/sh should run" },
         { HEAD "gossip {\n handler \"user\" { } }", 3, "command is missing in this handler block; write a text in quotes" },
         { HEAD "gossip { handler \"a\" { }\n handler \"a\" { } }", 3, "handler \"a\" is already given in FILE:2; a name is used once" },

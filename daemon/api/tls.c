@@ -1,0 +1,201 @@
+/* Who may still come in the clear, and /v1/tls: tokens, the certificates that they buy, and revocation. */
+#include "daemon/api/tls.h"
+
+#include <string.h>
+
+#include "daemon/base/journal.h"
+#include "daemon/engine/joining.h"
+#include "daemon/tls/authority.h"
+#include "election/base/memory.h"
+
+#define NEEDS_TLS "this member requires TLS; use https"
+#define BAD_TOKEN "the token has been used, has expired, or is unknown; get a new one"
+
+enum { ENROLMENT_MAX = 4096 }; /* bytes of a request for a certificate, which anybody may send */
+
+static void refuse(struct api *a, struct http_request *r, enum tls_refusal refusal, const char *why)
+{
+        const struct address from = http_client_address(r);
+
+        tls_refuse(engine_tls(a->engine), refusal, &from, why);
+        /* etcd's clients show the one, ours the other. */
+        api_reply_json(r, 403, json_pack("{s:s, s:s}", "message", why, "error", why));
+}
+
+/* "/primary", or "/v1/services/orders/primary"; not the lists that stand beside these. */
+static bool asks_for_health(const char *path)
+{
+        static const char services[] = "/v1/services/";
+
+        if (strncmp(path, services, strlen(services)) == 0)
+                path = strchrnul(path + strlen(services), '/');
+        return path[0] == '/' && health_check_by_name(path + 1) && strcmp(path, "/cluster") != 0 &&
+               strcmp(path, "/history") != 0;
+}
+
+bool api_tls_admits(struct api *a, struct http_request *r)
+{
+        if (!conf_tls_is_required_of_clients(a->conf) || http_is_encrypted(r) || r->is_local ||
+            asks_for_health(r->path))
+                return true;
+        refuse(a, r, TLS_REFUSED_CLEAR, NEEDS_TLS);
+        return false;
+}
+
+const char *api_tls_scheme(const struct api *a, const struct http_request *r)
+{
+        return conf_tls_is_required_of_clients(a->conf) || http_is_encrypted(r) ? "https" : "http";
+}
+
+/* The member @name, if it can get a certificate here; otherwise @r has been answered. */
+static const struct member *find_applicant(struct api *a, struct http_request *r, const char *name)
+{
+        const struct member *m = members_by_name(node_members(engine_node(a->engine)), name);
+
+        if (!m)
+                api_reply_error(r, HTTP_NOTFOUND, "there is no member \"%.64s\"", name);
+        else if (!tls_authority_is_here(a->conf))
+                api_reply_error(r, 409,
+                                "%s does not have the key of the cluster's CA; ask a member that has it",
+                                a->conf->node.name);
+        else
+                return m;
+        return NULL;
+}
+
+/* With "join" it also makes the data directory of a member that was added. */
+static void give_token(struct api *a, struct http_request *r, const struct form *form)
+{
+        const char *name = form_value(form, "member"), *join = form_value(form, "join");
+        const struct member *m = find_applicant(a, r, name ? name : "");
+        char problem[TLS_PROBLEM_SIZE], token[JOINING_TOKEN_SIZE];
+        struct joining j = { .node = NODE_NOBODY };
+
+        if (!m || (join && strcmp(join, "true") == 0 && !api_joining(a, r, m, &j)))
+                return;
+        if (tls_invite(a->conf, m->name, &j.invitation, problem) < 0) {
+                api_reply_error(r, 409, "%s", problem);
+                return;
+        }
+        joining_print(&j, token);
+        api_reply_json(r, HTTP_OK, json_pack("{s:s, s:s}", "member", m->name, "token", token));
+}
+
+/* Full members get the CA's key, too: the loss of any one machine must not keep its replacement out. */
+static void certify(struct api *a, struct http_request *r, const struct member *m,
+                    const char *public_key)
+{
+        const struct tls_subject subject = { .name = m->name,
+                                             .address = &m->api.address,
+                                             .public_key = public_key,
+                                             .gets_ca_key = m->kind == MEMBER_FULL,
+                                             .days = TLS_LIFETIME_DAYS };
+        const struct address from = http_client_address(r);
+        _cleanup_(tls_bundle_done) struct tls_bundle b = { 0 };
+        char problem[TLS_PROBLEM_SIZE], address[ADDRESS_SIZE];
+
+        if (tls_authority_issue(a->conf, &subject, &b, problem) < 0) {
+                api_reply_error(r, 409, "%s", problem);
+                return;
+        }
+        address_print(&from, address, sizeof(address));
+        log_info("TLS: gave a certificate for member %s to %s", m->name, address);
+        api_reply_json(r, HTTP_OK,
+                       json_pack("{s:s, s:s, s:s*}", "ca", b.ca, "certificate", b.certificate,
+                                 "ca_key", b.ca_key));
+}
+
+static void give_certificate(struct api *a, struct http_request *r, const struct form *form)
+{
+        json_auto_t *body = r->n_body > ENROLMENT_MAX ? NULL : json_loadb(r->body, r->n_body, 0, NULL);
+        const char *name, *secret, *public_key;
+        struct tls_invitation i = { .name = "" };
+        const struct member *m;
+
+        (void)form;
+        if (!http_is_encrypted(r)) {
+                refuse(a, r, TLS_REFUSED_CLEAR, NEEDS_TLS);
+                return;
+        }
+        if (json_unpack(body, "{s:s, s:s, s:s}", "member", &name, "secret", &secret, "public_key",
+                        &public_key) < 0) {
+                api_reply_error(r, HTTP_BADREQUEST, "send JSON with member, secret and public_key");
+                return;
+        }
+        (void)snprintf(i.name, sizeof(i.name), "%s", name); /* good ones fit */
+        (void)snprintf(i.secret, sizeof(i.secret), "%s", secret);
+        if (!tls_invitation_redeem(a->conf, &i)) {
+                refuse(a, r, TLS_REFUSED_TOKEN, BAD_TOKEN);
+                return;
+        }
+        m = find_applicant(a, r, i.name);
+        if (m)
+                certify(a, r, m, public_key);
+}
+
+static void on_revoked(struct call *call, const struct node_effect *answer)
+{
+        const char *serial = call->data;
+
+        if (answer->outcome != NODE_OK)
+                api_reply_outcome(call->request, answer);
+        else if (answer->result->error != STORE_OK)
+                api_reply_error(call->request, HTTP_SERVUNAVAIL, "the store did not confirm the revocation");
+        else
+                api_reply_json(call->request, HTTP_OK, json_pack("{s:s}", "revoked", serial));
+        call_end(call);
+}
+
+/* Each member finds it in the store. */
+static void revoke_serial(struct api *a, struct http_request *r, const struct form *form)
+{
+        char serial[TLS_SERIAL_SIZE], path[sizeof(ENGINE_REVOKED_DIRECTORY) + TLS_SERIAL_SIZE];
+        const struct store_key_command key = { .action = STORE_SET, .path = path, .system = true };
+        const char *text = form_value(form, "serial");
+        struct call *call;
+
+        if (!text || !tls_serial_parse(text, serial)) {
+                api_reply_error(r, HTTP_BADREQUEST,
+                                "a serial number has hexadecimal digits, as \"openssl x509 -noout "
+                                "-serial -in FILE\" prints them");
+                return;
+        }
+        (void)snprintf(path, sizeof(path), ENGINE_REVOKED_DIRECTORY "/%s", serial); /* fits */
+        call = call_new(a, r, on_revoked, must_copy(serial, strlen(serial)), free);
+        if (call && !call_started(call, engine_write(a->engine, &key, call_answered, call)))
+                on_revoked(call, &(struct node_effect){ .outcome = NODE_OVERLOADED });
+}
+
+static void show(struct api *a, struct http_request *r, const struct form *form)
+{
+        (void)form;
+        api_reply_json(r, HTTP_OK, api_tls_status(a));
+}
+
+void api_tls(struct api *a, struct http_request *r, const char *path, const struct form *form)
+{
+        static const struct {
+                const char *path;
+                enum http_method method;
+                bool is_order;
+                void (*handle)(struct api *a, struct http_request *r, const struct form *form);
+        } routes[] = {
+                { "", HTTP_GET, false, show },
+                { "/certificate", HTTP_POST, false, give_certificate },
+                { "/revoke", HTTP_POST, true, revoke_serial },
+                { "/token", HTTP_POST, true, give_token },
+        };
+
+        for (size_t i = 0; i < sizeof(routes) / sizeof(routes[0]); i++) {
+                if (strcmp(path, routes[i].path) != 0)
+                        continue;
+                if (r->method != routes[i].method)
+                        api_reply_not_allowed(r, routes[i].method == HTTP_GET ? "GET" : "POST");
+                else if (routes[i].is_order && !api_may_order(r))
+                        api_reply_error(r, 403, "%s", API_ORDERS_ARE_LOCAL);
+                else
+                        routes[i].handle(a, r, form);
+                return;
+        }
+        api_reply_error(r, HTTP_NOTFOUND, "unknown path");
+}

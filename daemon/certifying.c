@@ -1,0 +1,156 @@
+/* failoverd --init-ca, --replace-ca and --issue, and the certificate of --join. */
+#include "daemon/certifying.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <sysexits.h>
+
+#include "daemon/base/journal.h"
+#include "daemon/engine/joining.h"
+#include "daemon/founding.h"
+#include "daemon/tls/authority.h"
+#include "system/files.h"
+
+static bool uses_cluster_ca(const struct conf *conf)
+{
+        if (!conf->tls.enabled)
+                (void)log_error(0, "TLS is off here: add \"tls { }\" to the configuration; in a cluster that "
+                                   "runs without TLS, \"tls { peers = optional  clients = optional }\"");
+        else if (conf->tls.ca_file[0])
+                (void)log_error(0, "the tls block names a CA of your own, %s: get certificates there",
+                                conf->tls.ca_file);
+        return conf_tls_uses_cluster_ca(conf);
+}
+
+/* Members. */
+
+static int certify_self(const struct conf *conf, char problem[static TLS_PROBLEM_SIZE])
+{
+        const struct tls_subject self = { .name = conf->node.name,
+                                          .address = &conf_member_by_id(conf, conf->self)->address,
+                                          .days = TLS_LIFETIME_DAYS };
+        _cleanup_(tls_bundle_done) struct tls_bundle bundle = { 0 };
+        int r = tls_authority_issue(conf, &self, &bundle, problem);
+
+        return r < 0 ? r : tls_bundle_install(&bundle, conf, problem);
+}
+
+static int invite_others(const struct conf *conf, char problem[static TLS_PROBLEM_SIZE])
+{
+        for (size_t i = 0; i < conf->cluster.n_members; i++) {
+                const struct conf_member *m = conf->cluster.members[i];
+                struct joining j = { .node = NODE_NOBODY };
+                char token[JOINING_TOKEN_SIZE];
+                int r;
+
+                if (m->id == conf->self)
+                        continue;
+                r = tls_invite(conf, m->name, &j.invitation, problem);
+                if (r < 0)
+                        return r;
+                joining_print(&j, token);
+                printf("on %s, run:\n    failoverd --join %s\n", m->name, token);
+        }
+        return 0;
+}
+
+int certifying_init(const struct conf *conf, bool replaced)
+{
+        char problem[TLS_PROBLEM_SIZE];
+        bool is_new;
+
+        if (!uses_cluster_ca(conf))
+                return EX_CONFIG;
+        if (founding_enter(conf) < 0)
+                return EXIT_FAILURE;
+        is_new = replaced || !file_exists(conf_tls_path(conf, CONF_TLS_CA).s);
+        if (!is_new && !tls_authority_is_here(conf))
+                return log_error(EXIT_FAILURE,
+                                 "the cluster has a CA, whose key is not here; run this on a member "
+                                 "that has it or, if it is lost, run failoverd --replace-ca");
+        if ((is_new && tls_authority_create(conf, problem) < 0) || certify_self(conf, problem) < 0)
+                return log_error(EXIT_FAILURE, "%s", problem);
+        printf("%s has a new certificate of the cluster's %sCA, %s\n", conf->node.name,
+               is_new ? "new " : "", conf_tls_path(conf, CONF_TLS_CA).s);
+        if (invite_others(conf, problem) < 0)
+                return log_error(EXIT_FAILURE, "%s", problem);
+        if (conf->cluster.n_members > 1)
+                printf("each token works once, within %d hours, while failoverd runs here\n",
+                       TLS_INVITATION_HOURS);
+        return EXIT_SUCCESS;
+}
+
+int certifying_enrol(const struct conf *conf, const struct tls_invitation *invitation)
+{
+        _cleanup_(tls_bundle_done) struct tls_bundle bundle = { 0 };
+        char problem[TLS_PROBLEM_SIZE];
+
+        if (!uses_cluster_ca(conf))
+                return EX_CONFIG;
+        if (tls_enrol(invitation, &bundle, problem) < 0 ||
+            tls_bundle_install(&bundle, conf, problem) < 0)
+                return log_error(EXIT_FAILURE, "%s", problem);
+        printf("%s has its certificate\n", conf->node.name);
+        return EXIT_SUCCESS;
+}
+
+/* Clients. */
+
+static int write_client(const char *name, const struct tls_bundle *bundle)
+{
+        char certificate[NAME_SIZE + sizeof(".crt")], key[sizeof(certificate)];
+        _cleanup_(freep) char *ca = NULL;
+        int r;
+
+        (void)snprintf(certificate, sizeof(certificate), "%s.crt", name); /* both fit */
+        (void)snprintf(key, sizeof(key), "%s.key", name);
+        if (file_exists(certificate) || file_exists(key))
+                return log_error(EX_CANTCREAT, "%s or %s exists; move them away", certificate, key);
+        if (file_read("ca.crt", &ca) == 0 && strcmp(ca, bundle->ca) != 0)
+                return log_error(EX_CANTCREAT, "another ca.crt exists; move it away");
+        r = file_write(key, bundle->key, 0600);
+        if (r == 0)
+                r = file_write(certificate, bundle->certificate, 0644);
+        if (r == 0 && !ca)
+                r = file_write("ca.crt", bundle->ca, 0644);
+        if (r < 0)
+                return log_error(EX_CANTCREAT, "cannot write into this directory: %s", strerror(-r));
+        printf("wrote %s, %s and ca.crt; keep a copy of %s, to revoke it by\n", certificate, key,
+               certificate);
+        return EXIT_SUCCESS;
+}
+
+/* 0 if @text is no number of days that is accepted. */
+static unsigned days_of(const char *text)
+{
+        char *end;
+        unsigned long days = strtoul(text, &end, 10);
+
+        return *end || days > TLS_LIFETIME_DAYS ? 0 : (unsigned)days;
+}
+
+int certifying_issue(const struct conf *conf, const struct certifying_client *client)
+{
+        const char *name = client->name;
+        const struct tls_subject subject = {
+                .name = name,
+                .days = client->days ? days_of(client->days) : TLS_LIFETIME_DAYS,
+        };
+        _cleanup_(tls_bundle_done) struct tls_bundle bundle = { 0 };
+        char problem[TLS_PROBLEM_SIZE];
+
+        if (!name_is_valid(name) || strcmp(name, "ca") == 0 || conf_member_by_name(conf, name))
+                return log_error(EX_USAGE,
+                                 "--issue takes a name of letters, digits, '.', '_' and '-' that is "
+                                 "neither a member's nor \"ca\", not \"%s\"",
+                                 name);
+        if (subject.days == 0)
+                return log_error(EX_USAGE, "--days takes a number from 1 to %d, not \"%s\"",
+                                 TLS_LIFETIME_DAYS, client->days);
+        if (!uses_cluster_ca(conf))
+                return EX_CONFIG;
+        if (tls_authority_issue(conf, &subject, &bundle, problem) < 0)
+                return log_error(EXIT_FAILURE, "%s; run this as root on a member that has the CA's key",
+                                 problem);
+        return write_client(name, &bundle);
+}

@@ -1,0 +1,74 @@
+/* The command line comes first, then the environment, then this member's own files. */
+#include "daemon/failoverctl/https.h"
+
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "election/base/memory.h"
+
+static bool complete(const char **path, const char *variable)
+{
+        const char *value = getenv(variable);
+
+        if (!*path && value && value[0])
+                *path = value;
+        if (!*path || access(*path, R_OK) == 0)
+                return true;
+        fprintf(stderr, "failoverctl: cannot read %s: %s\n", *path, strerror(errno));
+        return false;
+}
+
+bool ctl_https_complete(struct ctl_options *o)
+{
+        if (!complete(&o->cacert, "FAILOVERCTL_CACERT") || !complete(&o->cert, "FAILOVERCTL_CERT") ||
+            !complete(&o->key, "FAILOVERCTL_KEY"))
+                return false;
+        if (o->cert || !o->key)
+                return true;
+        fputs("failoverctl: --key needs --cert\n", stderr);
+        return false;
+}
+
+/* libcurl copies what it is told, and fails only for want of memory, which the transfer reports. */
+static void name_files(const struct ctl *c, CURL *curl)
+{
+        const char *cacert = c->options.cacert, *cert = c->options.cert, *key = c->options.key;
+        struct conf_path own_ca, own_cert, own_key;
+
+        if (c->conf && c->conf->tls.enabled) {
+                own_ca = conf_tls_path(c->conf, CONF_TLS_CA);
+                own_cert = conf_tls_path(c->conf, CONF_TLS_CERT);
+                own_key = conf_tls_path(c->conf, CONF_TLS_KEY);
+                cacert = cacert ? cacert : own_ca.s;
+                if (!cert && access(own_key.s, R_OK) == 0) {
+                        cert = own_cert.s;
+                        key = own_key.s;
+                }
+        }
+        if (cacert) {
+                (void)curl_easy_setopt(curl, CURLOPT_CAINFO, cacert);
+                (void)curl_easy_setopt(curl, CURLOPT_CAPATH, NULL); /* and none of the system's */
+        }
+        (void)curl_easy_setopt(curl, CURLOPT_SSLCERT, cert);
+        (void)curl_easy_setopt(curl, CURLOPT_SSLKEY, key);
+}
+
+/* A member whose name is known must have it in its certificate, at whatever address it lives. */
+struct curl_slist *ctl_https_prepare(const struct ctl *c, const struct ctl_endpoint *e,
+                                     const char *path, CURL *curl)
+{
+        char url[CTL_URL_SIZE + 2 * ADDRESS_SIZE], place[ADDRESS_SIZE + sizeof("::")];
+        struct curl_slist *places;
+
+        (void)snprintf(url, sizeof(url), "https://%s%s", e->name[0] ? e->name : e->host_port, path);
+        (void)snprintf(place, sizeof(place), "::%s", e->host_port); /* both fit */
+        places = curl_slist_append(NULL, place);
+        if (!places)
+                memory_end(0);
+        (void)curl_easy_setopt(curl, CURLOPT_URL, url);
+        (void)curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "https");
+        (void)curl_easy_setopt(curl, CURLOPT_CONNECT_TO, places);
+        name_files(c, curl);
+        return places;
+}

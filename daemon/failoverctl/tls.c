@@ -1,0 +1,118 @@
+/* tls: the members' certificates, a token for a new one, and the end of one. */
+#include <inttypes.h>
+#include <string.h>
+#include <time.h>
+
+#include "daemon/failoverctl/ctl.h"
+
+static void put_member(struct ctl_table *t, const json_t *m)
+{
+        const char *connection = ctl_string(m, "connection");
+        const time_t expires = ctl_number(m, "expires");
+        struct ctl_cell *row = ctl_table_row(t);
+        bool has_certificate = ctl_has(m, "serial");
+        char date[32] = "";
+        struct tm tm;
+
+        if (has_certificate && gmtime_r(&expires, &tm))
+                (void)strftime(date, sizeof(date), "%F", &tm); /* fits */
+        ctl_cell(&row[0], CTL_PLAIN, "%s", ctl_string(m, "name"));
+        ctl_cell(&row[1], has_certificate ? CTL_GREEN : CTL_YELLOW, "%s", connection);
+        ctl_cell(&row[2], CTL_PLAIN, "%s", date);
+        ctl_cell(&row[3], CTL_PLAIN, "%s", ctl_string(m, "serial"));
+}
+
+static void print_members(const struct ctl *c, const json_t *members)
+{
+        static const char *const headings[] = { "MEMBER", "CONNECTION", "EXPIRES", "SERIAL" };
+        struct ctl_table t = { .n_columns = sizeof(headings) / sizeof(headings[0]) };
+        struct ctl_cell *row = ctl_table_row(&t);
+        const json_t *m;
+        size_t i;
+
+        for (i = 0; i < t.n_columns; i++)
+                ctl_cell(&row[i], CTL_DIM, "%s", headings[i]);
+        json_array_foreach(members, i, m)
+                put_member(&t, m);
+        ctl_table_print(c, &t, 2, stdout);
+        ctl_table_done(&t);
+}
+
+static void print_status(const struct ctl *c, const json_t *status)
+{
+        const char *reason;
+        const json_t *value;
+        size_t i;
+
+        printf("TLS is %s for members and %s for clients%s\n\n", ctl_string(status, "peers"),
+               ctl_string(status, "clients"),
+               ctl_bool(status, "ca_key") ? "; this member has the CA's key" : "");
+        print_members(c, json_object_get(status, "members"));
+        printf("\n%" PRId64 " handshakes", ctl_number(status, "handshakes"));
+        json_object_foreach(json_object_get(status, "refused"), reason, value)
+                if (json_integer_value(value) > 0)
+                        printf(", %lld refused (%s)", json_integer_value(value), reason);
+        putchar('\n');
+        json_array_foreach(json_object_get(status, "problems"), i, value) {
+                ctl_print_colored(c, stdout, CTL_RED, "!");
+                printf(" %s\n", json_string_value(value));
+        }
+}
+
+static void print_token(const struct ctl *c, const json_t *answer)
+{
+        (void)c;
+        printf("on %s, run:\n    failoverd --join %s\n", ctl_string(answer, "member"),
+               ctl_string(answer, "token"));
+}
+
+static void print_revoked(const struct ctl *c, const json_t *answer)
+{
+        (void)c;
+        printf("revoked certificate %s\n", ctl_string(answer, "revoked"));
+}
+
+struct verb {
+        const char *name;
+        const char *path;
+        const char *parameter; /* that the argument is posted as; NULL: there is none */
+        void (*print)(const struct ctl *c, const json_t *answer);
+};
+
+static enum ctl_exit run(struct ctl *c, const struct verb *verb)
+{
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        char path[CTL_URL_SIZE] = "";
+
+        ctl_url_append(path, verb->path, true);
+        if (verb->parameter)
+                ctl_url_add(path, verb->parameter, c->options.arguments[1]);
+        ctl_ask(c,
+                &(struct ctl_question){ .method = verb->parameter ? CTL_POST : CTL_GET,
+                                        .path = path,
+                                        .timeout = c->options.timeout },
+                &a);
+        if (a.status != 200 || !a.body)
+                return ctl_complain(c, &a);
+        if (c->options.json)
+                ctl_print_json(a.body);
+        else
+                verb->print(c, a.body);
+        return json_array_size(json_object_get(a.body, "problems")) > 0 ? CTL_NO : CTL_YES;
+}
+
+enum ctl_exit ctl_tls(struct ctl *c)
+{
+        static const struct verb verbs[] = {
+                { "status", "/v1/tls", NULL, print_status },
+                { "token", "/v1/tls/token", "member", print_token },
+                { "revoke", "/v1/tls/revoke", "serial", print_revoked },
+        };
+
+        for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++)
+                if (strcmp(verbs[i].name, c->options.arguments[0]) == 0 &&
+                    c->options.n_arguments == (verbs[i].parameter ? 2 : 1))
+                        return run(c, &verbs[i]);
+        fputs("failoverctl: usage: failoverctl tls status | token MEMBER | revoke SERIAL\n", stderr);
+        return CTL_USAGE;
+}

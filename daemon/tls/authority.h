@@ -1,0 +1,56 @@
+/*
+ * The CA of a cluster whose administrator has none, and how members come by its certificates.
+ * Functions with a problem return 0, or a negative errno and a sentence.
+ */
+#pragma once
+
+#include "conf/conf.h"
+#include "daemon/tls/invitation.h"
+#include "daemon/tls/tls.h"
+
+#define TLS_ENROLMENT_PATH "/v1/tls/certificate"
+
+enum { TLS_LIFETIME_DAYS = 3650 }; /* of a certificate, unless another one is asked for */
+
+/* What somebody is given, each in PEM format or NULL. Zero-initialise. */
+struct tls_bundle {
+        char *ca;
+        char *ca_key;
+        char *certificate;
+        char *key;
+};
+
+void tls_bundle_done(struct tls_bundle *b);
+/* Makes @b this member's. A running failoverd notices that by itself. */
+int tls_bundle_install(const struct tls_bundle *b, const struct conf *conf,
+                       char problem[static TLS_PROBLEM_SIZE]);
+
+/* Whether this member has the key of the cluster's CA. */
+bool tls_authority_is_here(const struct conf *conf);
+/* Makes a new CA. Earlier ones stay trusted, and sign no more. */
+int tls_authority_create(const struct conf *conf, char problem[static TLS_PROBLEM_SIZE]);
+
+struct tls_subject {
+        const char *name;
+        const struct address *address; /* of a member; NULL: it is a client */
+        const char *public_key; /* NULL: a key is made for it */
+        bool gets_ca_key;
+        unsigned days;
+};
+
+int tls_authority_issue(const struct conf *conf, const struct tls_subject *subject,
+                        struct tls_bundle *ret, char problem[static TLS_PROBLEM_SIZE]);
+
+/* invitation.c */
+
+/* Invites the member @name to get a certificate here, in place of an earlier invitation. */
+int tls_invite(const struct conf *conf, const char *name, struct tls_invitation *ret,
+               char problem[static TLS_PROBLEM_SIZE]);
+/* Whether name and secret of @i are those of an invitation that is open. It is used up then. */
+bool tls_invitation_redeem(const struct conf *conf, const struct tls_invitation *i);
+
+/* enrolment.c */
+
+/* Makes a key, and gets its certificate from who has invited us. Blocks for some seconds at most. */
+int tls_enrol(const struct tls_invitation *i, struct tls_bundle *ret,
+              char problem[static TLS_PROBLEM_SIZE]);

@@ -1,0 +1,105 @@
+/* From the files that the configuration names to OpenSSL's context, if they fit together. */
+#include <errno.h>
+
+#include "conf/conf.h"
+#include "daemon/tls/internal.h"
+
+static SSL_CTX *context_new(void)
+{
+        SSL_CTX *c = SSL_CTX_new(TLS_method());
+
+        must_succeed(c && SSL_CTX_set_min_proto_version(c, TLS1_2_VERSION) &&
+                     SSL_CTX_set_cipher_list(c, "ECDHE+AESGCM:ECDHE+CHACHA20"));
+        /* No finite fields: with them a stranger could choose a handshake that holds up the loop. */
+        must_succeed(SSL_CTX_set1_groups_list(c, "X25519:P-256:P-384"));
+        /* Nothing is resumed, so each connection shows its certificate, and none can be replayed. */
+        SSL_CTX_set_options(c, SSL_OP_NO_TICKET | SSL_OP_NO_RENEGOTIATION);
+        SSL_CTX_set_session_cache_mode(c, SSL_SESS_CACHE_OFF);
+        must_succeed(SSL_CTX_set_num_tickets(c, 0));
+        SSL_CTX_set_mode(c, SSL_MODE_NO_AUTO_CHAIN);
+        SSL_CTX_set_max_cert_list(c, TLS_HANDSHAKE_MAX);
+        SSL_CTX_set_cert_verify_callback(c, session_verify, NULL);
+        return c;
+}
+
+static int load_trust(SSL_CTX *c, const struct conf *conf, char problem[static TLS_PROBLEM_SIZE])
+{
+        _cleanup_(certificates_freep) STACK_OF(X509) *cas = NULL;
+        X509_STORE *store = SSL_CTX_get_cert_store(c);
+        int r = certificates_read(conf_tls_path(conf, CONF_TLS_CA).s, &cas, problem);
+
+        if (r < 0)
+                return r;
+        for (int i = 0; i < sk_X509_num(cas); i++)
+                must_succeed(X509_STORE_add_cert(store, sk_X509_value(cas, i)));
+        return conf->tls.crl_file[0] ? revocations_read(conf->tls.crl_file, store, problem) : 0;
+}
+
+static int load_identity(SSL_CTX *c, const struct conf *conf, char problem[static TLS_PROBLEM_SIZE])
+{
+        const struct conf_path path = conf_tls_path(conf, CONF_TLS_CERT);
+        const struct conf_path key_path = conf_tls_path(conf, CONF_TLS_KEY);
+        _cleanup_(certificates_freep) STACK_OF(X509) *chain = NULL;
+        _cleanup_(EVP_PKEY_freep) EVP_PKEY *key = NULL;
+        _cleanup_(X509_freep) X509 *own = NULL;
+        int r;
+
+        r = certificates_read(path.s, &chain, problem);
+        if (r == 0)
+                r = private_key_read(key_path.s, &key, problem);
+        if (r < 0)
+                return r;
+        own = sk_X509_shift(chain);
+        if (X509_check_private_key(own, key) != 1)
+                return problem_set(problem, -EINVAL, "%s is not the key of %s", key_path.s, path.s);
+        if (!certificate_has_name(own, conf->node.name))
+                return problem_set(problem, -EINVAL,
+                                   "%s must have \"%s\" as its common name or as a DNS name",
+                                   path.s, conf->node.name);
+        if (!certificate_is_for_members(own))
+                return problem_set(problem, -EINVAL, "%s must allow both serverAuth and clientAuth",
+                                   path.s);
+        if (SSL_CTX_use_cert_and_key(c, own, key, chain, 1) != 1)
+                return problem_set(problem, -EINVAL, "cannot use %s: %s", path.s,
+                                   problem_of_openssl());
+        return 0;
+}
+
+/* What the others would refuse does not replace what works. What we have had may be out of date. */
+static int verify_own(const struct tls *t, SSL_CTX *c, int64_t *ret_expires,
+                      char problem[static TLS_PROBLEM_SIZE])
+{
+        struct trust_question q = { .context = c, .certificate = SSL_CTX_get0_certificate(c) };
+        int error;
+
+        q.ignores_dates = !t->context ||
+                          X509_cmp(q.certificate, SSL_CTX_get0_certificate(t->context)) == 0;
+        must_succeed(SSL_CTX_get0_chain_certs(c, &q.intermediates));
+        error = trust_verify(&q, ret_expires);
+        if (error == X509_V_OK)
+                return 0;
+        return problem_set(problem, error == X509_V_ERR_CERT_NOT_YET_VALID ? -EAGAIN : -EINVAL,
+                           "%s is not valid by %s: %s", conf_tls_path(t->conf, CONF_TLS_CERT).s,
+                           conf_tls_path(t->conf, CONF_TLS_CA).s,
+                           X509_verify_cert_error_string(error));
+}
+
+int context_load(const struct tls *t, SSL_CTX **ret, int64_t *ret_expires,
+                 char problem[static TLS_PROBLEM_SIZE])
+{
+        _cleanup_(SSL_CTX_freep) SSL_CTX *c = context_new();
+        int r;
+
+        r = load_identity(c, t->conf, problem);
+        if (r == -ENOENT && !t->conf->tls.cert_file[0])
+                return problem_set(problem, r,
+                                   "there is no certificate; run failoverd --init-ca on one member, "
+                                   "and what it prints on the others");
+        if (r == 0)
+                r = load_trust(c, t->conf, problem);
+        if (r == 0)
+                r = verify_own(t, c, ret_expires, problem);
+        if (r == 0)
+                *ret = TAKE_PTR(c);
+        return r;
+}

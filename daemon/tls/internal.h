@@ -1,0 +1,44 @@
+/* What the files of TLS share. */
+#pragma once
+
+#include "daemon/tls/certificate.h"
+#include "daemon/tls/roll.h"
+#include "election/base/pace.h"
+
+struct tls {
+        const struct conf *conf;
+        SSL_CTX *context; /* of the last files that were good; NULL: off, or there were none */
+        BIO_METHOD *transport; /* of sessions; made for the first one */
+        struct buffer stamp; /* options and files, as they were when they were read */
+        uint64_t generation;
+        int64_t now; /* seconds since 1970, at the last refresh */
+        struct roll revoked; /* serial numbers */
+        struct roll known; /* fingerprints of the certificates that members were let in with */
+        struct pace telling[TLS_REFUSALS];
+        struct tls_status status;
+};
+
+/* context.c */
+
+/* A context for all sessions from the files, and when it expires; or a negative errno and why. */
+int context_load(const struct tls *t, SSL_CTX **ret, int64_t *ret_expires,
+                 char problem[static TLS_PROBLEM_SIZE]);
+
+/* trust.c */
+
+struct trust_question {
+        SSL_CTX *context; /* with the CAs and their revocation lists */
+        const struct roll *revoked; /* or NULL */
+        X509 *certificate;
+        STACK_OF(X509) *intermediates;
+        bool ignores_dates;
+};
+
+/* Returns X509_V_OK and when the chain expires, or one of X509_V_ERR_…. */
+int trust_verify(const struct trust_question *q, int64_t *ret_expires);
+enum tls_refusal trust_refusal(int error);
+
+/* session.c */
+
+/* OpenSSL asks this in a handshake, about the other side's certificate. */
+int session_verify(X509_STORE_CTX *shown, void *userdata);

@@ -1,0 +1,91 @@
+/*
+ * Open invitations are files of the member that has made them, because a new cluster has no quorum
+ * before they are used. Each holds its end and a digest of its secret. They count only until the
+ * machine starts again: so the loop need not wait for a sync, and no power failure brings one back.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <openssl/rand.h>
+#include <string.h>
+
+#include "daemon/tls/authority.h"
+#include "daemon/tls/certificate.h"
+#include "system/clock.h"
+#include "system/io.h"
+
+#define LIFETIME (USEC_PER_SEC * 3600 * TLS_INVITATION_HOURS)
+
+struct record {
+        struct instant end;
+        uint8_t digest[SHA256_DIGEST_LENGTH];
+};
+
+static const char *path_of(const struct conf *conf, const char *name, char ret[static PATH_MAX])
+{
+        (void)snprintf(ret, PATH_MAX, "%s/invited-%s", conf_tls_path(conf, CONF_TLS_DIR).s,
+                       name); /* fits */
+        return ret;
+}
+
+static int digest_of(const char *secret, uint8_t ret[static SHA256_DIGEST_LENGTH])
+{
+        char boot[BOOT_ID_SIZE], text[BOOT_ID_SIZE + TLS_SECRET_SIZE];
+        int r = clock_boot_id(boot);
+
+        if (r < 0)
+                return r;
+        (void)snprintf(text, sizeof(text), "%s %s", boot, secret); /* fits */
+        must_succeed(SHA256((const uint8_t *)text, strlen(text), ret));
+        return 0;
+}
+
+static int record_write(const char *path, const struct tls_invitation *i)
+{
+        struct record record = { .end = instant_after(clock_now(), LIFETIME) };
+        _cleanup_(closep) int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+        int r = fd < 0 ? -errno : digest_of(i->secret, record.digest);
+
+        return r < 0 ? r : write_all(fd, &record, sizeof(record));
+}
+
+int tls_invite(const struct conf *conf, const char *name, struct tls_invitation *ret,
+               char problem[static TLS_PROBLEM_SIZE])
+{
+        const struct conf_member *self = conf_member_by_id(conf, conf->self);
+        struct tls_invitation i = { .issuer = { self->address, self->api_port } };
+        _cleanup_(certificates_freep) STACK_OF(X509) *own = NULL;
+        uint8_t secret[TLS_SECRET_SIZE / 2];
+        char path[PATH_MAX];
+        int r;
+
+        r = certificates_read(conf_tls_path(conf, CONF_TLS_CERT).s, &own, problem);
+        if (r < 0)
+                return r;
+        if (RAND_priv_bytes(secret, sizeof(secret)) != 1 ||
+            !OPENSSL_buf2hexstr_ex(i.secret, sizeof(i.secret), NULL, secret, sizeof(secret), '\0'))
+                return problem_set(problem, -EIO, "cannot make a secret: %s", problem_of_openssl());
+        certificate_fingerprint(sk_X509_value(own, 0), i.fingerprint);
+        (void)snprintf(i.name, sizeof(i.name), "%s", name); /* fits */
+        r = record_write(path_of(conf, name, path), &i);
+        if (r < 0)
+                return problem_set(problem, r, "cannot write %s: %s", path, strerror(-r));
+        *ret = i;
+        return 0;
+}
+
+bool tls_invitation_redeem(const struct conf *conf, const struct tls_invitation *i)
+{
+        uint8_t digest[SHA256_DIGEST_LENGTH];
+        _cleanup_(closep) int fd = -1;
+        struct record record;
+        char path[PATH_MAX];
+
+        if (!name_is_valid(i->name) || digest_of(i->secret, digest) < 0)
+                return false;
+        fd = open(path_of(conf, i->name, path), O_RDONLY | O_CLOEXEC);
+        if (fd < 0 || read(fd, &record, sizeof(record)) != (ssize_t)sizeof(record))
+                return false;
+        return CRYPTO_memcmp(digest, record.digest, sizeof(digest)) == 0 && unlink(path) == 0 &&
+               !instant_reached(record.end, clock_now());
+}

@@ -1,0 +1,311 @@
+/* One session: OpenSSL reads the caller's bytes and writes into the caller's buffer. */
+#include <errno.h>
+#include <openssl/err.h>
+#include <string.h>
+
+#include "daemon/tls/internal.h"
+#include "election/base/memory.h"
+
+struct tls_session {
+        struct tls *tls;
+        SSL *ssl;
+        enum tls_side side;
+        struct address other;
+        struct reader in; /* during a call */
+        struct buffer *out; /* the same */
+        size_t n_handshake; /* bytes that were read before it was open */
+        bool is_open;
+        char problem[TLS_PROBLEM_SIZE]; /* "": it has not failed */
+
+        /* Of the other side's certificate, if it has shown one. */
+        uint64_t generation; /* in which it was verified */
+        int64_t expires;
+        char name[COMMON_NAME_SIZE];
+        char serial[TLS_SERIAL_SIZE];
+};
+
+/* Failures. Only the first one of a session counts. */
+
+static int refuse(struct tls_session *s, enum tls_refusal refusal, const char *why)
+{
+        if (s->problem[0])
+                return -EPROTO;
+        if (s->serial[0])
+                (void)problem_set(s->problem, 0, "%s (\"%s\", serial %s)", why, s->name, s->serial);
+        else
+                (void)problem_set(s->problem, 0, "%s", why);
+        tls_refuse(s->tls, refusal, &s->other, s->problem);
+        return -EPROTO;
+}
+
+static void refuse_certificate(struct tls_session *s, int error)
+{
+        (void)refuse(s, trust_refusal(error), X509_verify_cert_error_string(error));
+}
+
+/* What it means that a call of OpenSSL has returned @result. */
+static int explain(struct tls_session *s, int result)
+{
+        int error = SSL_get_error(s->ssl, result), reason;
+
+        if (s->problem[0])
+                return -EPROTO;
+        if (error == SSL_ERROR_WANT_READ)
+                return 0;
+        if (error == SSL_ERROR_ZERO_RETURN)
+                return -ESHUTDOWN;
+        reason = ERR_GET_REASON(ERR_peek_error());
+        if (reason == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE)
+                return refuse(s, TLS_REFUSED_MISSING, "it has no certificate");
+        if (reason >= SSL_AD_REASON_OFFSET && reason <= SSL_AD_REASON_OFFSET + UINT8_MAX)
+                return problem_set(s->problem, -EPROTO, "it refused TLS with this member: %s",
+                                   SSL_alert_desc_string_long(reason - SSL_AD_REASON_OFFSET));
+        return refuse(s, TLS_REFUSED_PROTOCOL, problem_of_openssl());
+}
+
+/* The other side's certificate. */
+
+/* A date does not part members: a certificate that one was let in with stays good for that. */
+static bool ignores_dates(const struct tls_session *s, const X509 *certificate)
+{
+        char fingerprint[DIGEST_TEXT_SIZE];
+
+        if (s->side == TLS_FROM_CLIENT)
+                return false;
+        certificate_fingerprint(certificate, fingerprint);
+        return roll_has(&s->tls->known, fingerprint);
+}
+
+static int verify(struct tls_session *s, X509 *certificate, STACK_OF(X509) *intermediates)
+{
+        const struct tls *t = s->tls;
+        const struct trust_question q = {
+                .context = t->context ? t->context : SSL_get_SSL_CTX(s->ssl),
+                .revoked = &t->revoked,
+                .certificate = certificate,
+                .intermediates = intermediates,
+                .ignores_dates = ignores_dates(s, certificate),
+        };
+        int error = trust_verify(&q, &s->expires);
+
+        s->generation = t->generation;
+        if (error == X509_V_OK && s->side != TLS_FROM_CLIENT && !certificate_is_for_members(certificate))
+                error = X509_V_ERR_INVALID_PURPOSE;
+        if (error != X509_V_OK)
+                refuse_certificate(s, error);
+        return error;
+}
+
+int session_verify(X509_STORE_CTX *shown, void *userdata)
+{
+        const SSL *ssl = X509_STORE_CTX_get_ex_data(shown, SSL_get_ex_data_X509_STORE_CTX_idx());
+        struct tls_session *s = BIO_get_data(SSL_get_rbio(ssl));
+        X509 *certificate = X509_STORE_CTX_get0_cert(shown);
+        int error;
+
+        (void)userdata;
+        certificate_name(certificate, s->name);
+        certificate_serial(certificate, s->serial);
+        error = verify(s, certificate, X509_STORE_CTX_get0_untrusted(shown));
+        X509_STORE_CTX_set_error(shown, error); /* the other side is told */
+        return error == X509_V_OK;
+}
+
+bool tls_session_check(struct tls_session *s)
+{
+        X509 *certificate = s->is_open ? SSL_get0_peer_certificate(s->ssl) : NULL;
+
+        if (certificate && s->generation != s->tls->generation)
+                (void)verify(s, certificate, SSL_get_peer_cert_chain(s->ssl)); /* sets the problem */
+        if (certificate && s->side == TLS_FROM_CLIENT && s->expires < s->tls->now)
+                refuse_certificate(s, X509_V_ERR_CERT_HAS_EXPIRED);
+        return !s->problem[0];
+}
+
+bool tls_session_check_member(struct tls_session *s, const char *name)
+{
+        X509 *certificate = SSL_get0_peer_certificate(s->ssl);
+        char why[TLS_PROBLEM_SIZE], fingerprint[DIGEST_TEXT_SIZE];
+
+        if (!certificate_has_name(certificate, name)) {
+                (void)problem_set(why, 0, "its certificate is not that of member %s", name);
+                (void)refuse(s, TLS_REFUSED_WRONG, why);
+                return false;
+        }
+        certificate_fingerprint(certificate, fingerprint);
+        (void)roll_add(&s->tls->known, fingerprint); /* mostly it is there */
+        return true;
+}
+
+/* The transport under OpenSSL. */
+
+static int transport_read(BIO *bio, char *bytes, size_t size, size_t *ret_n)
+{
+        struct tls_session *s = BIO_get_data(bio);
+        size_t n = size < s->in.n ? size : s->in.n;
+
+        BIO_clear_retry_flags(bio);
+        *ret_n = 0;
+        if (n == 0) {
+                BIO_set_retry_read(bio);
+                return 0;
+        }
+        s->n_handshake += s->is_open ? 0 : n;
+        if (s->n_handshake > TLS_HANDSHAKE_MAX) {
+                (void)refuse(s, TLS_REFUSED_LIMIT, "its handshake is too large");
+                return 0;
+        }
+        memcpy(bytes, s->in.bytes, n);
+        s->in = reader_of(s->in.bytes + n, s->in.n - n);
+        *ret_n = n;
+        return 1;
+}
+
+static int transport_write(BIO *bio, const char *bytes, size_t n, size_t *ret_n)
+{
+        struct tls_session *s = BIO_get_data(bio);
+
+        buffer_put(s->out, bytes, n);
+        *ret_n = n;
+        return 1;
+}
+
+static long transport_control(BIO *bio, int command, long number, void *pointer)
+{
+        (void)bio;
+        (void)number;
+        (void)pointer;
+        return command == BIO_CTRL_FLUSH;
+}
+
+static BIO *transport_new(struct tls *t)
+{
+        if (!t->transport) {
+                t->transport = BIO_meth_new(BIO_TYPE_SOURCE_SINK, "session");
+                must_succeed(t->transport && BIO_meth_set_read_ex(t->transport, transport_read) &&
+                             BIO_meth_set_write_ex(t->transport, transport_write) &&
+                             BIO_meth_set_ctrl(t->transport, transport_control));
+        }
+        return BIO_new(t->transport);
+}
+
+/* Sessions. */
+
+struct tls_session *tls_session_new(struct tls *t, enum tls_side side, const struct address *other)
+{
+        struct tls_session *s = must_alloc(1, sizeof(*s));
+        BIO *bio = transport_new(t);
+
+        *s = (struct tls_session){ .tls = t, .side = side, .other = *other };
+        s->ssl = SSL_new(t->context);
+        must_succeed(s->ssl && bio);
+        BIO_set_data(bio, s);
+        SSL_set_bio(s->ssl, bio, bio);
+        if (side == TLS_FROM_CLIENT) {
+                SSL_set_verify(s->ssl, SSL_VERIFY_PEER, NULL);
+                SSL_set_mode(s->ssl, SSL_MODE_RELEASE_BUFFERS); /* thousands only wait */
+        } else {
+                SSL_set_verify(s->ssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+                must_succeed(SSL_set_min_proto_version(s->ssl, TLS1_3_VERSION));
+        }
+        if (side == TLS_TO_MEMBER)
+                SSL_set_connect_state(s->ssl);
+        else
+                SSL_set_accept_state(s->ssl);
+        return s;
+}
+
+void tls_session_free(struct tls_session *s)
+{
+        if (!s)
+                return;
+        SSL_free(s->ssl);
+        free(s);
+}
+
+void tls_output_done(struct tls_output *o)
+{
+        buffer_done(&o->plain);
+        buffer_done(&o->wire);
+}
+
+/* Before each call of OpenSSL. Returns whether the session may go on. */
+static bool prepare(struct tls_session *s, struct reader in, struct buffer *out)
+{
+        bool is_good = tls_session_check(s);
+
+        s->in = in;
+        s->out = out;
+        buffer_clear(out);
+        if (ERR_peek_error()) /* looking is much cheaper than clearing */
+                ERR_clear_error();
+        return is_good;
+}
+
+int tls_session_receive(struct tls_session *s, const void *bytes, size_t n,
+                        struct tls_output *output)
+{
+        uint8_t record[SSL3_RT_MAX_PLAIN_LENGTH];
+        int result;
+
+        buffer_clear(&output->plain);
+        if (!prepare(s, reader_of(bytes, n), &output->wire))
+                return -EPROTO;
+        if (!s->is_open) {
+                result = SSL_do_handshake(s->ssl);
+                if (result != 1)
+                        return explain(s, result);
+                s->is_open = true;
+                s->tls->status.n_handshakes++;
+        }
+        /* OpenSSL does not read ahead, and each call takes a whole record: nothing stays behind. */
+        while (s->in.n > 0) {
+                result = SSL_read(s->ssl, record, sizeof(record));
+                if (result <= 0)
+                        return explain(s, result);
+                buffer_put(&output->plain, record, (size_t)result);
+        }
+        return 0;
+}
+
+int tls_session_send(struct tls_session *s, const void *bytes, size_t n, struct buffer *wire)
+{
+        size_t n_written;
+
+        if (!prepare(s, reader_of(NULL, 0), wire))
+                return -EPROTO;
+        if (n > 0 && SSL_write_ex(s->ssl, bytes, n, &n_written) != 1)
+                return refuse(s, TLS_REFUSED_PROTOCOL, problem_of_openssl());
+        return 0;
+}
+
+void tls_session_end(struct tls_session *s, struct buffer *wire)
+{
+        if (prepare(s, reader_of(NULL, 0), wire) && s->is_open)
+                (void)SSL_shutdown(s->ssl); /* nobody waits for the other side's */
+}
+
+bool tls_session_is_open(const struct tls_session *s)
+{
+        return s->is_open;
+}
+
+const char *tls_session_problem(const struct tls_session *s)
+{
+        return s->problem;
+}
+
+const char *tls_session_name(const struct tls_session *s)
+{
+        return s->is_open && s->name[0] ? s->name : NULL;
+}
+
+const char *tls_session_serial(const struct tls_session *s)
+{
+        return s->is_open && s->serial[0] ? s->serial : NULL;
+}
+
+int64_t tls_session_expires(const struct tls_session *s)
+{
+        return s->expires;
+}

@@ -1,0 +1,210 @@
+/* A member's TLS over time: files that change, dates that come, and who was refused. */
+#include "daemon/tls/tls.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+
+#include "conf/conf.h"
+#include "daemon/base/journal.h"
+#include "daemon/tls/internal.h"
+#include "election/base/memory.h"
+#include "system/clock.h"
+
+#define TELLING_INTERVAL (10 * USEC_PER_SEC)
+
+enum {
+        TELLING_BURST = 10,
+        DATE_SIZE = 32,
+};
+
+struct tls *tls_new(const struct conf *conf)
+{
+        const struct conf_path dir = conf_tls_path(conf, CONF_TLS_DIR);
+        struct tls *t = must_alloc(1, sizeof(*t));
+
+        t->conf = conf;
+        roll_init(&t->revoked, dir.s, "revoked");
+        roll_init(&t->known, dir.s, "known");
+        tls_refresh(t);
+        return t;
+}
+
+void tls_free(struct tls *t)
+{
+        if (!t)
+                return;
+        SSL_CTX_free(t->context);
+        BIO_meth_free(t->transport);
+        buffer_done(&t->stamp);
+        roll_done(&t->revoked);
+        roll_done(&t->known);
+        free(t);
+}
+
+bool tls_is_ready(const struct tls *t)
+{
+        return t && t->context;
+}
+
+bool tls_is_required_of_peers(const struct tls *t)
+{
+        return t && t->conf->tls.enabled && t->conf->tls.peers == CONF_REQUIRED;
+}
+
+uint64_t tls_generation(const struct tls *t)
+{
+        return t ? t->generation : 0;
+}
+
+const struct tls_status *tls_status(const struct tls *t)
+{
+        return &t->status;
+}
+
+/* Files. */
+
+/* Asking each second, unlike inotify, also notices links and directories that are exchanged. */
+static void stamp_file(struct buffer *stamp, const char *path)
+{
+        struct stat st = { 0 };
+
+        buffer_put_string(stamp, path);
+        buffer_put_u32(stamp, stat(path, &st) < 0 ? (uint32_t)errno : 0);
+        buffer_put_u64(stamp, st.st_ino);
+        buffer_put_u64(stamp, (uint64_t)st.st_size);
+        buffer_put(stamp, &st.st_ctim, sizeof(st.st_ctim));
+}
+
+/* Returns whether anything has changed since the last time. */
+static bool restamp(struct tls *t)
+{
+        _cleanup_(buffer_done) struct buffer before = t->stamp;
+        const struct conf *conf = t->conf;
+
+        t->stamp = (struct buffer){ 0 };
+        buffer_put_u8(&t->stamp, tls_is_required_of_peers(t));
+        if (conf->tls.enabled) {
+                stamp_file(&t->stamp, conf_tls_path(conf, CONF_TLS_CA).s);
+                stamp_file(&t->stamp, conf_tls_path(conf, CONF_TLS_CERT).s);
+                stamp_file(&t->stamp, conf_tls_path(conf, CONF_TLS_KEY).s);
+                stamp_file(&t->stamp, conf->tls.crl_file);
+        }
+        return before.n != t->stamp.n || memcmp(before.bytes, t->stamp.bytes, before.n) != 0;
+}
+
+static const char *date_print(int64_t seconds, char ret[static DATE_SIZE])
+{
+        const time_t then = seconds;
+        struct tm tm;
+
+        if (!gmtime_r(&then, &tm) || strftime(ret, DATE_SIZE, "%F %R UTC", &tm) == 0)
+                return "an unknown date";
+        return ret;
+}
+
+/* Takes @context, which is NULL without TLS. Open sessions keep the one that they have. */
+static void use(struct tls *t, SSL_CTX *context)
+{
+        struct tls_status *s = &t->status;
+        char date[DATE_SIZE];
+
+        SSL_CTX_free(t->context);
+        t->context = context;
+        t->generation++;
+        s->problem[0] = s->serial[0] = '\0';
+        if (!context)
+                return;
+        certificate_serial(SSL_CTX_get0_certificate(context), s->serial);
+        log_info("TLS: using certificate %s, valid until %s", s->serial,
+                 date_print(s->expires, date));
+}
+
+static void load(struct tls *t)
+{
+        char problem[TLS_PROBLEM_SIZE];
+        SSL_CTX *context = NULL;
+        int r = 0;
+
+        if (t->conf->tls.enabled) {
+                /* For the rolls, which tell if they cannot be written. */
+                (void)mkdir(conf_tls_path(t->conf, CONF_TLS_DIR).s, 0755);
+                r = context_load(t, &context, &t->status.expires, problem);
+        }
+        if (r == 0) {
+                use(t, context);
+                return;
+        }
+        if (r == -EAGAIN || r == -EMFILE || r == -ENFILE)
+                buffer_clear(&t->stamp); /* that passes without a change of the files */
+        if (strcmp(problem, t->status.problem) != 0)
+                (void)log_warning(0, "TLS: %s%s", problem,
+                                  t->context ? "; the files as they were before stay in use" : "");
+        memcpy(t->status.problem, problem, sizeof(problem));
+}
+
+static int64_t seconds_now(void)
+{
+        return (int64_t)(clock_wall() / USEC_PER_SEC);
+}
+
+bool tls_expiry_is_near(const char *member, int64_t expires, char ret[static TLS_PROBLEM_SIZE])
+{
+        int64_t left = expires - seconds_now();
+        char date[DATE_SIZE];
+
+        if (left / TLS_DAY_SEC >= TLS_WARNING_DAYS)
+                return false;
+        (void)snprintf(ret, TLS_PROBLEM_SIZE, "the certificate of %s, or its CA, %s on %s", member,
+                       left < 0 ? "expired" : "expires", date_print(expires, date)); /* fits */
+        return true;
+}
+
+void tls_refresh(struct tls *t)
+{
+        struct tls_status *s = &t->status;
+
+        if (restamp(t))
+                load(t);
+        t->now = seconds_now();
+        if (!t->context || !tls_expiry_is_near(t->conf->node.name, s->expires, s->expiry))
+                s->expiry[0] = '\0';
+        s->is_revoked = roll_has(&t->revoked, s->serial);
+}
+
+/* Refusals. */
+
+void tls_revoke(struct tls *t, const char *serial)
+{
+        if (!roll_add(&t->revoked, serial))
+                return;
+        t->generation++;
+        log_info("TLS: certificate %s is revoked", serial);
+}
+
+const char *tls_refusal_name(enum tls_refusal refusal)
+{
+        static const char *const names[TLS_REFUSALS] = {
+                [TLS_REFUSED_MISSING] = "missing",   [TLS_REFUSED_FOREIGN] = "foreign",
+                [TLS_REFUSED_EXPIRED] = "expired",   [TLS_REFUSED_REVOKED] = "revoked",
+                [TLS_REFUSED_WRONG] = "wrong",       [TLS_REFUSED_CLEAR] = "clear",
+                [TLS_REFUSED_PROTOCOL] = "protocol", [TLS_REFUSED_LIMIT] = "limit",
+                [TLS_REFUSED_TOKEN] = "token",
+        };
+
+        return names[refusal];
+}
+
+void tls_refuse(struct tls *t, enum tls_refusal refusal, const struct address *who, const char *why)
+{
+        uint64_t n = ++t->status.n_refused[refusal];
+        char address[ADDRESS_SIZE];
+
+        if (!pace_allows(&t->telling[refusal], clock_now(), TELLING_INTERVAL, TELLING_BURST))
+                return;
+        address_print(who, address, sizeof(address));
+        (void)log_warning(0, "TLS: %s was refused: %s (%s: %" PRIu64 " so far)", address, why,
+                          tls_refusal_name(refusal), n);
+}
