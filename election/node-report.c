@@ -8,6 +8,7 @@
 enum extension {
         EXTENSION_SITE = 1,
         EXTENSION_ESCAPE = 2,
+        EXTENSION_WALL = 7,
 };
 
 static void put_text(struct buffer *b, enum extension tag, const char *text)
@@ -18,9 +19,26 @@ static void put_text(struct buffer *b, enum extension tag, const char *text)
         buffer_put_string(b, text);
 }
 
+static void put_number(struct buffer *b, enum extension tag, uint64_t number)
+{
+        if (number == 0)
+                return;
+        buffer_put_u8(b, (uint8_t)tag);
+        buffer_put_u32(b, sizeof(number));
+        buffer_put_u64(b, number);
+}
+
+static uint64_t get_number(struct reader *r)
+{
+        if (reader_get_u32(r) != sizeof(uint64_t))
+                r->failed = true;
+        return reader_get_u64(r);
+}
+
 static void put_extensions(struct buffer *b, const struct failover_report *r)
 {
         put_text(b, EXTENSION_SITE, r->site);
+        put_number(b, EXTENSION_WALL, r->wall);
         put_text(b, EXTENSION_ESCAPE, r->escape);
 }
 
@@ -31,6 +49,9 @@ static void get_extension(struct reader *r, struct failover_report *ret)
         switch (reader_get_u8(r)) {
         case EXTENSION_SITE:
                 reader_get_string(r, ret->site, sizeof(ret->site));
+                break;
+        case EXTENSION_WALL:
+                ret->wall = get_number(r);
                 break;
         case EXTENSION_ESCAPE:
                 reader_get_string(r, ret->escape, sizeof(ret->escape));

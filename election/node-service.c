@@ -57,6 +57,7 @@ static void own_report(struct node *n, struct node_service *s)
         *r = (struct failover_report){
                 .known = true,
                 .heard = n->now,
+                .wall = n->wall,
                 .state = failover_state(s->failover),
                 .database = d->state,
                 .role = d->role,
@@ -368,6 +369,7 @@ void node_service_reported(struct node *n, node_id from, size_t service,
 
         s->view.reports[from] = *report;
         s->view.reports[from].heard = n->now;
+        s->view.reports[from].heard_wall = n->wall;
         s->looked_at = false;
         node_service_refresh(n, service);
         look_for_intruder(n, service, from);

@@ -124,6 +124,11 @@ uint64_t clock_wall(void)
         return (uint64_t)t.tv_sec * USEC_PER_SEC + (uint64_t)t.tv_nsec / 1000;
 }
 
+uint64_t clock_wall_at_boot(void)
+{
+        return clock_wall() - (uint64_t)read_nsec(CLOCK_BOOTTIME) / NSEC_PER_USEC;
+}
+
 void clock_print_time_of_day(char *ret)
 {
         int64_t nsec = read_nsec(CLOCK_REALTIME);

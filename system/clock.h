@@ -26,6 +26,8 @@ struct instant clock_now(void);
  * read, never for a decision.
  */
 uint64_t clock_wall(void);
+/* The same for the start of this machine. */
+uint64_t clock_wall_at_boot(void);
 
 /*
  * Writes the id of this boot into @ret of BOOT_ID_SIZE bytes: readings of the lease clock may be

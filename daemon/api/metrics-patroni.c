@@ -1,5 +1,11 @@
 /* Metrics with the names and meanings of Patroni's, for boards and rules that were made for it. */
+#include <math.h>
+#include <stdlib.h>
+#include <unistd.h>
+
 #include "daemon/api/metrics.h"
+#include "election/base/version.h"
+#include "system/clock.h"
 
 static double from_agent(const struct series *s, const char *key)
 {
@@ -51,6 +57,31 @@ static void put_version(const struct series *s)
         series_put(s, is_running(s) ? from_agent(s, "version") : 0);
 }
 
+/* Two digits for each part: 1.2.3 is 10203. */
+static void put_own_version(const struct series *s)
+{
+        const char *part = failoverd_version;
+        unsigned long number = 0;
+
+        for (unsigned i = 0; i < 3; i++) {
+                char *end;
+
+                number = number * 100 + strtoul(part, &end, 10);
+                part = *end == '.' ? end + 1 : "";
+        }
+        series_put(s, (double)number);
+}
+
+/* The agent says it in clock ticks since the boot. */
+static void put_start_time(const struct series *s)
+{
+        double since_boot = from_agent(s, "postmaster_start") / (double)sysconf(_SC_CLK_TCK);
+
+        series_put(s, is_running(s)
+                              ? round((double)clock_wall_at_boot() / USEC_PER_SEC + since_boot)
+                              : 0);
+}
+
 static void put_unlocked(const struct series *s)
 {
         series_put(s, 1 - series_read(s->service, "holder?"));
@@ -73,6 +104,10 @@ static void put_zero(const struct series *s)
 
 /* clang-format off */
 const struct metric metrics_patroni[] = {
+        { "patroni_version", OF_POSTGRES, NULL, put_own_version,
+          "The version of failoverd as a number." },
+        { "patroni_postmaster_start_time", OF_POSTGRES, NULL, put_start_time,
+          "When the running server started, in seconds since 1970, or 0." },
         { "patroni_postgres_running", OF_POSTGRES, "database=running", NULL,
           "1 if PostgreSQL runs." },
         { "patroni_postgres_streaming", OF_POSTGRES, "streaming", NULL,

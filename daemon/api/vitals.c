@@ -77,8 +77,22 @@ static json_t *database_disk_json(const json_t *agent)
                          json_object_get(agent, "disk_free"));
 }
 
-static void add_to_service(struct api *a, size_t index, json_t *service, struct instant now)
+/* Too low by the time that the report was on its way. */
+static void add_clock_offset(json_t *members, node_id id, const struct failover_report *r)
 {
+        json_int_t msec = (json_int_t)(r->wall / USEC_PER_MSEC) -
+                          (json_int_t)(r->heard_wall / USEC_PER_MSEC);
+        json_t *member;
+        size_t i;
+
+        json_array_foreach(members, i, member)
+                if (json_integer_value(json_object_get(member, "id")) == id)
+                        set(member, "clock_offset_ms", json_integer(msec));
+}
+
+static void add_to_service(struct api *a, size_t index, json_t *status, struct instant now)
+{
+        json_t *service = json_array_get(json_object_get(status, "services"), index);
         const struct conf_service *conf = a->conf->services[index];
         const json_t *agent = engine_agent_status(a->engine, index);
         struct tally *tally = &a->tallies[index];
@@ -99,6 +113,8 @@ static void add_to_service(struct api *a, size_t index, json_t *service, struct 
                                 instant_until(now, v.reports[id].heard) <= conf->ttl;
 
                 set(node, "reporting", json_boolean(is_heard));
+                if (is_heard && v.reports[id].wall && v.reports[id].heard_wall)
+                        add_clock_offset(json_object_get(status, "members"), id, &v.reports[id]);
                 if (conf->database && is_heard && id != v.holder)
                         add_to_standby(node, tally, &v, id);
         }
@@ -114,11 +130,6 @@ static void add_to_raft(const struct api *a, json_t *o)
                 margin += engine_is_up(a->engine, members->voters[i]);
         set(o, "quorum_margin", json_integer(margin));
         set(o, "uncommitted", api_json_u64(raft_index_last(raft) - raft_index_committed(raft)));
-}
-
-static void add_to_member(const struct api *a, node_id id, json_t *member)
-{
-        set(member, "up", json_boolean(engine_is_up(a->engine, id)));
 }
 
 static json_t *disk_json(const struct api *a)
@@ -146,7 +157,8 @@ void api_add_vitals(struct api *a, json_t *status, struct instant now)
         set(status, "disk", disk_json(a));
         add_to_raft(a, json_object_get(status, "raft"));
         json_array_foreach(json_object_get(status, "members"), i, o)
-                add_to_member(a, a->conf->cluster.members[i]->id, o);
-        json_array_foreach(json_object_get(status, "services"), i, o)
-                add_to_service(a, i, o, now);
+                set(o, "up",
+                    json_boolean(engine_is_up(a->engine, a->conf->cluster.members[i]->id)));
+        for (i = 0; i < a->conf->n_services; i++)
+                add_to_service(a, i, status, now);
 }

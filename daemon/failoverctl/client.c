@@ -254,7 +254,7 @@ void ctl_ask_one(struct ctl *c, size_t i, const struct ctl_question *q, struct c
                 .curl = curl, .question = q, .timeout = time_of(q), .began = ctl_now()
         };
         struct curl_slist *headers = NULL;
-        char url[CTL_URL_SIZE + ADDRESS_SIZE + 16];
+        char url[CTL_URL_SIZE + sizeof(e->host_port) + 16];
         CURLcode code = CURLE_OUT_OF_MEMORY;
 
         if (!c->transfers)

@@ -47,6 +47,19 @@ static const struct ctl_command commands[] = {
         { "why-not", "SERVICE [NODE]", "show which nodes could take over, and why others could not",
           1, 2, 0, false, true, ctl_why_not,
           "Exit status with NODE: 0 it could take over, 1 it could not." },
+        { "can-failover", "[SERVICE]", "tell whether another node would take over if the master died now",
+          0, 1, 0, false, true, ctl_can_failover,
+          "Considers the standbys, the quorum without the master, and whether the service is paused or manual.\n"
+          "Exit status: 0 yes, 1 no for at least one service, 3 the member cannot tell." },
+        { "check", "MODE [SERVICE]", "check one member, as a plugin for Nagios or Icinga",
+          1, 2, CTL_OPTION_PLUGIN, false, false, ctl_plugin,
+          "check_failoverd is the same. The modes, and what their thresholds apply to:\n"
+          "cluster (voters that may still fail), service (seconds left of the lease),\n"
+          "can-failover (standbys that are ready), lag (seconds), address (nodes that cannot have it),\n"
+          "two-masters (seconds since then), divergence (standbys), disk (percent free),\n"
+          "clock (seconds of offset), last-failover (seconds since then).\n"
+          "A range is 10, 10:, ~:10, 10:20, or @10:20 to alert inside. -t is --timeout, 10 s by default.\n"
+          "Exit status: 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN, also for wrong usage." },
         { "history", "[SERVICE]", "list past changes of master and other events",
           0, 1, 0, false, true, ctl_history, NULL },
         { "bootstrap", "SERVICE --initdb|--adopt [--restart]", "make this machine the first master",

@@ -20,6 +20,19 @@ static void add_endpoint(struct ctl *c, const char *name, const struct endpoint 
         endpoint_print(at, e->host_port, sizeof(e->host_port));
 }
 
+/* Monitoring systems know machines by name; libcurl looks it up, within the time-out. */
+static bool take_host_name(struct ctl *c, const char *text)
+{
+        struct ctl_endpoint *e = &c->endpoints[c->n_endpoints];
+        struct contact host;
+
+        if (c->n_endpoints == CTL_ENDPOINTS_MAX || contact_parse(text, API_PORT_DEFAULT, &host) < 0)
+                return false;
+        (void)snprintf(e->host_port, sizeof(e->host_port), "%s:%u", host.host, host.endpoint.port);
+        c->n_endpoints++;
+        return true;
+}
+
 /* "10.0.0.1:4001", or as etcdctl has it "http://10.0.0.1:4001". */
 static bool take_one(struct ctl *c, char *text)
 {
@@ -45,7 +58,7 @@ static enum ctl_exit take_endpoints(struct ctl *c)
         char *rest = list;
 
         for (char *one; (one = strsep(&rest, ","));) {
-                if (!take_one(c, one)) {
+                if (!take_one(c, one) && !(c->options.host && take_host_name(c, one))) {
                         fprintf(stderr, "failoverctl: --endpoint takes ADDRESS:PORT, not \"%s\"\n",
                                 c->options.endpoint);
                         return CTL_USAGE;
@@ -90,6 +103,11 @@ static enum ctl_exit take_configuration(struct ctl *c)
         return CTL_YES;
 }
 
+enum ctl_exit ctl_find_endpoints(struct ctl *c)
+{
+        return c->options.endpoint ? take_endpoints(c) : take_configuration(c);
+}
+
 static bool wants_color(const struct ctl_options *o)
 {
         const char *none = getenv("NO_COLOR");
@@ -103,7 +121,7 @@ static enum ctl_exit run(struct ctl *c, const struct ctl_command *command)
 
         c->color = wants_color(&c->options);
         if (command->needs_cluster)
-                exit_status = c->options.endpoint ? take_endpoints(c) : take_configuration(c);
+                exit_status = ctl_find_endpoints(c);
         if (exit_status == CTL_YES)
                 exit_status = command->run(c);
         ctl_client_done(c);
@@ -118,7 +136,7 @@ enum ctl_exit ctl_main(int argc, char **argv)
         enum ctl_exit exit_status;
 
         if (ctl_parse(argc, argv, &c.options, &command) < 0)
-                return CTL_USAGE;
+                return command && command->run == ctl_plugin ? ctl_plugin_misused() : CTL_USAGE;
         if (c.options.version && !c.options.help) {
                 printf("failoverctl %s\n", failoverd_version);
                 return CTL_YES;

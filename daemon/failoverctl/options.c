@@ -6,8 +6,6 @@
 #include "daemon/failoverctl/ctl.h"
 #include "election/base/units.h"
 
-#define CONFIG_DEFAULT "/etc/failoverd/failoverd.conf"
-
 enum {
         LONG_FIRST = 256, /* what getopt returns for row 0 of the table */
         TTL_SECONDS_MAX = 1000 * 1000 * 1000,
@@ -101,6 +99,36 @@ static int take_after(struct ctl_options *o, const char *s)
         return take_number(s, &o->after_index);
 }
 
+static int take_warning(struct ctl_options *o, const char *s)
+{
+        o->warning = s;
+        return 0;
+}
+
+static int take_critical(struct ctl_options *o, const char *s)
+{
+        o->critical = s;
+        return 0;
+}
+
+static int take_host(struct ctl_options *o, const char *s)
+{
+        o->host = s;
+        return 0;
+}
+
+static int take_port(struct ctl_options *o, const char *s)
+{
+        o->port = s;
+        return 0;
+}
+
+static int take_timeout_result(struct ctl_options *o, const char *s)
+{
+        o->timeout_result = s;
+        return 0;
+}
+
 static int take_status(struct ctl_options *o, const char *s)
 {
         o->status = s;
@@ -163,6 +191,11 @@ static const struct ctl_option_row rows[] = {
         { "initdb",          0,   CTL_OPTION_BOOTSTRAP, FLAG(initdb),        NULL,             "create a new database" },
         { "adopt",           0,   CTL_OPTION_BOOTSTRAP, FLAG(adopt),         NULL,             "use the existing database" },
         { "restart",         0,   CTL_OPTION_BOOTSTRAP, FLAG(restart),       NULL,             "restart its server if settings need it" },
+        { "warning",         0,   CTL_OPTION_PLUGIN,    TAKE(take_warning),  "RANGE",          "or -w: warn if the value is outside of RANGE" },
+        { "critical",        0,   CTL_OPTION_PLUGIN,    TAKE(take_critical), "RANGE",          "or -c: the same for critical" },
+        { "hostname",        0,   CTL_OPTION_PLUGIN,    TAKE(take_host),     "HOST",           "or -H: the member to check; default: this machine" },
+        { "port",            0,   CTL_OPTION_PLUGIN,    TAKE(take_port),     "PORT",           "or -p: its port for clients" },
+        { "timeout-result",  0,   CTL_OPTION_PLUGIN,    TAKE(take_timeout_result), "STATE",          "ok, warning, critical or unknown (the default) after a time-out" },
         { "ttl",             0,   CTL_OPTION_TTL,       TAKE(take_ttl),      "SECONDS",        "expire after this time unless renewed" },
         { "recursive",       'r', CTL_OPTION_RECURSIVE, FLAG(recursive),     NULL,             "include everything below" },
         { "dir",             0,   CTL_OPTION_DIR,       FLAG(dir),           NULL,             "also remove an empty directory" },
@@ -227,6 +260,23 @@ static const struct ctl_option_row *row_of(int option)
                         return &rows[i];
         }
         return NULL; /* getopt has complained */
+}
+
+/* Monitoring plugins all have the same letters, of which -c and -p mean something else to other commands. */
+#define PLUGIN_LETTERS "+w:c:H:p:t:Vho:"
+
+static int option_of_plugin(int option)
+{
+        static const char *const names[LONG_FIRST] = {
+                ['w'] = "warning", ['c'] = "critical", ['H'] = "hostname",
+                ['p'] = "port",    ['t'] = "timeout",  ['V'] = "version",
+        };
+
+        for (size_t i = 0; option < LONG_FIRST && names[option] && i < N_ROWS; i++) {
+                if (strcmp(rows[i].name, names[option]) == 0)
+                        return LONG_FIRST + (int)i;
+        }
+        return option;
 }
 
 static int take_option(struct ctl_options *o, int option, const char *value)
@@ -298,15 +348,17 @@ static int take_word(int argc, char **argv, struct ctl_options *o,
 }
 
 /* Options up to the next word; behind "--" there are none. */
-static int take_options(int argc, char **argv, struct ctl_options *o, bool *ended)
+static int take_options(int argc, char **argv, const struct ctl_command *command,
+                        struct ctl_options *o, bool *ended)
 {
+        bool is_plugin = command && command->options & CTL_OPTION_PLUGIN;
         struct option long_options[N_ROWS + 1];
         char short_options[2 * N_ROWS];
         int option, begin = optind;
 
         make_getopt(long_options, short_options);
-        while ((option = getopt_long(argc, argv, short_options, long_options, NULL)) >= 0) {
-                int r = take_option(o, option, optarg);
+        while ((option = getopt_long(argc, argv, is_plugin ? PLUGIN_LETTERS : short_options, long_options, NULL)) >= 0) {
+                int r = take_option(o, is_plugin ? option_of_plugin(option) : option, optarg);
 
                 if (r < 0)
                         return r;
@@ -319,24 +371,25 @@ static int take_options(int argc, char **argv, struct ctl_options *o, bool *ende
 int ctl_parse(int argc, char **argv, struct ctl_options *ret,
               const struct ctl_command **ret_command)
 {
-        struct ctl_options o = { .config = CONFIG_DEFAULT };
-        const struct ctl_command *command = NULL;
+        struct ctl_options o = { .config = CTL_CONFIG_DEFAULT };
+        bool is_plugin = argc > 0 && strcmp(basename(argv[0]), "check_failoverd") == 0;
+        const struct ctl_command *command = is_plugin ? ctl_command_by_name("check") : NULL;
         bool ended = false;
-        int r = take_options(argc, argv, &o, &ended);
+        int r = take_options(argc, argv, command, &o, &ended);
 
         while (r == 0 && optind < argc) {
                 r = take_word(argc, argv, &o, &command);
                 if (r == 0 && !ended && optind < argc)
-                        r = take_options(argc, argv, &o, &ended);
+                        r = take_options(argc, argv, command, &o, &ended);
         }
         if (r == 0 && command && !o.help && !o.version) {
                 r = check_options(&o, command);
                 if (r == 0)
                         r = check_arguments(&o, command);
         }
+        *ret_command = command;
         if (r < 0)
                 return r;
         *ret = o;
-        *ret_command = command;
         return 0;
 }

@@ -101,6 +101,7 @@ enum failover_database_role {
 struct failover_report {
         bool known; /* ever heard */
         struct instant heard; /* by this node's clock */
+        uint64_t wall, heard_wall; /* when it was sent and heard, by each one's wall clock; 0: unknown. For people only */
         enum failover_state state;
         enum failover_database_state database;
         enum failover_database_role role;

@@ -23,7 +23,8 @@ from expect import check, equal, run  # noqa: E402 # after the path to it
 PROGRAMS = ["sbin/failoverd", "bin/failoverctl", "libexec/failoverd/failoverd-postgres"]
 SHARED = ["share/man/man8/failoverd.8", "share/man/man1/failoverctl.1",
           "share/man/man5/failoverd.conf.5", "share/bash-completion/completions/failoverctl",
-          "share/bash-completion/completions/failoverd"]
+          "share/bash-completion/completions/failoverd", "lib/nagios/plugins/check_failoverd",
+          "share/failoverd/prometheus-alerts.yml", "share/failoverd/grafana-dashboard.json"]
 ELSEWHERE = ["lib/systemd/system/failoverd.service", "lib/systemd/system/failoverd-handover.service",
              "lib/systemd/system/postgresql@.service.d/failoverd.conf", "usr/lib/sysusers.d/failoverd.conf",
              "usr/lib/systemd/catalog/failoverd.catalog",

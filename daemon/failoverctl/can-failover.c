@@ -1,0 +1,70 @@
+/* can-failover: whether another node would take over if the master's machine died now. */
+#include <string.h>
+
+#include "daemon/failoverctl/ctl.h"
+
+/* By the name of each service, or of the one that the command line names. */
+static json_t *prospects_of(const struct ctl *c, const json_t *status)
+{
+        json_t *prospects = json_object(), *service;
+        size_t i;
+
+        json_array_foreach(json_object_get(status, "services"), i, service) {
+                const char *name = ctl_string(service, "name");
+                json_t *prospect = json_object_get(service, "can_failover");
+
+                if (c->options.n_arguments > 0 && strcmp(name, c->options.arguments[0]) != 0)
+                        continue;
+                (void)json_object_set_new(prospects, name,
+                                          prospect ? json_incref(prospect)
+                                                   : json_pack("{s:n, s:s}", "possible", "reason",
+                                                               "the member runs an older version"));
+        }
+        return prospects;
+}
+
+static enum ctl_exit print_prospects(const struct ctl *c, json_t *prospects)
+{
+        static const char *const words[] = {
+                [CTL_YES] = "yes", [CTL_NO] = "no", [CTL_UNKNOWN] = "unknown"
+        };
+        enum ctl_exit worst = CTL_YES;
+        const char *name;
+        json_t *p;
+
+        json_object_foreach(prospects, name, p) {
+                enum ctl_exit answer = ctl_bool(p, "possible") ? CTL_YES : CTL_NO;
+
+                if (!ctl_has(p, "possible"))
+                        answer = CTL_UNKNOWN;
+                if (answer > worst)
+                        worst = answer;
+                if (!c->options.json)
+                        printf("%s: %s, %s\n", name, words[answer], ctl_string(p, "reason"));
+        }
+        if (c->options.json)
+                ctl_print_json(prospects);
+        return worst;
+}
+
+enum ctl_exit ctl_can_failover(struct ctl *c)
+{
+        enum ctl_exit exit_status = CTL_USAGE;
+        struct ctl_answer a;
+        json_t *prospects;
+
+        ctl_ask(c, &(struct ctl_question){ .path = "/v1/status", .timeout = c->options.timeout },
+                &a);
+        prospects = prospects_of(c, a.body);
+        if (!ctl_is_good(&a))
+                exit_status = ctl_complain(c, &a);
+        else if (json_object_size(prospects) > 0)
+                exit_status = print_prospects(c, prospects);
+        else if (c->options.n_arguments > 0)
+                fprintf(stderr, "failoverctl: unknown service \"%s\"\n", c->options.arguments[0]);
+        else
+                fputs("failoverctl: no service is configured\n", stderr);
+        json_decref(prospects);
+        ctl_answer_done(&a);
+        return exit_status;
+}

@@ -1,0 +1,126 @@
+/* check, and check_failoverd: from the command line to one question and a plugin's answer. */
+#include "daemon/failoverctl/plugin.h"
+
+#include <string.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "daemon/failoverctl/ctl.h"
+
+#define TIMEOUT_DEFAULT (10 * USEC_PER_SEC)
+
+static bool take_mode(struct plugin *p, const char *name)
+{
+        for (size_t i = 0; (p->mode = plugin_mode_at(i)); i++)
+                if (strcmp(p->mode->name, name) == 0)
+                        return true;
+        plugin_find(p, PLUGIN_UNKNOWN, "unknown mode \"%s\": use one of %s", name,
+                    plugin_mode_at(0)->name);
+        for (size_t i = 1; plugin_mode_at(i); i++)
+                plugin_find(p, PLUGIN_UNKNOWN, "%s", plugin_mode_at(i)->name);
+        return false;
+}
+
+static bool take_range(struct plugin *p, const char *option, const char *text, struct range *ret)
+{
+        if (range_parse(text, p->mode->unit, ret) == 0)
+                return true;
+        plugin_find(p, PLUGIN_UNKNOWN,
+                    "%s takes a range such as 10, 10:, ~:10, 10:20 or @10:20, not \"%s\"", option,
+                    text);
+        return false;
+}
+
+static bool take_state(struct plugin *p, const char *text, enum plugin_state *ret)
+{
+        for (*ret = PLUGIN_OK; *ret < PLUGIN_STATES; (*ret)++)
+                if (strcasecmp(text, plugin_state_name(*ret)) == 0)
+                        return true;
+        plugin_find(p, PLUGIN_UNKNOWN,
+                    "--timeout-result takes ok, warning, critical or unknown, not \"%s\"", text);
+        return false;
+}
+
+/*
+ * A check is about one machine, so no other member answers in its place. The user of a monitoring
+ * system may not read the configuration, and need not.
+ */
+static bool find_member(struct ctl *c, struct plugin *p)
+{
+        struct ctl_options *o = &c->options;
+        bool has_config = strcmp(o->config, CTL_CONFIG_DEFAULT) != 0 ||
+                          access(o->config, R_OK) == 0;
+        const char *host = o->host ? o->host : "127.0.0.1", *given = o->endpoint;
+        bool is_ipv6 = strchr(host, ':') && host[0] != '[', is_found;
+        char endpoint[2 * HOST_SIZE];
+
+        (void)snprintf(endpoint, sizeof(endpoint), is_ipv6 ? "[%s]%s%s" : "%s%s%s", host,
+                       o->port ? ":" : "", o->port ? o->port : "");
+        if (!given && (o->host || o->port || !has_config))
+                o->endpoint = endpoint;
+        is_found = ctl_find_endpoints(c) == CTL_YES;
+        if (!is_found && o->endpoint)
+                plugin_find(p, PLUGIN_UNKNOWN, "\"%s\" is not the address and port of a member",
+                            o->endpoint);
+        else if (!is_found)
+                plugin_find(p, PLUGIN_UNKNOWN, "cannot use %s: name a member with -H", o->config);
+        else if (!given)
+                c->n_endpoints = 1;
+        o->endpoint = given;
+        return is_found;
+}
+
+static void ask_and_judge(struct ctl *c, struct plugin *p, enum plugin_state when_late)
+{
+        const struct ctl_options *o = &c->options;
+        usec_t timeout = o->timeout ? o->timeout : TIMEOUT_DEFAULT;
+        const char *member;
+        struct ctl_answer a;
+
+        ctl_ask(c,
+                &(struct ctl_question){ .path = "/v1/status",
+                                        .timeout = timeout,
+                                        .timeout_each = timeout / c->n_endpoints },
+                &a);
+        member = c->endpoints[a.endpoint].host_port;
+        p->status = a.body;
+        if (a.status == 0 && a.is_late)
+                plugin_find(p, when_late, "no answer from %s", a.problem);
+        else if (a.status == 0)
+                plugin_find(p,
+                            p->mode->without_quorum == PLUGIN_CRITICAL ? PLUGIN_CRITICAL
+                                                                       : PLUGIN_UNKNOWN,
+                            "no answer from %s", a.problem);
+        else if (a.status != 200)
+                plugin_find(p, PLUGIN_UNKNOWN, "%s answers with HTTP status %d %s", member,
+                            a.status, ctl_string(a.body, "error"));
+        else if (!ctl_has(a.body, "time_ms"))
+                plugin_find(p, PLUGIN_UNKNOWN, "%s is not a failoverd that supports these checks",
+                            member);
+        else
+                plugin_judge(p, o->n_arguments > 1 ? o->arguments[1] : NULL);
+        p->status = NULL;
+        ctl_answer_done(&a);
+}
+
+enum ctl_exit ctl_plugin(struct ctl *c)
+{
+        _cleanup_(plugin_done)
+        struct plugin p = { 0 };
+        const struct ctl_options *o = &c->options;
+        enum plugin_state when_late;
+
+        if (take_mode(&p, o->arguments[0]) &&
+            take_range(&p, "-w", o->warning ? o->warning : p.mode->warning, &p.warning) &&
+            take_range(&p, "-c", o->critical ? o->critical : p.mode->critical, &p.critical) &&
+            take_state(&p, o->timeout_result ? o->timeout_result : "unknown", &when_late) &&
+            find_member(c, &p))
+                ask_and_judge(c, &p, when_late);
+        return (enum ctl_exit)plugin_report(&p, o->json, stdout);
+}
+
+enum ctl_exit ctl_plugin_misused(void)
+{
+        puts("FAILOVERD UNKNOWN: wrong usage, see check_failoverd --help");
+        return (enum ctl_exit)PLUGIN_UNKNOWN;
+}

@@ -1,0 +1,52 @@
+/* The monitoring plugin: modes judge a member's status, and their findings become one report. */
+#pragma once
+
+#include <jansson.h>
+#include <stdio.h>
+
+#include "daemon/failoverctl/range.h"
+#include "election/base/buffer.h"
+
+/* The numbers are the exit statuses. */
+enum plugin_state {
+        PLUGIN_OK,
+        PLUGIN_WARNING,
+        PLUGIN_CRITICAL,
+        PLUGIN_UNKNOWN,
+        PLUGIN_STATES,
+};
+
+struct plugin {
+        const struct plugin_mode *mode;
+        struct range warning, critical;
+        const json_t *status;
+        const char *service; /* that findings are about now, or NULL */
+        struct buffer findings[PLUGIN_STATES];
+        struct buffer perfdata;
+};
+
+struct plugin_mode {
+        const char *name;
+        void (*judge_member)(struct plugin *p); /* or NULL */
+        void (*judge_service)(struct plugin *p, const json_t *service); /* or NULL */
+        enum plugin_state without_quorum; /* OK: it judges services all the same */
+        enum range_unit unit;
+        const char *warning, *critical; /* defaults */
+};
+
+/* One after the other from @i = 0; NULL behind the last. */
+const struct plugin_mode *plugin_mode_at(size_t i);
+/* Lets the mode judge the status: of the service @only, or with NULL of all. */
+void plugin_judge(struct plugin *p, const char *only);
+
+void plugin_find(struct plugin *p, enum plugin_state state, const char *format, ...)
+        __attribute__((format(printf, 3, 4)));
+/* Adds @value to the performance data, and returns what the thresholds make of it. */
+enum plugin_state plugin_measure(struct plugin *p, const char *label, double value);
+/* Performance data to which the thresholds do not apply. */
+void plugin_record(struct plugin *p, const char *label, double value, const char *unit);
+
+const char *plugin_state_name(enum plugin_state state);
+/* The worst findings in one line with the performance data, and lesser ones below. Returns the worst state. */
+enum plugin_state plugin_report(const struct plugin *p, bool as_json, FILE *file);
+void plugin_done(struct plugin *p);

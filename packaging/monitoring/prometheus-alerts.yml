@@ -1,0 +1,126 @@
+# Alert rules for Prometheus; monitoring.md explains them. Scrape every member, witnesses included.
+groups:
+  - name: failoverd
+    rules:
+      - alert: FailoverdDown
+        expr: up == 0 and on (job, instance) max_over_time(failoverd_up[1d])
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "failoverd on {{ $labels.instance }} does not answer"
+
+      - alert: FailoverdNoQuorum
+        expr: max by (cluster) (failoverd_raft_has_leader) == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "Cluster {{ $labels.cluster }} has no quorum"
+
+      - alert: FailoverdPeerDown
+        expr: >-
+          min by (cluster, peer) (failoverd_peer_up and on (instance, cluster) failoverd_raft_has_leader == 1) == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Member {{ $labels.peer }} of {{ $labels.cluster }} does not respond"
+
+      - alert: FailoverdNoMaster
+        expr: >-
+          max by (cluster, service) (failoverd_has_master and on (instance, cluster) failoverd_raft_has_leader == 1) == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "Service {{ $labels.service }} has no master"
+
+      - alert: FailoverdTwoMasters
+        expr: >-
+          max by (cluster, service) (failoverd_split_brain_suspected > 0
+          or increase(failoverd_split_brains_total[1h]) > 0)
+        labels: {severity: critical}
+        annotations:
+          summary: "Service {{ $labels.service }} may have had two masters within the last hour"
+
+      - alert: FailoverdFenced
+        expr: failoverd_fence_result == 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot verify that it has released {{ $labels.service }}"
+
+      - alert: FailoverdCannotFailOver
+        expr: >-
+          min by (cluster, service) (failoverd_can_failover == 0 and failoverd_automatic == 1
+          and failoverd_paused == 0)
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "No node would take over {{ $labels.service }}; failoverctl can-failover says why"
+
+      - alert: FailoverdPaused
+        expr: max by (cluster, service) (failoverd_paused) == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Service {{ $labels.service }} is still paused"
+
+      - alert: FailoverdFailedOver
+        expr: time() - max by (cluster, service) (failoverd_last_failover_timestamp_seconds) < 900
+        labels: {severity: warning}
+        annotations:
+          summary: "Service {{ $labels.service }} has failed over; see failoverctl history"
+
+      - alert: FailoverdAddressMissing
+        expr: failoverd_vip_present == 0 and failoverd_lease_held == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is the master of {{ $labels.service }} without its addresses"
+
+      - alert: FailoverdDatabaseUnhealthy
+        expr: failoverd_database_healthy == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The database of {{ $labels.service }} on {{ $labels.instance }} is not healthy"
+
+      - alert: FailoverdStandbyLags
+        expr: max by (cluster, service, node) (failoverd_replication_lag_seconds) > 30
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.node }} is more than 30 s behind the master of {{ $labels.service }}"
+
+      - alert: FailoverdDiverged
+        expr: max by (cluster, service, node) (failoverd_diverged) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.node }} has data that the master of {{ $labels.service }} never had"
+
+      - alert: FailoverdDiskFails
+        expr: failoverd_disk_writable == 0 or failoverd_database_disk_writable == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "A disk of {{ $labels.instance }} accepts no writes"
+
+      - alert: FailoverdDiskFills
+        expr: >-
+          failoverd_disk_free_bytes / failoverd_disk_size_bytes < 0.1
+          or failoverd_database_disk_free_bytes / failoverd_database_disk_size_bytes < 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A disk of {{ $labels.instance }} has less than 10% free"
+
+      - alert: FailoverdClocksDiffer
+        expr: abs(failoverd_clock_offset_seconds) > 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clocks of {{ $labels.instance }} and {{ $labels.peer }} differ by more than a second"
+
+      - alert: FailoverdStalls
+        expr: failoverd_loop_stall_seconds_max > 0.5
+        labels: {severity: warning}
+        annotations:
+          summary: "failoverd on {{ $labels.instance }} stood still for more than half a second"

@@ -1,0 +1,78 @@
+/* Whether a service could fail over. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "election/failover/failover.h"
+
+/* Addresses only, on a and b, with a witness; a is the master. */
+struct world {
+        struct failover_config config;
+        struct failover_view view;
+        struct failover_voters voters;
+};
+
+static const struct world whole = {
+        .config = { .members = { 1, 2 },
+                    .n_members = 2,
+                    .names = { NULL, "a", "b" },
+                    .automatic = true,
+                    .report_interval = USEC_PER_SEC },
+        .view = { .lease = FAILOVER_LEASE_THEIRS,
+                  .holder = 1,
+                  .reports = { [1] = { .known = true }, [2] = { .known = true } } },
+        .voters = { .is_up = { false, true, true, true }, .quorum = 2 },
+};
+
+static void assert_prospect(const struct world *w, node_id successor, const char *reason)
+{
+        struct failover_prospect p;
+
+        failover_foresee(&w->config, &w->view, &w->voters, &p);
+        assert_string_equal(p.reason, reason);
+        assert_int_equal(p.successor, successor);
+}
+
+static void the_master_is_not_its_own_successor(void **state)
+{
+        struct world w = whole;
+
+        (void)state;
+        assert_prospect(&w, 2, "b would take over");
+        w.config.n_members = 1;
+        assert_prospect(&w, NODE_NOBODY, "the service has no other node");
+}
+
+static void each_obstacle_is_named(void **state)
+{
+        struct world w = whole;
+
+        (void)state;
+        w.view.reports[2].database = FAILOVER_DATABASE_DOWN;
+        assert_prospect(&w, NODE_NOBODY, "no standby is ready; b: fit, but unhealthy");
+        w = whole;
+        w.voters.is_up[3] = false;
+        assert_prospect(&w, NODE_NOBODY, "no quorum without a: it takes 2, and 1 would be left");
+        w.config.automatic = false;
+        assert_prospect(&w, NODE_NOBODY, "the service is in manual mode");
+        w.view.paused = true;
+        assert_prospect(&w, NODE_NOBODY, "the service is paused");
+        w.view.lease = FAILOVER_LEASE_FREE;
+        assert_prospect(&w, NODE_NOBODY, "the service has no master");
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test(the_master_is_not_its_own_successor),
+                cmocka_unit_test(each_obstacle_is_named),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,120 @@
+/* The monitoring plugin: ranges, and what it makes of statuses that are hard to bring about. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "daemon/failoverctl/plugin.h"
+
+static void ranges_alert_as_the_guidelines_say(void **state)
+{
+        static const double values[] = { -1, 0, 9.5, 10, 20, 21 };
+        static const char *const cases[][2] = {
+                { "10", "x...xx" },    { "10:", "xxx..." },    { "~:10", "....xx" },
+                { "10:20", "xxx..x" }, { "@10:20", "...xx." }, { "", "......" },
+                { "0", "x.xxxx" },     { "-1:9.5", "...xxx" }, { "9500ms:1min", "xx...." },
+                { "@~:0", "xx...." },  { ":10", "x...xx" },
+        };
+        struct range r;
+
+        (void)state;
+        for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+                assert_int_equal(range_parse(cases[i][0], RANGE_SECONDS, &r), 0);
+                for (size_t j = 0; j < sizeof(values) / sizeof(values[0]); j++)
+                        if (range_alerts(&r, values[j]) != (cases[i][1][j] == 'x'))
+                                fail_msg("%s is wrong about %g", cases[i][0], values[j]);
+        }
+}
+
+static void what_is_no_range_is_refused(void **state)
+{
+        static const char *const texts[] = { "@",   ":",   "~",    "5:1", "-1", "1:2:3", "1:~",
+                                             "nan", "inf", "0x10", "1,5", "5%", "5MB",   " 5" };
+        struct range r;
+
+        (void)state;
+        for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+                if (range_parse(texts[i], RANGE_SECONDS, &r) == 0)
+                        fail_msg("\"%s\" is accepted", texts[i]);
+}
+
+static void any_range_is_printed_as_it_was_meant(void **state)
+{
+        static const char letters[] = "0123456789::@~-.s%";
+        unsigned seed = 1, n_good = 0;
+
+        (void)state;
+        for (unsigned i = 0; i < 50000; i++) {
+                char text[8] = "", printed[RANGE_TEXT_SIZE];
+                struct range r, again;
+
+                for (unsigned j = 0; j < i % 6; j++)
+                        text[j] = letters[(size_t)rand_r(&seed) % (sizeof(letters) - 1)];
+                if (range_parse(text, (enum range_unit)(i / 6 % 3), &r) < 0)
+                        continue;
+                n_good++;
+                range_print(&r, printed);
+                if (range_parse(printed, RANGE_COUNT, &again) < 0 || again.start != r.start ||
+                    again.end != r.end || again.alerts_inside != r.alerts_inside)
+                        fail_msg("\"%s\" is printed as \"%s\"", text, printed);
+        }
+        assert_true(n_good > 10000);
+}
+
+/* Takes @service. */
+static void assert_report(const char *mode, json_t *service, const char *wanted)
+{
+        json_t *status = json_pack("{s:[o]}", "services", service);
+        struct plugin p = { .status = status };
+        char text[512] = "";
+        FILE *file = fmemopen(text, sizeof(text), "w");
+
+        for (size_t i = 0; !p.mode || strcmp(p.mode->name, mode) != 0; i++)
+                p.mode = plugin_mode_at(i);
+        plugin_judge(&p, NULL);
+        (void)plugin_report(&p, false, file);
+        (void)fclose(file);
+        assert_string_equal(text, wanted);
+        plugin_done(&p);
+        json_decref(status);
+}
+
+static void a_fenced_node_is_critical_and_its_words_stay_in_their_line(void **state)
+{
+        (void)state;
+        assert_report(
+                "two-masters",
+                json_pack("{s:s, s:[{s:s, s:s, s:s}]}", "name", "s", "nodes", "node", "a", "state",
+                          "fenced", "reason", "x|y\nz"),
+                "FAILOVERD CRITICAL: s: a cannot verify that it has released the service: x y z | s_incidents=0c\n"
+                "OK: s: no second master was seen\n");
+}
+
+static void lag_counts_transactions_where_they_have_names(void **state)
+{
+        (void)state;
+        assert_report(
+                "lag",
+                json_pack("{s:s, s:b, s:s, s:{s:b}, s:[{s:s}, {s:s, s:s, s:i, s:i}]}", "name", "s",
+                          "database", 1, "holder", "a", "can_failover", "possible", 1, "nodes",
+                          "node", "a", "node", "b", "gtid", "0-1-5", "lag", 7, "lag_ms", 1500),
+                "FAILOVERD OK: s: b is 1.5 s and 7 transactions behind | s_b=1.5s;; s_b_transactions=7\n");
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test(ranges_alert_as_the_guidelines_say),
+                cmocka_unit_test(what_is_no_range_is_refused),
+                cmocka_unit_test(any_range_is_printed_as_it_was_meant),
+                cmocka_unit_test(a_fenced_node_is_critical_and_its_words_stay_in_their_line),
+                cmocka_unit_test(lag_counts_transactions_where_they_have_names),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}
