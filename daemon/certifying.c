@@ -14,10 +14,13 @@
 static bool uses_cluster_ca(const struct conf *conf)
 {
         if (!conf->tls.enabled)
-                (void)log_error(0, "TLS is off here: add \"tls { }\" to the configuration; in a cluster that "
-                                   "runs without TLS, \"tls { peers = optional  clients = optional }\"");
+                (void)log_error(
+                        0,
+                        "TLS is off here: add \"tls { }\" to the configuration; in a cluster that "
+                        "runs without TLS, \"tls { peers = optional  clients = optional }\"");
         else if (conf->tls.ca_file[0])
-                (void)log_error(0, "the tls block names a CA of your own, %s: get certificates there",
+                (void)log_error(0,
+                                "the tls block names a CA of your own, %s: get certificates there",
                                 conf->tls.ca_file);
         return conf_tls_uses_cluster_ca(conf);
 }
@@ -29,7 +32,8 @@ static int certify_self(const struct conf *conf, char problem[static TLS_PROBLEM
         const struct tls_subject self = { .name = conf->node.name,
                                           .address = &conf_member_by_id(conf, conf->self)->address,
                                           .days = TLS_LIFETIME_DAYS };
-        _cleanup_(tls_bundle_done) struct tls_bundle bundle = { 0 };
+        _cleanup_(tls_bundle_done)
+        struct tls_bundle bundle = { 0 };
         int r = tls_authority_issue(conf, &self, &bundle, problem);
 
         return r < 0 ? r : tls_bundle_install(&bundle, conf, problem);
@@ -65,9 +69,10 @@ int certifying_init(const struct conf *conf, bool replaced)
                 return EXIT_FAILURE;
         is_new = replaced || !file_exists(conf_tls_path(conf, CONF_TLS_CA).s);
         if (!is_new && !tls_authority_is_here(conf))
-                return log_error(EXIT_FAILURE,
-                                 "the cluster has a CA, whose key is not here; run this on a member "
-                                 "that has it or, if it is lost, run failoverd --replace-ca");
+                return log_error(
+                        EXIT_FAILURE,
+                        "the cluster has a CA, whose key is not here; run this on a member "
+                        "that has it or, if it is lost, run failoverd --replace-ca");
         if ((is_new && tls_authority_create(conf, problem) < 0) || certify_self(conf, problem) < 0)
                 return log_error(EXIT_FAILURE, "%s", problem);
         printf("%s has a new certificate of the cluster's %sCA, %s\n", conf->node.name,
@@ -82,7 +87,8 @@ int certifying_init(const struct conf *conf, bool replaced)
 
 int certifying_enrol(const struct conf *conf, const struct tls_invitation *invitation)
 {
-        _cleanup_(tls_bundle_done) struct tls_bundle bundle = { 0 };
+        _cleanup_(tls_bundle_done)
+        struct tls_bundle bundle = { 0 };
         char problem[TLS_PROBLEM_SIZE];
 
         if (!uses_cluster_ca(conf))
@@ -99,7 +105,8 @@ int certifying_enrol(const struct conf *conf, const struct tls_invitation *invit
 static int write_client(const char *name, const struct tls_bundle *bundle)
 {
         char certificate[NAME_SIZE + sizeof(".crt")], key[sizeof(certificate)];
-        _cleanup_(freep) char *ca = NULL;
+        _cleanup_(freep)
+        char *ca = NULL;
         int r;
 
         (void)snprintf(certificate, sizeof(certificate), "%s.crt", name); /* both fit */
@@ -114,7 +121,8 @@ static int write_client(const char *name, const struct tls_bundle *bundle)
         if (r == 0 && !ca)
                 r = file_write("ca.crt", bundle->ca, 0644);
         if (r < 0)
-                return log_error(EX_CANTCREAT, "cannot write into this directory: %s", strerror(-r));
+                return log_error(EX_CANTCREAT, "cannot write into this directory: %s",
+                                 strerror(-r));
         printf("wrote %s, %s and ca.crt; keep a copy of %s, to revoke it by\n", certificate, key,
                certificate);
         return EXIT_SUCCESS;
@@ -136,21 +144,23 @@ int certifying_issue(const struct conf *conf, const struct certifying_client *cl
                 .name = name,
                 .days = client->days ? days_of(client->days) : TLS_LIFETIME_DAYS,
         };
-        _cleanup_(tls_bundle_done) struct tls_bundle bundle = { 0 };
+        _cleanup_(tls_bundle_done)
+        struct tls_bundle bundle = { 0 };
         char problem[TLS_PROBLEM_SIZE];
 
         if (!name_is_valid(name) || strcmp(name, "ca") == 0 || conf_member_by_name(conf, name))
-                return log_error(EX_USAGE,
-                                 "--issue takes a name of letters, digits, '.', '_' and '-' that is "
-                                 "neither a member's nor \"ca\", not \"%s\"",
-                                 name);
+                return log_error(
+                        EX_USAGE,
+                        "--issue takes a name of letters, digits, '.', '_' and '-' that is "
+                        "neither a member's nor \"ca\", not \"%s\"",
+                        name);
         if (subject.days == 0)
                 return log_error(EX_USAGE, "--days takes a number from 1 to %d, not \"%s\"",
                                  TLS_LIFETIME_DAYS, client->days);
         if (!uses_cluster_ca(conf))
                 return EX_CONFIG;
         if (tls_authority_issue(conf, &subject, &bundle, problem) < 0)
-                return log_error(EXIT_FAILURE, "%s; run this as root on a member that has the CA's key",
-                                 problem);
+                return log_error(EXIT_FAILURE,
+                                 "%s; run this as root on a member that has the CA's key", problem);
         return write_client(name, &bundle);
 }

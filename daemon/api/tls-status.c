@@ -51,7 +51,8 @@ static json_t *problems_json(const struct api *a, const struct tls_status *s)
         if (s->problem[0])
                 (void)json_array_append_new(list, json_sprintf("TLS of %s: %s", self, s->problem));
         if (s->is_revoked)
-                (void)json_array_append_new(list, json_sprintf("the certificate of %s is revoked", self));
+                (void)json_array_append_new(list,
+                                            json_sprintf("the certificate of %s is revoked", self));
         if (s->expiry[0])
                 (void)json_array_append_new(list, json_string(s->expiry));
         for (size_t i = 0; i < a->conf->cluster.n_members; i++) {
@@ -64,8 +65,10 @@ static json_t *problems_json(const struct api *a, const struct tls_status *s)
                         (void)json_array_append_new(list, json_string(expiry));
                 if (session && refusal[0])
                         (void)json_array_append_new(
-                                list, json_sprintf("%s keeps an old connection to %s, because a new one failed: %s",
-                                                   self, m->name, refusal));
+                                list,
+                                json_sprintf(
+                                        "%s keeps an old connection to %s, because a new one failed: %s",
+                                        self, m->name, refusal));
         }
         return list;
 }
@@ -82,9 +85,10 @@ json_t *api_tls_status(const struct api *a)
         const struct tls_status *s = tls_status(engine_tls(a->engine));
         const struct conf_tls *tls = &a->conf->tls;
 
-        return json_pack("{s:s, s:s, s:b, s:o?, s:o, s:o, s:o, s:o}", "peers", need_name(tls, tls->peers),
-                         "clients", need_name(tls, tls->clients), "ca_key",
-                         tls_authority_is_here(a->conf), "expires", s->serial[0] ? json_integer(s->expires) : NULL, "members", members_json(a), "handshakes",
-                         api_json_u64(s->n_handshakes), "refused", refused_json(s), "problems",
-                         problems_json(a, s));
+        return json_pack("{s:s, s:s, s:b, s:o?, s:o, s:o, s:o, s:o}", "peers",
+                         need_name(tls, tls->peers), "clients", need_name(tls, tls->clients),
+                         "ca_key", tls_authority_is_here(a->conf), "expires",
+                         s->serial[0] ? json_integer(s->expires) : NULL, "members", members_json(a),
+                         "handshakes", api_json_u64(s->n_handshakes), "refused", refused_json(s),
+                         "problems", problems_json(a, s));
 }

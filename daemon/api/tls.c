@@ -55,9 +55,10 @@ static const struct member *find_applicant(struct api *a, struct http_request *r
         if (!m)
                 api_reply_error(r, HTTP_NOTFOUND, "there is no member \"%.64s\"", name);
         else if (!tls_authority_is_here(a->conf))
-                api_reply_error(r, 409,
-                                "%s does not have the key of the cluster's CA; ask a member that has it",
-                                a->conf->node.name);
+                api_reply_error(
+                        r, 409,
+                        "%s does not have the key of the cluster's CA; ask a member that has it",
+                        a->conf->node.name);
         else
                 return m;
         return NULL;
@@ -91,7 +92,8 @@ static void certify(struct api *a, struct http_request *r, const struct member *
                                              .gets_ca_key = m->kind == MEMBER_FULL,
                                              .days = TLS_LIFETIME_DAYS };
         const struct address from = http_client_address(r);
-        _cleanup_(tls_bundle_done) struct tls_bundle b = { 0 };
+        _cleanup_(tls_bundle_done)
+        struct tls_bundle b = { 0 };
         char problem[TLS_PROBLEM_SIZE], address[ADDRESS_SIZE];
 
         if (tls_authority_issue(a->conf, &subject, &b, problem) < 0) {
@@ -107,7 +109,8 @@ static void certify(struct api *a, struct http_request *r, const struct member *
 
 static void give_certificate(struct api *a, struct http_request *r, const struct form *form)
 {
-        json_auto_t *body = r->n_body > ENROLMENT_MAX ? NULL : json_loadb(r->body, r->n_body, 0, NULL);
+        json_auto_t *body = r->n_body > ENROLMENT_MAX ? NULL
+                                                      : json_loadb(r->body, r->n_body, 0, NULL);
         const char *name, *secret, *public_key;
         struct tls_invitation i = { .name = "" };
         const struct member *m;
@@ -140,7 +143,8 @@ static void on_revoked(struct call *call, const struct node_effect *answer)
         if (answer->outcome != NODE_OK)
                 api_reply_outcome(call->request, answer);
         else if (answer->result->error != STORE_OK)
-                api_reply_error(call->request, HTTP_SERVUNAVAIL, "the store did not confirm the revocation");
+                api_reply_error(call->request, HTTP_SERVUNAVAIL,
+                                "the store did not confirm the revocation");
         else
                 api_reply_json(call->request, HTTP_OK, json_pack("{s:s}", "revoked", serial));
         call_end(call);

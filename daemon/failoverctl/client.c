@@ -256,7 +256,7 @@ void ctl_ask_one(struct ctl *c, size_t i, const struct ctl_question *q, struct c
         };
         struct curl_slist *headers = NULL, *places = NULL;
         char detail[CURL_ERROR_SIZE] = ""; /* what TLS has found wrong */
-        char url[CTL_URL_SIZE + ADDRESS_SIZE + 16];
+        char url[CTL_URL_SIZE + sizeof(e->host_port) + 16];
         CURLcode code = CURLE_OUT_OF_MEMORY;
 
         if (!c->transfers)
@@ -265,7 +265,7 @@ void ctl_ask_one(struct ctl *c, size_t i, const struct ctl_question *q, struct c
         (void)snprintf(url, sizeof(url), "http://%s%s", e->host_port, q->path);
         if (curl && c->transfers) {
                 prepare(curl, url, &t, &headers);
-                if (e->has_tls) {
+                if (e->has_tls || c->options.cacert || c->options.cert) {
                         places = ctl_https_prepare(c, e, q->path, curl);
                         (void)curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, detail);
                 }

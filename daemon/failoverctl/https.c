@@ -21,8 +21,8 @@ static bool complete(const char **path, const char *variable)
 
 bool ctl_https_complete(struct ctl_options *o)
 {
-        if (!complete(&o->cacert, "FAILOVERCTL_CACERT") || !complete(&o->cert, "FAILOVERCTL_CERT") ||
-            !complete(&o->key, "FAILOVERCTL_KEY"))
+        if (!complete(&o->cacert, "FAILOVERCTL_CACERT") ||
+            !complete(&o->cert, "FAILOVERCTL_CERT") || !complete(&o->key, "FAILOVERCTL_KEY"))
                 return false;
         if (o->cert || !o->key)
                 return true;
@@ -58,7 +58,8 @@ static void name_files(const struct ctl *c, CURL *curl)
 struct curl_slist *ctl_https_prepare(const struct ctl *c, const struct ctl_endpoint *e,
                                      const char *path, CURL *curl)
 {
-        char url[CTL_URL_SIZE + 2 * ADDRESS_SIZE], place[ADDRESS_SIZE + sizeof("::")];
+        char url[CTL_URL_SIZE + sizeof(e->host_port) + sizeof("https://")];
+        char place[sizeof(e->host_port) + sizeof("::")];
         struct curl_slist *places;
 
         (void)snprintf(url, sizeof(url), "https://%s%s", e->name[0] ? e->name : e->host_port, path);

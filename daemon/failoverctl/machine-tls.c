@@ -13,13 +13,15 @@ static void look_at_file(struct machine *m, const char *path, bool is_secret)
         struct stat st;
 
         if (stat(path, &st) < 0)
-                machine_find(m, errno == EACCES ? MACHINE_UNKNOWN : MACHINE_WRONG, "TLS: %s: %s", path,
-                             strerror(errno));
+                machine_find(m, errno == EACCES ? MACHINE_UNKNOWN : MACHINE_WRONG, "TLS: %s: %s",
+                             path, strerror(errno));
         else if (conf_file_is_closed(path, S_IROTH, user, closed))
-                machine_find(m, MACHINE_WRONG, "TLS: user %s cannot read %s; see owner and mode of %s",
-                             user, path, closed);
+                machine_find(m, MACHINE_WRONG,
+                             "TLS: user %s cannot read %s; see owner and mode of %s", user, path,
+                             closed);
         else if (is_secret && (st.st_mode & S_IROTH))
-                machine_find(m, MACHINE_WRONG, "TLS: everybody can read the key; run: chmod o-r %s", path);
+                machine_find(m, MACHINE_WRONG, "TLS: everybody can read the key; run: chmod o-r %s",
+                             path);
 }
 
 void machine_look_at_tls(struct machine *m)

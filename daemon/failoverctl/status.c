@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "daemon/failoverctl/ctl.h"
+#include "daemon/failoverctl/replication.h"
 
 /* What is wrong, as a list of strings. */
 __attribute__((format(printf, 2, 3))) static void problem(json_t *problems, const char *format, ...)
@@ -119,6 +120,11 @@ static void find_node_problems(const json_t *service, const json_t *node, json_t
                         is_holder(service, node) ? "%s is the master of service %s, but: %s"
                                                  : "%s cannot take over service %s: %s",
                         ctl_string(node, "node"), ctl_string(service, "name"), ctl_string(node, "reason"));
+        else if (ctl_bool(service, "observed") && ctl_has(node, "reason"))
+                problem(problems, "the database on %s: %s", ctl_string(node, "node"), ctl_string(node, "reason"));
+        else if (ctl_bool(service, "observed") && is_holder(service, node) &&
+                 strcmp(ctl_string(node, "role"), "standby") == 0)
+                problem(problems, "the database on %s is not writable", ctl_string(node, "node"));
         else if (ctl_bool(service, "database") && !is_rejoining(node) &&
                  (strcmp(ctl_string(service, "lease"), "unused") != 0 || has_no_agent(node)))
                 find_database_problems(service, node, problems);
@@ -177,6 +183,7 @@ static void find_service_problems(const json_t *service, json_t *problems)
                         name);
         json_array_foreach(json_object_get(service, "nodes"), i, node)
                 find_node_problems(service, node, problems);
+        ctl_find_replication_problems(service, name, problems);
 }
 
 /* Whoever has changed the files of this machine expects it to count. */
@@ -320,6 +327,10 @@ static void put_node(struct ctl_table *t, const json_t *service, const json_t *n
                 ctl_cell(&row[1], color_of_state(state), "%s", state);
         if (ctl_bool(service, "database"))
                 put_database(row, service, node);
+        if (ctl_bool(service, "observed")) {
+                ctl_cell(&row[2], ctl_bool(node, "healthy") ? CTL_PLAIN : CTL_RED, "%s", ctl_string(node, "database"));
+                ctl_cell(&row[3], CTL_PLAIN, "%s", ctl_string(node, "role"));
+        }
 }
 
 static void print_service_head(const struct ctl *c, const json_t *service, bool is_known)
@@ -363,11 +374,12 @@ static void print_service(const struct ctl *c, const json_t *service, bool is_kn
         size_t i;
 
         print_service_head(c, service, is_known);
-        put_headings(&t, headings, has_database ? 8 : 2);
+        put_headings(&t, headings, has_database ? 8 : ctl_bool(service, "observed") ? 4 : 2);
         json_array_foreach(json_object_get(service, "nodes"), i, node)
                 put_node(&t, service, node);
         ctl_table_print(c, &t, 2, stdout);
         ctl_table_done(&t);
+        ctl_print_replication(service, "  ");
 }
 
 /* Nothing to complain of yet, but nobody could take over from a master without it. */

@@ -81,7 +81,8 @@ struct verb {
 
 static enum ctl_exit run(struct ctl *c, const struct verb *verb)
 {
-        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        _cleanup_(ctl_answer_done)
+        struct ctl_answer a = { 0 };
         char path[CTL_URL_SIZE] = "";
 
         ctl_url_append(path, verb->path, true);
@@ -113,6 +114,7 @@ enum ctl_exit ctl_tls(struct ctl *c)
                 if (strcmp(verbs[i].name, c->options.arguments[0]) == 0 &&
                     c->options.n_arguments == (verbs[i].parameter ? 2 : 1))
                         return run(c, &verbs[i]);
-        fputs("failoverctl: usage: failoverctl tls status | token MEMBER | revoke SERIAL\n", stderr);
+        fputs("failoverctl: usage: failoverctl tls status | token MEMBER | revoke SERIAL\n",
+              stderr);
         return CTL_USAGE;
 }

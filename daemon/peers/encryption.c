@@ -55,10 +55,12 @@ bool conn_tls_check(struct conn *conn, const struct peer *peer)
         struct tls_session *s = conn->session;
 
         if (!s && tls_is_required_of_peers(conn->p->config.tls)) {
-                refuse(conn, TLS_REFUSED_CLEAR, "it does not use TLS, which is required of members");
+                refuse(conn, TLS_REFUSED_CLEAR,
+                       "it does not use TLS, which is required of members");
                 return false;
         }
-        if (!s || (tls_session_check(s) && (!peer || tls_session_check_member(s, peer->member.name))))
+        if (!s ||
+            (tls_session_check(s) && (!peer || tls_session_check_member(s, peer->member.name))))
                 return true;
         drop(conn, tls_session_problem(s));
         return false;
@@ -155,7 +157,8 @@ const struct tls_session *peers_session(const struct peers *p, node_id node)
 {
         const struct peer *peer = peers_find(p, node);
 
-        return peer && peer->status.is_up && peer->out->session && peer->in ? peer->in->session : NULL;
+        return peer && peer->status.is_up && peer->out->session && peer->in ? peer->in->session
+                                                                            : NULL;
 }
 
 void conn_tls_done(struct conn *conn)

@@ -59,7 +59,8 @@ const char *peers_succession_problem(const struct peers *p, node_id node)
 /* A member that was told to use TLS before it has a certificate keeps what it has. */
 static void review(struct conn *conn)
 {
-        if (conn && conn->state == CONN_OPEN && (conn->session || tls_is_ready(conn->p->config.tls)))
+        if (conn && conn->state == CONN_OPEN &&
+            (conn->session || tls_is_ready(conn->p->config.tls)))
                 (void)conn_tls_check(conn, NULL); /* which ends it */
 }
 

@@ -78,7 +78,8 @@ static bool add_extension(X509V3_CTX *ctx, int nid, const char *value)
 static bool begin(X509 *c, const struct conf *conf, EVP_PKEY *key, unsigned days)
 {
         BIGNUM *serial = BN_new();
-        bool ok = c && serial && BN_rand(serial, SERIAL_BITS, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) &&
+        bool ok = c && serial &&
+                  BN_rand(serial, SERIAL_BITS, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) &&
                   BN_to_ASN1_INTEGER(serial, X509_get_serialNumber(c));
 
         BN_free(serial);
@@ -127,10 +128,14 @@ static bool describe_subject(X509V3_CTX *ctx, const struct tls_subject *s)
 
 int tls_authority_create(const struct conf *conf, char problem[static TLS_PROBLEM_SIZE])
 {
-        _cleanup_(certificates_freep) STACK_OF(X509) *cas = NULL;
-        _cleanup_(tls_bundle_done) struct tls_bundle bundle = { 0 };
-        _cleanup_(EVP_PKEY_freep) EVP_PKEY *key = private_key_new();
-        _cleanup_(X509_freep) X509 *ca = X509_new();
+        _cleanup_(certificates_freep)
+        STACK_OF(X509) *cas = NULL;
+        _cleanup_(tls_bundle_done)
+        struct tls_bundle bundle = { 0 };
+        _cleanup_(EVP_PKEY_freep)
+        EVP_PKEY *key = private_key_new();
+        _cleanup_(X509_freep)
+        X509 *ca = X509_new();
         X509V3_CTX ctx = { 0 };
         int r;
 
@@ -150,7 +155,7 @@ int tls_authority_create(const struct conf *conf, char problem[static TLS_PROBLE
 
 /* The CA, as this member's files have it. */
 struct authority {
-        STACK_OF(X509) *trusted;
+        STACK_OF(X509) * trusted;
         X509 *signer; /* one of them */
         EVP_PKEY *key;
 };
@@ -184,9 +189,12 @@ static int authority_read(struct authority *a, const struct conf *conf,
 int tls_authority_issue(const struct conf *conf, const struct tls_subject *subject,
                         struct tls_bundle *ret, char problem[static TLS_PROBLEM_SIZE])
 {
-        _cleanup_(authority_done) struct authority a = { 0 };
-        _cleanup_(EVP_PKEY_freep) EVP_PKEY *key = NULL;
-        _cleanup_(X509_freep) X509 *c = X509_new();
+        _cleanup_(authority_done)
+        struct authority a = { 0 };
+        _cleanup_(EVP_PKEY_freep)
+        EVP_PKEY *key = NULL;
+        _cleanup_(X509_freep)
+        X509 *c = X509_new();
         X509V3_CTX ctx = { 0 };
         int r;
 

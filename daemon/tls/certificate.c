@@ -35,7 +35,7 @@ const char *problem_of_openssl(void)
         return reason ? reason : "the connection has ended";
 }
 
-void certificates_free(STACK_OF(X509) *list)
+void certificates_free(STACK_OF(X509) * list)
 {
         sk_X509_pop_free(list, X509_free);
 }
@@ -53,7 +53,8 @@ static BIO *bio_new(const char *text)
 
 static int bio_read(const char *path, BIO **ret, char problem[static TLS_PROBLEM_SIZE])
 {
-        _cleanup_(freep) char *text = NULL;
+        _cleanup_(freep)
+        char *text = NULL;
         struct stat st;
         int r;
 
@@ -79,10 +80,13 @@ static bool is_at_end(void)
         return is;
 }
 
-int certificates_read(const char *path, STACK_OF(X509) **ret, char problem[static TLS_PROBLEM_SIZE])
+int certificates_read(const char *path, STACK_OF(X509) * *ret,
+                      char problem[static TLS_PROBLEM_SIZE])
 {
-        _cleanup_(certificates_freep) STACK_OF(X509) *list = sk_X509_new_null();
-        _cleanup_(BIO_freep) BIO *bio = NULL;
+        _cleanup_(certificates_freep)
+        STACK_OF(X509) *list = sk_X509_new_null();
+        _cleanup_(BIO_freep)
+        BIO *bio = NULL;
         int r = bio_read(path, &bio, problem);
 
         if (r < 0)
@@ -98,7 +102,8 @@ int certificates_read(const char *path, STACK_OF(X509) **ret, char problem[stati
 
 int private_key_read(const char *path, EVP_PKEY **ret, char problem[static TLS_PROBLEM_SIZE])
 {
-        _cleanup_(BIO_freep) BIO *bio = NULL;
+        _cleanup_(BIO_freep)
+        BIO *bio = NULL;
         int r = bio_read(path, &bio, problem);
 
         if (r < 0)
@@ -112,7 +117,8 @@ int private_key_read(const char *path, EVP_PKEY **ret, char problem[static TLS_P
 
 int revocations_read(const char *path, X509_STORE *into, char problem[static TLS_PROBLEM_SIZE])
 {
-        _cleanup_(BIO_freep) BIO *bio = NULL;
+        _cleanup_(BIO_freep)
+        BIO *bio = NULL;
         int r = bio_read(path, &bio, problem);
         unsigned n = 0;
 
@@ -140,7 +146,8 @@ EVP_PKEY *private_key_new(void)
 
 EVP_PKEY *public_key_parse(const char *pem)
 {
-        _cleanup_(BIO_freep) BIO *bio = bio_new(pem);
+        _cleanup_(BIO_freep)
+        BIO *bio = bio_new(pem);
 
         return PEM_read_bio_PUBKEY(bio, NULL, NULL, NO_PASSPHRASE);
 }
@@ -157,15 +164,17 @@ static char *bio_text(BIO *bio)
 
 char *certificate_print(const X509 *c)
 {
-        _cleanup_(BIO_freep) BIO *bio = bio_new("");
+        _cleanup_(BIO_freep)
+        BIO *bio = bio_new("");
 
         must_succeed(PEM_write_bio_X509(bio, c));
         return bio_text(bio);
 }
 
-char *certificates_print(const STACK_OF(X509) *list)
+char *certificates_print(const STACK_OF(X509) * list)
 {
-        _cleanup_(BIO_freep) BIO *bio = bio_new("");
+        _cleanup_(BIO_freep)
+        BIO *bio = bio_new("");
 
         for (int i = 0; i < sk_X509_num(list); i++)
                 must_succeed(PEM_write_bio_X509(bio, sk_X509_value(list, i)));
@@ -174,7 +183,8 @@ char *certificates_print(const STACK_OF(X509) *list)
 
 char *private_key_print(const EVP_PKEY *key)
 {
-        _cleanup_(BIO_freep) BIO *bio = bio_new("");
+        _cleanup_(BIO_freep)
+        BIO *bio = bio_new("");
 
         must_succeed(PEM_write_bio_PrivateKey(bio, key, NULL, NULL, 0, NULL, NULL));
         return bio_text(bio);
@@ -182,7 +192,8 @@ char *private_key_print(const EVP_PKEY *key)
 
 char *public_key_print(const EVP_PKEY *key)
 {
-        _cleanup_(BIO_freep) BIO *bio = bio_new("");
+        _cleanup_(BIO_freep)
+        BIO *bio = bio_new("");
 
         must_succeed(PEM_write_bio_PUBKEY(bio, key));
         return bio_text(bio);
@@ -269,7 +280,7 @@ bool certificate_is_for_members(X509 *c)
                X509_check_purpose(c, X509_PURPOSE_SSL_CLIENT, 0) == 1;
 }
 
-int64_t certificates_expire(const STACK_OF(X509) *chain)
+int64_t certificates_expire(const STACK_OF(X509) * chain)
 {
         int64_t first = INT64_MAX;
 

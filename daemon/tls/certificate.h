@@ -12,7 +12,7 @@ enum {
         COMMON_NAME_SIZE = 4 * 64 + 1, /* 64 characters (RFC 5280, A.1) in UTF-8 */
 };
 
-void certificates_free(STACK_OF(X509) *list);
+void certificates_free(STACK_OF(X509) * list);
 
 DEFINE_CLEANUP(STACK_OF(X509) *, certificates_free)
 DEFINE_CLEANUP(BIO *, BIO_free)
@@ -33,7 +33,7 @@ int problem_set(char problem[static TLS_PROBLEM_SIZE], int r, const char *format
 const char *problem_of_openssl(void);
 
 /* Each reads a PEM file that holds at least one, and returns 0 or a negative errno and why. */
-int certificates_read(const char *path, STACK_OF(X509) **ret,
+int certificates_read(const char *path, STACK_OF(X509) * *ret,
                       char problem[static TLS_PROBLEM_SIZE]);
 int private_key_read(const char *path, EVP_PKEY **ret, char problem[static TLS_PROBLEM_SIZE]);
 int revocations_read(const char *path, X509_STORE *into, char problem[static TLS_PROBLEM_SIZE]);
@@ -44,7 +44,7 @@ EVP_PKEY *public_key_parse(const char *pem);
 
 /* As PEM, for free(). */
 char *certificate_print(const X509 *c);
-char *certificates_print(const STACK_OF(X509) *list);
+char *certificates_print(const STACK_OF(X509) * list);
 char *private_key_print(const EVP_PKEY *key);
 char *public_key_print(const EVP_PKEY *key);
 
@@ -57,7 +57,7 @@ bool certificate_has_name(X509 *c, const char *name);
 /* Whether it is good for both ends of a connection, as that of a member has to be. */
 bool certificate_is_for_members(X509 *c);
 /* When the first one of @chain expires, in seconds since 1970. */
-int64_t certificates_expire(const STACK_OF(X509) *chain);
+int64_t certificates_expire(const STACK_OF(X509) * chain);
 
 void digest_print(const uint8_t digest[static SHA256_DIGEST_LENGTH],
                   char ret[static DIGEST_TEXT_SIZE]);

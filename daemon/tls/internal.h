@@ -30,7 +30,7 @@ struct trust_question {
         SSL_CTX *context; /* with the CAs and their revocation lists */
         const struct roll *revoked; /* or NULL */
         X509 *certificate;
-        STACK_OF(X509) *intermediates;
+        STACK_OF(X509) * intermediates;
         bool ignores_dates;
 };
 

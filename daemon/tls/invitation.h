@@ -13,6 +13,7 @@ enum {
 struct tls_invitation {
         char name[NAME_SIZE]; /* of the member that is invited; "": nobody is */
         struct endpoint issuer; /* the API of who invites */
-        char fingerprint[TLS_FINGERPRINT_SIZE]; /* of its certificate: nobody else hears the secret */
+        char fingerprint
+                [TLS_FINGERPRINT_SIZE]; /* of its certificate: nobody else hears the secret */
         char secret[TLS_SECRET_SIZE];
 };

@@ -76,7 +76,7 @@ static bool ignores_dates(const struct tls_session *s, const X509 *certificate)
         return roll_has(&s->tls->known, fingerprint);
 }
 
-static int verify(struct tls_session *s, X509 *certificate, STACK_OF(X509) *intermediates)
+static int verify(struct tls_session *s, X509 *certificate, STACK_OF(X509) * intermediates)
 {
         const struct tls *t = s->tls;
         const struct trust_question q = {
@@ -89,7 +89,8 @@ static int verify(struct tls_session *s, X509 *certificate, STACK_OF(X509) *inte
         int error = trust_verify(&q, &s->expires);
 
         s->generation = t->generation;
-        if (error == X509_V_OK && s->side != TLS_FROM_CLIENT && !certificate_is_for_members(certificate))
+        if (error == X509_V_OK && s->side != TLS_FROM_CLIENT &&
+            !certificate_is_for_members(certificate))
                 error = X509_V_ERR_INVALID_PURPOSE;
         if (error != X509_V_OK)
                 refuse_certificate(s, error);
@@ -116,7 +117,8 @@ bool tls_session_check(struct tls_session *s)
         X509 *certificate = s->is_open ? SSL_get0_peer_certificate(s->ssl) : NULL;
 
         if (certificate && s->generation != s->tls->generation)
-                (void)verify(s, certificate, SSL_get_peer_cert_chain(s->ssl)); /* sets the problem */
+                (void)verify(s, certificate,
+                             SSL_get_peer_cert_chain(s->ssl)); /* sets the problem */
         if (certificate && s->side == TLS_FROM_CLIENT && s->expires < s->tls->now)
                 refuse_certificate(s, X509_V_ERR_CERT_HAS_EXPIRED);
         return !s->problem[0];

@@ -270,30 +270,39 @@ def a_replayed_greeting_is_refused(lab):
             equal(until_closed(connect_from(n3, n1.address, RAFT), greeting()), b"", "the answer in the clear")
 
 
+def begin_handshake(member, port, hello):
+    connection = socket.create_connection((member.address, port), 60)
+    with contextlib.suppress(ConnectionError):
+        connection.sendall(hello)
+    return connection
+
+
+def handshakes_have_limits(lab):
+    n2, start = lab.stores[1], client_hello(lab)[:20]
+    with n2.refusing("limit", "is too large"):
+        until_closed(begin_handshake(n2, API, b""), 3 * (b"\x16\x03\x01\x40\x00" + b"\x01\x01\x00\x00" * 4096))
+    with n2.refusing("limit", "takes too long"):
+        until_closed(begin_handshake(n2, API, start), b"")
+    with contextlib.ExitStack() as stack, n2.refusing("limit", "too many handshakes are under way"):
+        for _ in range(600):
+            stack.enter_context(begin_handshake(n2, API, start))
+        equal(lab.ask(n2, "GET", "/version")[0], 200, "a client among them")
+
+
 def many_handshakes_cost_no_lease(lab):
-    """At the master, for longer than a lease lasts."""
-    master = next(m for m in lab.stores if m.name == lab.mastership()[0])
+    """At the master, as many as it answers, for longer than a lease lasts."""
+    name = lab.mastership()[0]
+    master = next(m for m in lab.stores if m.name == name)
     hello, waiting, begun = client_hello(lab), [], 0
     with lab.keeping_the_lease():
-        with master.refusing("limit", "is too large"):
-            record = b"\x16\x03\x01\x40\x00" + b"\x01\x01\x00\x00" * 4096
-            until_closed(socket.create_connection((master.address, API), 20), 3 * record)
-        with master.refusing("limit", "takes too long"):
-            until_closed(socket.create_connection((master.address, API), 20), hello[:20])
-        with master.refusing("limit", "too many handshakes"):
-            end = now() + 4
-            while now() < end:
-                for port in (API,) * 9 + (RAFT,):
-                    waiting.append(socket.create_connection((master.address, port), 20))
-                    with contextlib.suppress(ConnectionError):
-                        waiting[-1].sendall(hello)
-                    begun += 1
-                while len(waiting) > 800:
-                    with waiting.pop(0) as oldest, contextlib.suppress(ConnectionError):
-                        oldest.recv(1)
-        equal(lab.ask(master, "PUT", "/v2/keys/after", {"value": "1"})[0], 201)
-        for connection in waiting:
-            connection.close()
+        end = now() + 4
+        while now() < end or waiting:
+            if now() < end and len(waiting) < 300:
+                waiting.append(begin_handshake(master, API if begun % 5 else RAFT, hello))
+                begun += 1
+                continue
+            with waiting.pop(0) as oldest, contextlib.suppress(ConnectionError):
+                oldest.recv(1)
     print("    %d handshakes were begun" % begun)
 
 
@@ -333,7 +342,8 @@ def no_mastership_is_lost_to_a_date(lab):
 TESTS = [clients_need_tls_but_for_health, failoverctl_uses_tls, a_token_works_once, a_new_member_gets_its_certificate,
          a_revoked_client_is_cut_off, the_ca_is_replaced, certificates_change_without_a_restart,
          bad_files_replace_nothing, bad_certificates_are_refused, a_replayed_greeting_is_refused,
-         many_handshakes_cost_no_lease, expiry_is_told_30_days_before, no_mastership_is_lost_to_a_date]
+         handshakes_have_limits, many_handshakes_cost_no_lease, expiry_is_told_30_days_before,
+         no_mastership_is_lost_to_a_date]
 
 if __name__ == "__main__":
     sys.exit(main_of_lab(options_of(__doc__), TESTS, make=TlsLab))
