@@ -56,7 +56,8 @@ static void try_token(const char *token)
                 return;
         }
         check_members(&j.members);
-        require(members_by_id(&j.members, j.node) != NULL);
+        require(j.node == NODE_NOBODY ? name_is_valid(j.invitation.name)
+                                      : members_by_id(&j.members, j.node) != NULL);
         joining_print(&j, printed);
         require(joining_parse(printed, &j, complaint) == 0);
         joining_print(&j, again);

@@ -19,6 +19,7 @@ FUZZ_SOURCES_lines         := actions/agent/settings.c actions/postgres/own-sett
 FUZZ_SOURCES_wal           := $(wildcard daemon/disk/wal*.c) tests/lib/scratch.c
 FUZZ_SOURCES_peers-wire    := daemon/peers/wire.c
 FUZZ_SOURCES_peers         := $(wildcard daemon/peers/*.c) daemon/base/tcp.c daemon/base/port.c $(FUZZ_TLS)
+FUZZ_SOURCES_tls           := $(FUZZ_SOURCES_peers) $(wildcard daemon/http/*.c) tests/lib/scratch.c
 FUZZ_SOURCES_gossip        := $(wildcard election/gossip/*.c)
 FUZZ_SOURCES_envelope      := daemon/gossip/envelope.c daemon/gossip/seal.c $(wildcard election/gossip/*.c)
 FUZZ_SOURCES_http          := daemon/http/parse.c daemon/api/form.c daemon/api/keys-parse.c election/store/path.c
