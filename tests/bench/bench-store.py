@@ -5,13 +5,14 @@ disk. Prints figures, ratios, and whether each target is met. Nothing here fails
 
     bench-store.py [--build DIR] [--quick] [--seconds N] [--rounds N] [--data DIR] [--section NAME]
 
-Sections: load, watch, memory, idle, recovery."""
+Sections: load, watch, memory, idle, recovery; and tls, which compares failoverd with itself."""
 
 import argparse
 import contextlib
 import http.client
 import json
 import os
+import re
 import shutil
 import signal
 import statistics
@@ -205,6 +206,26 @@ class Failoverd(Cluster):
                        (number, folder, folder, HEARTBEAT_MSEC, ELECTION_MSEC, members))
         return [os.path.join(self.build, "failoverd"), "-c", path]
 
+    def program(self, number, name, *words):
+        command = inside(number, os.path.join(self.build, name), "-c", self.member_dir(number) + "/failoverd.conf", *words)
+        return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
+
+    def set_tls(self, is_on):
+        """While it runs: leader, data and processes are the same with and without."""
+        def connections(number):
+            return {m["connection"] for m in ask(number, self.port, "GET", "/v1/tls")[1]["members"]}
+
+        for number in self.numbers():
+            os.makedirs(self.member_dir(number) + "/conf.d", exist_ok=True)
+            with open(self.member_dir(number) + "/conf.d/tls.conf", "w", encoding="ascii") as file:
+                file.write("tls { enabled = %s  peers = optional  clients = optional }\n" % json.dumps(is_on))
+            self.program(number, "failoverctl", "reload")
+        if is_on and not os.path.exists(self.member_dir(1) + "/lib/tls/ca.crt"):
+            for number, token in enumerate(re.findall(r"--join (\S+)", self.program(1, "failoverd", "--init-ca")), 2):
+                self.program(number, "failoverd", "--join", token)
+        wanted = {"self", "tls" if is_on else "clear"}
+        wait_for("the members' connections", lambda: all(connections(n) == wanted for n in self.numbers()), 60)
+
     def leader(self):
         for number in self.numbers():
             status = ask(number, self.port, "GET", "/v1/status")[1]
@@ -264,7 +285,10 @@ class Report:
 
     def __init__(self):
         self.rows = []
-        print("%-40s %10s %10s %8s   %s" % ("", "etcd", "failoverd", "ratio", "target"), flush=True)
+        self.head("", "etcd", "failoverd")
+
+    def head(self, *titles):
+        print("%-40s %10s %10s %8s   %s" % (*titles, "ratio", "target"), flush=True)
 
     def add(self, what, form, figures, target=None):
         """@figures: etcd's and ours, or of the only one that is measured."""
@@ -406,9 +430,35 @@ class Bench:
             self.report.add("writes again, %s, ms" % word, "%.0f",
                             [choose(f["outage"] for f in found[c]) for c in self.clusters])
 
+    def add_renewals(self, connections, scheme, target):
+        found = {False: [], True: []}
+        for number in range(self.rounds):
+            for is_on in (False, True) if number % 2 == 0 else (True, False):
+                self.ours.set_tls(is_on)
+                targets = [(scheme if is_on else "") + t for t in self.ours.targets()]
+                found[is_on].append(self.tool("kv-load", "renew", connections, self.seconds, KEYS, *targets))
+        for key, unit, form in (("rate", "a second", "%.0f"), ("p50", "p50 ms", "%.2f")):
+            self.report.add("renewals, %d at a time: %s" % (connections, unit), form,
+                            [statistics.median(f[key] for f in rounds) for rounds in found.values()],
+                            target if key == "rate" else None)
+        errors = sum(f["errors"] for rounds in found.values() for f in rounds)
+        if errors:
+            print("  errors: %d" % errors, flush=True)
+
+    def tls(self):
+        """The renewal of a key goes the way of a master's: to the leader, to a majority of disks, and back."""
+        if self.ours not in self.clusters:
+            return
+        self.tool("kv-load", "fill", 16, 0, KEYS, *self.ours.targets())
+        for title, scheme in (("TLS between members", ""), ("and to the client, on the same cores", "https://")):
+            self.report.head(title, "without", "with")
+            for connections in (1, 64):
+                self.add_renewals(connections, scheme, at_least(0.9))
+        self.ours.set_tls(False)
+
 
 SECTIONS = {"load": Bench.load, "watch": Bench.watch, "memory": Bench.memory, "idle": Bench.idle,
-            "recovery": Bench.recovery}
+            "recovery": Bench.recovery, "tls": Bench.tls}
 
 
 def measure(options):

@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <openssl/ssl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -42,6 +43,11 @@ bool target_parse(const char *text, struct target *ret)
         long port = colon ? strtol(colon + 1, NULL, 10) : 0;
         struct in_addr address;
 
+        ret->tls = NULL;
+        if (strncmp(text, "https://", strlen("https://")) == 0) {
+                ret->tls = SSL_CTX_new(TLS_client_method());
+                text += strlen("https://");
+        }
         if (!colon || (size_t)(colon - text) >= sizeof(ret->host) || port < 1 || port > UINT16_MAX)
                 return false;
         memcpy(ret->host, text, (size_t)(colon - text));
@@ -50,12 +56,35 @@ bool target_parse(const char *text, struct target *ret)
         return inet_pton(AF_INET, ret->host, &address) == 1;
 }
 
+static bool shake_hands(struct connection *c, SSL_CTX *tls)
+{
+        errno = EPROTO;
+        c->ssl = SSL_new(tls);
+        if (!c->ssl)
+                return false;
+        SSL_set_read_ahead(c->ssl, 1); /* one system call for an answer, as in the clear */
+        return SSL_set_fd(c->ssl, c->fd) && SSL_connect(c->ssl) == 1;
+}
+
+static int receive_records(struct connection *c)
+{
+        do {
+                int k = SSL_read(c->ssl, c->in + c->n_in, (int)(sizeof(c->in) - c->n_in));
+
+                if (k <= 0)
+                        return SSL_get_error(c->ssl, k) == SSL_ERROR_WANT_READ ? 0 : -EPIPE;
+                c->n_in += (size_t)k;
+        } while (SSL_has_pending(c->ssl));
+        return 0;
+}
+
 int connection_open(struct connection *c, const struct target *to)
 {
         struct sockaddr_in a = { .sin_family = AF_INET, .sin_port = htons(to->port) };
         int on = 1, r;
 
         c->n_in = 0;
+        c->ssl = NULL;
         if (inet_pton(AF_INET, to->host, &a.sin_addr) != 1)
                 return -EINVAL;
         c->fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -63,7 +92,7 @@ int connection_open(struct connection *c, const struct target *to)
                 return -errno;
         if (connect(c->fd, (struct sockaddr *)&a, sizeof(a)) < 0 ||
             setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)) < 0 ||
-            fcntl(c->fd, F_SETFL, O_NONBLOCK) < 0) {
+            (to->tls && !shake_hands(c, to->tls)) || fcntl(c->fd, F_SETFL, O_NONBLOCK) < 0) {
                 r = -errno;
                 connection_close(c);
                 return r;
@@ -73,15 +102,18 @@ int connection_open(struct connection *c, const struct target *to)
 
 void connection_close(struct connection *c)
 {
-        if (c->fd >= 0)
+        if (c->fd >= 0) {
+                SSL_free(c->ssl);
                 (void)close(c->fd); /* what was not answered is given up */
+        }
+        c->ssl = NULL;
         c->fd = -1;
         c->n_in = 0;
 }
 
 int connection_send(struct connection *c, const char *bytes, size_t n)
 {
-        ssize_t k = send(c->fd, bytes, n, MSG_NOSIGNAL);
+        ssize_t k = c->ssl ? SSL_write(c->ssl, bytes, (int)n) : send(c->fd, bytes, n, MSG_NOSIGNAL);
 
         if (k < 0)
                 return -errno;
@@ -94,6 +126,8 @@ int connection_receive(struct connection *c)
 
         if (c->n_in == sizeof(c->in))
                 return -EBADMSG;
+        if (c->ssl)
+                return receive_records(c);
         k = recv(c->fd, c->in + c->n_in, sizeof(c->in) - c->n_in, 0);
         if (k == 0)
                 return -EPIPE;

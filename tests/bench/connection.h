@@ -17,9 +17,10 @@ enum {
 struct target {
         char host[64]; /* an IPv4 address */
         uint16_t port;
+        struct ssl_ctx_st *tls; /* NULL: in the clear */
 };
 
-/* "ADDRESS:PORT"; false if it is not. */
+/* "ADDRESS:PORT", or "https://ADDRESS:PORT", whose certificate is not looked at; false if it is not. */
 bool target_parse(const char *text, struct target *ret);
 
 struct answer {
@@ -32,6 +33,7 @@ struct answer {
 
 struct connection {
         int fd; /* -1: closed */
+        struct ssl_st *ssl; /* or NULL */
         char in[CONNECTION_ANSWER_MAX];
         size_t n_in;
 };
@@ -46,7 +48,7 @@ int connection_send(struct connection *c, const char *bytes, size_t n);
 /* Reads what is there. Returns 0, or a negative errno: -EPIPE at the end, -EBADMSG if it is full. */
 int connection_receive(struct connection *c);
 
-/* From now on the kernel notes when something comes. */
+/* From now on the kernel notes when something comes. Not with TLS. */
 void connection_stamp(struct connection *c);
 /* As connection_receive(), and when the newest of it came, by wall_usec(). */
 int connection_receive_stamped(struct connection *c, uint64_t *ret_arrived);

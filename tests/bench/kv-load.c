@@ -6,7 +6,8 @@
  *     kv-load OPERATION CONNECTIONS SECONDS KEYS TARGET...
  *
  * OPERATION: put, cas (each connection swaps a key of its own), get, qget (quorum=true), mixed
- * (four reads to one write), or fill (each key once, however long it takes). KEYS: how many, perhaps
+ * (four reads to one write), renew (the TTL of a key that exists),
+ * or fill (each key once, however long it takes). KEYS: how many, perhaps
  * the bytes of a value, and a directory other than /bench, as in 1000x64/heap.
  */
 #include <errno.h>
@@ -36,11 +37,12 @@ enum operation {
         OPERATION_QUORUM_GET,
         OPERATION_MIXED,
         OPERATION_FILL,
+        OPERATION_RENEW,
         OPERATIONS,
 };
 
 static const char *const operation_names[OPERATIONS] = { "put",  "cas",   "get",
-                                                         "qget", "mixed", "fill" };
+                                                         "qget", "mixed", "fill", "renew" };
 
 /* A request in which only some digits change from one time to the next. */
 struct request {
@@ -115,6 +117,8 @@ static void make_write(const struct load *l, struct request *q, const struct tar
         size_t at;
 
         n_body = snprintf(body, sizeof(body), "value=%0*d", (int)n_value, 0);
+        if (l->operation == OPERATION_RENEW) /* the digits of a value go where nobody reads them */
+                n_body = snprintf(body, sizeof(body), "spare=%0*d&refresh=true&ttl=3600", (int)n_value, 0);
         if (is_swap)
                 n_body += snprintf(body + n_body, sizeof(body) - (size_t)n_body, "&prevValue=%0*d",
                                    (int)n_value, 0);
@@ -197,6 +201,7 @@ static struct request *choose(struct load *l, struct client *c)
                 c->is_write = true;
                 break;
         case OPERATION_PUT:
+        case OPERATION_RENEW:
         case OPERATIONS:
                 c->is_write = true;
                 break;
@@ -231,7 +236,7 @@ static bool is_good(const struct load *l, const struct answer *a)
         if (a->status == 200 || a->status == 201)
                 return true;
         /* A key that nobody has written yet is a good answer to a read. */
-        return a->status == 404 && l->operation != OPERATION_CAS;
+        return a->status == 404 && l->operation != OPERATION_CAS && l->operation != OPERATION_RENEW;
 }
 
 static void take_answer(struct load *l, struct client *c, const struct answer *a)
