@@ -280,7 +280,7 @@ void ctl_ask_one(struct ctl *c, size_t i, const struct ctl_question *q, struct c
                 ret->is_late = code == CURLE_OPERATION_TIMEDOUT;
                 ret->is_open = is_change(q) && curl && !is_unsent(curl);
                 ret->index = t.index; /* a wait that nothing ended tells where it began */
-                (void)snprintf(ret->problem, sizeof(ret->problem), "%s%s%s: %.120s", e->name,
+                (void)snprintf(ret->problem, sizeof(ret->problem), "%s%s%.64s: %.120s", e->name,
                                e->name[0] ? " at " : "", e->host_port,
                                t.is_too_long ? "the answer is larger than 64 MiB; ask for less" :
                                                detail[0] ? detail : curl_easy_strerror(code));

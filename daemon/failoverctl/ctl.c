@@ -23,7 +23,7 @@ static void add_endpoint(struct ctl *c, const char *name, const struct endpoint 
 }
 
 /* Monitoring systems know machines by name; libcurl looks it up, within the time-out. */
-static bool take_host_name(struct ctl *c, const char *text, bool has_tls)
+static bool take_host_name(struct ctl *c, const char *text)
 {
         struct ctl_endpoint *e = &c->endpoints[c->n_endpoints];
         struct contact host;
@@ -31,7 +31,6 @@ static bool take_host_name(struct ctl *c, const char *text, bool has_tls)
         if (c->n_endpoints == CTL_ENDPOINTS_MAX || contact_parse(text, API_PORT_DEFAULT, &host) < 0)
                 return false;
         (void)snprintf(e->host_port, sizeof(e->host_port), "%s:%u", host.host, host.endpoint.port);
-        e->has_tls = has_tls;
         c->n_endpoints++;
         return true;
 }
