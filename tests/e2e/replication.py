@@ -142,8 +142,8 @@ def escapes_are_told(lab):
         wait_until_told(lab.nodes[name], text, "why-not", SERVICE)
     for what in ("ROLE app", "DATABASE template1", "SYSTEM"):
         primary.sql("ALTER %s RESET synchronous_commit" % what)
-    programs = [lab.follow_program(lab.nodes[name].namespace, lab.bin + "/pg_receivewal", "-D", lab.memory, "-d",
-                                   "host=%s user=failoverd application_name=%s" % (primary.address, name)),
+    programs = [lab.follow_program(lab.nodes[name].namespace, lab.bin + "/pg_receivewal", "--synchronous", "-D",
+                                   lab.memory, "-h", primary.address, "-d", "user=failoverd application_name=" + name),
                 lab.follow_program(lab.client, "psql", "-h", VIP, "-U", "app", "postgres", "-c",
                                    "SET synchronous_commit TO off; SELECT pg_sleep(600)")]
     wait_until_told(primary, "acknowledges commits as " + name, "status")
