@@ -32,7 +32,11 @@ try()
                 echo "NOT BUILT    $name: see $tree.log"
                 return 1
         fi
-        "$tree/build/sim" --seeds "1-$seeds" --jobs "$jobs" --quiet >"$tree.log" 2>&1
+        case $name in
+        *-sync-*) set -- --sync ;;
+        *) set -- ;;
+        esac
+        "$tree/build/sim" "$@" --seeds "1-$seeds" --jobs "$jobs" --quiet >"$tree.log" 2>&1
         if ! grep -q '^seed [0-9]*: ' "$tree.log"; then
                 echo "NOT CAUGHT   $name, in $seeds seeds"
                 return 1

@@ -235,6 +235,7 @@ void sim_plan_draw_sync(struct sim_plan *p)
         p->sync.mode = chance(&r, 500) ? SYNC_SYNC : SYNC_STRICT;
         p->sync.number = chance(&r, 600) ? 1 : (unsigned)between(&r, 1, p->n_candidates - 1);
         p->sync.any = chance(&r, 500);
+        p->gtids = chance(&r, 400) ? GTID_NONE : p->gtids;
         p->sync.is_nameless = p->gtids != GTID_NONE;
         draw_faults(p, &r);
         p->fault_weight[FAULT_DATABASE_LAG] += 5;
@@ -244,5 +245,10 @@ void sim_plan_draw_sync(struct sim_plan *p)
         p->heal_all = true;
         p->change_every = 0;
         p->large_permille = 0;
-        p->request_every = USEC_PER_SEC;
+        p->request_every = 2 * USEC_PER_SEC;
+        if (chance(&r, 900)) {
+                p->renew = p->ttl / 5;
+                p->election_timeout = p->ttl / 6;
+                p->heartbeat = p->election_timeout / 3;
+        }
 }

@@ -4,7 +4,7 @@ SEEDS ?= 1-2000
 SECONDS ?= 60
 JOBS ?= $(shell nproc)
 
-.PHONY: sim sim-members sim-self-test mutants
+.PHONY: sim sim-members sim-sync sim-self-test mutants
 
 $(BUILD)/sim: $(BUILD)/$(ROOM_sim)/main.o $(call archives,$(NEEDS_sim))
 	@echo "  LD   $@"
@@ -18,6 +18,10 @@ sim: $(BUILD)/sim
 sim-members: $(BUILD)/sim
 	$(Q)$(CHECK_sim-members)
 
+# Synchronous replication in each seed. SEEDS=1-160000 are two hundred thousand simulated minutes.
+sim-sync: $(BUILD)/sim
+	$(Q)$< --sync --seeds $(SEEDS) --seconds $(SECONDS) --jobs $(JOBS)
+
 sim-self-test: $(BUILD)/sim
 	$(Q)$< --self-test --seeds 1-20 --seconds 20
 
@@ -25,8 +29,9 @@ sim-self-test: $(BUILD)/sim
 mutants:
 	$(Q)sh tests/mutants/run.sh $(abspath $(BUILD))/mutants $(MUTANT)
 
-CHECKS += sim sim-members sim-sanitized sim-replay
+CHECKS += sim sim-members sim-sync sim-sanitized sim-replay
 CHECK_sim = $(BUILD)/sim --seeds 1-2000 --seconds 60 --jobs $(JOBS) --quiet
 CHECK_sim-members = $(BUILD)/sim --seeds 100001-100100 --seconds 60 --changes 500 --jobs $(JOBS) --quiet
+CHECK_sim-sync = $(BUILD)/sim --sync --seeds 1-1000 --seconds 60 --jobs $(JOBS) --quiet
 CHECK_sim-sanitized = $(BUILD)/sanitized/sim --seeds 1-40 --seconds 30 --jobs $(JOBS) --quiet
 CHECK_sim-replay = $(BUILD)/sim --self-test --seeds 1-20 --seconds 20
