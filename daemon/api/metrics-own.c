@@ -38,6 +38,16 @@ static void put_gossip(const struct series *s)
                 series_put_for(s, "state", gossip_status_name(status), n[status]);
 }
 
+static void put_tls_refusals(const struct series *s)
+{
+        const char *reason;
+        json_t *n;
+
+        json_object_foreach(json_object_get(json_object_get(s->object, "tls"), "refused"), reason,
+                            n)
+                series_put_for(s, "reason", reason, json_number_value(n));
+}
+
 static void put_role(const struct series *s)
 {
         for (enum failover_state state = 0; state < FAILOVER_STATES; state++) {
@@ -74,6 +84,72 @@ static void put_lag_transactions(const struct series *s)
 {
         if (json_object_get(s->object, "lag_ms") && json_object_get(s->object, "gtid"))
                 series_put(s, series_read(s->object, "lag"));
+}
+
+static void put_sync_wanted(const struct series *s)
+{
+        series_put(s, 1 - series_read(s->service, "replication.mode=async"));
+}
+
+static void put_escapes(const struct series *s)
+{
+        const json_t *escapes = json_object_get(json_object_get(s->service, "replication"),
+                                                "escapes");
+
+        if (escapes)
+                series_put(s, (double)json_array_size(escapes));
+}
+
+static void put_loss_bytes(const struct series *s)
+{
+        if (series_read(s->service, "possible_loss.unit=bytes") == 1)
+                series_put(s, series_read(s->service, "possible_loss.amount"));
+}
+
+static void put_loss_transactions(const struct series *s)
+{
+        if (series_read(s->service, "possible_loss.unit=transactions") == 1)
+                series_put(s, series_read(s->service, "possible_loss.amount"));
+}
+
+static void put_loss_seconds(const struct series *s)
+{
+        series_put(s, series_read(s->service, "possible_loss.ms") / 1000);
+}
+
+static void put_checks(const struct series *s)
+{
+        static const char *const states[] = { "green", "red", "undecided", "unchecked" };
+        const json_t *check;
+        size_t i;
+
+        json_array_foreach(json_object_get(s->service, "checks_here"), i, check) {
+                const struct label name = { s->labels, "check",
+                                            json_string_value(json_object_get(check, "name")) };
+
+                for (size_t j = 0; name.value && j < sizeof(states) / sizeof(states[0]); j++)
+                        exposition_put(s->out, &(struct label){ &name, "state", states[j] },
+                                       has_word(check, "state", states[j]));
+        }
+}
+
+static void put_broken_checks(const struct series *s)
+{
+        const json_t *check;
+        size_t i;
+
+        json_array_foreach(json_object_get(s->service, "checks_here"), i, check) {
+                const char *name = json_string_value(json_object_get(check, "name"));
+
+                if (name)
+                        series_put_for(s, "check", name, has_word(check, "result", "UNKNOWN"));
+        }
+}
+
+static void put_elastic_match(const struct series *s)
+{
+        if (series_read(s->service, "held_here") == 1)
+                series_put(s, series_read(s->object, "elastic_ip.state=held"));
 }
 
 static void put_changes(const struct series *s)
@@ -122,6 +198,12 @@ const struct metric metrics_own[] = {
           "Free space on the disk of failoverd's data directory." },
         { "failoverd_disk_size_bytes", OF_DAEMON, "disk.size", NULL,
           "Size of the disk of failoverd's data directory." },
+        { "failoverd_tls_certificate_expiry_timestamp_seconds", OF_DAEMON, "tls.expires", NULL,
+          "When this member's certificate expires." },
+        { "failoverd_tls_handshakes_total", OF_DAEMON, "tls.handshakes", NULL,
+          "TLS handshakes." },
+        { "failoverd_tls_refused_total", OF_DAEMON, NULL, put_tls_refusals,
+          "Connections that were refused for the sake of TLS, by reason." },
         { "failoverd_raft_term", OF_DAEMON, "raft.term", NULL,
           "Raft's term; it grows with each election." },
         { "failoverd_raft_is_leader", OF_DAEMON, "raft.role=leader", NULL,
@@ -157,6 +239,22 @@ const struct metric metrics_own[] = {
           "1 if another node would take over if the master's machine died now." },
         { "failoverd_candidates_ready", OF_SERVICE, "can_failover.candidates", NULL,
           "Standbys that are fit to take over." },
+        { "failoverd_sync_wanted", OF_SERVICE, NULL, put_sync_wanted,
+          "1 if replication is sync or strict." },
+        { "failoverd_sync_guarantee", OF_SERVICE, "replication.protected", NULL,
+          "1 while every acknowledged commit is on a standby, too, escapes apart." },
+        { "failoverd_sync_copies", OF_SERVICE, "replication.copies", NULL,
+          "Standbys that have each acknowledged commit." },
+        { "failoverd_sync_blocked", OF_SERVICE, "replication.waits", NULL,
+          "1 while commits wait because there are too few standbys." },
+        { "failoverd_sync_escapes", OF_SERVICE, NULL, put_escapes,
+          "Nodes with a setting that lets commits escape the guarantee." },
+        { "failoverd_loss_bound_bytes", OF_SERVICE, NULL, put_loss_bytes,
+          "What a failover to the best standby could lose, by the last reports." },
+        { "failoverd_loss_bound_transactions", OF_SERVICE, NULL, put_loss_transactions,
+          "The possible loss of a database with GTIDs." },
+        { "failoverd_loss_bound_seconds", OF_SERVICE, NULL, put_loss_seconds,
+          "The possible loss, as the time in which it was written." },
         { "failoverd_split_brain_suspected", OF_SERVICE, NULL, put_split,
           "1 while a database accepts writes without the lease." },
         { "failoverd_split_brains_total", OF_SERVICE, "two_masters.count", NULL,
@@ -180,6 +278,14 @@ const struct metric metrics_own[] = {
           "0 while this node cannot verify that it has released the service, otherwise 1." },
         { "failoverd_vip_present", OF_SELF, NULL, put_vip,
           "1 if the service's addresses are in place on this node." },
+        { "failoverd_eip_owner_match", OF_SELF, NULL, put_elastic_match,
+          "On the master: 1 if the cloud confirms that the elastic addresses are there." },
+        { "failoverd_eip_unknown", OF_SELF, "elastic_ip.state=unknown", NULL,
+          "1 if this node cannot learn from the cloud where the elastic addresses are." },
+        { "failoverd_check_state", OF_SELF, NULL, put_checks,
+          "1 for the state of each check on this node: green, red, undecided, unchecked." },
+        { "failoverd_check_broken", OF_SELF, NULL, put_broken_checks,
+          "1 if the check's last result was UNKNOWN, which does not vote." },
         { "failoverd_database_healthy", OF_SELF, "healthy", NULL,
           "1 if this node's database runs and is healthy." },
         { "failoverd_database_writable", OF_SELF, "writable", NULL,

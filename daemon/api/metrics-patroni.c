@@ -37,6 +37,11 @@ static void put_replica(const struct series *s)
         series_put(s, is_replica(s));
 }
 
+static void put_synchronous(const struct series *s)
+{
+        series_put(s, is_replica(s) && series_read(s->object, "synchronous") == 1);
+}
+
 static void put_location(const struct series *s)
 {
         series_put(s, is_primary(s) ? from_agent(s, "lsn") : 0);
@@ -122,6 +127,8 @@ const struct metric metrics_patroni[] = {
           "The older name of patroni_primary." },
         { "patroni_replica", OF_POSTGRES, NULL, put_replica,
           "1 if PostgreSQL runs as a standby." },
+        { "patroni_sync_standby", OF_POSTGRES, NULL, put_synchronous,
+          "1 if this node is a synchronous standby." },
         { "patroni_xlog_location", OF_POSTGRES, NULL, put_location,
           "The primary's position in the WAL; 0 elsewhere." },
         { "patroni_xlog_received_location", OF_POSTGRES, NULL, put_received,

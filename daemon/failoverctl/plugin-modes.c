@@ -47,9 +47,18 @@ static void judge_cluster(struct plugin *p)
                                     ctl_string(member, "name"));
 }
 
-static bool has_address_problem(const json_t *node)
+/* Why @node has not, or could not have, the addresses; or NULL. */
+static const char *address_problem(const json_t *service, const json_t *node)
 {
-        return strncmp(ctl_string(node, "reason"), "address ", strlen("address ")) == 0;
+        const json_t *elastic = json_object_get(node, "elastic_ip");
+        bool is_elsewhere = is_master(service, node) && is(elastic, "state", "not held");
+
+        if (strncmp(ctl_string(node, "reason"), "address ", strlen("address ")) == 0)
+                return ctl_string(node, "reason");
+        if (!is_elsewhere && !is(elastic, "state", "unknown") && !ctl_bool(elastic, "stuck"))
+                return NULL;
+        return ctl_has(elastic, "reason") ? ctl_string(elastic, "reason")
+                                          : "the cloud does not confirm the elastic addresses";
 }
 
 /* What keeps @node from doing its part, or NULL. */
@@ -59,7 +68,9 @@ static const char *fault_of(const json_t *service, const json_t *node)
                 return "does not report";
         if (is(node, "state", "fenced"))
                 return "is fenced";
-        if (has_address_problem(node))
+        if (is(json_object_get(node, "checks"), "state", "red"))
+                return "has a red check";
+        if (address_problem(service, node))
                 return "has trouble with an address";
         if (is_master(service, node) && !is(node, "state", "master"))
                 return "holds the lease, but does not serve";
@@ -70,6 +81,20 @@ static const char *fault_of(const json_t *service, const json_t *node)
         if (is_master(service, node))
                 return ctl_bool(node, "writable") ? NULL : "accepts no writes";
         return ctl_bool(node, "streaming") ? NULL : "does not stream from the master";
+}
+
+static void judge_replication(struct plugin *p, const json_t *replication)
+{
+        const json_t *escape;
+        size_t i;
+
+        if (ctl_bool(replication, "waits"))
+                plugin_find(p, PLUGIN_CRITICAL, "commits wait for a standby");
+        else if (ctl_number(replication, "wanted") > 0 && !ctl_bool(replication, "protected"))
+                plugin_find(p, PLUGIN_WARNING, "commits are acknowledged without a standby");
+        json_array_foreach(json_object_get(replication, "escapes"), i, escape)
+                plugin_find(p, PLUGIN_WARNING, "on %s, %s", ctl_string(escape, "node"),
+                            ctl_string(escape, "text"));
 }
 
 static void judge_service(struct plugin *p, const json_t *service)
@@ -86,6 +111,7 @@ static void judge_service(struct plugin *p, const json_t *service)
                 plugin_find(p, PLUGIN_CRITICAL, "no master");
         if (ctl_bool(service, "paused"))
                 plugin_find(p, PLUGIN_WARNING, "paused");
+        judge_replication(p, json_object_get(service, "replication"));
         json_array_foreach(json_object_get(service, "nodes"), i, node) {
                 const char *fault = fault_of(service, node);
 
@@ -138,38 +164,49 @@ static void judge_lag(struct plugin *p, const json_t *service)
                         judge_standby_lag(p, node);
 }
 
+static void judge_addresses_of_nodes(struct plugin *p, const json_t *service)
+{
+        const json_t *nodes = json_object_get(service, "nodes"), *node;
+        enum plugin_state state;
+        unsigned n_troubled = 0;
+        size_t i;
+
+        json_array_foreach(nodes, i, node)
+                n_troubled += address_problem(service, node) != NULL;
+        state = plugin_measure(p, "troubled", n_troubled);
+        json_array_foreach(nodes, i, node) {
+                const char *name = ctl_string(node, "node"),
+                           *problem = address_problem(service, node);
+
+                if (problem)
+                        plugin_find(p, is_master(service, node) ? PLUGIN_CRITICAL : state,
+                                    "on %s, %s", name, problem);
+                else if (!is_master(service, node))
+                        continue;
+                else if (ctl_bool(node, "reporting") && is(node, "state", "master"))
+                        plugin_find(p, n_troubled > 0 ? PLUGIN_OK : state, "%s has the addresses",
+                                    name);
+                else
+                        blame(p, PLUGIN_CRITICAL, node, "does not confirm the addresses");
+        }
+}
+
 static void judge_address(struct plugin *p, const json_t *service)
 {
         const char *here = ctl_string(p->status, "node");
-        unsigned n_troubled = 0;
-        const json_t *node;
-        size_t i;
+        bool has_vips = json_array_size(json_object_get(service, "vips")) > 0;
+        bool holds = is(service, "holder", here);
 
-        if (json_array_size(json_object_get(service, "vips")) == 0) {
+        if (!has_vips && !ctl_has(service, "elastic_ips")) {
                 plugin_find(p, PLUGIN_OK, "no floating address");
                 return;
         }
         if (!ctl_has(service, "holder"))
                 plugin_find(p, PLUGIN_CRITICAL, "no master has the addresses");
-        if (ctl_bool(service, "addresses_here") != is(service, "holder", here))
-                plugin_find(p, PLUGIN_CRITICAL, "%s %s", here,
-                            is(service, "holder", here) ? "holds the lease without the addresses"
-                                                        : "has the addresses without the lease");
-        json_array_foreach(json_object_get(service, "nodes"), i, node)
-                n_troubled += has_address_problem(node);
-
-        enum plugin_state state = plugin_measure(p, "troubled", n_troubled);
-
-        json_array_foreach(json_object_get(service, "nodes"), i, node) {
-                if (has_address_problem(node))
-                        blame(p, is_master(service, node) ? PLUGIN_CRITICAL : state, node,
-                              "has trouble");
-                else if (is_master(service, node) && ctl_bool(node, "reporting") &&
-                         is(node, "state", "master"))
-                        plugin_find(p, PLUGIN_OK, "%s has the addresses", ctl_string(node, "node"));
-                else if (is_master(service, node))
-                        blame(p, PLUGIN_CRITICAL, node, "does not confirm the addresses");
-        }
+        if (has_vips && ctl_bool(service, "addresses_here") != holds)
+                plugin_find(p, PLUGIN_CRITICAL, "%s has the %s", here,
+                            holds ? "lease without the addresses" : "addresses without the lease");
+        judge_addresses_of_nodes(p, service);
 }
 
 /* A second master is usually closed within a second, long before the next check. */

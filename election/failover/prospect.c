@@ -34,6 +34,17 @@ static unsigned rank_standbys(const struct failover_config *c, const struct fail
         return n;
 }
 
+static bool is_ready(const struct failover_config *c, const struct failover_view *v,
+                     const struct failover_verdict *standby)
+{
+        const struct failover_report *r = &v->reports[standby->node];
+
+        /* It is no primary now, but its own cluster would make it one. */
+        if (c->observes && r->role == FAILOVER_ROLE_STANDBY)
+                return r->healthy && !r->drained && rank_is_fresh(c, v, standby->node);
+        return standby->eligible && !rank_is_unhealthy(c, v, standby->node);
+}
+
 static unsigned count_survivors(const struct failover_voters *voters, node_id master)
 {
         unsigned n = 0;
@@ -65,15 +76,16 @@ void failover_foresee(const struct failover_config *c, const struct failover_vie
 {
         struct failover_verdict standbys[MEMBERS_MAX];
         unsigned n = rank_standbys(c, view, standbys);
+        node_id best = NODE_NOBODY;
 
         *ret = (struct failover_prospect){ .successor = NODE_NOBODY };
         for (unsigned i = 0; i < n; i++)
-                ret->n_ready += standbys[i].eligible &&
-                                !rank_is_unhealthy(c, view, standbys[i].node);
+                if (is_ready(c, view, &standbys[i]) && ret->n_ready++ == 0)
+                        best = standbys[i].node;
         if (find_obstacle(c, view, voters, ret))
                 return;
         if (ret->n_ready > 0) {
-                ret->successor = standbys[0].node;
+                ret->successor = best;
                 explain(ret, "%s would take over", failover_member(c, ret->successor));
                 return;
         }

@@ -55,6 +55,36 @@ groups:
         annotations:
           summary: "No node would take over {{ $labels.service }}; failoverctl can-failover says why"
 
+      - alert: FailoverdCommitsBlocked
+        expr: >-
+          max by (cluster, service) (failoverd_sync_blocked and on (instance, cluster) failoverd_raft_has_leader == 1) == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "Commits of {{ $labels.service }} wait for a standby"
+
+      - alert: FailoverdUnprotected
+        expr: min by (cluster, service) (failoverd_sync_guarantee and failoverd_sync_wanted == 1) == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Commits of {{ $labels.service }} are acknowledged without a standby"
+
+      - alert: FailoverdCommitsEscape
+        expr: max by (cluster, service) (failoverd_sync_escapes) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A setting lets commits of {{ $labels.service }} escape synchronous replication"
+
+      - alert: FailoverdLossPossible
+        expr: >-
+          min by (cluster, service) (failoverd_loss_bound_seconds and on (instance, cluster) failoverd_raft_has_leader == 1) > 30
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "A failover of {{ $labels.service }} could lose more than 30 s of commits"
+
       - alert: FailoverdPaused
         expr: max by (cluster, service) (failoverd_paused) == 1
         for: 1h
@@ -74,6 +104,34 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} is the master of {{ $labels.service }} without its addresses"
+
+      - alert: FailoverdElasticAddressElsewhere
+        expr: failoverd_eip_owner_match == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The cloud does not confirm the addresses of {{ $labels.service }} at its master"
+
+      - alert: FailoverdCloudUnreachable
+        expr: failoverd_eip_unknown == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot ask the cloud about {{ $labels.service }}"
+
+      - alert: FailoverdCheckRed
+        expr: failoverd_check_state{state="red"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Check {{ $labels.check }} of {{ $labels.service }} is red on {{ $labels.instance }}"
+
+      - alert: FailoverdCheckBroken
+        expr: failoverd_check_broken == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Check {{ $labels.check }} of {{ $labels.service }} gives no result on {{ $labels.instance }}"
 
       - alert: FailoverdDatabaseUnhealthy
         expr: failoverd_database_healthy == 0
@@ -124,3 +182,17 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "failoverd on {{ $labels.instance }} stood still for more than half a second"
+
+      - alert: FailoverdCertificateExpires
+        expr: failoverd_tls_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} expires within 30 days"
+
+      - alert: FailoverdConnectionsRefused
+        expr: increase(failoverd_tls_refused_total[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps refusing connections: {{ $labels.reason }}"

@@ -114,6 +114,21 @@ def paused(lab):
     lab.witness.ctl("resume", SERVICE)
 
 
+@contextlib.contextmanager
+def configured(lab, line):
+    """With one more line in the service."""
+    def reload(extra):
+        lab.extra = extra
+        for node in lab.nodes.values():
+            Path(node.conf).write_text(lab.configuration(node))
+            node.ctl("reload")
+
+    before = lab.extra
+    reload(before + line + "\n")
+    yield
+    reload(before)
+
+
 def all_is_green_at_first(lab):
     for mode in MODES:
         lab.turns(lab.db2, mode, "OK")
@@ -144,7 +159,8 @@ def metrics_are_well_formed_and_true(lab):
                                         "pg_postmaster_start_time()), pg_current_wal_flush_lsn() - '0/0'").split("|")
     lab.prometheus.shows('patroni_primary{scope="orders", name="db1"} == 1 and patroni_replica == 0 and '
                          "patroni_postgres_server_version == %s and abs(patroni_postmaster_start_time - %s) < 30 and "
-                         "patroni_xlog_location >= %s and time() - patroni_dcs_last_seen < 30" % (version, started, lsn))
+                         "patroni_xlog_location >= %s and time() - patroni_dcs_last_seen < 30"
+                         % (version, started, lsn))
 
 
 def a_witness_that_stands_still_forbids_a_failover(lab):
@@ -175,8 +191,23 @@ def a_standby_that_receives_nothing_lags(lab):
         primary.sql("INSERT INTO ledger SELECT generate_series(1, 1000)")
         lab.turns(lab.witness, "lag", "CRITICAL", standby.name)
         lab.prometheus.shows("failoverd_replication_lag_bytes > 50000 and failoverd_replication_lag_seconds > 2")
+        lab.prometheus.shows("failoverd_loss_bound_bytes > 50000 and failoverd_loss_bound_seconds > 0")
     lab.turns(lab.witness, "lag", "OK")
     wait_for_event(primary, "failover-possible")
+
+
+def synchronous_replication_is_undermined(lab):
+    primary, standby = lab.wait_whole()
+    with configured(lab, "replication = strict"):
+        primary.sql("ALTER ROLE app SET synchronous_commit = off")
+        lab.prometheus.shows("failoverd_sync_guarantee == 1 and failoverd_sync_wanted == 1")
+        lab.turns(lab.witness, "service", "WARNING", "synchronous_commit")
+        lab.prometheus.alerts("CommitsEscape")
+        with paused(lab):
+            kill_pids([standby.postmaster()], signal.SIGINT)
+            lab.turns(lab.witness, "service", "CRITICAL", "commits wait")
+            lab.prometheus.alerts("CommitsBlocked")
+    lab.turns(lab.witness, "service", "OK")
 
 
 def a_link_without_carrier_loses_the_address(lab):
@@ -263,10 +294,12 @@ def the_master_dies_and_then_the_majority(lab):
 TESTS = (all_is_green_at_first, wrong_usage_is_unknown, metrics_are_well_formed_and_true, a_stall_is_measured,
          a_witness_that_stands_still_forbids_a_failover, a_standby_that_receives_nothing_lags, disks_fill,
          a_link_without_carrier_loses_the_address, a_clock_is_a_minute_ahead, a_standby_is_promoted_by_hand,
+         synchronous_replication_is_undermined,
          a_switchover_is_no_failover, every_panel_of_the_board_has_data, the_master_dies_and_then_the_majority)
 
 if __name__ == "__main__":
-    if subprocess.run([ROOT / "tests/lib/deps.sh", "--demo", "curl", "prometheus", "nagios4-core", "libfaketime"]).returncode:
+    packages = ("curl", "prometheus", "nagios4-core", "libfaketime")
+    if subprocess.run([ROOT / "tests/lib/deps.sh", "--demo", *packages]).returncode:
         print("SKIPPED monitoring: Prometheus and Nagios cannot be installed")
         sys.exit(0)
     sys.exit(main_of_cluster(__doc__, TESTS, WatchedLab))

@@ -48,7 +48,8 @@ class Nagios:
         objects = [define("command", command_name="nothing", command_line="/bin/true"),
                    define("contact", contact_name="nobody", host_notification_commands="nothing",
                           service_notification_commands="nothing")]
-        objects += [define("host", host_name=n.name, address=n.address, max_check_attempts=1) for n in lab.nodes.values()]
+        objects += [define("host", host_name=n.name, address=n.address, max_check_attempts=1)
+                    for n in lab.nodes.values()]
         objects += [define("service", host_name="*", service_description=mode, max_check_attempts=1,
                            check_command="check_failoverd!%s!%s" % (mode, options)) for mode, options in modes.items()]
         (self.dir / "objects.cfg").write_text("".join(objects))

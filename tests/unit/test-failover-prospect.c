@@ -67,11 +67,25 @@ static void each_obstacle_is_named(void **state)
         assert_prospect(&w, NODE_NOBODY, "the service has no master");
 }
 
+static void a_reader_of_a_cluster_that_elects_by_itself_counts(void **state)
+{
+        struct world w = whole;
+
+        (void)state;
+        w.config.observes = true;
+        w.view.reports[2].database = FAILOVER_DATABASE_RUNNING;
+        assert_prospect(&w, NODE_NOBODY, "no standby is ready; b: its database is out of service");
+        w.view.reports[2].role = FAILOVER_ROLE_STANDBY;
+        w.view.reports[2].healthy = true;
+        assert_prospect(&w, 2, "b would take over");
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(the_master_is_not_its_own_successor),
                 cmocka_unit_test(each_obstacle_is_named),
+                cmocka_unit_test(a_reader_of_a_cluster_that_elects_by_itself_counts),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -106,6 +106,17 @@ static void lag_counts_transactions_where_they_have_names(void **state)
                 "FAILOVERD OK: s: b is 1.5 s and 7 transactions behind | s_b=1.5s;; s_b_transactions=7\n");
 }
 
+static void an_elastic_address_that_is_not_with_the_master_is_critical(void **state)
+{
+        (void)state;
+        assert_report(
+                "address",
+                json_pack("{s:s, s:[s], s:s, s:{s:b}, s:[{s:s, s:{s:s}}]}", "name", "s",
+                          "elastic_ips", "192.0.2.1", "holder", "a", "can_failover", "possible", 1,
+                          "nodes", "node", "a", "elastic_ip", "state", "not held"),
+                "FAILOVERD CRITICAL: s: on a, the cloud does not confirm the elastic addresses | s_troubled=1;;\n");
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -114,6 +125,7 @@ int main(void)
                 cmocka_unit_test(any_range_is_printed_as_it_was_meant),
                 cmocka_unit_test(a_fenced_node_is_critical_and_its_words_stay_in_their_line),
                 cmocka_unit_test(lag_counts_transactions_where_they_have_names),
+                cmocka_unit_test(an_elastic_address_that_is_not_with_the_master_is_critical),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
