@@ -254,7 +254,7 @@ class Node:
     def sql(self, statement, check=True):
         """Asks this node's own database over its socket."""
         return run(*self.inside("setpriv", "--reuid", "postgres", "--regid", "postgres", "--clear-groups",
-                                "psql", "-XAtq", "-h", self.socket_dir, "-p", str(PORT),
+                                self.lab.bin + "/psql", "-XAtq", "-h", self.socket_dir, "-p", str(PORT),
                                 "-d", "postgres", "-c", statement),
                    check=check, cwd="/").strip()  # that user may not enter the folder of the build
 
@@ -388,10 +388,10 @@ service "%s" {
         """A primary from nothing on db1, a copy of it on db2, and a table to write to."""
         self.db1.ctl("bootstrap", SERVICE, "--initdb")
         wait_for("a writable primary on db1", self.db1.is_primary, 60)
+        self.db2.ctl("clone", SERVICE)  # first: commits may wait for it
         self.db1.sql("CREATE TABLE IF NOT EXISTS ledger "
                      "(n bigint PRIMARY KEY, at timestamptz DEFAULT clock_timestamp())")
         self.db1.sql("CREATE ROLE app LOGIN SUPERUSER", check=False)
-        self.db2.ctl("clone", SERVICE)
         self.allow_clients()
         wait_for("db2 to stream", self.db2.streams, 60)
 

@@ -15,9 +15,9 @@ import traceback
 from expect import check, equal, kill_pids, now, run, wait_for
 from lab import SERVICE
 from marialab import PORT
-from matrixlab import Clients, Machines, MySqlMachines
+from matrixlab import Clients, MariaDbMachines, MySqlMachines
 
-LABS = {"mariadb": Machines, "mysql": MySqlMachines}
+LABS = {"mariadb": MariaDbMachines, "mysql": MySqlMachines}
 LIMIT = 240  # seconds for anything, on a busy machine
 POLL = 0.5
 REPORT_AGE = 3  # seconds: no older is the position that a master tells, see election/failover/errant.c

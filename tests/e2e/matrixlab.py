@@ -9,7 +9,7 @@ import signal
 import marialab
 import mysqllab
 from expect import check, kill_pids, now, run, wait_for
-from lab import VIP, Writer
+from lab import VIP, Lab, Writer
 from loopdisk import LoopDisk
 from power import EXT4_IOC_SHUTDOWN, WITHOUT_LOG
 
@@ -33,7 +33,7 @@ class PowerDisk(LoopDisk):
         run("mount", "-o", "loop", self.image, self.path)
 
 
-class Machines(marialab.Lab):
+class Machines(Lab):
     """Each database has a disk, and its failoverd another one."""
 
     def __init__(self, build, replication):
@@ -67,6 +67,10 @@ class Machines(marialab.Lab):
             while disks:
                 disks.pop().close()
         super().close()
+
+
+class MariaDbMachines(Machines, marialab.Lab):
+    pass
 
 
 class MySqlMachines(Machines, mysqllab.Lab):

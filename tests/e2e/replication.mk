@@ -6,3 +6,11 @@ CHECK_e2e-replication = python3 tests/e2e/replication.py --build $(BUILD)
 .PHONY: e2e-replication
 e2e-replication: all $(E2E_TOOLS)
 	$(Q)$(CHECK_e2e-replication) $(TESTS)
+
+# A hundred random faults: a quarter of an hour. COMMITS="--database mariadb --replication sync" chooses others.
+.PHONY: commits bench-replication
+commits: all $(E2E_TOOLS)
+	$(Q)python3 tests/e2e/commits.py --build $(BUILD) $(COMMITS)
+
+bench-replication: all $(E2E_TOOLS)
+	$(Q)python3 tests/e2e/bench-replication.py --build $(BUILD)

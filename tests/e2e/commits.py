@@ -1,0 +1,145 @@
+#!/usr/bin/env python3
+"""Random faults, one or two at once, on two databases and a witness under a client of unique values. Root.
+
+After each the cluster is whole again without help. With sync and strict no acknowledged value is missing; with async
+the history tells of all that are."""
+
+import argparse
+import contextlib
+import random
+import signal
+import sys
+
+import marialab
+from adverse import firewall
+from expect import check, equal, kill_pids, now, wait_for
+from lab import VIP, Writer
+from matrixlab import Machines, MariaDbMachines, MySqlMachines
+from synclab import events, service
+
+LABS = {"postgres": Machines, "mariadb": MariaDbMachines, "mysql": MySqlMachines}
+LIMIT = 240  # seconds for anything, on a busy machine
+POLL = 0.5
+
+
+def killed(lab, node):
+    kill_pids(node.database_pids())
+    yield
+
+
+def power_failure(lab, node):
+    lab.cut_power(node)
+    yield
+    node.boot()
+
+
+def isolated(lab, node):
+    node.isolate()
+    yield
+    node.heal()
+
+
+def dropping(lab, node, rule):
+    """Clients still reach it."""
+    firewall(node, *[rule % other.address for other in lab.nodes.values() if other is not node])
+    yield
+    firewall(node)
+
+
+def deaf(lab, node):
+    return dropping(lab, node, "input ip saddr %s drop")
+
+
+def mute(lab, node):
+    return dropping(lab, node, "output ip daddr %s drop")
+
+
+def frozen(lab, node):
+    pids = node.database_pids()
+    kill_pids(pids, signal.SIGSTOP)
+    yield
+    kill_pids(pids, signal.SIGCONT)
+
+
+def disk_full(lab, node):
+    lab.data_disk(node).fill()
+    yield
+    lab.data_disk(node).empty()
+
+
+FAULTS = [killed, power_failure, isolated, deaf, mute, frozen, disk_full]
+
+
+def wait_whole(lab):
+    def is_well():
+        s = service(lab.witness)
+        return (all(n.get("healthy") and n["reporting"] for n in s["nodes"]) and s["can_failover"]["possible"] and
+                (lab.replication == "async" or s["replication"]["protected"]))
+    wait_for("a master that could fail", is_well, LIMIT, POLL)
+    return lab.wait_whole(LIMIT)
+
+
+def strike(lab, dice, primary, standby):
+    """Faults last until another mastership has begun, or for a random time. Returns their names."""
+    victims = dice.choice([[primary]] * 3 + [[standby], [primary, standby], [standby, primary]])
+    faults = [(dice.choice(FAULTS), node, dice.uniform(0, 1) if node is not victims[-1] else dice.uniform(2, 8))
+              for node in victims]
+    epoch = service(lab.witness)["epoch"]
+    with contextlib.ExitStack() as stack:
+        for fault, node, length in faults:
+            stack.enter_context(contextlib.contextmanager(fault)(lab, node))
+            end = now() + length
+            wait_for("the end of the fault", lambda: now() > end or service(lab.witness)["epoch"] != epoch, LIMIT, POLL)
+    return ", ".join("%s %s" % ("master" if node is primary else "standby", fault.__name__) for fault, node, _ in faults)
+
+
+def judge(lab, writer):
+    """Returns how many acknowledged values are missing so far."""
+    acks = writer.acks()
+    missing = lab.missing(acks)
+    if lab.replication != "async":
+        equal(missing, [], "acknowledged values that are missing")
+    elif missing:
+        def told():
+            return sum(event["details"]["transactions"] for event in events(lab.witness, "lost"))
+        wait_for("the history to tell of %d lost values" % len(missing), lambda: told() >= len(missing), 30, POLL)
+        unanswered = sum(b - a - 1 for (a, _), (b, _) in zip(acks, acks[1:]))
+        check(told() <= len(missing) + unanswered, "%d are lost, and %d told" % (len(missing), told()))
+    if lab.replication == "strict":
+        equal(len(events(lab.witness, "unprotected")[1:]), 0, "spans without the promise, after the first copy")
+    return len(missing)
+
+
+def play(lab, options):
+    lab.start()
+    lab.make_pair()
+    program, *where = (["writer", "host=%s user=app dbname=postgres connect_timeout=1" % VIP]
+                       if options.database == "postgres" else ["writer-mysql", VIP, str(marialab.PORT)])
+    writer = lab._follow(Writer, lab.client, program, "-i", "30", "-t", "2000", *where)
+    pair = wait_whole(lab)
+    for seed in range(options.seed, options.seed + options.faults):
+        began = now()
+        what = strike(lab, random.Random(seed), *pair)
+        wait_whole(lab)
+        healed = now()
+        wait_for("writes", lambda: writer.last_ack() > healed, LIMIT, 0.1)
+        pair = wait_whole(lab)
+        print("ok      %3d %-45s %5.1f s, %d acknowledged, %d missing" %
+              (seed, what, now() - began, len(writer.acks()), judge(lab, writer)), flush=True)
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--build", default="build")
+    parser.add_argument("--database", default="postgres", choices=LABS)
+    parser.add_argument("--replication", default="strict", choices=["async", "sync", "strict"])
+    parser.add_argument("--faults", type=int, default=100)
+    parser.add_argument("--seed", type=int, default=1, help="of the first fault")
+    options = parser.parse_args()
+    with LABS[options.database](options.build, options.replication) as lab:
+        play(lab, options)
+    print("%d passed, 0 failed" % options.faults)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,185 @@
+/* Synchronous replication: who is admitted by a record, and the moments in which a master changes it. */
+#include <string.h>
+
+#include "tests/lib/failover-rig.h"
+
+enum { ONE = 1 << 1, TWO = 1 << 2, THREE = 1 << 3, FREED = 9 };
+
+static const struct failover_config config = { .self = 1,
+                                               .members = { 1, 2, 3 },
+                                               .n_members = 3,
+                                               .names = { NULL, "db1", "db2", "db3" },
+                                               .has_database = true,
+                                               .automatic = true,
+                                               .sync = { .mode = SYNC_SYNC, .number = 1 },
+                                               .ttl = 3 * USEC_PER_SEC,
+                                               .report_interval = USEC_PER_SEC };
+
+/* db3 was the master, and waited for any one of the others. */
+static struct failover_view after_the_master(void)
+{
+        struct failover_view v = { .now = { USEC_PER_SEC },
+                                   .lease = FAILOVER_LEASE_FREE,
+                                   .holder = 3,
+                                   .epoch = 5,
+                                   .freed = FREED,
+                                   .has_recorded = true,
+                                   .recorded = primary(5, 9000).position,
+                                   .sync = { .order = { .id = 1, .standbys = ONE | TWO, .number = 1 },
+                                             .epoch = 5,
+                                             .master = 3,
+                                             .members = ONE | TWO | THREE,
+                                             .copies = 1,
+                                             .floor = 100 } };
+
+        v.reports[1] = standby(NODE_NOBODY, 500);
+        v.reports[1].frozen = true;
+        v.reports[1].round = FREED;
+        v.reports[2] = v.reports[1];
+        return v;
+}
+
+static struct failover_verdict best(const struct failover_view *v)
+{
+        struct failover_verdict verdicts[MEMBERS_MAX];
+
+        assert_int_equal(failover_rank(&config, v, verdicts), 3);
+        return verdicts[0];
+}
+
+/* Looks, and lets the store take what is written. Returns whether there was something. */
+static bool writes(struct world *w)
+{
+        look(w);
+        for (size_t i = 0; i < w->effects.n; i++) {
+                if (w->effects.list[i].type != FAILOVER_RECORD)
+                        continue;
+                assert_int_equal(w->effects.list[i].record.order.id, w->view.sync.order.id);
+                w->view.sync = w->effects.list[i].record;
+                w->view.sync.order.id++;
+                return true;
+        }
+        return false;
+}
+
+static void answer(struct world *w)
+{
+        w->view.sync_answer = (struct sync_answer){ .id = w->view.sync.order.id, .number = 1, .lsn = 600 };
+}
+
+static void win_the_lease(struct world *w, bool is_in_turn)
+{
+        *w = (struct world){ .view = after_the_master() };
+        w->f = failover_new(&config, w->view.now);
+        look(w);
+        assert_int_equal(failover_state(w->f), FAILOVER_CAMPAIGNING);
+        w->view.lease = FAILOVER_LEASE_OURS;
+        w->view.holder = 1;
+        w->view.epoch = 10;
+        w->view.demote_at = w->view.valid_until = INSTANT_FOREVER;
+        w->view.is_in_turn = is_in_turn;
+}
+
+static void what_was_never_acknowledged_is_no_loss(void **state)
+{
+        struct failover_view v = after_the_master();
+
+        (void)state;
+        assert_true(best(&v).eligible);
+        v.sync = (struct sync_record){ 0 };
+        assert_false(best(&v).eligible);
+}
+
+static void only_a_final_position_vouches(void **state)
+{
+        struct failover_view v = after_the_master();
+        struct failover_verdict verdict;
+
+        (void)state;
+        v.reports[1].round = FREED - 1;
+        v.reports[2].frozen = false;
+        verdict = best(&v);
+        assert_false(verdict.eligible);
+        assert_string_equal(verdict.reason, "acknowledged commits may be only on db2 and db3");
+}
+
+static void data_from_a_backup_need_an_operator(void **state)
+{
+        struct failover_view v = after_the_master();
+
+        (void)state;
+        v.sync.floor = 501;
+        assert_false(best(&v).eligible);
+        v.order = (struct failover_order){ .type = FAILOVER_ORDER_FAILOVER, .epoch = 5, .target = 2 };
+        assert_true(best(&v).eligible);
+        assert_int_equal(best(&v).node, 2);
+}
+
+static void the_site_of_the_master_wins_among_equals(void **state)
+{
+        struct failover_view v = after_the_master();
+
+        (void)state;
+        memcpy(v.reports[2].site, "east", sizeof("east"));
+        memcpy(v.reports[3].site, "east", sizeof("east"));
+        assert_int_equal(best(&v).node, 2);
+        v.reports[1].priority++;
+        assert_int_equal(best(&v).node, 1);
+}
+
+static void a_lease_out_of_turn_is_given_back(void **state)
+{
+        struct world w;
+
+        (void)state;
+        win_the_lease(&w, false);
+        assert_false(writes(&w));
+        assert_int_equal(failover_state(w.f), FAILOVER_DEMOTING);
+        failover_free(w.f);
+}
+
+static void the_store_comes_first_and_only_a_live_database_goes_on_alone(void **state)
+{
+        struct world w;
+
+        (void)state;
+        win_the_lease(&w, true);
+        assert_true(writes(&w));
+        assert_null(find_step(&w, FAILOVER_STEP_PROMOTE));
+        assert_true(sync_is_blocked(&w.view.sync));
+        look(&w);
+        w.view.reports[1] = primary(10, 600);
+        end_step(&w, FAILOVER_STEP_PROMOTE, true, 600);
+        w.view.reports[2] = standby(1, 500);
+        w.view.reports[2].epoch = 10;
+        assert_false(writes(&w));
+        answer(&w);
+        assert_true(writes(&w));
+        assert_int_equal(w.view.sync.members, ONE | TWO);
+        assert_int_equal(w.view.sync.floor, 600);
+
+        answer(&w);
+        w.view.now = instant_after(w.view.now, config.ttl);
+        assert_true(writes(&w));
+        assert_false(writes(&w));
+        assert_int_equal(w.view.sync.copies, 1);
+        answer(&w);
+        assert_true(writes(&w));
+        assert_int_equal(w.view.sync.members, ONE);
+        assert_int_equal(w.view.sync.order.number, 0);
+        failover_free(w.f);
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test(what_was_never_acknowledged_is_no_loss),
+                cmocka_unit_test(only_a_final_position_vouches),
+                cmocka_unit_test(data_from_a_backup_need_an_operator),
+                cmocka_unit_test(the_site_of_the_master_wins_among_equals),
+                cmocka_unit_test(a_lease_out_of_turn_is_given_back),
+                cmocka_unit_test(the_store_comes_first_and_only_a_live_database_goes_on_alone),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}
