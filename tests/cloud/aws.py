@@ -1,5 +1,5 @@
-"""AWS as moto's server has it, with signatures and IAM policies checked. IMDSv2 is a stand-in, and fill_gaps() adds what
-EC2 documents and moto lacks."""
+"""AWS as moto's server has it, with signatures and IAM policies checked. IMDSv2 is a stand-in, and fill_gaps() adds
+what EC2 documents and moto lacks."""
 
 import calendar
 import functools

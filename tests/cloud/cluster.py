@@ -34,7 +34,7 @@ class Node(Store):
         return set(map(int, run("pgrep", "-x", "failoverd-cloud", check=False).split())) & set(self.pids())
 
     def says(self, text, *command):
-        wait_for("%s to say %r" % (command, text), lambda: text in self.ctl(*command, check_status=False), LIMIT, 0.2)
+        wait_for("%s to say %r" % (command, text), lambda: text in self.ctl(*command, check_status=False), LIMIT, 0.3)
 
     def service(self):
         return ask(self.address, "GET", "/v1/status")[2]["services"][0]
@@ -64,7 +64,7 @@ class CloudLab(StoreLab):
             holders = [n for n in nodes if n.name == service["holder"] and self.cloud.is_at(n.number)]
             return all(states[n.name] == ("held" if n in holders else "not held") for n in nodes) and holders
 
-        holder, = wait_for("the address to be with the master", master, LIMIT, 0.1)
+        holder, = wait_for("the address to be with the master", master, LIMIT, 0.3)
         equal([node.name for node in nodes if node.answers_probe()], [holder.name], "who answers the probe")
         return holder, next(node for node in nodes if node is not holder)
 
@@ -118,7 +118,7 @@ def agents_that_hang_or_die_are_replaced(lab):
     killed = other.agents()
     kill_pids(killed)
     lab.cloud.owner = None
-    wait_for("new agents", lambda: len(other.agents() - killed) == 2 and other.answers_probe(), LIMIT, 0.1)
+    wait_for("new agents", lambda: len(other.agents() - killed) == 2 and other.answers_probe(), LIMIT, 0.3)
     equal(lab.at_rest()[0].name, other.name)
 
 
@@ -127,7 +127,7 @@ def a_restart_of_failoverd_moves_nothing(lab):
     writes = len(lab.cloud.writes())
     master.kill()
     master.start()
-    wait_for("the probe", master.answers_probe, LIMIT, 0.1)
+    wait_for("the probe", master.answers_probe, LIMIT, 0.3)
     equal((lab.at_rest()[0].name, len(lab.cloud.writes())), (master.name, writes))
 
 

@@ -236,5 +236,5 @@ class Counterpart:
 
 ERRORS = {"throttle": 429, "outage": 500, "revoked": 401, "refusal": 403}
 NONSENSE = {"html": "<html><body>Welcome</body></html>", "cut": '{"id": [1, ', "empty": ""}
-# "half": an operation fails in its middle, where the cloud has any. Elsewhere a move is several calls, and any may fail.
+# "half": an operation fails in its middle, where the cloud has any. Elsewhere a move is several calls that may fail.
 FAULTS = [*ERRORS, *NONSENSE, "timeout", "stale", "late effect", "late answer", "lost answer", "half"]

@@ -40,7 +40,7 @@ class AwsLab(Lab):
         def answer():
             text = node.ctl(*words, check=False)
             return once in text and text
-        print("\n%s# failoverctl %s\n%s" % (node.name, " ".join(words), wait_for(once, answer, 120, 0.2)), flush=True)
+        print("\n%s# failoverctl %s\n%s" % (node.name, " ".join(words), wait_for(once, answer, 120, 0.3)), flush=True)
 
 
 def inside(options):

@@ -96,8 +96,14 @@ def pydo_agrees(b, cloud):
 
 
 def google_client(kind, cloud, token=None):
-    return kind(credentials=credentials.Credentials(token or cloud.secret),
-                client_options={"api_endpoint": cloud.urls[1]})
+    """For operations it would make further clients by itself, and those with Google's own endpoint."""
+    options = {"credentials": credentials.Credentials(token or cloud.secret),
+               "client_options": {"api_endpoint": cloud.urls[1]}}
+    client = kind(**options)
+    client.transport._extended_operations_services.update(
+        zone_operations=compute.ZoneOperationsClient(**options),
+        global_operations=compute.GlobalOperationsClient(**options))
+    return client
 
 
 def parse_strictly(cloud):

@@ -86,6 +86,8 @@ def log_in(user, password):
 
 
 def spawn(name, port):
+    with contextlib.closing(sqlite3.connect("%s/%s.db" % (STATE, name))) as database:
+        database.execute("PRAGMA journal_mode = WAL")  # they write while another of their sessions reads
     with open("%s/%s.conf" % (STATE, name), "w", encoding="ascii") as file:
         file.write(CONFIGURATIONS[name])
     with open("%s/%s.log" % (STATE, name), "wb") as log:

@@ -1,5 +1,5 @@
-"""failoverd-cloud with the test in the place of the executor, and the surroundings of all tests here: namespaces with no
-way out, and an environment in which no client finds anything."""
+"""failoverd-cloud with the test in the place of the executor, and the surroundings of all tests here: namespaces with
+no way out, and an environment in which no client finds anything."""
 
 import contextlib
 import dataclasses
@@ -8,6 +8,7 @@ import json
 import math
 import os
 import subprocess
+import sys
 import threading
 import time
 
@@ -19,6 +20,7 @@ KINDS = {"aws": "aws.ElasticIp", "aws-private-ip": "aws.PrivateIp", "aws-route":
          "openstack": "neutrons.OpenStack"}
 QUICK = [name for name in KINDS if name != "openstack"]
 PATIENCE = 120
+OWN_NETWORKS = ("127.", "10.77.0.", "10.79.0.")
 
 
 def kind_of(provider):
@@ -26,7 +28,14 @@ def kind_of(provider):
     return getattr(importlib.import_module(module), name)
 
 
+def forbid_other_hosts(event, arguments):
+    """Ends a client that turns to a default of its own, before the name is looked up."""
+    if event in ("socket.getaddrinfo", "socket.gethostbyname"):
+        check(str(arguments[0]).startswith(OWN_NETWORKS), "%s is no host of this test" % arguments[0])
+
+
 def seal(folder):
+    sys.addaudithook(forbid_other_hosts)
     equal(run("ip", "route") + run("ip", "-6", "route", "show", "default"), "", "routes in the test's namespace")
     run("ip", "link", "set", "lo", "up")
     kept = {name: value for name, value in os.environ.items() if name in ("PATH", "FAILOVERD_LAB_LOGS")}

@@ -57,7 +57,8 @@ def play(cloud, start, seed):
 
 def judge(cloud, leases):
     def lease_of(request):
-        found = [lease for lease in leases if lease.node == request.node and lease.begin <= request.arrived <= lease.end]
+        found = [lease for lease in leases
+                 if lease.node == request.node and lease.begin <= request.arrived <= lease.end]
         check(found, "%s came outside of %s" % (request, leases))
         return found[-1]
 

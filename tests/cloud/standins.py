@@ -277,7 +277,8 @@ class Azure(Counterpart):
 
     @route("GET", GROUP + ".*/providers/Microsoft.Authorization/permissions")
     def permissions(self, request):
-        return 200, {"value": [{"actions": ["microsoft.network/*"], "notActions": [] if self.may_write else ["*/write"]}]}
+        return 200, {"value": [{"actions": ["microsoft.network/*"],
+                                "notActions": [] if self.may_write else ["*/write"]}]}
 
     @route("GET", NICS)
     def listing(self, request):
