@@ -70,6 +70,7 @@ static void answer(struct world *w)
 static void win_the_lease(struct world *w, bool is_in_turn)
 {
         *w = (struct world){ .view = after_the_master() };
+        w->view.recorded = w->view.reports[1].position;
         w->f = failover_new(&config, w->view.now);
         look(w);
         assert_int_equal(failover_state(w->f), FAILOVER_CAMPAIGNING);
