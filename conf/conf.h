@@ -162,7 +162,7 @@ struct conf_mysql {
         usec_t disk_timeout;
         unsigned rise;
         unsigned fall;
-        unsigned rejoin; /* bits of enum conf_rejoin */
+        unsigned rejoin; /* see type_mysql_rejoin */
         bool keep_diverged; /* the data directory is renamed, not removed, before a clone */
 };
 

@@ -218,8 +218,8 @@ const struct conf_option conf_options[] = {
           .meaning = "How many good answers in a row make the database healthy." },
         { "mysql", "fall", &type_number, MYSQL(fall), BY_RELOAD, RANGE(1, 100), .defaults = { "3" },
           .meaning = "How many bad answers in a row make it unhealthy." },
-        { "mysql", "rejoin", &type_rejoin, MYSQL(rejoin), BY_RELOAD, .defaults = { "clone" },
-          .meaning = "Whether a former master whose last transactions the new one does not have gets a new copy by itself, or waits for an operator (manual)." },
+        { "mysql", "rejoin", &type_mysql_rejoin, MYSQL(rejoin), BY_RELOAD, .defaults = { "clone" },
+          .meaning = "Whether a former master whose last transactions the new one does not have gets a new copy by itself (clone), undoes them (flashback, MariaDB only), tries both (flashback,clone), or waits for an operator (manual)." },
         { "mysql", "keep_diverged", &type_bool, MYSQL(keep_diverged), BY_RELOAD, .defaults = { "true" },
           .meaning = "Whether a new copy leaves the old data directory under another name." },
 

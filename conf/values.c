@@ -330,6 +330,8 @@ static const char *const modes[] = { "automatic", "manual", NULL };
 static const char *const on_crash[] = { "failover", "restart", NULL };
 static const char *const gossip_profiles[] = { "lan", "wan", "local", NULL };
 static const char *const rejoins[] = { "manual", "rewind", "clone", "rewind,clone", NULL };
+/* MySQL has no rewind: files that name it mean the rest. */
+static const char *const mysql_rejoins[] = { "manual", "rewind", "clone", "rewind,clone", "flashback", "flashback,clone", NULL };
 
 /* clang-format off */
 const struct conf_type type_duration = {
@@ -414,6 +416,10 @@ const struct conf_type type_on_crash = {
 const struct conf_type type_rejoin = {
         .noun = "a way to rejoin", .accepted = "manual, rewind, clone or \"rewind,clone\"",
         .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = rejoins,
+};
+const struct conf_type type_mysql_rejoin = {
+        .noun = "a way to rejoin", .accepted = "manual, clone, flashback or \"flashback,clone\"",
+        .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = mysql_rejoins,
 };
 const struct conf_type type_gossip_profile = {
         .noun = "a profile", .accepted = "lan, wan or local",

@@ -53,6 +53,7 @@ extern const struct conf_type type_role;
 extern const struct conf_type type_mode;
 extern const struct conf_type type_on_crash;
 extern const struct conf_type type_rejoin; /* unsigned: bits of enum conf_rejoin */
+extern const struct conf_type type_mysql_rejoin; /* unsigned: the place of the word in its list */
 extern const struct conf_type type_gossip_profile;
 
 extern const struct conf_type type_contacts; /* lists of texts: "ADDRESS" or "ADDRESS:PORT" */

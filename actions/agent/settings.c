@@ -154,11 +154,12 @@ static int take_rejoin(const json_t *config, struct settings *s, char *why)
 {
         static const struct {
                 const char *word;
-                bool rewind, clone;
+                bool rewind, clone, flashback;
         } ways[] = {
-                { "rewind,clone", true, true }, { "auto", true, true },
-                { "rewind", true, false },      { "clone", false, true },
-                { "manual", false, false },
+                { "rewind,clone", true, true, false }, { "auto", true, true, false },
+                { "rewind", true, false, false },      { "clone", false, true, false },
+                { "flashback", false, false, true },   { "flashback,clone", false, true, true },
+                { "manual", false, false, false },
         };
         char rejoin[32] = "rewind,clone";
         int r;
@@ -171,9 +172,10 @@ static int take_rejoin(const json_t *config, struct settings *s, char *why)
                         continue;
                 s->may_rewind = ways[i].rewind;
                 s->may_clone = ways[i].clone;
+                s->may_flash_back = ways[i].flashback;
                 return 0;
         }
-        snprintf(why, TEXT_SIZE, "rejoin must be rewind, clone, rewind,clone or manual");
+        snprintf(why, TEXT_SIZE, "rejoin must be rewind, clone, rewind,clone, flashback, flashback,clone or manual");
         return -EINVAL;
 }
 
@@ -292,6 +294,7 @@ void settings_follow(struct settings *s, struct settings *next)
         s->fall = next->fall;
         s->may_rewind = next->may_rewind;
         s->may_clone = next->may_clone;
+        s->may_flash_back = next->may_flash_back;
         s->keep_diverged = next->keep_diverged;
         memcpy(s->members, next->members, sizeof(s->members));
         s->n_members = next->n_members;

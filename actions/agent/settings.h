@@ -51,6 +51,7 @@ struct settings {
         unsigned fall;
         bool may_rewind; /* what rejoin may do by itself */
         bool may_clone;
+        bool may_flash_back;
         bool keep_diverged;
         struct member members[MEMBERS_MAX];
         size_t n_members;

@@ -8,15 +8,22 @@
 #include "actions/mysql/tables.h"
 #include "election/base/cleanup.h"
 
-static int grant(struct work *w, MYSQL *m, const char *account)
+static int grant_each(struct work *w, MYSQL *m, const char *account, const struct right *right)
 {
         const unsigned version = dialect_version_number(mysql_get_server_info(m));
-        const struct right *right = sql_dialect(m)->rights->members;
         int r = 0;
 
         for (; r == 0 && (right = right_for(right, version)); right++)
                 r = sql_run(w, m, "GRANT %s ON %s TO %s", right->names, right->on, account);
         return r;
+}
+
+static int grant(struct work *w, MYSQL *m, const char *account)
+{
+        const struct rights *rights = sql_dialect(m)->rights;
+        int r = grant_each(w, m, account, rights->members);
+
+        return r < 0 ? r : grant_each(w, m, account, rights->monitor);
 }
 
 /* --- MariaDB */

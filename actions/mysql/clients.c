@@ -5,7 +5,7 @@
 
 #include "election/base/cleanup.h"
 
-static int end_all(struct work *w, MYSQL *m, const char *question)
+static int end_all(struct work *w, MYSQL *m, const char *kill, const char *question)
 {
         _cleanup_(sql_freep)
         MYSQL_RES *result = NULL;
@@ -15,24 +15,40 @@ static int end_all(struct work *w, MYSQL *m, const char *question)
 
         r = sql_query(w, m, question, &result);
         while (r == 0 && result && (row = mysql_fetch_row(result))) {
-                snprintf(sql, sizeof(sql), "KILL CONNECTION %.20s", row[0]);
+                snprintf(sql, sizeof(sql), "%s %.20s", kill, row[0]);
                 (void)mysql_query(m, sql); /* it may have ended by itself */
         }
         return r;
 }
 
-int clients_end(struct work *w, MYSQL *m)
+static int end_clients(struct work *w, MYSQL *m, const char *kill, const char *spared_user)
 {
         char sql[512];
 
         snprintf(sql, sizeof(sql),
                  "SELECT id FROM information_schema.processlist WHERE id <> connection_id() AND user NOT IN"
                  " ('system user', 'event_scheduler', '%s') AND command <> 'Daemon' AND command NOT LIKE 'Binlog Dump%%'",
-                 w->settings->user);
-        return end_all(w, m, sql);
+                 spared_user);
+        return end_all(w, m, kill, sql);
+}
+
+int clients_end_softly(struct work *w, MYSQL *m)
+{
+        return end_clients(w, m, sql_dialect(m)->kill_softly, w->settings->user);
+}
+
+int clients_end(struct work *w, MYSQL *m)
+{
+        return end_clients(w, m, "KILL CONNECTION", w->settings->user);
+}
+
+int clients_end_all(struct work *w, MYSQL *m)
+{
+        return end_clients(w, m, "KILL CONNECTION", "");
 }
 
 int clients_end_standbys(struct work *w, MYSQL *m)
 {
-        return end_all(w, m, "SELECT id FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'");
+        return end_all(w, m, "KILL CONNECTION",
+                       "SELECT id FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'");
 }

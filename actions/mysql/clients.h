@@ -6,5 +6,11 @@
 /* Ends all connections but those of replication and of this agent. */
 int clients_end(struct work *w, MYSQL *m);
 
+/* The same, but a statement that would leave a table damaged comes to its end first. */
+int clients_end_softly(struct work *w, MYSQL *m);
+
+/* Also those of the agent's account, which an administrator may use as well; all but @m. */
+int clients_end_all(struct work *w, MYSQL *m);
+
 /* Ends those of the standbys, which come back within a second. */
 int clients_end_standbys(struct work *w, MYSQL *m);

@@ -55,7 +55,8 @@ static void describe_reason(const struct agent *a, struct status *s)
 {
         const struct view *v = &a->server->view;
         const char *const reasons[] = { a->health.reason,         a->disk.reason,    v->applier_error, a->server->apply_error,
-                                        applier_trouble(a), v->receiver_error, a->server->settle_warning };
+                                        applier_trouble(a), v->receiver_error, a->server->pulse.excuse,
+                                        a->server->settle_warning };
 
         for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]) && s->reason[0] == '\0'; i++)
                 snprintf(s->reason, sizeof(s->reason), "%s", reasons[i]);

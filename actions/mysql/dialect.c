@@ -17,11 +17,15 @@ static const struct dialect dialects[] = {
 
                 .state_sql = "SELECT @@global.read_only, @@global.gtid_binlog_state, @@global.log_bin_index, version()",
                 .written_sql = "SELECT @@global.gtid_binlog_state",
+                .origin_sql = "SELECT concat('0-', @@global.server_id, '-1')",
+                .log_status_sql = "SHOW MASTER STATUS",
+                .log_seconds_sql = "SELECT round(@@global.expire_logs_days * 86400)",
                 .is_fit_sql = "SELECT @@global.log_bin AND @@global.log_slave_updates",
                 .sources_sql = "SHOW ALL SLAVES STATUS",
                 .channel = "Connection_name",
                 .host = "Master_Host",
                 .port = "Master_Port",
+                .user = "Master_User",
                 .receiver = "Slave_IO_Running",
                 .applier = "Slave_SQL_Running",
                 .received = "Gtid_IO_Pos",
@@ -36,22 +40,28 @@ static const struct dialect dialects[] = {
                 .all_sent = "Master has sent all binlog to slave",
 
                 .close = "SET GLOBAL read_only = ON",
+                .kill_softly = "KILL SOFT CONNECTION",
+                .our_channel = "",
+                .stop_channels = "STOP ALL SLAVES",
                 /* A copy that has written nothing yet knows only from its copy where it is. */
                 .take_position = "SET GLOBAL gtid_slave_pos ="
                                  " if(@@global.gtid_binlog_pos = '', @@global.gtid_slave_pos, @@global.gtid_binlog_pos)",
                 /* Replicating by GTIDs, a server throws its relay log away when both of its threads were stopped. */
                 .keep_received = "CHANGE MASTER TO master_use_gtid = no, relay_log_file = %s, relay_log_pos = %s",
+                .end_delay = "CHANGE MASTER TO master_use_gtid = no, relay_log_file = %s, relay_log_pos = %s,"
+                             " master_delay = 0",
                 .wait = "MASTER_GTID_WAIT",
                 .change_source = "CHANGE MASTER",
                 .source = "master",
                 .source_options = "master_use_gtid = slave_pos",
+                .options_beside_others = "master_use_gtid = current_pos",
                 .network_timeout = "slave_net_timeout",
                 .semi_sync = "rpl_semi_sync_master_enabled",
 
                 /* Directories in a data directory are databases; these are there while a copy is made, and until it
                    replicates. */
                 .start_args = { "--ignore-db-dirs=" SWAP_MADE, "--ignore-db-dirs=" SWAP_REPLACED, "--read-only=ON",
-                                "--skip-slave-start=ON", "--event-scheduler=OFF",
+                                "--skip-slave-start=ON", "--relay-log-recovery=OFF", "--event-scheduler=OFF",
                                 "--rpl-semi-sync-master-enabled=OFF" },
                 .needed = { { "read-only", "read_only = ON" },
                             { "log-bin", "log_bin" },
@@ -65,6 +75,8 @@ static const struct dialect dialects[] = {
                              { "skip-slave-start", "TRUE", "skip_slave_start = ON",
                                "a server that others start replicates from whom it followed last" } },
                 .copy_programs = { "mariadb-backup", "mbstream" },
+                .admin_port = "extra-port",
+                .admin_line = "extra_port = 33062",
                 .example = "mariadb.cnf",
                 .example_place = "/etc/mysql/mariadb.conf.d/",
                 .log_program = "mariadb-binlog",
@@ -80,12 +92,16 @@ static const struct dialect dialects[] = {
 
                 .state_sql = "SELECT @@global.read_only, @@global.gtid_executed, @@global.log_bin_index, version()",
                 .written_sql = "SELECT @@global.gtid_executed",
+                .origin_sql = "SELECT concat(@@global.server_uuid, ':1')",
+                .log_status_sql = "SHOW BINARY LOGS", /* the shorter question has another name since 8.2 */
+                .log_seconds_sql = "SELECT @@global.binlog_expire_logs_seconds",
                 .is_fit_sql = "SELECT @@global.log_bin AND @@global.log_replica_updates AND @@global.gtid_mode = 'ON'"
                               " AND @@global.enforce_gtid_consistency = 'ON'",
                 .sources_sql = "SHOW REPLICA STATUS",
                 .channel = "Channel_Name",
                 .host = "Source_Host",
                 .port = "Source_Port",
+                .user = "Source_User",
                 .receiver = "Replica_IO_Running",
                 .applier = "Replica_SQL_Running",
                 .received = "Retrieved_Gtid_Set",
@@ -94,12 +110,19 @@ static const struct dialect dialects[] = {
                 .purged = { "the source purged required binary logs", "the replica has more GTIDs than the source has" },
                 .applier_state = "Replica_SQL_Running_State",
                 .all_applied = "Replica has read all relay log",
+                .relay_file = "Relay_Log_File",
+                .relay_place = "Relay_Log_Pos",
                 .all_sent = "Source has sent all binlog to replica",
 
                 .close = "SET GLOBAL super_read_only = ON",
+                .kill_softly = "KILL CONNECTION",
+                .our_channel = " FOR CHANNEL ''",
+                .stop_channels = "STOP REPLICA",
                 .open_for_us = "SET GLOBAL super_read_only = OFF",
                 /* Its shutdown waits two seconds for an idle client, and eight for a standby. */
                 .turn_away = "SET GLOBAL offline_mode = ON",
+                .end_delay = "CHANGE REPLICATION SOURCE TO source_auto_position = 0, relay_log_file = %s,"
+                             " relay_log_pos = %s, source_delay = 0",
                 .wait = "WAIT_FOR_EXECUTED_GTID_SET",
                 .change_source = "CHANGE REPLICATION SOURCE",
                 .source = "source",
@@ -108,7 +131,9 @@ static const struct dialect dialects[] = {
                 .network_timeout = "replica_net_timeout",
                 .semi_sync = "rpl_semi_sync_source_enabled",
 
+                /* To recover a relay log is to throw it away, with what no other server may have. */
                 .start_args = { "--super-read-only=ON", "--skip-replica-start=ON", "--event-scheduler=OFF",
+                                "--relay-log-recovery=OFF",
                                 "--loose-rpl-semi-sync-source-enabled=OFF" },
                 .needed = { { "super-read-only", "super_read_only = ON" },
                             { "log-bin", "log_bin" },
@@ -119,8 +144,13 @@ static const struct dialect dialects[] = {
                              { "sync-binlog", "1", "sync_binlog = 1", "a power failure may take committed transactions" },
                              { "innodb-flush-log-at-trx-commit", "1", "innodb_flush_log_at_trx_commit = 1",
                                "a power failure may take committed transactions" },
+                             { "replica-preserve-commit-order", "TRUE", "replica_preserve_commit_order = ON",
+                               "a standby may show states that the master never had" },
                              { "skip-replica-start", "TRUE", "skip_replica_start = ON",
                                "a server that others start replicates from whom it followed last" } },
+                .admin_port = "admin-port",
+                .admin_address = "admin-address",
+                .admin_line = "admin_address = 127.0.0.1",
                 .example = "mysql.cnf",
                 .example_place = "/etc/mysql/conf.d/",
                 .log_program = "mysqlbinlog",

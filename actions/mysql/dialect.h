@@ -35,7 +35,7 @@ enum {
         NEEDED_OPTIONS_MAX = 8,
         ADVISED_OPTIONS_MAX = 6,
         COPY_PROGRAMS_MAX = 3,
-        START_ARGS_MAX = 6,
+        START_ARGS_MAX = 8,
 };
 
 struct dialect {
@@ -45,17 +45,23 @@ struct dialect {
         /* Questions. */
         const char *state_sql;
         const char *written_sql;
+        const char *origin_sql; /* the first GTID that the server could have made itself */
+        const char *log_status_sql; /* waits for whoever writes the binary log, as a commit does */
+        const char *log_seconds_sql; /* how long that is kept; 0: for ever */
         const char *is_fit_sql; /* 1 if the running server has what a master needs */
         /* All sources that the server replicates from, a row each, and the columns of those that matter here. */
         const char *sources_sql;
-        const char *channel, *host, *port, *receiver, *applier, *received, *receiver_error, *applier_error;
+        const char *channel, *host, *port, *user, *receiver, *applier, *received, *receiver_error, *applier_error;
         const char *purged[2]; /* how a source says that it has not kept, or never had, what comes next */
         const char *applier_state, *all_applied; /* a column, and what is in it when nothing is left to apply */
-        const char *relay_file, *relay_place; /* where the applier is; NULL: see keep_received */
+        const char *relay_file, *relay_place; /* where the applier is */
         const char *all_sent; /* the state of a connection that has sent a standby everything */
 
         /* Statements. */
         const char *close;
+        const char *kill_softly; /* with the number of a connection: ends it where that damages no table */
+        const char *our_channel; /* ends a statement of replication that is for the channel without a name alone */
+        const char *stop_channels; /* all of them */
         const char *open_for_us; /* lets the agent write, and no client; NULL: it always may */
         const char *turn_away; /* lets in nobody but administrators until the server ends; NULL: its end waits for nobody */
         const char *take_position; /* replicates on from what is in the binary log; NULL: it always does */
@@ -64,9 +70,11 @@ struct dialect {
          * always does.
          */
         const char *keep_received;
+        const char *end_delay; /* the same, and it is applied at once */
         const char *wait; /* a function of a set of GTIDs and seconds; 0: they are applied */
         const char *change_source, *source; /* the statement, and what the names of its options begin with */
         const char *source_options; /* that only this one has */
+        const char *options_beside_others; /* in their place while other channels run, and forbid take_position */
         const char *network_timeout;
         const char *semi_sync; /* an option: commits wait until a standby has them */
 
@@ -75,6 +83,8 @@ struct dialect {
         struct needed_option needed[NEEDED_OPTIONS_MAX];
         struct advised_option advised[ADVISED_OPTIONS_MAX];
         const char *copy_programs[COPY_PROGRAMS_MAX]; /* of bin_dir, that send and receive copies on copy_port */
+        /* The options for a port that has connections of its own, and a line that opens it. */
+        const char *admin_port, *admin_address, *admin_line; /* without an address: where the others are */
         const char *example, *example_place;
         const char *log_program; /* writes a binary log in words */
 

@@ -6,6 +6,7 @@
 #include "actions/agent/cluster.h"
 #include "actions/agent/work.h"
 #include "actions/mysql/own-settings.h"
+#include "actions/mysql/session.h"
 #include "election/base/gtid.h"
 
 struct details {
@@ -15,7 +16,9 @@ struct details {
         bool may_restart; /* and may restart the server for it */
         bool copy; /* a copy is asked for, needed or not */
         bool may_clone; /* a server that has diverged may be replaced by one */
-        char target[ADDRESS_SIZE]; /* who must have all before the server is closed; or empty */
+        bool is_for_promotion;
+        bool has_target;
+        struct member target; /* of a switchover: who must have all before the server is closed */
 };
 
 struct findings {
@@ -26,7 +29,11 @@ struct findings {
         bool is_clean; /* the last server has closed its binary log */
         bool needs_restart; /* the running server lacks settings that count from a start on */
         bool has_copied; /* a copy was made, or has begun */
-        struct gtid_set gtids; /* of a clean one: all transactions of its binary log */
+        bool has_fetched; /* transactions of another standby may wait to be applied */
+        bool stays_open; /* the server was told to accept no more writes, and has not confirmed it */
+        bool is_flushed; /* it writes no more, and loses nothing if it is killed */
+        struct gtid_set gtids; /* of a clean or flushed one: all transactions of its binary log */
+        struct admin_login admin;
         char log_index[PATH_SIZE];
 };
 
@@ -36,7 +43,9 @@ work_job work_inspect; /* what is in the data directory */
 work_job work_start; /* starts the server closed, and following nobody */
 work_job work_explain; /* fails with the reason why the server ended */
 work_job work_apply; /* waits until all that was received is applied */
+work_job work_fetch; /* receives what another standby has more */
 work_job work_open; /* makes the running server the primary */
+work_job work_catch_up; /* waits until the target has little left to apply */
 work_job work_quiet; /* ends all writing, and waits until the standbys have everything */
 work_job work_freeze; /* receives nothing more */
 work_job work_follow; /* replicates from order.primary, if that has all that is here */
@@ -44,6 +53,7 @@ work_job work_unfreeze; /* receives again, from the same one */
 work_job work_settle; /* what a new master has time for: accounts of the members, events */
 work_job work_keep_settled; /* the same later: what an administrator has changed since counts */
 work_job work_evidence; /* saves the transactions that order.primary does not have */
+work_job work_flashback; /* undoes them */
 work_job work_copy; /* makes a copy of order.primary, beside what is here */
 work_job work_take; /* lets it take the place of the data directory */
 work_job work_tidy; /* what that has replaced, once the new server replicates */

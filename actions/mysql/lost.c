@@ -273,3 +273,26 @@ int lost_each(const struct log_place *log, const struct gtid_set *lost,
         }
         return r;
 }
+
+int lost_read_before(const struct lost_run *run, struct gtid_set *ret)
+{
+        _cleanup_(file_close)
+        struct file f = { 0 };
+        int r = file_open(run->path, &f);
+
+        if (r == 0 && run->begin > f.n)
+                r = -EBADMSG;
+        return r < 0 ? r : read_state(&(struct file){ .bytes = f.bytes, .n = run->begin }, ret);
+}
+
+int lost_each_event(const struct lost_run *run, int (*take)(struct log_event *e, void *userdata), void *userdata)
+{
+        _cleanup_(file_close)
+        struct file f = { 0 };
+        struct log_event e;
+        int r = file_open(run->path, &f);
+
+        for (size_t at = run->begin; r == 0 && at < run->end;)
+                r = next_event(&f, &at, &e) ? take(&e, userdata) : -EBADMSG;
+        return r;
+}

@@ -5,6 +5,7 @@
 #include <stdint.h>
 
 #include "actions/agent/settings.h"
+#include "actions/mysql/log-event.h"
 #include "election/base/gtid.h"
 
 /* Where a binary log is: @index lists its files, those of @data_dir without a directory. */
@@ -31,3 +32,9 @@ int lost_find(const struct log_place *log, const struct gtid_set *theirs, struct
 /* Calls @take for each run of transactions that are in @lost. Returns 0, or a negative errno, also that of @take. */
 int lost_each(const struct log_place *log, const struct gtid_set *lost,
               int (*take)(const struct lost_run *run, void *userdata), void *userdata);
+
+/* All transactions of the log before @run. Errors as above. */
+int lost_read_before(const struct lost_run *run, struct gtid_set *ret);
+
+/* Calls @take for each event of @run. Returns 0, or a negative errno, also that of @take. */
+int lost_each_event(const struct lost_run *run, int (*take)(struct log_event *e, void *userdata), void *userdata);

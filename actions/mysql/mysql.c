@@ -22,7 +22,7 @@ const struct cluster_signs mysql_signs = { .programs = programs, .has_open = loc
 static int init(struct agent *a)
 {
         a->server = calloc(1, sizeof(*a->server));
-        return a->server ? view_init(a) : -ENOMEM;
+        return a->server && probe_init(a) == 0 ? view_init(a) : -ENOMEM;
 }
 
 static void done(struct agent *a)
@@ -31,6 +31,9 @@ static void done(struct agent *a)
                 return;
         process_cancel(a->server->settling);
         copies_stop(a);
+        admin_port_forget(a);
+        veto_forget(a);
+        probe_done(a);
         view_done(a);
         free(a->server);
         a->server = NULL;
@@ -80,12 +83,15 @@ static int find(const struct agent *a, struct sighting *ret)
         if (cluster_processes(&mysql_signs, w->data_dir, pids) > 0)
                 return describe_process(pids[0], ret);
         ret->pid = 0;
-        return binlog_is_open(a->settings.data_dir, a->server->log_index) ? 0 : -ENOENT;
+        return !a->server->is_flushed && binlog_is_open(a->settings.data_dir, a->server->log_index) ? 0 : -ENOENT;
 }
 
 static void forget(struct agent *a)
 {
         copies_stop(a);
+        admin_port_forget(a);
+        veto_forget(a);
+        probe_forget(a);
         view_forget(a);
         health_forget(a);
 }
@@ -94,6 +100,9 @@ static void forget(struct agent *a)
 static bool leave_server(struct agent *a)
 {
         session_reset(a->server->watching);
+        probe_forget(a);
+        if (a->server->is_flushed)
+                watch_signal(a, SIGKILL);
         return false;
 }
 
@@ -115,6 +124,8 @@ static void tend(struct agent *a)
         const struct work_order order = { .epoch = a->epoch.highest, .details = &details };
         struct server *s = a->server;
 
+        admin_port_tend(a);
+        probe_tend(a);
         copies_tend(a);
         if (server_role(a) != ROLE_PRIMARY || !hold_covers(a, a->epoch.highest, 0)) {
                 s->settle_at = INSTANT_NEVER;
@@ -127,6 +138,7 @@ static void tend(struct agent *a)
 
 static void appeared(struct agent *a)
 {
+        a->server->is_flushed = false;
         forget(a);
         if (!a->watch.foreign)
                 view_hurry(a);
@@ -137,7 +149,11 @@ static bool inspected(struct agent *a, const struct findings *found)
         a->server->directory = found ? *found : (struct findings){ 0 };
         if (found && found->log_index[0] != '\0')
                 memcpy(a->server->log_index, found->log_index, sizeof(found->log_index));
-        return found && found->is_clean;
+        if (a->server->is_flushed) {
+                a->server->directory.is_clean = true;
+                a->server->directory.gtids = a->server->flushed;
+        }
+        return a->server->directory.is_clean;
 }
 
 static bool find_log(const char *data_dir, struct commit_log *ret)

@@ -73,6 +73,24 @@ static void take_listen(const char *output, struct options *o)
                 snprintf(o->listen, sizeof(o->listen), "%.*s", TEXT_SIZE - 1, value);
 }
 
+static void take_admin(const struct work *w, const char *output, struct options *o)
+{
+        const struct member *self = settings_self(w->settings);
+        char value[VALUE_SIZE];
+
+        if (!self)
+                return;
+        o->admin = *self;
+        if (o->dialect->admin_address) {
+                find_value(output, o->dialect->admin_address, value);
+                /* By that name the library would take the socket. */
+                snprintf(o->admin.address, sizeof(o->admin.address), "%.*s", ADDRESS_SIZE - 1,
+                         strcmp(value, "localhost") == 0 ? "127.0.0.1" : value);
+        }
+        find_value(output, o->dialect->admin_port, value);
+        o->admin.port = o->admin.address[0] != '\0' ? (uint16_t)strtoul(value, NULL, 10) : 0;
+}
+
 static void take_log_index(const struct work *w, const char *output, struct options *o)
 {
         char log[VALUE_SIZE], index[VALUE_SIZE];
@@ -173,6 +191,7 @@ int options_read(struct work *w, struct options *ret)
         ret->has_server_id = strtoul(id, NULL, 10) > 1;
         take_advised(output, ret);
         take_listen(output, ret);
+        take_admin(w, output, ret);
         ret->missing = find_missing(ret->dialect, output);
         ret->version = find_version(output);
         ret->elsewhere = find_elsewhere(w, output);

@@ -12,6 +12,7 @@ struct options {
         const char *missing; /* a line that the option files need; or NULL */
         const struct advised_option *advised[ADVISED_OPTIONS_MAX + 1]; /* that are not so; NULL at the end */
         char listen[TEXT_SIZE]; /* addresses, separated by commas; empty: all */
+        struct member admin; /* where a full server still lets somebody in; port 0: nowhere */
         char log_index[PATH_SIZE];
         unsigned version; /* of the program: 101119 */
         const char *elsewhere; /* an option that puts data out of the data directory, where no copy gets; or NULL */

@@ -2,7 +2,9 @@
 #include "actions/mysql/position.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "election/base/cleanup.h"
@@ -10,6 +12,7 @@
 #include "system/files.h"
 
 #define NOTE "failoverd.position"
+#define GOAL "failoverd.flashback" /* what becomes that file */
 
 /* "mysql-bin.000002 1234 0-1-5", with tabs; in the file's newer name, or the older one. */
 static int read_info(const char *dir, char ret[static GTID_TEXT_SIZE])
@@ -57,6 +60,11 @@ int position_settle(struct work *w, MYSQL *m)
         char path[PATH_SIZE];
         int r;
 
+        work_path(w, GOAL, path);
+        if (file_exists(path)) {
+                w->diverged = true;
+                return work_fail(w, "a flashback has not come to its end here");
+        }
         work_path(w, NOTE, path);
         r = file_read(path, &state);
         if (r == -ENOENT)
@@ -71,4 +79,44 @@ int position_settle(struct work *w, MYSQL *m)
                 return r;
         r = file_remove(path);
         return r < 0 ? work_fail_errno(w, r, "cannot remove %s", path) : 0;
+}
+
+static int compare_numbers(const void *a, const void *b)
+{
+        const struct gtid_range *x = a, *y = b;
+
+        return (x->last > y->last) - (x->last < y->last);
+}
+
+/* Of each domain, the server takes the one that comes last for the newest. */
+int position_leave(struct work *w, const struct gtid_set *goal)
+{
+        struct gtid_range ranges[GTID_SET_BYTES_MAX]; /* each takes more than a byte there */
+        char path[PATH_SIZE], text[GTID_TEXT_SIZE] = "";
+        size_t n = 0, length = 0;
+        int r;
+
+        for (struct gtid_cursor c = gtid_begin(goal); gtid_next(&c);)
+                ranges[n++] = c.range;
+        qsort(ranges, n, sizeof(ranges[0]), compare_numbers);
+        for (size_t i = 0; i < n && length < sizeof(text); i++)
+                length += (size_t)snprintf(text + length, sizeof(text) - length, "%s%" PRIu32 "-%" PRIu32 "-%" PRIu64,
+                                           i > 0 ? "," : "", gtid_domain(&ranges[i]), gtid_server(&ranges[i]),
+                                           ranges[i].last);
+        work_path(w, GOAL, path);
+        r = length < sizeof(text) ? file_write(path, text, 0600) : -EFBIG;
+        return r < 0 ? work_fail_errno(w, r, "cannot write %s", path) : 0;
+}
+
+int position_arrive(struct work *w, MYSQL *m)
+{
+        char goal[PATH_SIZE], note[PATH_SIZE];
+        int r = sql_run(w, m, "FLUSH LOCAL ENGINE LOGS");
+
+        if (r < 0)
+                return r;
+        work_path(w, GOAL, goal);
+        work_path(w, NOTE, note);
+        r = rename(goal, note) < 0 ? -errno : file_sync_parent(note);
+        return r < 0 ? work_fail_errno(w, r, "cannot write %s", note) : position_settle(w, m);
 }

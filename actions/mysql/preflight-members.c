@@ -12,7 +12,7 @@
 #include "election/base/cleanup.h"
 
 enum {
-        ID_SIZE = 16,
+        ID_SIZE = 40,
 };
 
 /* The words of the library, which are always English. */
@@ -55,6 +55,28 @@ static void tell_rights(struct work *w, const struct member *m, MYSQL *there)
                             w->settings->replication_user, m->name);
 }
 
+static void tell_monitor_rights(struct work *w, const struct member *m, MYSQL *there)
+{
+        char missing[TEXT_SIZE], command[TEXT_SIZE];
+
+        if (preflight_find_missing(w, there, sql_dialect(there)->rights->monitor, missing) == 0 && missing[0] != '\0')
+                advice_find(VERDICT_WARNING, preflight_grants(w, sql_dialect(there), command, sizeof(command)),
+                            "%s cannot always see how the server of %s is: it lacks %s",
+                            w->settings->replication_user, m->name, missing);
+}
+
+/* MySQL's come along when a data directory is copied as files. */
+static void compare_uuids(const struct settings *s, char (*uuids)[ID_SIZE])
+{
+        for (size_t i = 0; i < s->n_members; i++)
+                for (size_t k = 0; k < i; k++)
+                        if (uuids[i][0] != '\0' && strcmp(uuids[i], uuids[k]) == 0)
+                                advice_find(VERDICT_MISSING, NULL,
+                                            "%s and %s have the same server_uuid: remove auto.cnf from the data "
+                                            "directory of the standby, and restart it",
+                                            s->members[k].name, s->members[i].name);
+}
+
 /* All that nobody has changed are 1, and become others before they matter. */
 static void compare_ids(const struct settings *s, char (*ids)[ID_SIZE])
 {
@@ -72,7 +94,7 @@ static void compare_ids(const struct settings *s, char (*ids)[ID_SIZE])
 void preflight_members(struct work *w, const struct dialect *d, bool runs_here)
 {
         const struct settings *s = w->settings;
-        char ids[MEMBERS_MAX][ID_SIZE] = { 0 };
+        char ids[MEMBERS_MAX][ID_SIZE] = { 0 }, uuids[MEMBERS_MAX][ID_SIZE] = { 0 };
 
         for (size_t i = 0; i < s->n_members; i++) {
                 const struct member *m = &s->members[i];
@@ -86,8 +108,11 @@ void preflight_members(struct work *w, const struct dialect *d, bool runs_here)
                         continue;
                 }
                 tell_rights(w, m, there);
-                if (sql_get(w, there, "SELECT @@global.server_id", ids[i], sizeof(ids[i])) < 0)
-                        w->error[0] = '\0'; /* it has just gone */
+                tell_monitor_rights(w, m, there);
+                if (sql_get(w, there, "SELECT @@global.server_id", ids[i], sizeof(ids[i])) < 0 ||
+                    sql_get(w, there, "SELECT @@global.server_uuid", uuids[i], sizeof(uuids[i])) < 0)
+                        w->error[0] = '\0'; /* it has just gone, or is MariaDB */
         }
         compare_ids(s, ids);
+        compare_uuids(s, uuids);
 }

@@ -66,6 +66,8 @@ void preflight_rights(struct work *w, MYSQL *here, bool runs_events)
         r = preflight_find_missing(w, here, rights->agent, missing);
         if (r == 0 && runs_events && rights->scheduler)
                 r = check(w, here, rights->scheduler, missing);
+        if (r == 0 && missing[0] == '\0' && w->settings->may_flash_back && rights->flashback)
+                r = preflight_find_missing(w, here, rights->flashback, missing);
         if (r < 0)
                 advice_find_failure(w, VERDICT_MISSING, NULL);
         else if (missing[0] != '\0')

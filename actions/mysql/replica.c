@@ -1,26 +1,38 @@
-/* Reading how a server replicates. */
+/* Reading how a server replicates, and changing it. */
 #include "actions/mysql/replica.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "actions/mysql/password.h"
 #include "actions/mysql/rows.h"
 #include "actions/mysql/tables.h"
+
+/* Seconds; a primary that has vanished is noticed behind the second one. */
+#define HEARTBEAT "1"
+#define NETWORK_TIMEOUT "4"
+
+static bool runs(const struct dialect *d, MYSQL_RES *result, MYSQL_ROW row)
+{
+        return strcmp(rows_text(result, row, d->receiver), "No") != 0 ||
+               strcmp(rows_text(result, row, d->applier), "No") != 0;
+}
 
 static void take(const struct dialect *d, MYSQL_RES *result, MYSQL_ROW row, struct replica *ret)
 {
         ret->has_source = true;
         ret->receives = strcmp(rows_text(result, row, d->receiver), "No") != 0;
         ret->applies = strcmp(rows_text(result, row, d->applier), "Yes") == 0;
+        ret->is_connected = strcmp(rows_text(result, row, d->receiver), "Yes") == 0;
+        ret->is_delayed = strtoul(rows_text(result, row, "SQL_Delay"), NULL, 10) > 0;
         ret->port = (unsigned)strtoul(rows_text(result, row, d->port), NULL, 10);
         snprintf(ret->host, sizeof(ret->host), "%s", rows_text(result, row, d->host));
+        snprintf(ret->user, sizeof(ret->user), "%s", rows_text(result, row, d->user));
         snprintf(ret->error, sizeof(ret->error), "%s", rows_text(result, row, d->applier_error));
         snprintf(ret->received, sizeof(ret->received), "%s", rows_text(result, row, d->received));
         ret->is_all_applied =
                 strncmp(rows_text(result, row, d->applier_state), d->all_applied, strlen(d->all_applied)) == 0;
-        if (!d->relay_file)
-                return;
         snprintf(ret->relay_file, sizeof(ret->relay_file), "%s", rows_text(result, row, d->relay_file));
         snprintf(ret->relay_place, sizeof(ret->relay_place), "%s", rows_text(result, row, d->relay_place));
 }
@@ -38,19 +50,76 @@ int replica_read(struct work *w, MYSQL *m, struct replica *ret)
         while (r == 0 && result && (row = mysql_fetch_row(result)))
                 if (*rows_text(result, row, d->channel) == '\0')
                         take(d, result, row, ret);
+                else if (runs(d, result, row))
+                        ret->others_run = true;
         return r;
+}
+
+int replica_run(struct work *w, MYSQL *m, const char *statement)
+{
+        return sql_run(w, m, "%s%s", statement, sql_dialect(m)->our_channel);
+}
+
+static int change_source(struct work *w, MYSQL *m, const struct member *p, const char *options)
+{
+        const struct dialect *d = sql_dialect(m);
+        char password[PASSWORD_SIZE], quoted[2 * TEXT_SIZE + 3];
+        int r;
+
+        r = password_read(w, password);
+        if (r < 0)
+                return r;
+        sql_quote(m, password, quoted, sizeof(quoted));
+        return sql_run(w, m,
+                       "%s TO %s_host = '%s', %s_port = %u, %s_user = '%s', %s_password = %s, %s_connect_retry = 1,"
+                       " %s_heartbeat_period = " HEARTBEAT ", %s%s",
+                       d->change_source, d->source, p->address, d->source, p->port, d->source,
+                       w->settings->replication_user, d->source, quoted, d->source, d->source, options, d->our_channel);
+}
+
+int replica_start_from(struct work *w, MYSQL *m, const struct member *source)
+{
+        const struct dialect *d = sql_dialect(m);
+        const char *options = d->source_options;
+        struct replica here;
+        int r = replica_read(w, m, &here);
+
+        if (r == 0 && d->take_position && here.others_run)
+                options = d->options_beside_others;
+        else if (r == 0 && d->take_position)
+                r = sql_run(w, m, "%s", d->take_position);
+        if (r == 0)
+                r = sql_run(w, m, "SET GLOBAL %s = " NETWORK_TIMEOUT, d->network_timeout);
+        if (r == 0)
+                r = change_source(w, m, source, options);
+        return r < 0 ? r : replica_run(w, m, "START REPLICA");
+}
+
+/* A change that names the place of the applier leaves the relay log as it is. */
+static int change_in_place(struct work *w, MYSQL *m, const struct replica *here, const char *format)
+{
+        char file[2 * TEXT_SIZE + 3], sql[3 * TEXT_SIZE];
+
+        if (!format || !here->has_source || here->relay_file[0] == '\0')
+                return 0;
+        sql_quote(m, here->relay_file, file, sizeof(file));
+        snprintf(sql, sizeof(sql), format, file, here->relay_place);
+        return replica_run(w, m, sql);
 }
 
 int replica_keep_received(struct work *w, MYSQL *m, const struct replica *here)
 {
-        char file[2 * TEXT_SIZE + 3], sql[2 * TEXT_SIZE + 128];
-        const struct dialect *d = sql_dialect(m);
+        return change_in_place(w, m, here, sql_dialect(m)->keep_received);
+}
 
-        if (!d->keep_received || !here->has_source || here->relay_file[0] == '\0')
-                return 0;
-        sql_quote(m, here->relay_file, file, sizeof(file));
-        snprintf(sql, sizeof(sql), d->keep_received, file, here->relay_place);
-        return sql_run(w, m, "%s", sql);
+int replica_end_delay(struct work *w, MYSQL *m)
+{
+        struct replica here;
+        int r = replica_run(w, m, "STOP REPLICA");
+
+        if (r == 0)
+                r = replica_read(w, m, &here);
+        return r < 0 ? r : change_in_place(w, m, &here, sql_dialect(m)->end_delay);
 }
 
 int replica_get_written(struct work *w, MYSQL *m, const char *whom, struct gtid_set *ret)

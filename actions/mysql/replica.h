@@ -10,8 +10,12 @@ struct replica {
         bool has_source;
         bool receives; /* or tries to */
         bool applies;
+        bool is_connected;
+        bool is_delayed; /* on purpose */
+        bool others_run; /* channels with a name, which are the administrator's */
         char host[ADDRESS_SIZE];
         unsigned port;
+        char user[NAME_SIZE];
         char received[GTID_TEXT_SIZE]; /* the last of each domain; empty: not known since the server's start */
         bool is_all_applied; /* while it applies: it has read all that is here */
         char relay_file[TEXT_SIZE], relay_place[24]; /* of the applier */
@@ -20,6 +24,15 @@ struct replica {
 
 /* The channel without a name, which is ours. */
 int replica_read(struct work *w, MYSQL *m, struct replica *ret);
+
+/* Runs a statement like "STOP REPLICA" for that channel, and for no other. */
+int replica_run(struct work *w, MYSQL *m, const char *statement);
+
+/* Lets the channel, which is stopped, replicate from @source, behind what is in the binary log. */
+int replica_start_from(struct work *w, MYSQL *m, const struct member *source);
+
+/* Stops the channel; from its next start on it applies without delay what it has received. */
+int replica_end_delay(struct work *w, MYSQL *m);
 
 /*
  * Sees to it that what was received and not applied is still there when the applier starts again. To be done whenever

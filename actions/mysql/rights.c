@@ -32,6 +32,17 @@ static const struct right mariadb_members[] = {
         { .names = NULL },
 };
 
+static const struct right mariadb_monitor[] = {
+        { .names = "SLAVE MONITOR",            .on = "*.*", .since = 100509 },
+        { .names = NULL },
+};
+
+static const struct right mariadb_flashback[] = {
+        { .names = "BINLOG REPLAY",            .on = "*.*" },
+        { .names = "INSERT, UPDATE, DELETE",   .on = "*.*" }, /* also show the tables and their foreign keys */
+        { .names = NULL },
+};
+
 static const struct right mysql_agent[] = {
         { .names = "SYSTEM_VARIABLES_ADMIN",   .on = "*.*" }, /* opens and closes the server */
         { .names = "CONNECTION_ADMIN",         .on = "*.*" }, /* writes into a closed one, and ends clients before a switchover */
@@ -56,6 +67,11 @@ static const struct right mysql_members[] = {
         { .names = NULL },
 };
 
+static const struct right mysql_monitor[] = {
+        { .names = "SERVICE_CONNECTION_ADMIN", .on = "*.*" }, /* admin_port */
+        { .names = NULL },
+};
+
 /* An error would end the client, so a plugin that is there is not installed again. */
 #define INSTALL(plugin, file)                                                                                          \
         "SET @install = (SELECT if(count(*) = 0, \"INSTALL PLUGIN " plugin " SONAME '" file "'\", 'DO 0')"             \
@@ -75,6 +91,8 @@ const struct rights rights_mariadb = {
         .agent = mariadb_agent,
         .scheduler = "SUPER",
         .members = mariadb_members,
+        .monitor = mariadb_monitor,
+        .flashback = mariadb_flashback,
 };
 
 const struct rights rights_mysql = {
@@ -83,6 +101,7 @@ const struct rights rights_mysql = {
         .by_socket = "WITH auth_socket",
         .agent = mysql_agent,
         .members = mysql_members,
+        .monitor = mysql_monitor,
 };
 
 const struct right *right_for(const struct right *right, unsigned version)

@@ -16,6 +16,8 @@ struct rights {
         const struct right *agent; /* of the user who owns the server, through its socket */
         const char *scheduler; /* what the agent needs besides to run events on the master; NULL: nothing */
         const struct right *members; /* of replication_user, from each member's address */
+        const struct right *monitor; /* what that one needs besides to see how a server is, also a full one */
+        const struct right *flashback; /* what the agent needs besides for that; NULL: there is none */
 };
 
 extern const struct rights rights_mariadb, rights_mysql;

@@ -3,10 +3,13 @@
 
 #include "actions/agent/agent.h"
 #include "actions/agent/attempts.h"
+#include "actions/mysql/admin-port.h"
 #include "actions/mysql/jobs.h"
 #include "actions/mysql/own-settings.h"
+#include "actions/mysql/probe.h"
 #include "actions/mysql/rows.h"
 #include "actions/mysql/session.h"
+#include "actions/mysql/veto.h"
 #include "actions/mysql/view.h"
 
 /* What a closed server was, from when it ran. */
@@ -25,9 +28,14 @@ struct server {
         struct session *watching; /* of the health check */
         struct view view;
         struct pulse pulse;
+        struct admin_port admin_port;
+        struct probe probe;
+        struct veto veto;
         struct last_seen last;
         char log_index[PATH_SIZE]; /* the files of its binary log, as last heard of */
         struct findings directory; /* of a server that is closed */
+        bool is_flushed; /* for its end, which is as good as a shutdown; until there is another server */
+        struct gtid_set flushed; /* all that it has then */
         struct process *settling;
         bool is_settled; /* as the master that it is now */
         struct instant settle_at; /* the next look at accounts and events, on a master */

@@ -24,6 +24,7 @@ enum {
         ROUNDS_MAX = 100, /* a call whose socket is shut down ends after one or two */
 
         /* Errors of the server. */
+        TOO_MANY_CONNECTIONS = 1040,
         ACCESS_DENIED = 1045,
         ACCESS_DENIED_WITHOUT_PASSWORD = 1698,
 };
@@ -33,6 +34,8 @@ struct session {
         const struct settings *settings;
         struct session_events events;
         void *userdata;
+        struct admin_login admin;
+        bool tries_admin;
         enum session_state state;
         MYSQL *mysql;
         int waits; /* what the call under way waits for, MYSQL_WAIT_...; 0: there is none */
@@ -240,6 +243,20 @@ void session_free(struct session *s)
         free(s);
 }
 
+/* The replication account is let in from the members' addresses only. */
+static int begin_connecting(struct session *s, MYSQL **ret)
+{
+        const struct settings *settings = s->settings;
+        const struct member *self = settings_self(settings);
+        bool as_admin = s->tries_admin && self && mysql_options(s->mysql, MYSQL_OPT_BIND, self->address) == 0;
+
+        s->tries_admin = false;
+        if (as_admin)
+                return mysql_real_connect_start(ret, s->mysql, s->admin.where.address, settings->replication_user,
+                                                s->admin.password, NULL, s->admin.where.port, NULL, 0);
+        return mysql_real_connect_start(ret, s->mysql, NULL, settings->user, NULL, NULL, 0, settings->own->socket, 0);
+}
+
 void session_ensure(struct session *s)
 {
         struct timeval tv = timeval_of(s->settings->health_timeout);
@@ -253,8 +270,7 @@ void session_ensure(struct session *s)
                 return;
         }
         s->state = SESSION_CONNECTING;
-        s->waits = mysql_real_connect_start(&connected, s->mysql, NULL, s->settings->user, NULL, NULL, 0,
-                                            s->settings->own->socket, 0);
+        s->waits = begin_connecting(s, &connected);
         if (s->waits == 0)
                 proceed(s, !connected, NULL);
         else if (wait_for(s) < 0)
@@ -291,6 +307,17 @@ bool session_is_denied(const struct session *s)
         return s->error == ACCESS_DENIED || s->error == ACCESS_DENIED_WITHOUT_PASSWORD;
 }
 
+bool session_is_crowded_out(const struct session *s)
+{
+        return s->error == TOO_MANY_CONNECTIONS;
+}
+
+void session_try_admin(struct session *s, const struct admin_login *login)
+{
+        s->admin = *login;
+        s->tries_admin = true;
+}
+
 int session_query(struct session *s, const char *sql, usec_t timeout, session_answer *answer, void *userdata)
 {
         struct timeval tv = timeval_of(timeout);
@@ -314,9 +341,15 @@ int session_query(struct session *s, const char *sql, usec_t timeout, session_an
         return 0;
 }
 
+unsigned session_refusal(const struct session *s)
+{
+        return s->mysql ? mysql_errno(s->mysql) : 0;
+}
+
 void session_reset(struct session *s)
 {
         drop(s);
+        s->tries_admin = false;
         s->answer = NULL;
         s->error = 0;
         s->trouble[0] = '\0';

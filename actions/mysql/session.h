@@ -10,6 +10,7 @@
 
 #include "actions/mysql/dialect.h"
 #include "actions/mysql/own-settings.h"
+#include "actions/mysql/password.h"
 #include "election/base/cleanup.h"
 #include "election/base/time.h"
 
@@ -21,6 +22,12 @@ struct session;
  * then @why says what happened. The callback may start the next one.
  */
 typedef void session_answer(MYSQL_RES *result, int error, const char *why, void *userdata);
+
+/* The way into a server whose connections are all in use, as replication_user. */
+struct admin_login {
+        struct member where; /* port 0: there is none */
+        char password[PASSWORD_SIZE];
+};
 
 struct session_events {
         void (*on_ready)(void *userdata); /* connected */
@@ -54,8 +61,17 @@ bool session_is_refused(const struct session *s);
 /* Whether that refusal was for want of an account. */
 bool session_is_denied(const struct session *s);
 
+/* Or for want of a free connection. */
+bool session_is_crowded_out(const struct session *s);
+
+/* The next try to connect, and only that one, goes this way. */
+void session_try_admin(struct session *s, const struct admin_login *login);
+
 /* Sends one statement. Returns 0, -ENOTCONN, -EBUSY, or -EIO; only after 0 the callback comes. */
 int session_query(struct session *s, const char *sql, usec_t timeout, session_answer *answer, void *userdata);
+
+/* In a callback: the number of the error by which the server has refused the statement, or 0. */
+unsigned session_refusal(const struct session *s);
 
 /* Closes the connection; a statement under way is forgotten without an answer. */
 void session_reset(struct session *s);

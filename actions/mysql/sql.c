@@ -21,11 +21,11 @@ const struct dialect *sql_dialect(MYSQL *m)
 }
 
 static int connect_to(struct work *w, const char *whom, const char *host, const char *user, const char *password,
-                      unsigned port, const char *socket, MYSQL **ret)
+                      unsigned port, const char *socket, unsigned answer, MYSQL **ret)
 {
         _cleanup_(sql_closep)
         MYSQL *m = mysql_init(NULL);
-        unsigned connect = CONNECT_SECONDS, answer = host ? ANSWER_SECONDS : 0;
+        unsigned connect = CONNECT_SECONDS;
 
         if (!m || mysql_options(m, MYSQL_OPT_CONNECT_TIMEOUT, &connect) != 0 ||
             mysql_options(m, MYSQL_OPT_READ_TIMEOUT, &answer) != 0)
@@ -40,12 +40,19 @@ static int connect_to(struct work *w, const char *whom, const char *host, const 
 
 int sql_connect_socket(struct work *w, const char *socket, MYSQL **ret)
 {
-        return connect_to(w, "the server here", NULL, w->settings->user, NULL, 0, socket, ret);
+        return connect_to(w, "the server here", NULL, w->settings->user, NULL, 0, socket, 0, ret);
 }
 
 int sql_connect_here(struct work *w, MYSQL **ret)
 {
         return sql_connect_socket(w, w->settings->own->socket, ret);
+}
+
+int sql_connect_here_within(struct work *w, unsigned seconds, MYSQL **ret)
+{
+        const struct settings *s = w->settings;
+
+        return connect_to(w, "the server here", NULL, s->user, NULL, 0, s->own->socket, seconds, ret);
 }
 
 int sql_connect_member(struct work *w, const struct member *m, MYSQL **ret)
@@ -56,7 +63,8 @@ int sql_connect_member(struct work *w, const struct member *m, MYSQL **ret)
         r = password_read(w, password);
         if (r < 0)
                 return r;
-        return connect_to(w, m->name, m->address, w->settings->replication_user, password, m->port, NULL, ret);
+        return connect_to(w, m->name, m->address, w->settings->replication_user, password, m->port, NULL,
+                          ANSWER_SECONDS, ret);
 }
 
 int sql_query(struct work *w, MYSQL *m, const char *sql, MYSQL_RES **ret)

@@ -25,6 +25,9 @@ const struct dialect *sql_dialect(MYSQL *m);
 /* To the server here, as the user who owns it. Returns 0, or fails the job. */
 int sql_connect_here(struct work *w, MYSQL **ret);
 
+/* The same; a statement that is not answered within @seconds fails, and ends the connection. */
+int sql_connect_here_within(struct work *w, unsigned seconds, MYSQL **ret);
+
 /* The same to a server of ours that has another socket. */
 int sql_connect_socket(struct work *w, const char *socket, MYSQL **ret);
 

@@ -12,6 +12,17 @@ enum progress stage_work(struct agent *a, struct step *s, work_job *job)
         return step_work(a, s, job);
 }
 
+enum progress stage_try(struct agent *a, struct step *s, work_job *job)
+{
+        enum progress progress = stage_work(a, s, job);
+
+        if (progress != STEP_FAILED)
+                return progress;
+        agent_log(a, "warning", "%s", s->error);
+        s->error[0] = '\0';
+        return STEP_NEXT;
+}
+
 enum progress stage_look(struct agent *a, struct step *s)
 {
         const struct view *v = &a->server->view;
@@ -49,6 +60,8 @@ const char *stages_take_args(const struct agent *a, struct step *s, const json_t
         s->notes->lsn = a->server->last.lsn;
         for (size_t i = 0; i < a->settings.n_members; i++)
                 if (strcmp(a->settings.members[i].name, s->target) == 0)
-                        memcpy(s->notes->details.target, a->settings.members[i].address, sizeof(s->notes->details.target));
+                        s->notes->details.target = a->settings.members[i];
+        s->notes->details.has_target = s->notes->details.target.name[0] != '\0';
+        s->notes->details.is_for_promotion = s->type == TYPE_PROMOTE;
         return take_method(a, &s->notes->details, args);
 }

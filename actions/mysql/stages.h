@@ -15,10 +15,15 @@ struct notes {
         struct instant followed; /* it was told whom to follow */
         char why[TEXT_SIZE]; /* a copy is needed */
         bool has_diverged;
+        bool has_tried_flashback;
+        bool has_asked_others; /* whether they have more */
 };
 
 /* As step_work(), with what this step was told. */
 enum progress stage_work(struct agent *a, struct step *s, work_job *job);
+
+/* The same for a job that the step can do without: its failure is a warning. */
+enum progress stage_try(struct agent *a, struct step *s, work_job *job);
 
 /* STEP_NEXT when the server has answered a question that was asked after this stage, or its last look, began. */
 enum progress stage_look(struct agent *a, struct step *s);

@@ -1,4 +1,5 @@
-/* Making a replicating standby of whatever is there: as it is, or by a copy of the primary. */
+/* Making a replicating standby of whatever is there: as it is, by a flashback, or by a copy of the primary. */
+#include <stdio.h>
 #include <string.h>
 
 #include "actions/mysql/stages.h"
@@ -75,13 +76,7 @@ static enum progress clone_check(struct agent *a, struct step *s)
 /* Whoever orders a copy wants it in any case. */
 static enum progress clone_save(struct agent *a, struct step *s)
 {
-        enum progress progress = copy_save(a, s);
-
-        if (progress != STEP_FAILED)
-                return progress;
-        agent_log(a, "warning", "%s", s->error);
-        s->error[0] = '\0';
-        return STEP_NEXT;
+        return stage_try(a, s, work_evidence);
 }
 
 static step_stage *const clone_stages[] = { clone_check, clone_save, COPY_STAGES, NULL };
@@ -192,6 +187,21 @@ static enum progress rejoin_save(struct agent *a, struct step *s)
         return copy_save(a, s);
 }
 
+static enum progress rejoin_flashback(struct agent *a, struct step *s)
+{
+        struct notes *n = s->notes;
+        enum progress progress;
+
+        if (s->fresh && (!a->settings.may_flash_back || !n->has_diverged || n->has_tried_flashback))
+                return STEP_NEXT;
+        n->has_tried_flashback = true;
+        progress = stage_work(a, s, work_flashback);
+        if (progress != STEP_FAILED)
+                return progress == STEP_NEXT ? step_goto(s, rejoin_follow) : progress;
+        snprintf(n->why, sizeof(n->why), "it has diverged, and no flashback helps: %.200s", s->error);
+        return STEP_NEXT;
+}
+
 static enum progress rejoin_judge(struct agent *a, struct step *s)
 {
         const char *why = s->notes->why[0] ? s->notes->why : "a copy was asked for";
@@ -210,7 +220,7 @@ static enum progress rejoin_judge(struct agent *a, struct step *s)
 
 static step_stage *const rejoin_stages[] = {
         rejoin_start, rejoin_known, rejoin_follow, rejoin_wait, rejoin_end,
-        rejoin_save,  rejoin_judge, COPY_STAGES,   NULL,
+        rejoin_save, rejoin_flashback, rejoin_judge, COPY_STAGES, NULL,
 };
 
 const struct step_kind step_rejoin = { .stages = rejoin_stages, .limit = REJOIN_LIMIT };

@@ -49,16 +49,7 @@ static enum progress start_verify(struct agent *a, struct step *s)
 /* Where it is counts what it had received when it ended; nobody else may have that. */
 static enum progress start_apply(struct agent *a, struct step *s)
 {
-        enum progress progress;
-
-        if (s->fresh && !a->server->view.is_read_only)
-                return STEP_NEXT;
-        progress = stage_work(a, s, work_apply);
-        if (progress != STEP_FAILED)
-                return progress;
-        agent_log(a, "warning", "%s", s->error);
-        s->error[0] = '\0';
-        return STEP_NEXT;
+        return s->fresh && !a->server->view.is_read_only ? STEP_NEXT : stage_try(a, s, work_apply);
 }
 
 static enum progress start_look(struct agent *a, struct step *s)
@@ -78,14 +69,19 @@ static enum progress demote_quiet(struct agent *a, struct step *s)
         enum progress progress;
 
         if (s->fresh && (s->mode != CLOSE_FAST || a->closing.active || a->watch.state != WATCH_ALIVE ||
-                         !a->server->view.known || a->server->view.is_read_only))
+                         a->watch.stopped || a->health.hung || server_role(a) != ROLE_PRIMARY))
                 return STEP_NEXT;
+        probe_forget(a);
         copies_stop(a);
-        progress = stage_work(a, s, work_quiet);
-        if (progress != STEP_FAILED)
+        progress = stage_try(a, s, work_quiet);
+        if (progress != STEP_NEXT)
                 return progress;
-        agent_log(a, "warning", "%s", s->error);
-        s->error[0] = '\0';
+        if (s->found->stays_open) {
+                agent_log(a, "warning", "the server has not confirmed read_only, and is killed");
+                s->mode = CLOSE_KILL;
+        }
+        a->server->is_flushed = s->found->is_flushed;
+        a->server->flushed = s->found->gtids;
         return STEP_NEXT;
 }
 
@@ -107,10 +103,12 @@ const struct step_kind step_demote = { .stages = demote_stages, .limit = 60 * US
 
 /* --- checkpoint */
 
-/* The last shutdown of a mastership leaves the data as they are, so there is nothing to hurry. */
+/* The last shutdown of a mastership leaves the data as they are, so only its target has something to prepare. */
 static enum progress checkpoint_check(struct agent *a, struct step *s)
 {
-        return s->notes->before_restart ? stage_work(a, s, work_inspect) : STEP_DONE;
+        if (s->notes->before_restart)
+                return stage_work(a, s, work_inspect);
+        return s->notes->details.has_target && !a->health.ill ? stage_work(a, s, work_catch_up) : STEP_DONE;
 }
 
 static step_stage *const checkpoint_stages[] = { checkpoint_check, NULL };

@@ -195,7 +195,7 @@ int transfer_send(int fd, enum transfer_type type, const void *bytes, size_t n)
 
 int transfer_receive(int fd, struct transfer_part *ret)
 {
-        unsigned char bytes[HEAD_SIZE];
+        unsigned char bytes[HEAD_SIZE] = { 0 };
         struct reader head = reader_of(bytes, sizeof(bytes));
         int r;
 

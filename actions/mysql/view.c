@@ -1,5 +1,5 @@
 /*
- * Asking the server how it is: its process (watch.c), and three questions on a kept connection, one after the other.
+ * Asking the server how it is: its process (watch.c), and a few questions on a kept connection, one after the other.
  */
 #include "actions/mysql/view.h"
 
@@ -13,11 +13,34 @@
 
 #define CONNECT_RETRY (10 * USEC_PER_MSEC)
 
+/* Why a master that does not answer us is known to serve its clients; or NULL. */
+static const char *find_sign_of_life(struct agent *a)
+{
+        if (server_role(a) != ROLE_PRIMARY || a->watch.stopped)
+                return NULL;
+        if (session_is_crowded_out(a->server->watching))
+                return "it is alive";
+        return veto_holds(a) ? "its standbys receive new transactions" : NULL;
+}
+
 static void judge(struct agent *a, bool good, const char *reason)
 {
-        bool is_silent = a->server->pulse.late || a->watch.stopped;
+        struct pulse *p = &a->server->pulse;
+        const char *sign = good ? NULL : find_sign_of_life(a);
+        char why[TEXT_SIZE];
 
-        health_note(a, good ? LOOK_GOOD : is_silent ? LOOK_SILENT : LOOK_BAD, reason);
+        p->excuse[0] = '\0';
+        if (sign)
+                snprintf(p->excuse, sizeof(p->excuse), "%.200s, but %s", reason, sign);
+        else if (good && a->server->view.waits_for_standby)
+                snprintf(p->excuse, sizeof(p->excuse), "commits wait for a standby to confirm them");
+
+        if (good && probe_has_failed(a, why))
+                health_note(a, LOOK_BAD, why);
+        else if (good || sign)
+                health_note(a, LOOK_GOOD, "");
+        else
+                health_note(a, p->late || a->watch.stopped ? LOOK_SILENT : LOOK_BAD, reason);
 }
 
 static void remember(struct agent *a, const struct view *v)
@@ -77,6 +100,14 @@ static void ask(struct agent *a, const char *sql, session_answer *on_answer)
                 finish(a, -ECONNRESET, session_trouble(a->server->watching));
 }
 
+static void on_waiting(MYSQL_RES *result, int error, const char *why, void *userdata)
+{
+        struct agent *a = userdata;
+
+        a->server->pulse.next.waits_for_standby = result && mysql_num_rows(result) > 0;
+        finish(a, error == -EPROTO ? 0 : error, why);
+}
+
 /* Before the first bootstrap there is no such table: then nobody knows whose data these are. */
 static void on_identity(MYSQL_RES *result, int error, const char *why, void *userdata)
 {
@@ -89,7 +120,13 @@ static void on_identity(MYSQL_RES *result, int error, const char *why, void *use
                 v->timeline = row[1] ? (uint32_t)strtoul(row[1], NULL, 10) : 0;
                 v->wants_copy = row[2] && strcmp(row[2], "0") != 0;
         }
-        finish(a, error == -EPROTO ? 0 : error, why);
+        if (row && !v->is_read_only && v->lsn == a->server->view.lsn)
+                ask(a,
+                    "SHOW GLOBAL STATUS WHERE variable_name IN ('Rpl_semi_sync_master_wait_sessions',"
+                    " 'Rpl_semi_sync_source_wait_sessions') AND value > 0",
+                    on_waiting);
+        else
+                finish(a, error == -EPROTO ? 0 : error, why);
 }
 
 /* The source's own words, which are always English. */

@@ -22,6 +22,7 @@ struct view {
         char receiver_error[TEXT_SIZE];
         char applier_error[TEXT_SIZE];
         char log_index[PATH_SIZE];
+        bool waits_for_standby; /* a commit does, to be confirmed; asked only while nothing is committed */
         bool wants_copy; /* another member, of this server */
         unsigned version;
         struct instant asked;
@@ -30,6 +31,7 @@ struct view {
 struct pulse {
         struct event *retry; /* the next try to connect to a server that starts */
         struct view next; /* the answers so far of the look under way */
+        char excuse[TEXT_SIZE]; /* what is wrong with a master that counts as well all the same */
         bool late; /* the last question took too long */
         bool hurry; /* looks again as soon as the session is free */
 };

@@ -25,7 +25,8 @@ static int look_for_global_lock(struct work *w, MYSQL *m)
         if (r == 0)
                 r = sql_get(w, m,
                             "SELECT count(*) FROM information_schema.processlist WHERE state IN"
-                            " ('Waiting for global read lock', 'Waiting for backup lock', 'Waiting for commit lock')",
+                            " ('Waiting for global read lock', 'Waiting for backup lock', 'Waiting for commit lock')"
+                            " AND user <> substring_index(current_user(), '@', 1)",
                             waiting, sizeof(waiting));
         if (r < 0 || strcmp(waiting, "0") == 0)
                 return r;

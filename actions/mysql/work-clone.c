@@ -165,6 +165,9 @@ int work_tidy(struct work *w)
         r = place_find(w, &p);
         if (r == 0)
                 r = place_clear(w, &p); /* a copy that was given up needs room */
+        /* Nothing can be put beside /var/lib/mysql; the agent's own directory is mostly on the same disk. */
+        if (r == 0 && p.stays)
+                work_state_path(w, "data.old", p.old);
         if (r < 0 || place_keep(w, &p, dir_remove))
                 return r;
         r = dir_remove(p.replaced);

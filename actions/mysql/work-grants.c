@@ -88,6 +88,8 @@ int work_grants(struct work *w)
         snprintf(account, sizeof(account), "'%s'@'localhost'", s->user);
         state_account(account, rights->by_socket);
         state_rights(account, rights->agent, o.version);
+        if (s->may_flash_back && rights->flashback)
+                state_rights(account, rights->flashback, o.version);
         if (o.runs_events && rights->scheduler)
                 state("GRANT %s ON *.* TO %s;", rights->scheduler, account);
         snprintf(identified, sizeof(identified), "BY %s", quoted);
@@ -95,6 +97,7 @@ int work_grants(struct work *w)
                 snprintf(account, sizeof(account), "'%s'@'%s'", s->replication_user, s->members[i].address);
                 state_account(account, identified);
                 state_rights(account, rights->members, o.version);
+                state_rights(account, rights->monitor, o.version);
         }
         return 0;
 }

@@ -1,11 +1,13 @@
 /* What a member needs to be master or standby, looked at one after the other. Nothing here changes anything. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "actions/agent/advice.h"
 #include "actions/agent/cluster.h"
 #include "actions/agent/place.h"
+#include "actions/mysql/admin-port.h"
 #include "actions/mysql/jobs.h"
 #include "actions/mysql/options.h"
 #include "actions/mysql/password.h"
@@ -17,6 +19,7 @@
 
 enum {
         COMMAND_SIZE = 2 * PATH_SIZE,
+        LOG_SECONDS_MIN = 24 * 3600,
 };
 
 /* --- Programs, units, files */
@@ -127,6 +130,18 @@ static void look_at_options(struct work *w, const struct dialect *d, struct opti
 
 /* --- The server that runs here */
 
+static void look_at_log_age(struct work *w, MYSQL *m)
+{
+        char seconds[24];
+
+        if (sql_get(w, m, sql_dialect(m)->log_seconds_sql, seconds, sizeof(seconds)) < 0)
+                advice_find_failure(w, VERDICT_WARNING, NULL);
+        else if (strcmp(seconds, "0") != 0 && strtoul(seconds, NULL, 10) < LOG_SECONDS_MIN)
+                advice_find(VERDICT_WARNING, NULL,
+                            "the binary log is kept for %s s, and a standby that is away longer needs a new copy: "
+                            "raise binlog_expire_logs_seconds", seconds);
+}
+
 static void look_at_running(struct work *w, MYSQL *m, bool runs_events)
 {
         char is_fit[8];
@@ -138,6 +153,7 @@ static void look_at_running(struct work *w, MYSQL *m, bool runs_events)
                         VERDICT_WARNING, NULL,
                         "the server runs without what its option files have to say: it needs a restart, which "
                         "failoverctl bootstrap --adopt --restart does");
+        look_at_log_age(w, m);
         preflight_rights(w, m, runs_events);
 }
 
@@ -202,6 +218,10 @@ int work_preflight(struct work *w)
         if (d->copy_programs[0])
                 look_at_copy_port(w);
         runs = look_at_server(w, d, o.runs_events);
+        if (o.dialect)
+                admin_port_preflight(w, &o, runs);
+        if (w->settings->may_flash_back && !d->rights->flashback)
+                advice_find(VERDICT_WARNING, NULL, "%s has no flashback: write rejoin = clone", d->name);
         preflight_members(w, d, runs);
         return 0;
 }

@@ -6,7 +6,6 @@
 #include "actions/mysql/events.h"
 #include "actions/mysql/identity.h"
 #include "actions/mysql/jobs.h"
-#include "actions/mysql/password.h"
 #include "actions/mysql/position.h"
 #include "actions/mysql/replica.h"
 #include "actions/mysql/semi-sync.h"
@@ -14,10 +13,8 @@
 #include "election/base/cleanup.h"
 #include "system/clock.h"
 
-/* Seconds; a primary that has vanished is noticed behind the second one. */
-#define HEARTBEAT "1"
 #define PATIENCE USEC_PER_SEC /* with clients of a standby that is to be the primary */
-#define NETWORK_TIMEOUT "4"
+#define ADOPTION_LIMIT (10 * USEC_PER_SEC) /* of one try */
 
 int work_freeze(struct work *w)
 {
@@ -37,7 +34,7 @@ int work_freeze(struct work *w)
         if (r == 0 && !here.applies && here.error[0] != '\0')
                 return work_fail(w, "it cannot apply what it has received: %s", here.error);
         if (r == 0 && here.receives)
-                r = sql_run(w, m, "STOP REPLICA IO_THREAD");
+                r = replica_run(w, m, "STOP REPLICA IO_THREAD");
         return r == 0 && !here.applies ? replica_keep_received(w, m, &here) : r;
 }
 
@@ -48,7 +45,7 @@ int work_unfreeze(struct work *w)
         int r;
 
         r = sql_connect_here(w, &m);
-        return r < 0 ? r : sql_run(w, m, "START REPLICA");
+        return r < 0 ? r : replica_run(w, m, "START REPLICA");
 }
 
 /* One that was started anew, or stopped by an administrator, still has what it had received. */
@@ -56,7 +53,7 @@ static int start_applier(struct work *w, MYSQL *m, const struct replica *here)
 {
         int r = replica_keep_received(w, m, here);
 
-        return r < 0 ? r : sql_run(w, m, "START REPLICA SQL_THREAD");
+        return r < 0 ? r : replica_run(w, m, "START REPLICA SQL_THREAD");
 }
 
 static int is_applied(struct work *w, MYSQL *m, const struct replica *here, bool *ret)
@@ -88,7 +85,11 @@ int work_apply(struct work *w)
                 r = replica_read(w, m, &here);
                 if (r < 0 || !here.has_source)
                         return r;
-                if (here.applies) {
+                if (here.is_delayed && !w->order.details->is_for_promotion)
+                        return 0;
+                if (here.is_delayed) {
+                        r = replica_end_delay(w, m);
+                } else if (here.applies) {
                         r = is_applied(w, m, &here, &is_done);
                 } else if (!is_started) {
                         r = start_applier(w, m, &here);
@@ -141,40 +142,43 @@ static int compare(struct work *w, MYSQL *here, MYSQL *there)
         return work_fail(w, "%llu transactions here are not on %s: %s", (unsigned long long)n, primary, text);
 }
 
+/* A standby from before the bootstrap learns by its own replication whose data it has. */
+static int await_identity(struct work *w, MYSQL *m)
+{
+        struct instant late = instant_after(clock_now(), ADOPTION_LIMIT);
+        struct replica here;
+        char id[NAME_SIZE];
+        int r = replica_get_system_id(w, m, id);
+
+        if (r < 0 || id[0] != '\0')
+                return r;
+        r = replica_read(w, m, &here);
+        if (r < 0 || !here.has_source)
+                return r;
+        r = replica_run(w, m, "START REPLICA");
+        while (r == 0 && id[0] == '\0') {
+                if (instant_reached(late, clock_now()) || !work_wait(w))
+                        return work_fail(w, "it replicates from %s, and the bootstrap of %s has not come that way yet; "
+                                            "if it never will, run: failoverctl clone", here.host, w->order.primary.name);
+                r = replica_get_system_id(w, m, id);
+        }
+        return r;
+}
+
 static int prepare(struct work *w, MYSQL *m)
 {
-        const struct dialect *d = sql_dialect(m);
-        int r = d->take_position ? sql_run(w, m, "%s", d->take_position) : 0;
+        int r = events_disable(w, m);
 
-        if (r == 0)
-                r = events_disable(w, m);
-        if (r == 0)
-                r = sql_run(w, m, "%s", d->close); /* a server that others have started may let administrators write */
-        return r < 0 ? r : sql_run(w, m, "SET GLOBAL %s = " NETWORK_TIMEOUT, d->network_timeout);
+        /* A server that others have started may let administrators write. */
+        return r < 0 ? r : sql_run(w, m, "%s", sql_dialect(m)->close);
 }
 
-static int change_source(struct work *w, MYSQL *m)
+static bool follows(const struct work *w, const struct replica *here)
 {
-        const struct member *p = &w->order.primary;
-        const struct dialect *d = sql_dialect(m);
-        char password[PASSWORD_SIZE], quoted[2 * TEXT_SIZE + 3];
-        int r;
+        const struct member *primary = &w->order.primary;
 
-        r = password_read(w, password);
-        if (r < 0)
-                return r;
-        sql_quote(m, password, quoted, sizeof(quoted));
-        return sql_run(w, m,
-                       "%s TO %s_host = '%s', %s_port = %u, %s_user = '%s', %s_password = %s, %s_connect_retry = 1,"
-                       " %s_heartbeat_period = " HEARTBEAT ", %s",
-                       d->change_source, d->source, p->address, d->source, p->port, d->source,
-                       w->settings->replication_user, d->source, quoted, d->source, d->source, d->source_options);
-}
-
-static bool follows(const struct replica *here, const struct member *primary)
-{
         return here->has_source && here->receives && here->applies && strcmp(here->host, primary->address) == 0 &&
-               here->port == primary->port;
+               here->port == primary->port && strcmp(here->user, w->settings->replication_user) == 0;
 }
 
 int work_follow(struct work *w)
@@ -196,19 +200,21 @@ int work_follow(struct work *w)
         if (r == 0)
                 r = sql_connect_member(w, &w->order.primary, &there);
         if (r == 0)
+                r = await_identity(w, here);
+        if (r == 0)
                 r = compare(w, here, there);
         if (r == 0)
                 r = identity_note(w, here, w->settings->data_dir);
         if (r == 0)
                 r = replica_read(w, here, &replica);
-        if (r < 0 || follows(&replica, &w->order.primary))
+        if (r < 0 || follows(w, &replica))
                 return r;
         r = server_id_settle(w, here, NULL);
         if (r == 0)
-                r = sql_run(w, here, "STOP REPLICA");
+                r = replica_run(w, here, "STOP REPLICA");
+        if (r == 0)
+                r = compare(w, here, there); /* it has applied until now */
         if (r == 0)
                 r = prepare(w, here);
-        if (r == 0)
-                r = change_source(w, here);
-        return r < 0 ? r : sql_run(w, here, "START REPLICA");
+        return r < 0 ? r : replica_start_from(w, here, &w->order.primary);
 }

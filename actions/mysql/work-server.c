@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -9,6 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "actions/agent/cluster.h"
 #include "actions/agent/place.h"
 #include "actions/agent/swap.h"
 #include "actions/mysql/aside.h"
@@ -23,6 +25,7 @@
 #include "system/files.h"
 #include "system/io.h"
 #include "system/oom.h"
+#include "system/proc.h"
 
 enum {
         LOG_SIZE_MAX = 16 * 1024 * 1024, /* then it becomes server.log.old */
@@ -200,6 +203,25 @@ static int start_directly(struct work *w)
         return r < 0 ? r : wait_for_server(w, pid, log, st.st_size);
 }
 
+/*
+ * MySQL does not start while any process has the number that a killed server has left beside its socket: that server
+ * itself as a zombie, or another one behind a boot.
+ */
+static void free_socket(const struct work *w)
+{
+        char path[PATH_SIZE + 8];
+        _cleanup_(freep)
+        char *text = NULL;
+        pid_t pid;
+
+        snprintf(path, sizeof(path), "%s.lock", w->settings->own->socket);
+        if (file_read(path, &text) < 0)
+                return;
+        pid = (pid_t)strtol(text, NULL, 10);
+        if (proc_start(pid) == 0 || cluster_process_is_other(&mysql_signs, NULL, pid))
+                (void)unlink(path); /* else the server complains */
+}
+
 int work_start(struct work *w)
 {
         char *const *args = w->settings->start_command.args;
@@ -214,6 +236,7 @@ int work_start(struct work *w)
         if (r < 0)
                 return r;
         aside_close(w);
+        free_socket(w);
         if (w->settings->start_command.n > 0)
                 return work_run_path(w, args[0], (const char *const *)args + 1, NULL, NULL);
         return start_directly(w);

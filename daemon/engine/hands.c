@@ -49,7 +49,8 @@ static json_t *step_arguments(const struct conf *conf, const struct conf_service
                 return json_pack("{s:s, s:s*}", "mode", failover_mode_name(run->mode), "target",
                                  name_of(conf, run->peer));
         case FAILOVER_STEP_CHECKPOINT:
-                return run->for_restart ? json_pack("{s:b}", "restart", 1) : json_object();
+                return run->for_restart ? json_pack("{s:b}", "restart", 1)
+                                        : json_pack("{s:s*}", "target", name_of(conf, run->peer));
         case FAILOVER_STEP_BOOTSTRAP:
                 return json_pack("{s:s}", "method", failover_bootstrap_name(run->bootstrap));
         case FAILOVER_STEP_REJOIN:

@@ -2,6 +2,7 @@
 servers are MySQL (mysqls.py).
 
 As root: the agents run as user mysql, in a temporary directory, on loopback ports."""
+import contextlib
 import os
 import shutil
 import signal
@@ -15,7 +16,7 @@ from mysqls import BIN
 USER = "mysql"
 SERVER = os.path.join(BIN, "mysqld" if BIN else "mariadbd")
 READ_ONLY = "super_read_only = ON" if BIN else "read_only = ON"
-LOG_STATUS = "SHOW BINARY LOG STATUS" if BIN else "SHOW MASTER STATUS"
+WRITTEN = "SELECT " + ("@@gtid_executed" if BIN else "@@gtid_binlog_pos")
 OPTIONS = mysqls.OPTIONS if BIN else """[mariadb]
 log_bin = mysql-bin
 log_slave_updates = ON
@@ -29,9 +30,7 @@ innodb_buffer_pool_size = 64M
 innodb_log_file_size = 8M
 """
 
-
-if BIN:
-    agents.STEP_SECONDS = 90  # a copy needs a second server, which is made for it
+agents.STEP_SECONDS = 180  # a new database takes long on a busy disk, and each copy of MySQL needs one
 
 
 class Node(agents.Node):
@@ -42,7 +41,7 @@ class Node(agents.Node):
         self.socket = os.path.join(world.dir, name + ".sock")
         self.copy_port = agents.free_port()
         self.options = os.path.join(world.dir, name + ".cnf")
-        self.address = "127.0.0.%d" % (1 if name == "db1" else 2)  # their server_id is made of it
+        self.address = "127.0.0.%d" % int(name[-1])  # their server_id is made of it
         with open(self.options, "w", encoding="ascii") as f:
             f.write("!include %s/my.cnf\n[mysqld]\nbind_address = %s\n" % (world.dir, self.address))
 
@@ -69,6 +68,29 @@ class Node(agents.Node):
             raise AssertionError("%s on %s: %s" % (query, self.name, r.stderr))
         return r.stdout.strip() if r.returncode == 0 else None
 
+    def client(self, statements, user="root"):
+        """One that goes on while the test does."""
+        client = subprocess.Popen(["mariadb", "--no-defaults", "-S", self.socket, "-e", statements], user=user, cwd="/",
+                                  stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        self.world.clients.append(client)
+        return client
+
+    def lock(self, statement, user="root"):
+        """Holds what @statement locks. Returns the number of that connection."""
+        self.client(statement + "; SELECT sleep(600)", user)
+        return wait_for("the lock", lambda: self.sql(
+            "SELECT id FROM information_schema.processlist WHERE info = 'SELECT sleep(600)'"), 20)
+
+    def configure(self, lines):
+        with open(self.options, "a", encoding="ascii") as f:
+            f.write(lines + "\n")
+
+    def sow(self):
+        """Gives it the data of a bootstrap, see seed()."""
+        subprocess.run(["cp", "-a", "--sparse=always", os.environ["MYSQL_SEED"], self.data], check=True)
+        if BIN:
+            os.remove(self.data + "/auto.cnf")
+
     def write_by_hand(self, statement):
         """Into a standby, and past its binary log."""
         self.sql("%sSET sql_log_bin = OFF; %s" % ("SET GLOBAL super_read_only = OFF; " if BIN else "", statement))
@@ -87,6 +109,7 @@ class World(agents.World):
 
     def __init__(self, program):
         super().__init__(program)
+        self.clients = []
         self.options = os.path.join(self.dir, "my.cnf")
         with open(self.options, "w", encoding="ascii") as f:
             f.write(OPTIONS + "tmpdir = %s\n" % self.dir)  # a server that starts removes the tables of others there
@@ -95,6 +118,9 @@ class World(agents.World):
         os.chmod(self.passfile, 0o600)
 
     def close(self):
+        for client in self.clients:
+            client.kill()
+            client.wait()
         for agent in self.agents:
             agent.end()
         codes = [a.process.returncode for a in self.agents]
@@ -108,12 +134,14 @@ class World(agents.World):
 
     # Situations that several tests begin with.
 
-    def primary(self, epoch=1):
-        """db1 made from nothing, and promoted under a hold."""
+    def primary(self, epoch=1, from_nothing=False):
+        """db1, promoted under a hold."""
         node = self.nodes[0]
+        if not from_nothing:
+            node.sow()
         agent = node.start_agent()
-        agent.wait_status(state="absent")
-        agent.run("bootstrap", epoch, method="initdb")
+        agent.wait_status(state="absent" if from_nothing else "down")
+        agent.run("bootstrap", epoch, method="initdb" if from_nothing else "adopt")
         agent.wait_status(state="running", role="standby")
         agent.hold(epoch)
         done = agent.run("promote", epoch)
@@ -121,19 +149,55 @@ class World(agents.World):
         node.sql("CREATE DATABASE test; CREATE TABLE test.t (id int PRIMARY KEY)")
         return node, agent, done
 
-    def pair(self):
-        """db1 as the master, db-2 a new server that has all data by replication, under epoch 1."""
+    def standby(self, node, copied=False):
+        """Returns its agent when it has all that db1 has."""
+        if not copied:
+            node.sow()
+        agent = node.start_agent()
+        agent.wait_status(state="absent" if copied else "down")
+        agent.run("clone" if copied else "rejoin", 1, primary=self.nodes[0].member())
+        agent.wait_status(state="running", role="standby", streaming=True, upstream="db1", writable=False)
+        self.caught_up(self.nodes[0], node)
+        return agent
+
+    def pair(self, copied=False):
+        """db1 as the master and db-2 as its standby, under epoch 1."""
         one, a1, _ = self.primary()
         a1.run("slots", 1)
-        two = self.nodes[1]
-        a2 = two.start_agent()
-        a2.wait_status(state="absent")
-        a2.run("clone", 1, primary=one.member())
-        a2.wait_status(state="running", role="standby", streaming=True, upstream="db1", writable=False)
-        return one, a1, two, a2
+        return one, a1, self.nodes[1], self.standby(self.nodes[1], copied)
+
+    def trio(self):
+        """The same with db3 as a second standby. Returns the nodes."""
+        self.nodes.append(Node(self, "db3"))
+        self.pair()
+        self.standby(self.nodes[2])
+        return self.nodes
 
     def caught_up(self, one, two):
-        written = one.sql("SELECT " + ("@@gtid_executed" if BIN else "@@gtid_binlog_pos"))
+        written = one.sql(WRITTEN)
         wait = "WAIT_FOR_EXECUTED_GTID_SET" if BIN else "MASTER_GTID_WAIT"
         question = "SELECT %s('%s', 1)" % (wait, written)
         wait_for("the standby to have everything", lambda: two.sql(question) == "0", 10)
+
+
+@contextlib.contextmanager
+def seed(program):
+    """One bootstrap for all tests, also those in other processes: it takes longer than most of them."""
+    if "MYSQL_SEED" in os.environ:
+        yield
+        return
+    with contextlib.closing(World(program)) as w:
+        agent = w.nodes[0].start_agent()
+        agent.run("bootstrap", 1, seconds=300, method="initdb")
+        agent.run("demote", 1, mode="fast")
+        agent.end()
+        os.environ["MYSQL_SEED"] = w.nodes[0].data
+        yield
+
+
+def logs(agent):
+    return [m["text"] for m in agent.all("log")]
+
+
+def has_told(agent, words):
+    return any(words in text for text in logs(agent))

@@ -10,6 +10,7 @@ import subprocess
 
 import mariadbs
 from agents import wait_for
+from mariadbs import logs
 
 CLONE_NEWNS = 0x20000
 
@@ -54,7 +55,7 @@ def sender_of(node):
 
 def helper_of(node):
     """The server that fetches the data of another one, as soon as it does."""
-    wait_for("the copy to begin", lambda: glob.glob(node.data + ".new*/ibdata1"), 30)
+    wait_for("the copy to begin", lambda: glob.glob(node.data + ".new*/ibdata1"), 180)
     return next(int(pid) for pid in os.listdir("/proc") if pid.isdigit()
                 and "--datadir=%s/copying" % node.state in command_of(int(pid)))
 
@@ -63,7 +64,7 @@ def copy_replaces_whatever_is_there(w):
     """An empty directory, and the copy of before. In other tests there is nothing."""
     os.mkdir(w.nodes[1].data)
     shutil.chown(w.nodes[1].data, w.user, w.user)
-    one, _, two, a2 = w.pair()
+    one, _, two, a2 = w.pair(copied=True)
     insert(one, 1)
     w.caught_up(one, two)
     assert numbers_in(two) == [1]
@@ -105,10 +106,6 @@ def fail_over(one, a1, two, a2, *lost):
 def evidence_of(node):
     folder = os.path.join(node.state, "evidence")
     return sorted(os.path.join(folder, name) for name in os.listdir(folder)) if os.path.isdir(folder) else []
-
-
-def logs(agent):
-    return [m["text"] for m in agent.all("log")]
 
 
 def copy_waits_for_the_primary_and_takes_nothing_from_strangers(w):
@@ -170,7 +167,7 @@ def mount_point_stays(w):
     two = w.nodes[1]
     os.mkdir(two.data)
     with disk_at(two.data, "800m"):
-        one, a1, two, a2 = w.pair()
+        one, a1, two, a2 = w.pair(copied=True)
         inode = os.stat(two.data).st_ino
         insert(one, 1)
 
@@ -190,6 +187,16 @@ def mount_point_stays(w):
         os.kill(two.server(), signal.SIGKILL)
 
 
+def replaced_data_are_kept_where_nothing_fits_beside_them(w):
+    """As with /var/lib/mysql, in a directory of root's."""
+    one, _, two, a2 = w.pair()
+    os.chown(os.path.dirname(two.data), 0, 0)
+    table = os.stat(two.data + "/test/t.ibd").st_ino
+    a2.run("clone", 1, primary=one.member())
+    assert os.stat(two.state + "/data.old/test/t.ibd").st_ino == table
+    assert not glob.glob(two.data + "/failoverd-copy*")
+
+
 def server_that_needs_what_was_purged_is_copied(w):
     """But only where that is allowed, and not again and again."""
     one, a1, two, a2 = w.pair()
@@ -199,7 +206,7 @@ def server_that_needs_what_was_purged_is_copied(w):
     insert(one, 2)
     wait_for("the end of the standby's connection, which keeps the old log", lambda: one.sql(
         "SELECT count(*) FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'") == "0", 20)
-    one.sql("PURGE BINARY LOGS TO '%s'" % one.sql(mariadbs.LOG_STATUS).split()[0])
+    one.sql("PURGE BINARY LOGS TO '%s'" % one.sql("SHOW BINARY LOGS").splitlines()[-1].split()[0])
     a2.send(two.hello(rejoin="manual"))
     done = a2.run("rejoin", 1, ok=False, primary=one.member())
     assert "db1 has no binary log with what" in done["error"] and "failoverctl clone" in done["error"], done
@@ -266,6 +273,7 @@ def copy_that_fails_costs_nothing(w):
 TESTS = ([] if mariadbs.BIN else [copy_waits_for_the_primary_and_takes_nothing_from_strangers]) + [
     copy_replaces_whatever_is_there,
     mount_point_stays,
+    replaced_data_are_kept_where_nothing_fits_beside_them,
     copy_that_fails_costs_nothing,
     old_master_that_lost_nothing_goes_on_as_it_is,
     lost_transactions_are_saved_before_the_old_master_is_copied,

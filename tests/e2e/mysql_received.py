@@ -4,22 +4,39 @@ import signal
 import subprocess
 
 from agents import wait_for
+from mariadbs import WRITTEN, has_told
 from mysqls import BIN
 
 ROWS = 5
+BROKEN = "failed executing transaction" if BIN else "Duplicate entry"
+
+
+def wait_received(one, two):
+    written = one.agent.run("position", 1)["lsn"]
+    wait_for("the standby to receive all", lambda: two.agent.status()["lsn"] >= written, 20)
+
+
+def kill(node):
+    node.agent.kill()
+    os.kill(node.server(), signal.SIGKILL)
+
+
+def promote(node):
+    """Returns how many rows it has then."""
+    node.agent.hold(2)
+    node.agent.run("promote", 2, seconds=30)
+    return int(node.sql("SELECT count(*) FROM test.t"))
 
 
 def break_applier(w, one, two):
     """A row that somebody has written into the standby stops its SQL thread; the master goes on, and is killed."""
     w.caught_up(one, two)
-    two.sql("SET sql_log_bin = 0; INSERT INTO test.t VALUES (1)")
+    two.write_by_hand("INSERT INTO test.t VALUES (1)")
     for number in range(1, ROWS + 1):
         one.sql("INSERT INTO test.t VALUES (%d)" % number)
-    written = one.sql("SELECT @@gtid_binlog_pos")
-    wait_for("the standby to receive all", lambda: written in two.sql("SHOW ALL SLAVES STATUS"), 10)
-    wait_for("the end of its applier", lambda: "Duplicate" in two.sql("SHOW ALL SLAVES STATUS"), 10)
-    w.agents[0].kill()
-    os.kill(one.server(), signal.SIGKILL)
+    wait_received(one, two)
+    wait_for("the end of its applier", lambda: BROKEN in two.sql("SHOW REPLICA STATUS"), 10)
+    kill(one)
 
 
 def repaired_applier_has_it_all(w):
@@ -28,9 +45,9 @@ def repaired_applier_has_it_all(w):
     break_applier(w, one, two)
     agent.hold(2)
     done = agent.run("promote", 2, ok=False)
-    assert "Duplicate entry" in done["error"], done
+    assert BROKEN in done["error"], done
     agent.wait_status(healthy=False)
-    two.sql("SET sql_log_bin = 0; DELETE FROM test.t WHERE id = 1; START SLAVE SQL_THREAD")
+    two.write_by_hand("DELETE FROM test.t WHERE id = 1; START REPLICA SQL_THREAD")
     agent.run("promote", 2)
     assert two.sql("SELECT count(*) FROM test.t") == str(ROWS)
 
@@ -65,17 +82,96 @@ def reader_with_a_lock_does_not_hold_up_a_promotion(w):
 
 
 def killed_standby_has_it_all(w):
+    w.nodes[1].configure("relay_log_recovery = ON")  # as many guides advise
     one, _, two, agent = w.pair()
     break_applier(w, one, two)
     os.kill(two.server(), signal.SIGKILL)
     agent.wait_status(state="crashed")
     agent.run("start", 2)
-    two.sql("SET sql_log_bin = 0; DELETE FROM test.t WHERE id = 1")
+    two.write_by_hand("DELETE FROM test.t WHERE id = 1")
     agent.hold(2)
     agent.run("promote", 2)
     assert two.sql("SELECT count(*) FROM test.t") == str(ROWS)
 
 
-TESTS = [stopped_applier_is_started_for_a_promotion, reader_with_a_lock_does_not_hold_up_a_promotion]
-if not BIN:
-    TESTS += [repaired_applier_has_it_all, killed_standby_has_it_all]
+def delayed_standby_applies_all_for_its_promotion(w):
+    one, _, two, _ = w.pair()
+    change = "CHANGE REPLICATION SOURCE TO source_delay" if BIN else "CHANGE MASTER TO master_delay"
+    two.sql("STOP REPLICA; %s = 3600; START REPLICA" % change)
+    one.sql("INSERT INTO test.t VALUES (1); INSERT INTO test.t VALUES (2)")
+    wait_received(one, two)
+    kill(one)
+    assert promote(two) == 2
+
+
+def half_a_transaction_does_not_hold_up_a_promotion(w):
+    """The master fails while it sends more than the network holds."""
+    one, _, two, _ = w.pair()
+    one.sql("CREATE TABLE test.large (id int PRIMARY KEY, b longblob); INSERT INTO test.t VALUES (1)")
+    w.caught_up(one, two)
+    os.kill(two.server(), signal.SIGSTOP)
+    one.sql("INSERT INTO test.large VALUES " + ", ".join("(%d, repeat('x', 1e5))" % n for n in range(200)))
+    wait_for("a full network", lambda: any(int(line.split()[1]) > 1e6 for line in subprocess.check_output(
+        ["ss", "-Htn", "state", "established", "sport", str(one.port)]).splitlines()), 20)
+    kill(one)
+    os.kill(two.server(), signal.SIGCONT)
+    two.agent.wait_status(streaming=False, state="running")
+    assert promote(two) == 1 and two.sql("SELECT count(*) FROM test.large") == "0"
+
+
+def leave_behind(w):
+    """db3 has two rows that db-2 lacks, and the master is gone."""
+    one, two, three = w.trio()
+    two.agent.run("freeze", 1)
+    one.sql("INSERT INTO test.t VALUES (1); INSERT INTO test.t VALUES (2)")
+    w.caught_up(one, three)
+    kill(one)
+    three.agent.run("freeze", 2)
+    two.agent.send(two.hello(health_timeout_usec=5000000))  # on a busy machine
+    return two, three
+
+
+def promotion_fetches_what_another_standby_has_more(w):
+    two, three = leave_behind(w)
+    assert promote(two) == 2 and has_told(two.agent, "fetching 2 transactions from db3")
+    three.agent.run("follow", 2, primary=two.member())
+    w.caught_up(two, three)
+
+
+def errant_transactions_are_not_fetched(w):
+    two, three = leave_behind(w)
+    three.write_by_hand("SET sql_log_bin = ON; INSERT INTO test.t VALUES (3)")
+    assert promote(two) == 0
+
+
+def standby_that_hangs_does_not_hold_up_a_promotion(w):
+    two, three = leave_behind(w)
+    os.kill(three.server(), signal.SIGSTOP)
+    assert promote(two) == 0
+
+
+def switchover_waits_for_the_applier_while_clients_are_served(w):
+    one, a1, two, _ = w.pair()
+    lock = two.lock("LOCK TABLES test.t READ")
+    one.sql("INSERT INTO test.t VALUES (1)")
+    number = a1.begin("checkpoint", 1, target=two.name)
+    wait_for("the reason", lambda: has_told(a1, "waits for db-2 to apply"), 20)
+    one.sql("INSERT INTO test.t VALUES (2)")
+    assert a1.all("done")[-1]["id"] < number
+    two.sql("KILL " + lock)
+    assert a1.done(number)["ok"]
+    assert two.sql(WRITTEN) == one.sql(WRITTEN)
+
+
+TESTS = [
+    stopped_applier_is_started_for_a_promotion,
+    reader_with_a_lock_does_not_hold_up_a_promotion,
+    repaired_applier_has_it_all,
+    killed_standby_has_it_all,
+    delayed_standby_applies_all_for_its_promotion,
+    half_a_transaction_does_not_hold_up_a_promotion,
+    promotion_fetches_what_another_standby_has_more,
+    errant_transactions_are_not_fetched,
+    standby_that_hangs_does_not_hold_up_a_promotion,
+    switchover_waits_for_the_applier_while_clients_are_served,
+]

@@ -4,6 +4,7 @@ import os
 import subprocess
 import sys
 
+import agents
 import mariadbs
 import mysqls
 from agents import wait_for
@@ -31,7 +32,7 @@ def hardened(node):
     server = subprocess.Popen(node.inside(mariadbs.SERVER, "--defaults-file=" + node.options, "--datadir=" + node.data,
                                           "--socket=" + node.socket, "--port=%d" % node.port),
                               stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, cwd="/")
-    wait_for("the server", lambda: node.sql("SELECT 1", ok=False, user="root"), 20)
+    wait_for("the server", lambda: node.sql("SELECT 1", ok=False, user="root"), agents.STEP_SECONDS)
     if mysqls.BIN:
         node.sql("SET GLOBAL super_read_only = OFF", user="root")
     node.sql("DROP USER IF EXISTS mysql@localhost", user="root")
@@ -58,7 +59,7 @@ def printed_rights_are_enough(w):
     a1.run("promote", 1)
     a1.wait_status(state="running", role="primary", writable=True, healthy=True)
     one.sql("INSERT INTO test.t VALUES (1)", user="root")
-    a2.run("clone", 1, seconds=90, primary=one.member())
+    a2.run("clone", 1, seconds=180, primary=one.member())
     a2.wait_status(state="running", role="standby", streaming=True)
     # A standby gets it disabled.
     one.sql("CREATE EVENT test.later ON SCHEDULE EVERY 1 DAY DO DELETE FROM test.t WHERE id < 0", user="root")
@@ -91,7 +92,8 @@ def printed_rights_are_enough(w):
 def preflight_finds_what_a_pair_lacks(w):
     """And changes nothing, on the master as well as on the standby."""
     assert not missing(w.nodes[0]), missing(w.nodes[0])
-    one, _, two, _ = w.pair()
+    one, a1, two, _ = w.pair()
+    a1.kill()  # it would mend the accounts
     position = "SELECT @@" + ("gtid_executed" if mysqls.BIN else "gtid_binlog_state")
     written = one.sql(position)
     for node in w.nodes:

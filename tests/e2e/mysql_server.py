@@ -11,7 +11,7 @@ WRITE = "INSERT INTO test.t SELECT coalesce(max(id), 0) + 1 FROM test.t"
 
 
 def database_is_made_promoted_and_closed(w):
-    node, agent, _ = w.primary()
+    node, agent, _ = w.primary(from_nothing=True)
     node.sql(WRITE)
     agent.run("demote", 1, mode="fast")
     status = agent.wait_status(state="down", clean=True)
@@ -41,6 +41,9 @@ def crashed_server_comes_back_with_all_data(w):
         node.sql(WRITE)
         os.kill(node.server(), signal.SIGKILL)
         agent.wait_status(state="crashed")
+        if mariadbs.BIN:  # behind a boot, another process may have the number of the last server
+            with open(node.socket + ".lock", "w", encoding="ascii") as lock:
+                lock.write("%d\n" % agent.process.pid)
         agent.run("restart", 1)
     assert node.sql("SELECT count(*) FROM test.t") == "3"
 

@@ -1,0 +1,17 @@
+/*
+ * A master that fails our checks is not dead while its standbys receive new transactions from it.
+ * Heartbeats do not count: a server that commits nothing any more still sends them.
+ */
+#pragma once
+
+#include "actions/agent/agent.h"
+
+struct veto {
+        struct process *asker;
+        struct gtid_set known; /* the master had these when a standby was last heard */
+        struct instant until;
+};
+
+/* For each look at a master that has failed: whether it is overruled. Asks the standbys anew. */
+bool veto_holds(struct agent *a);
+void veto_forget(struct agent *a);

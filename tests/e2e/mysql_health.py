@@ -1,0 +1,117 @@
+"""Which master is ill, and which one only looks so."""
+import os
+import signal
+
+import agents
+from agents import wait_for
+from mariadbs import has_told
+from mysql_server import WRITE
+from mysqls import BIN
+
+QUICK = {"disk_timeout_usec": 2000000, "health_timeout_usec": 2000000}
+LOOKS = 25  # outlast the deadline of a write
+
+
+def wait_reason(agent, words, healthy):
+    wait_for("the reason: " + words,
+             lambda: words in agent.status()["reason"] and agent.status()["healthy"] == healthy, 40)
+
+
+def stays_healthy(agent):
+    """But for its disk, which has little time here, and may be busy."""
+    n = len(agent.all("status"))
+    wait_for("more looks", lambda: len(agent.all("status")) > n + LOOKS, 60)
+    ill = [status for status in agent.all("status")[n:] if not status["healthy"] and status["disk"] == "well"]
+    assert not ill, ill[0]
+
+
+def keep_writing(node):
+    """Returns the number of the connection that does."""
+    node.sql("DELIMITER //\nCREATE PROCEDURE test.writer() LOOP %s; DO sleep(0.05); END LOOP" % WRITE, user="root")
+    node.client("CALL test.writer()")
+    return wait_for("the writer", lambda: node.sql(
+        "SELECT id FROM information_schema.processlist WHERE user = 'root'"), 20)
+
+
+def wait_for_nobody(one, two):
+    """Commits on @one wait for @two, which stands still. Returns their clients."""
+    source, replica = ("source", "replica") if BIN else ("master", "slave")
+    two.sql("SET GLOBAL rpl_semi_sync_%s_enabled = ON; STOP REPLICA; START REPLICA" % replica)
+    wait_for("the standby", lambda: one.sql("SHOW STATUS LIKE 'Rpl_semi_sync_%_clients'").endswith("1"), 20)
+    one.sql("SET GLOBAL rpl_semi_sync_{0}_timeout = 3600000, GLOBAL rpl_semi_sync_{0}_wait_point = AFTER_SYNC,"
+            " GLOBAL rpl_semi_sync_{0}_enabled = ON".format(source))
+    os.kill(two.server(), signal.SIGSTOP)
+    first = one.client("INSERT INTO test.t VALUES (1)")
+    wait_reason(one.agent, "commits wait for a standby", healthy=True)
+    return [first] + [one.client("INSERT INTO test.t VALUES (%d)" % n) for n in range(2, 6)]
+
+
+def master_that_commits_nothing_is_ill(w):
+    """Whether a write fails or hangs; but not for a lock, nor while clients commit. No write leaves a trace."""
+    node, agent, _ = w.primary()
+    agent.send(node.hello(**QUICK))
+    agent.run("slots", 1)
+    before = agent.run("position", 1)["lsn"]
+    trigger = "CREATE TRIGGER failoverd.fault BEFORE INSERT ON failoverd.masterships FOR EACH ROW "
+    lock = node.lock("DO get_lock('stuck', 600)")
+    node.sql(trigger + "DO get_lock('stuck', 600)")
+    wait_reason(agent, "it commits nothing: a write does not return", healthy=False)
+    node.sql("KILL %s; DROP TRIGGER failoverd.fault" % lock)
+    agent.wait_status(healthy=True)
+
+    lock = node.lock("FLUSH TABLES WITH READ LOCK")
+    stays_healthy(agent)
+    node.sql("KILL " + lock)
+    assert agent.status()["lsn"] == before + 2 and node.sql("SELECT epoch FROM failoverd.masterships") == "1"
+
+    node.sql(trigger + "SIGNAL SQLSTATE 'HY000' SET mysql_errno = 1114, message_text = 'The table is full'")
+    wait_reason(agent, "it commits nothing: The table is full", healthy=False)
+    keep_writing(node)
+    agent.wait_status(healthy=True)
+
+
+def full_server_is_alive_and_asked_at_its_admin_port(w):
+    node, port = w.nodes[0], agents.free_port()
+    node.configure("max_connections = 10\n" + ("admin_address = 127.0.0.1\nadmin_port" if BIN else "extra_port")
+                   + " = %d" % port)
+    _, agent, _ = w.primary()
+    agent.kill()
+    wait_for("a full server", lambda: node.client("SELECT sleep(600)") and not node.sql("SELECT 1", ok=False)
+             and any(client.poll() for client in w.clients[-2:-1]), 60)
+    agent = node.start_agent(**QUICK)
+    agent.hold(1)
+    agent.wait_status(state="running", role="primary", healthy=True)
+    assert has_told(agent, "asking it at port %d" % port)
+    stays_healthy(agent)
+
+
+def what_standbys_receive_vetoes(w):
+    """The agent's questions hang. Heartbeats alone are no veto."""
+    one, agent, _, _ = w.pair()
+    agent.send(one.hello(health_timeout_usec=1000000))
+    writer = keep_writing(one)
+    one.lock("LOCK TABLES failoverd.service WRITE")
+    wait_reason(agent, "but its standbys receive new transactions", healthy=True)
+    stays_healthy(agent)
+    one.sql("KILL " + writer)
+    agent.wait_status(state="hung")
+
+
+def master_that_waits_for_a_standby_is_not_dead(w):
+    """Nor does its demotion acknowledge what no standby has."""
+    for node in w.nodes if BIN else ():
+        node.configure("plugin_load_add = semisync_source.so\nplugin_load_add = semisync_replica.so")
+    one, agent, two, _ = w.pair()
+    agent.send(one.hello(**QUICK))
+    clients = wait_for_nobody(one, two)
+    stays_healthy(agent)
+    agent.run("demote", 1, mode="fast", seconds=30)
+    assert all(client.wait(10) != 0 for client in clients)
+
+
+TESTS = [
+    master_that_commits_nothing_is_ill,
+    full_server_is_alive_and_asked_at_its_admin_port,
+    what_standbys_receive_vetoes,
+    master_that_waits_for_a_standby_is_not_dead,
+]
