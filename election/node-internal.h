@@ -61,6 +61,8 @@ struct node_service {
         struct node_holder holder;
         struct node_database_status status;
         struct instant status_at; /* it came */
+        struct instant sync_order_at; /* the database is told again then, unless it has answered */
+        bool has_campaigned; /* since the last grant to anybody */
         bool addresses;
         char why_apart[FAILOVER_REASON_SIZE]; /* how the last attempt failed to start the database, or to make it follow */
         char address_problem[FAILOVER_REASON_SIZE]; /* why this node cannot have them; empty: it can */
@@ -224,6 +226,7 @@ struct node {
         struct instant leader_since; /* when leader, term or role changed last */
         struct node_space space;
         struct node_drain drain;
+        struct node_history_entry *history; /* what the store does not have yet, oldest first */
         uint64_t index_recovered; /* last entry that was in the log at the start */
         struct marks marks; /* when such entries were received */
         uint64_t index_applied;
@@ -304,6 +307,8 @@ enum node_message {
         NODE_MESSAGES,
 };
 void node_received(struct node *n, node_id from, const uint8_t *bytes, size_t size);
+
+/* node-report.c */
 void node_message_put_report(struct buffer *b, const struct failover_report *r);
 void node_message_get_report(struct reader *r, struct failover_report *ret);
 
@@ -446,6 +451,19 @@ struct instant node_service_deadline(const struct node *n);
 void node_service_refresh(struct node *n, size_t service);
 /* Whether @node can be master of the service. */
 bool node_service_has(const struct failover_config *c, node_id node);
+
+/* node-history.c */
+
+void node_history_look(struct node *n);
+struct instant node_history_deadline(const struct node *n);
+void node_history_done(struct node *n);
+
+/* node-sync.c */
+void node_sync_write(struct node *n, const struct node_service *s, struct sync_record record);
+/* Into the view; @key is all zero if the store has none. */
+void node_sync_read(struct node *n, size_t service, const struct store_view *key);
+/* Tells the database what the record says, until it has answered. */
+void node_sync_order(struct node *n, size_t service);
 
 /* node-order.c */
 

@@ -15,6 +15,7 @@
 #include "election/base/time.h"
 #include "election/failover/failover.h"
 #include "election/gossip/gossip.h"
+#include "election/history.h"
 #include "election/members.h"
 #include "election/raft/raft.h"
 #include "election/store/store.h"
@@ -107,6 +108,9 @@ struct node_database_status {
         enum failover_disk disk;
         struct failover_position position;
         node_id upstream;
+        bool has_more; /* on its disk than the position says, perhaps: it has not read all since its start */
+        struct sync_answer sync;
+        char escape[FAILOVER_REASON_SIZE];
         char reason[FAILOVER_REASON_SIZE];
 };
 
@@ -208,6 +212,7 @@ enum node_effect_type {
         NODE_LET_GO, /* the lease of @service, @epoch is over and all is closed: disarm */
         NODE_RUN, /* step @run of @service under @epoch */
         NODE_CANCEL, /* step @id of @service is no longer wanted */
+        NODE_SYNC, /* the database of @service is to follow @sync, which each NODE_RUN has, too */
         NODE_WOKEN, /* @watchers of the store have something to take */
         NODE_MEMBERS, /* node_members() or node_contacts() has changed; also in the first step */
         /*
@@ -300,6 +305,7 @@ struct node_effect {
         uint64_t id;
         struct node_hold hold;
         struct node_run run;
+        struct sync_order sync;
         const uint64_t *watchers;
         size_t n_watchers;
         struct node_note note;
@@ -330,6 +336,12 @@ void node_step(struct node *n, const struct node_event *event, struct node_effec
 
 /* When to call node_step() with NODE_TIMEOUT if nothing else happens first. */
 struct instant node_deadline(const struct node *n);
+
+/*
+ * Copies @event for the history, within a step or between two. It has no effects of its own, but node_deadline() may
+ * become now. The event waits in memory for as long as there is no quorum.
+ */
+void node_history_add(struct node *n, const struct history_event *event);
 
 const struct raft *node_raft(const struct node *n);
 /* For reads, and to add, take and remove watchers. */
@@ -373,6 +385,7 @@ struct node_service_view {
         bool addresses; /* in place here, and reached by clients */
         char stays[FAILOVER_REASON_SIZE]; /* why the last drain has left it here, or empty */
         struct failover_order order;
+        struct sync_record sync;
         struct failover_report reports[MEMBERS_MAX + 1];
         bool intruders[MEMBERS_MAX + 1]; /* whose databases accept writes without the lease */
 };
@@ -390,5 +403,9 @@ struct node_drain_view node_drain_view(const struct node *n);
 /* The verdict about each member as the next master; @ret holds MEMBERS_MAX. Returns how many. */
 unsigned node_why_not(const struct node *n, size_t service, struct instant now,
                       struct failover_verdict *ret);
+
+/* See failover_foresee(). */
+void node_foresee(const struct node *n, size_t service, struct instant now,
+                  const struct failover_voters *voters, struct failover_prospect *ret);
 
 const char *node_outcome_name(enum node_outcome o);

@@ -72,9 +72,10 @@ static int change_source(struct work *w, MYSQL *m, const struct member *p, const
         sql_quote(m, password, quoted, sizeof(quoted));
         return sql_run(w, m,
                        "%s TO %s_host = '%s', %s_port = %u, %s_user = '%s', %s_password = %s, %s_connect_retry = 1,"
-                       " %s_heartbeat_period = " HEARTBEAT ", %s%s",
+                       " %s_heartbeat_period = " HEARTBEAT ", %s%s%s",
                        d->change_source, d->source, p->address, d->source, p->port, d->source,
-                       w->settings->replication_user, d->source, quoted, d->source, d->source, options, d->our_channel);
+                       w->settings->replication_user, d->source, quoted, d->source, d->source, options,
+                       password[0] == '\0' && d->without_password ? d->without_password : "", d->our_channel);
 }
 
 int replica_start_from(struct work *w, MYSQL *m, const struct member *source)
@@ -90,6 +91,10 @@ int replica_start_from(struct work *w, MYSQL *m, const struct member *source)
                 r = sql_run(w, m, "%s", d->take_position);
         if (r == 0)
                 r = sql_run(w, m, "SET GLOBAL %s = " NETWORK_TIMEOUT, d->network_timeout);
+        if (r < 0 || (change_source(w, m, source, options) == 0 && replica_run(w, m, "START REPLICA") == 0))
+                return r;
+        /* A power failure can tear the files in which a replica keeps its source and relay log. The source has it all. */
+        r = replica_run(w, m, "RESET REPLICA ALL");
         if (r == 0)
                 r = change_source(w, m, source, options);
         return r < 0 ? r : replica_run(w, m, "START REPLICA");
