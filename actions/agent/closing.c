@@ -147,6 +147,8 @@ void closing_begin(struct agent *a, enum close_mode mode, struct instant immedia
                 watch_reap(a);
                 return;
         }
+        if (mode == CLOSE_FAST && a->database->is_shutdown_unsafe && a->database->is_shutdown_unsafe(a))
+                mode = CLOSE_IMMEDIATE;
         carry_out(a, a->watch.stopped ? CLOSE_KILL : mode);
         (void)event_add(c->timer, &at_once);
         status_send(a, false);

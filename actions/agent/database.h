@@ -73,6 +73,8 @@ struct database {
         int signals[CLOSE_KILL]; /* by which a server is asked for a fast shutdown, and for an immediate one */
         /* In each round of a fast one: whether what it still waits for is not worth it; or NULL. */
         bool (*is_rest_needless)(struct agent *a);
+        /* Whether a fast one could break a promise to clients, and is skipped; or NULL. */
+        bool (*is_shutdown_unsafe)(const struct agent *a);
 
         /* --- Jobs (work.h) */
 

@@ -21,13 +21,20 @@ static int end_all(struct work *w, MYSQL *m, const char *kill, const char *quest
         return r;
 }
 
+int clients_end_listed(struct work *w, MYSQL *m, const char *question)
+{
+        return end_all(w, m, "KILL CONNECTION", question);
+}
+
+/* One that waits for a standby comes last: it does so for a group, whose commits its end lets return. */
 static int end_clients(struct work *w, MYSQL *m, const char *kill, const char *spared_user)
 {
         char sql[512];
 
         snprintf(sql, sizeof(sql),
                  "SELECT id FROM information_schema.processlist WHERE id <> connection_id() AND user NOT IN"
-                 " ('system user', 'event_scheduler', '%s') AND command <> 'Daemon' AND command NOT LIKE 'Binlog Dump%%'",
+                 " ('system user', 'event_scheduler', '%s') AND command <> 'Daemon' AND command NOT LIKE 'Binlog Dump%%'"
+                 " ORDER BY state LIKE '%%semi-sync ACK%%'",
                  spared_user);
         return end_all(w, m, kill, sql);
 }
@@ -49,6 +56,5 @@ int clients_end_all(struct work *w, MYSQL *m)
 
 int clients_end_standbys(struct work *w, MYSQL *m)
 {
-        return end_all(w, m, "KILL CONNECTION",
-                       "SELECT id FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'");
+        return clients_end_listed(w, m, "SELECT id FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'");
 }

@@ -14,3 +14,6 @@ int clients_end_all(struct work *w, MYSQL *m);
 
 /* Ends those of the standbys, which come back within a second. */
 int clients_end_standbys(struct work *w, MYSQL *m);
+
+/* Ends those whose numbers are the answer to @question. */
+int clients_end_listed(struct work *w, MYSQL *m, const char *question);

@@ -77,6 +77,7 @@ void server_describe(const struct agent *a, struct status *ret)
         ret->healthy = ret->healthy && v->applier_error[0] == '\0' && a->server->apply_error[0] == '\0';
         ret->streaming = v->is_read_only && v->receives && v->applier_error[0] == '\0'; /* so it is rejoined */
         ret->frozen = v->is_read_only && !v->is_receiver_on;
+        ret->has_more = v->is_read_only && v->has_more;
         ret->timeline = v->timeline;
         ret->lsn = v->lsn;
         ret->replayed = v->applied;

@@ -20,6 +20,7 @@ static const struct dialect dialects[] = {
                 .origin_sql = "SELECT concat('0-', @@global.server_id, '-1')",
                 .log_status_sql = "SHOW MASTER STATUS",
                 .log_seconds_sql = "SELECT round(@@global.expire_logs_days * 86400)",
+                .refuses_repeats_sql = "SELECT @@global.gtid_strict_mode",
                 .is_fit_sql = "SELECT @@global.log_bin AND @@global.log_slave_updates",
                 .sources_sql = "SHOW ALL SLAVES STATUS",
                 .channel = "Connection_name",
@@ -58,7 +59,12 @@ static const struct dialect dialects[] = {
                 /* From 11.4 on a server makes its own certificate, which a replica verifies by the password. */
                 .without_password = ", master_ssl_verify_server_cert = 0",
                 .network_timeout = "slave_net_timeout",
-                .semi_sync = "rpl_semi_sync_master_enabled",
+
+                .replica = "slave",
+                /* A receiver that stops first tries to take leave of its source, which may be dead. */
+                .keep_acknowledged = "SET GLOBAL sync_relay_log = 1, GLOBAL sync_relay_log_info = 1,"
+                                     " GLOBAL rpl_semi_sync_slave_kill_conn_timeout = 1",
+                .loses_acknowledgements = true,
 
                 /* Directories in a data directory are databases; these are there while a copy is made, and until it
                    replicates. */
@@ -97,6 +103,9 @@ static const struct dialect dialects[] = {
                 .origin_sql = "SELECT concat(@@global.server_uuid, ':1')",
                 .log_status_sql = "SHOW BINARY LOGS", /* the shorter question has another name since 8.2 */
                 .log_seconds_sql = "SELECT @@global.binlog_expire_logs_seconds",
+                .unfinished_sql = "SELECT id FROM information_schema.processlist WHERE user = 'system user'"
+                                  " AND @@global.gtid_owned RLIKE concat('#', id, '([^0-9]|$)')",
+                .refuses_repeats_sql = "SELECT 1",
                 .is_fit_sql = "SELECT @@global.log_bin AND @@global.log_replica_updates AND @@global.gtid_mode = 'ON'"
                               " AND @@global.enforce_gtid_consistency = 'ON'",
                 .sources_sql = "SHOW REPLICA STATUS",
@@ -131,7 +140,11 @@ static const struct dialect dialects[] = {
                 /* Accounts with caching_sha2_password want an encrypted password, whenever the source has forgotten them. */
                 .source_options = "source_auto_position = 1, source_retry_count = 0, get_source_public_key = 1",
                 .network_timeout = "replica_net_timeout",
-                .semi_sync = "rpl_semi_sync_source_enabled",
+
+                .replica = "replica",
+                .has_semi_sync_plugins = true,
+                .standby_count = "rpl_semi_sync_source_wait_for_replica_count",
+                .keep_acknowledged = "SET GLOBAL sync_relay_log = 1",
 
                 /* To recover a relay log is to throw it away, with what no other server may have. */
                 .start_args = { "--super-read-only=ON", "--skip-replica-start=ON", "--event-scheduler=OFF",

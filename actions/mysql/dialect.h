@@ -48,6 +48,8 @@ struct dialect {
         const char *origin_sql; /* the first GTID that the server could have made itself */
         const char *log_status_sql; /* waits for whoever writes the binary log, as a commit does */
         const char *log_seconds_sql; /* how long that is kept; 0: for ever */
+        const char *unfinished_sql; /* appliers in the middle of a transaction, for which a stop waits a minute; or NULL */
+        const char *refuses_repeats_sql; /* 1 if no transaction can be applied twice */
         const char *is_fit_sql; /* 1 if the running server has what a master needs */
         /* All sources that the server replicates from, a row each, and the columns of those that matter here. */
         const char *sources_sql;
@@ -77,7 +79,13 @@ struct dialect {
         const char *options_beside_others; /* in their place while other channels run, and forbid take_position */
         const char *without_password; /* more of them, for an account that has none; or NULL */
         const char *network_timeout;
-        const char *semi_sync; /* an option: commits wait until a standby has them */
+
+        /* Semi-synchronous replication. Its options are named by source and replica. */
+        const char *replica;
+        bool has_semi_sync_plugins;
+        const char *standby_count; /* the option for how many a commit waits for; NULL: one */
+        const char *keep_acknowledged; /* a statement: what a standby acknowledges is on its disk */
+        bool loses_acknowledgements; /* a standby that connects again does not repeat its last one */
 
         /* The program, and its option files. */
         const char *start_args[START_ARGS_MAX]; /* closed, and following nobody */

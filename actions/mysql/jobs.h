@@ -17,6 +17,7 @@ struct details {
         bool copy; /* a copy is asked for, needed or not */
         bool may_clone; /* a server that has diverged may be replaced by one */
         bool is_for_promotion;
+        unsigned long max_connections; /* see jam.h */
         bool has_target;
         struct member target; /* of a switchover: who must have all before the server is closed */
 };
@@ -33,6 +34,7 @@ struct findings {
         bool stays_open; /* the server was told to accept no more writes, and has not confirmed it */
         bool is_flushed; /* it writes no more, and loses nothing if it is killed */
         struct gtid_set gtids; /* of a clean or flushed one: all transactions of its binary log */
+        unsigned long max_connections; /* see jam.h */
         struct admin_login admin;
         char log_index[PATH_SIZE];
 };
@@ -50,6 +52,7 @@ work_job work_quiet; /* ends all writing, and waits until the standbys have ever
 work_job work_freeze; /* receives nothing more */
 work_job work_follow; /* replicates from order.primary, if that has all that is here */
 work_job work_unfreeze; /* receives again, from the same one */
+work_job work_synchronize; /* keeps it to the order of synchronous replication */
 work_job work_settle; /* what a new master has time for: accounts of the members, events */
 work_job work_keep_settled; /* the same later: what an administrator has changed since counts */
 work_job work_evidence; /* saves the transactions that order.primary does not have */

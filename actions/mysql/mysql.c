@@ -33,6 +33,7 @@ static void done(struct agent *a)
         copies_stop(a);
         admin_port_forget(a);
         veto_forget(a);
+        jam_forget(a);
         probe_done(a);
         view_done(a);
         free(a->server);
@@ -91,6 +92,7 @@ static void forget(struct agent *a)
         copies_stop(a);
         admin_port_forget(a);
         veto_forget(a);
+        jam_forget(a);
         probe_forget(a);
         view_forget(a);
         health_forget(a);
@@ -104,6 +106,13 @@ static bool leave_server(struct agent *a)
         if (a->server->is_flushed)
                 watch_signal(a, SIGKILL);
         return false;
+}
+
+/* A shutdown ends the wait for a standby, and may tell clients that they have committed. */
+static bool is_shutdown_unsafe(const struct agent *a)
+{
+        return a->may_write && !a->server->is_quiet &&
+               (a->sync.wanted.number > 0 || a->sync.found.number > 0 || a->server->view.waits_for_standby);
 }
 
 static void on_settled(struct agent *a, const struct work_result *result)
@@ -126,6 +135,7 @@ static void tend(struct agent *a)
 
         admin_port_tend(a);
         probe_tend(a);
+        jam_tend(a);
         copies_tend(a);
         if (server_role(a) != ROLE_PRIMARY || !hold_covers(a, a->epoch.highest, 0)) {
                 s->settle_at = INSTANT_NEVER;
@@ -138,7 +148,7 @@ static void tend(struct agent *a)
 
 static void appeared(struct agent *a)
 {
-        a->server->is_flushed = false;
+        a->server->is_quiet = a->server->is_flushed = false;
         forget(a);
         if (!a->watch.foreign)
                 view_hurry(a);
@@ -186,11 +196,13 @@ const struct database mysql = {
         /* InnoDB recovers what a killed server had committed; there is no quicker way to end one. */
         .signals = { [CLOSE_FAST] = SIGTERM, [CLOSE_IMMEDIATE] = SIGKILL },
         .is_rest_needless = leave_server,
+        .is_shutdown_unsafe = is_shutdown_unsafe,
 
         .findings_size = sizeof(struct findings),
         .inspect = work_inspect,
         .after_close = work_inspect,
         .inspected = inspected,
+        .synchronize = work_synchronize,
 
         .grants = work_grants,
         .preflight = work_preflight,

@@ -1,13 +1,18 @@
 /* Reading how a server replicates, and changing it. */
 #include "actions/mysql/replica.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "actions/mysql/clients.h"
 #include "actions/mysql/password.h"
 #include "actions/mysql/rows.h"
 #include "actions/mysql/tables.h"
+#include "system/io.h"
 
 /* Seconds; a primary that has vanished is noticed behind the second one. */
 #define HEARTBEAT "1"
@@ -33,6 +38,8 @@ static void take(const struct dialect *d, MYSQL_RES *result, MYSQL_ROW row, stru
         snprintf(ret->received, sizeof(ret->received), "%s", rows_text(result, row, d->received));
         ret->is_all_applied =
                 strncmp(rows_text(result, row, d->applier_state), d->all_applied, strlen(d->all_applied)) == 0;
+        snprintf(ret->source_file, sizeof(ret->source_file), "%s", rows_text(result, row, "Master_Log_File"));
+        ret->source_place = strtoul(rows_text(result, row, "Read_Master_Log_Pos"), NULL, 10);
         snprintf(ret->relay_file, sizeof(ret->relay_file), "%s", rows_text(result, row, d->relay_file));
         snprintf(ret->relay_place, sizeof(ret->relay_place), "%s", rows_text(result, row, d->relay_place));
 }
@@ -60,6 +67,29 @@ int replica_run(struct work *w, MYSQL *m, const char *statement)
         return sql_run(w, m, "%s%s", statement, sql_dialect(m)->our_channel);
 }
 
+int replica_stop(struct work *w, MYSQL *m)
+{
+        const char *question = sql_dialect(m)->unfinished_sql;
+        struct replica here;
+        int r = replica_read(w, m, &here);
+
+        if (r == 0 && question && here.is_all_applied && !here.is_connected && !here.others_run)
+                r = clients_end_listed(w, m, question);
+        return r < 0 ? r : replica_run(w, m, "STOP REPLICA");
+}
+
+/* MariaDB does not sync the file; without it, nothing tells of the relay log behind a power failure. */
+static int sync_source_file(struct work *w)
+{
+        char path[PATH_SIZE];
+        _cleanup_(closep)
+        int fd = -1;
+
+        work_path(w, "master.info", path);
+        fd = open(path, O_RDONLY | O_CLOEXEC);
+        return fd >= 0 && fsync(fd) < 0 ? work_fail_errno(w, -errno, "cannot sync %s", path) : 0;
+}
+
 static int change_source(struct work *w, MYSQL *m, const struct member *p, const char *options)
 {
         const struct dialect *d = sql_dialect(m);
@@ -70,12 +100,13 @@ static int change_source(struct work *w, MYSQL *m, const struct member *p, const
         if (r < 0)
                 return r;
         sql_quote(m, password, quoted, sizeof(quoted));
-        return sql_run(w, m,
-                       "%s TO %s_host = '%s', %s_port = %u, %s_user = '%s', %s_password = %s, %s_connect_retry = 1,"
-                       " %s_heartbeat_period = " HEARTBEAT ", %s%s%s",
-                       d->change_source, d->source, p->address, d->source, p->port, d->source,
-                       w->settings->replication_user, d->source, quoted, d->source, d->source, options,
-                       password[0] == '\0' && d->without_password ? d->without_password : "", d->our_channel);
+        r = sql_run(w, m,
+                    "%s TO %s_host = '%s', %s_port = %u, %s_user = '%s', %s_password = %s, %s_connect_retry = 1,"
+                    " %s_heartbeat_period = " HEARTBEAT ", %s%s%s",
+                    d->change_source, d->source, p->address, d->source, p->port, d->source,
+                    w->settings->replication_user, d->source, quoted, d->source, d->source, options,
+                    password[0] == '\0' && d->without_password ? d->without_password : "", d->our_channel);
+        return r < 0 ? r : sync_source_file(w);
 }
 
 int replica_start_from(struct work *w, MYSQL *m, const struct member *source)

@@ -19,6 +19,8 @@ struct replica {
         char received[GTID_TEXT_SIZE]; /* the last of each domain; empty: not known since the server's start */
         bool is_all_applied; /* while it applies: it has read all that is here */
         char relay_file[TEXT_SIZE], relay_place[24]; /* of the applier */
+        char source_file[TEXT_SIZE]; /* MariaDB: the receiver has all of its source's log up to */
+        unsigned long source_place;
         char error[TEXT_SIZE]; /* why nothing is applied */
 };
 
@@ -27,6 +29,9 @@ int replica_read(struct work *w, MYSQL *m, struct replica *ret);
 
 /* Runs a statement like "STOP REPLICA" for that channel, and for no other. */
 int replica_run(struct work *w, MYSQL *m, const char *statement);
+
+/* Stops the channel, without waiting for the rest of a transaction whose source has failed. */
+int replica_stop(struct work *w, MYSQL *m);
 
 /* Lets the channel, which is stopped, replicate from @source, behind what is in the binary log. */
 int replica_start_from(struct work *w, MYSQL *m, const struct member *source);

@@ -4,6 +4,7 @@
 #include "actions/agent/agent.h"
 #include "actions/agent/attempts.h"
 #include "actions/mysql/admin-port.h"
+#include "actions/mysql/jam.h"
 #include "actions/mysql/jobs.h"
 #include "actions/mysql/own-settings.h"
 #include "actions/mysql/probe.h"
@@ -31,6 +32,8 @@ struct server {
         struct admin_port admin_port;
         struct probe probe;
         struct veto veto;
+        struct jam jam;
+        bool is_quiet; /* it has ended all writing in good order */
         struct last_seen last;
         char log_index[PATH_SIZE]; /* the files of its binary log, as last heard of */
         struct findings directory; /* of a server that is closed */

@@ -80,6 +80,7 @@ static enum progress demote_quiet(struct agent *a, struct step *s)
                 agent_log(a, "warning", "the server has not confirmed read_only, and is killed");
                 s->mode = CLOSE_KILL;
         }
+        a->server->is_quiet = s->result.ok;
         a->server->is_flushed = s->found->is_flushed;
         a->server->flushed = s->found->gtids;
         return STEP_NEXT;

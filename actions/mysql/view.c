@@ -146,6 +146,8 @@ static void take_source(struct view *v, const struct dialect *d, MYSQL_RES *resu
         v->applies = strcmp(rows_text(result, row, d->applier), "Yes") == 0;
         rows_add_gtids(&v->gtids, rows_text(result, row, d->received));
         snprintf(v->receiver_error, sizeof(v->receiver_error), "%s", rows_text(result, row, d->receiver_error));
+        v->has_more = d->keep_received && !v->is_receiver_on &&
+                      !strstr(rows_text(result, row, d->applier_state), d->all_applied);
         v->is_purged = tells_of_purge(d, v->receiver_error);
         snprintf(v->applier_error, sizeof(v->applier_error), "%s", rows_text(result, row, d->applier_error));
 }
@@ -165,6 +167,8 @@ static void on_sources(MYSQL_RES *result, int error, const char *why, void *user
         while (result && (row = mysql_fetch_row(result)))
                 if (*rows_text(result, row, d->channel) == '\0')
                         take_source(v, d, result, row);
+        if (a->server->view.known && !a->server->view.has_more)
+                v->has_more = false;
         v->lsn = gtid_count(&v->gtids);
         ask(a,
             "SELECT system_id, (SELECT max(epoch) FROM " TABLE_MASTERSHIPS "), (SELECT count(*) FROM " TABLE_COPIES

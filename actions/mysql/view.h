@@ -11,6 +11,7 @@ struct view {
         bool receives; /* connected to its source */
         bool is_receiver_on; /* the same, or tries to */
         bool applies;
+        bool has_more; /* in its relay log than it has told since its start, perhaps */
         bool is_purged; /* the source has not kept what this server needs next, or has never had it */
         char system_id[24]; /* of the service, from our own table; or empty */
         uint32_t timeline; /* the epoch of the last mastership that has come here */

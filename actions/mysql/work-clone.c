@@ -15,6 +15,7 @@
 #include "actions/mysql/jobs.h"
 #include "actions/mysql/options.h"
 #include "actions/mysql/position.h"
+#include "actions/mysql/replica.h"
 #include "actions/mysql/work-clone-receive.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
@@ -121,6 +122,17 @@ static int end_earlier(struct work *w, const struct place *p)
         return r < 0 ? r : place_finish(w, NULL);
 }
 
+/* The copy may not have what the server that it replaces acknowledges meanwhile. */
+static int stop_acknowledging(struct work *w)
+{
+        _cleanup_(sql_closep)
+        MYSQL *m = NULL;
+
+        if (w->sync->id == 0 || sql_connect_here(w, &m) < 0)
+                return 0; /* there need not be one */
+        return replica_run(w, m, "STOP REPLICA IO_THREAD");
+}
+
 int work_copy(struct work *w)
 {
         _cleanup_(sql_closep)
@@ -142,6 +154,8 @@ int work_copy(struct work *w)
         aside_open(w);
         if (r == 0)
                 r = place_clear(w, &p);
+        if (r == 0)
+                r = stop_acknowledging(w);
         return r < 0 ? r : make(w, there, &p);
 }
 

@@ -98,7 +98,7 @@ static int fetch(struct work *w, MYSQL *m, const struct survey_answer *here,
         w->found->has_fetched = true;
         r = await_donor(w, here, donor);
         if (r == 0)
-                r = replica_run(w, m, "STOP REPLICA");
+                r = replica_stop(w, m);
         if (r == 0)
                 r = replica_start_from(w, m, donor->member);
         return r < 0 ? r : await_offer(w, m, donor);

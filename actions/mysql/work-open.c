@@ -29,7 +29,7 @@ int work_open(struct work *w)
         if (r == 0 && is_changed)
                 r = clients_end(w, m);
         if (r == 0)
-                r = replica_run(w, m, "STOP REPLICA");
+                r = replica_stop(w, m);
         if (r == 0)
                 r = replica_run(w, m, "RESET REPLICA ALL");
         if (r == 0)
@@ -40,5 +40,7 @@ int work_open(struct work *w)
         if (r == 0)
                 r = sql_run(w, m, "REPLACE INTO " TABLE_MASTERSHIPS " (epoch, node) VALUES (%llu, '%s')",
                             (unsigned long long)w->order.epoch, w->settings->node);
+        if (r == 0)
+                r = semi_sync_enforce(w, m);
         return r < 0 ? r : sql_run(w, m, "SET GLOBAL read_only = OFF");
 }

@@ -8,6 +8,7 @@
 #include "actions/mysql/events.h"
 #include "actions/mysql/jobs.h"
 #include "actions/mysql/replica.h"
+#include "actions/mysql/semi-sync.h"
 #include "actions/mysql/survey.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"
@@ -35,6 +36,8 @@ static int set_read_only(struct work *w, MYSQL *m)
                 r = sql_run(w, m, "SET GLOBAL read_only = ON");
                 if (r == 0 || mysql_errno(m) != ER_LOCK_WAIT_TIMEOUT || !ladder[rung])
                         break;
+                if (semi_sync_is_stuck(w, m))
+                        return work_fail(w, "commits wait for a standby that does not answer");
                 r = ladder[rung](w, m);
         }
         return r;

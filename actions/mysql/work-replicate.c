@@ -16,6 +16,14 @@
 #define PATIENCE USEC_PER_SEC /* with clients of a standby that is to be the primary */
 #define ADOPTION_LIMIT (10 * USEC_PER_SEC) /* of one try */
 
+/* One that was started anew, or stopped by an administrator, still has what it had received. */
+static int start_applier(struct work *w, MYSQL *m, const struct replica *here)
+{
+        int r = replica_keep_received(w, m, here);
+
+        return r < 0 ? r : replica_run(w, m, "START REPLICA SQL_THREAD");
+}
+
 int work_freeze(struct work *w)
 {
         _cleanup_(sql_closep)
@@ -31,11 +39,14 @@ int work_freeze(struct work *w)
         if (r == 0)
                 r = replica_read(w, m, &here);
         /* With both threads stopped, a repair by hand would throw away what was received. */
-        if (r == 0 && !here.applies && here.error[0] != '\0')
+        if (r == 0 && !here.applies && here.error[0] != '\0' && sql_dialect(m)->keep_received)
                 return work_fail(w, "it cannot apply what it has received: %s", here.error);
         if (r == 0 && here.receives)
                 r = replica_run(w, m, "STOP REPLICA IO_THREAD");
-        return r == 0 && !here.applies ? replica_keep_received(w, m, &here) : r;
+        if (r != 0 || here.applies || !here.has_source)
+                return r;
+        /* What it has acknowledged before a restart shows only when it is applied. */
+        return w->sync->id != 0 ? start_applier(w, m, &here) : replica_keep_received(w, m, &here);
 }
 
 int work_unfreeze(struct work *w)
@@ -46,14 +57,6 @@ int work_unfreeze(struct work *w)
 
         r = sql_connect_here(w, &m);
         return r < 0 ? r : replica_run(w, m, "START REPLICA");
-}
-
-/* One that was started anew, or stopped by an administrator, still has what it had received. */
-static int start_applier(struct work *w, MYSQL *m, const struct replica *here)
-{
-        int r = replica_keep_received(w, m, here);
-
-        return r < 0 ? r : replica_run(w, m, "START REPLICA SQL_THREAD");
 }
 
 static int is_applied(struct work *w, MYSQL *m, const struct replica *here, bool *ret)
@@ -165,10 +168,22 @@ static int await_identity(struct work *w, MYSQL *m)
         return r;
 }
 
+/* A new source empties the relay log. What cannot be applied, the master still has. */
+static void apply_acknowledged(struct work *w, MYSQL *m)
+{
+        char is_safe[8];
+
+        if (w->sync->id != 0 && sql_get(w, m, sql_dialect(m)->refuses_repeats_sql, is_safe, sizeof(is_safe)) == 0 &&
+            strcmp(is_safe, "1") == 0 && work_apply(w) < 0)
+                work_log("warning", "%s", w->error);
+}
+
 static int prepare(struct work *w, MYSQL *m)
 {
         int r = events_disable(w, m);
 
+        if (r == 0)
+                r = semi_sync_acknowledge(w, m);
         /* A server that others have started may let administrators write. */
         return r < 0 ? r : sql_run(w, m, "%s", sql_dialect(m)->close);
 }
@@ -209,9 +224,10 @@ int work_follow(struct work *w)
                 r = replica_read(w, here, &replica);
         if (r < 0 || follows(w, &replica))
                 return r;
+        apply_acknowledged(w, here);
         r = server_id_settle(w, here, NULL);
         if (r == 0)
-                r = replica_run(w, here, "STOP REPLICA");
+                r = replica_stop(w, here);
         if (r == 0)
                 r = compare(w, here, there); /* it has applied until now */
         if (r == 0)

@@ -14,8 +14,10 @@ import mysql_received
 import mysql_rights
 import mysql_roles
 import mysql_server
+import mysql_sync
 
-SUBJECTS = (mysql_copy, mysql_flashback, mysql_health, mysql_received, mysql_rights, mysql_roles, mysql_server)
+SUBJECTS = (mysql_copy, mysql_flashback, mysql_health, mysql_received, mysql_rights, mysql_roles, mysql_server,
+            mysql_sync)
 
 if __name__ == "__main__":
     if len(sys.argv) < 2 or os.geteuid() != 0:

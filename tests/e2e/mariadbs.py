@@ -14,6 +14,7 @@ from agents import processes_in, wait_for
 from mysqls import BIN
 
 USER = "mysql"
+CLIENT = ("mariadb", "--no-defaults", "--skip-ssl")
 SERVER = os.path.join(BIN, "mysqld" if BIN else "mariadbd")
 READ_ONLY = "super_read_only = ON" if BIN else "read_only = ON"
 WRITTEN = "SELECT " + ("@@gtid_executed" if BIN else "@@gtid_binlog_pos")
@@ -62,7 +63,7 @@ class Node(agents.Node):
                 "members": [n.member() for n in self.world.nodes]}
 
     def sql(self, query, ok=True, user=USER):
-        r = subprocess.run(["mariadb", "--no-defaults", "-S", self.socket, "-NBe", query], user=user, group=user,
+        r = subprocess.run([*CLIENT, "-S", self.socket, "-NBe", query], user=user, group=user,
                            extra_groups=[], capture_output=True, text=True, timeout=20, cwd="/")
         if ok and r.returncode != 0:
             raise AssertionError("%s on %s: %s" % (query, self.name, r.stderr))
@@ -70,7 +71,7 @@ class Node(agents.Node):
 
     def client(self, statements, user="root"):
         """One that goes on while the test does."""
-        client = subprocess.Popen(["mariadb", "--no-defaults", "-S", self.socket, "-e", statements], user=user, cwd="/",
+        client = subprocess.Popen([*CLIENT, "-S", self.socket, "-e", statements], user=user, cwd="/",
                                   stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         self.world.clients.append(client)
         return client

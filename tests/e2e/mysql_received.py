@@ -71,7 +71,7 @@ def reader_with_a_lock_does_not_hold_up_a_promotion(w):
     reader = subprocess.Popen(["mariadb", "--no-defaults", "-S", two.socket, "-u", "root", "-e",
                                "LOCK TABLES test.t READ; SELECT sleep(60)"], stdout=subprocess.DEVNULL,
                               stderr=subprocess.DEVNULL)
-    wait_for("the lock", lambda: "sleep(60)" in two.sql("SHOW PROCESSLIST"), 5)
+    wait_for("the lock", lambda: "sleep(60)" in two.sql("SHOW PROCESSLIST"), 30)
     one.sql("INSERT INTO test.t VALUES (1)")
     agent.wait_status(healthy=True,
                       reason="it does not get on with applying what is received: a client may hold a lock")

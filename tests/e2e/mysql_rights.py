@@ -67,7 +67,7 @@ def printed_rights_are_enough(w):
         client = subprocess.Popen(["mariadb", "--no-defaults", "-S", old.socket, "-e",
                                    "FLUSH TABLES WITH READ LOCK; SELECT sleep(60)"],
                                   stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        wait_for("the lock", lambda n=old: "sleep(60)" in n.sql("SHOW PROCESSLIST", user="root"), 5)
+        wait_for("the lock", lambda n=old: "sleep(60)" in n.sql("SHOW PROCESSLIST", user="root"), 30)
         a.run("checkpoint", epoch - 1)
         a.run("demote", epoch - 1, mode="fast", target=new.name)
         client.wait()

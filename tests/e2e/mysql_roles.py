@@ -32,7 +32,7 @@ def read_only_that_does_not_return_is_not_trusted(w):
     node.lock("LOCK TABLES test.t WRITE", user="mysql")
     server = node.server()
     number = agent.begin("demote", 1, mode="fast", seconds=600)
-    wait_for("the statement", lambda: "SET GLOBAL read_only" in node.sql("SHOW PROCESSLIST"), 20)
+    wait_for("the statement", lambda: "SET GLOBAL read_only" in (node.sql("SHOW PROCESSLIST", ok=False) or ""), 20)
     os.kill(server, signal.SIGSTOP)
     done = agent.done(number, 30)
     assert done["ok"] and done["lsn"] == 0 and not node.processes(), done

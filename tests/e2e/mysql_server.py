@@ -99,7 +99,7 @@ def who_holds_a_lock_does_not_hold_up_the_end(w):
         client = subprocess.Popen(["mariadb", "--no-defaults", "-S", node.socket, "-u", "root", "-e",
                                    statement + "; SELECT sleep(60)"], stdout=subprocess.DEVNULL,
                                   stderr=subprocess.DEVNULL)
-        wait_for("the lock", lambda: "sleep(60)" in node.sql("SHOW PROCESSLIST"), 5)
+        wait_for("the lock", lambda: "sleep(60)" in node.sql("SHOW PROCESSLIST"), 30)
         began = time.monotonic()
         agent.run("demote", 1, mode="fast", seconds=10)
         took = time.monotonic() - began

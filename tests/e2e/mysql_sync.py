@@ -1,0 +1,100 @@
+"""Under an order of synchronous replication no commit is acknowledged that no standby has, and none waits in vain."""
+import os
+import signal
+
+from agents import closed_at, wait_for
+from mysql_health import wait_reason
+from mysql_received import kill
+from mysqls import BIN
+
+SOURCE = "source" if BIN else "master"
+STRICT = {"id": 1, "number": 1, "standbys": ["db-2"]}
+
+
+def order(agent, sync):
+    agent.send({"type": "sync", "sync": sync})
+    wait_for("the answer", lambda: agent.status().get("sync", {}).get("id") == sync["id"], 30)
+
+
+def jam(node, numbers, user="root"):
+    """Clients whose commits wait."""
+    clients = [node.client("INSERT INTO test.t VALUES (%d)" % n, user) for n in numbers]
+    wait_reason(node.agent, "commits wait for a standby", healthy=True)
+    return clients
+
+
+def acknowledged(clients):
+    return [n for n, client in enumerate(clients) if client.wait(60) == 0]
+
+
+def commits_wait_as_the_order_says(w):
+    """At first the standby receives and does not acknowledge, as when an acknowledgement is lost."""
+    one, a1, two, a2 = w.pair()
+    order(a1, STRICT)
+    clients = jam(one, range(5))
+    assert all(client.poll() is None for client in clients)
+    order(a2, STRICT)
+    assert len(acknowledged(clients)) == 5
+    one.sql("SET GLOBAL rpl_semi_sync_%s_enabled = OFF" % SOURCE)
+    wait_for("the escape", lambda: "was off" in a1.status()["sync"]["escape"], 30)
+    a2.run("freeze", 1, sync=STRICT)
+    clients = jam(one, [5])
+    order(a1, {"id": 2, "number": 0})
+    assert acknowledged(clients)
+
+
+def acknowledged_commits_outlive_both_servers(w):
+    """The new master waits from its first moment on, and its end acknowledges nothing."""
+    one, a1, two, a2 = w.pair()
+    order(a1, STRICT)
+    order(a2, STRICT)
+    two.lock("LOCK TABLES test.t READ")
+    one.sql("INSERT INTO test.t VALUES (100)")
+    kill(one)
+    os.kill(two.server(), signal.SIGKILL)
+    a2.wait_status(state="crashed")
+    a2.run("rejoin", 1, ok=False, primary=one.member(), sync=STRICT)
+    assert BIN or a2.status()["has_more"]
+    a2.run("freeze", 2, sync=STRICT)
+    wait_for("its whole position", lambda: "has_more" not in a2.status(), 30)
+    a2.hold(2)
+    a2.run("promote", 2, sync={"id": 2, "number": 1, "standbys": ["db1"]})
+    clients = jam(two, range(8))
+    assert two.sql("SELECT id FROM test.t") == "100"
+    a2.let_go()
+    closed_at(two)
+    assert not acknowledged(clients)
+
+
+def copy_is_made_while_commits_take_all_connections(w):
+    w.nodes[0].configure("max_connections = 12")
+    one, a1, two, a2 = w.pair()
+    one.sql("CREATE USER games@localhost; GRANT INSERT ON test.* TO games@localhost")
+    a2.run("freeze", 1)
+    order(a1, STRICT)
+    clients = jam(one, range(14), user="games")
+    inode = os.stat(two.data).st_ino
+    number = a2.begin("clone", 1, primary=one.member(), sync=STRICT)
+
+    def is_copied():
+        nonlocal number
+        last = a2.all("done")[-1]
+        if last["id"] == number and not last["ok"]:
+            assert "Too many connections" in last["error"], last
+            number = a2.begin("clone", 1, primary=one.member(), sync=STRICT)
+        any_acknowledged = any(client.poll() == 0 for client in clients)
+        assert not any_acknowledged or os.stat(two.data).st_ino != inode, "acknowledged without a standby"
+        return last["id"] == number
+
+    wait_for("the copy", is_copied, 240)
+    one.sql("INSERT INTO test.t VALUES (100)")
+    w.caught_up(one, two)
+    assert one.sql("CHECKSUM TABLE test.t") == two.sql("CHECKSUM TABLE test.t")
+    wait_for("the usual limit", lambda: one.sql("SELECT @@max_connections") == "12", 30)
+
+
+TESTS = [
+    commits_wait_as_the_order_says,
+    acknowledged_commits_outlive_both_servers,
+    copy_is_made_while_commits_take_all_connections,
+]
