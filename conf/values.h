@@ -52,6 +52,7 @@ extern const struct conf_type type_standbys; /* struct conf_standbys */
 extern const struct conf_type type_log_level; /* choices: an enum each */
 extern const struct conf_type type_profile;
 extern const struct conf_type type_role;
+extern const struct conf_type type_need;
 extern const struct conf_type type_mode;
 extern const struct conf_type type_on_crash;
 extern const struct conf_type type_replication;
