@@ -11,6 +11,7 @@
 #include "daemon/engine/engine.h"
 #include "daemon/http/http.h"
 
+struct joining;
 struct watching;
 
 enum {
@@ -125,6 +126,8 @@ bool api_may_order(const struct http_request *r);
 /* Appends a line of the agent; one that was true for a moment only is replaced by the next one of that kind. */
 void api_keep_saying(struct api_sayings *s, const json_t *message);
 
+/* What @m needs to join; false if it has joined already, and @r has been answered. */
+bool api_joining(struct api *a, struct http_request *r, const struct member *m, struct joining *ret);
 void api_join_token(struct api *a, struct http_request *r, const struct member *m);
 void api_backup(struct api *a, struct http_request *r);
 void api_drain(struct api *a, struct http_request *r, const struct form *form);
@@ -186,3 +189,7 @@ json_t *api_events(struct api *a, const char *service);
 /* Of microseconds since 1970. */
 json_t *api_json_time(uint64_t wall);
 json_t *api_why_not(struct api *a, const struct api_target *t);
+
+/* Add "elastic_ip" to what is said of a node, and "elastic_ips" to a service. elastic.c */
+void api_put_elastic(json_t *node, const struct failover_report *r, const struct conf_service *s);
+void api_put_elastic_ips(json_t *service, const struct conf_service *s);

@@ -279,6 +279,9 @@ bool target_is_fit(const struct failover *f, const struct failover_view *v, node
 bool target_find(const struct failover *f, const struct failover_view *v, node_id *ret,
                  char ret_why_not[static FAILOVER_REASON_SIZE]);
 
+/* The same among those that can get the elastic addresses: when the cloud fails all nodes, nothing moves. */
+bool target_find_for_elastic(const struct failover *f, const struct failover_view *v, node_id *ret);
+
 /* rank.c */
 /* As failover_rank(), for a hand-over: that gives its target everything, synchronous standby or not. */
 unsigned rank_targets(const struct failover_config *c, const struct failover_view *v, struct failover_verdict *ret);
