@@ -18,11 +18,6 @@ void history_directory(const char *service, char ret[static HISTORY_PATH_SIZE])
                        service ? service : "_cluster");
 }
 
-static bool is_control(uint32_t code)
-{
-        return code < ' ' || (code >= 0x7f && code < 0xa0);
-}
-
 /* One line of UTF-8 that does nothing to a terminal. */
 static void put_text(struct buffer *b, const char *text)
 {
@@ -31,7 +26,7 @@ static void put_text(struct buffer *b, const char *text)
         for (size_t i = 0; i < n && b->n < end;) {
                 struct character c = character_read(text + i, n - i);
 
-                character_put(b, is_control(c.code) ? ' ' : c.code);
+                character_put(b, character_is_control(c.code) ? ' ' : c.code);
                 i += c.n;
         }
 }

@@ -22,6 +22,8 @@ enum {
         HISTORY_PATH_SIZE = 256,
 };
 
+#define HISTORY_TTL (USEC_PER_SEC * 3600 * 24 * 30)
+
 struct history_event {
         const char *service; /* NULL: of the cluster */
         const char *kind; /* a valid name, and never one from outside: each has its own limit */

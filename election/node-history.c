@@ -109,7 +109,7 @@ static void write_entry(struct node *n, struct node_history_entry *entry, const 
                                              .condition = STORE_MUST_NOT_EXIST,
                                              .system = true,
                                              .has_ttl = true,
-                                             .ttl = NODE_HISTORY_TTL_SEC * USEC_PER_SEC });
+                                             .ttl = HISTORY_TTL });
 }
 
 void node_history_look(struct node *n)

@@ -9,7 +9,6 @@ enum {
         NODE_NOTES_MAX = 8192, /* receipts of entries that are not applied yet */
         NODE_STAMPS_MAX = 64, /* renewals of one service that are not answered */
         NODE_ATTEST_MAX = 64, /* leases in one question about expiry */
-        NODE_HISTORY_TTL_SEC = 30 * 24 * 3600,
         NODE_ORDER_TTL_SEC = 60,
         NODE_HOLD_USEC = 1000, /* that something waits at most for more to go out with */
         NODE_ENTRY_COST = 64, /* bytes that an entry of the log counts beside its command */

@@ -62,7 +62,7 @@ void node_order_ended(struct node *n, const struct node_service *s, const struct
 
         write_system(n, s, SERVICE_KEY_ORDER, STORE_DELETE, "", 0);
         service_result_print(&result, value);
-        write_system(n, s, SERVICE_KEY_RESULT, STORE_SET, value, NODE_HISTORY_TTL_SEC * USEC_PER_SEC);
+        write_system(n, s, SERVICE_KEY_RESULT, STORE_SET, value, HISTORY_TTL);
 }
 
 void node_order_history(struct node *n, const struct node_service *s,
@@ -73,7 +73,7 @@ void node_order_history(struct node *n, const struct node_service *s,
 
         (void)snprintf(change.node, sizeof(change.node), "%s", node_name(n, n->config.self));
         service_change_print(&change, value);
-        write_system(n, s, SERVICE_KEY_HISTORY, STORE_CREATE, value, NODE_HISTORY_TTL_SEC * USEC_PER_SEC);
+        write_system(n, s, SERVICE_KEY_HISTORY, STORE_CREATE, value, HISTORY_TTL);
 }
 
 /* Orders that come. */

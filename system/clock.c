@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/timerfd.h>
 #include <time.h>
@@ -137,4 +138,16 @@ void clock_print_time_of_day(char *ret)
         n = strftime(ret, TIME_OF_DAY_SIZE, "%F %T", &tm);
         (void)snprintf(ret + n, TIME_OF_DAY_SIZE - n, ".%03d",
                        (int)(nsec % NSEC_PER_SEC / NSEC_PER_MSEC)); /* fits */
+}
+
+const char *clock_print_wall(uint64_t wall, char ret[static WALL_TEXT_SIZE])
+{
+        time_t seconds = (time_t)(wall / USEC_PER_SEC);
+        struct tm tm = { 0 };
+        size_t n;
+
+        (void)gmtime_r(&seconds, &tm); /* the year of any such number fits */
+        n = strftime(ret, WALL_TEXT_SIZE, "%Y-%m-%dT%H:%M:%S", &tm);
+        (void)snprintf(ret + n, WALL_TEXT_SIZE - n, ".%03uZ", (unsigned)(wall % USEC_PER_SEC / USEC_PER_MSEC));
+        return ret;
 }

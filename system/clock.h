@@ -27,6 +27,11 @@ struct instant clock_now(void);
  */
 uint64_t clock_wall(void);
 
+enum { WALL_TEXT_SIZE = 48 };
+
+/* Such a time as "2024-05-01T10:00:00.123Z". Returns @ret. */
+const char *clock_print_wall(uint64_t wall, char ret[static WALL_TEXT_SIZE]);
+
 /*
  * Writes the id of this boot into @ret of BOOT_ID_SIZE bytes: readings of the lease clock may be
  * compared only within one boot. Returns 0 or a negative errno.

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "actions/agent/loss.h"
 #include "election/base/charset.h"
 
 void agent_log(struct agent *a, const char *level, const char *format, ...)
@@ -99,6 +100,7 @@ void agent_locked(struct agent *a)
                                            (int)getpid()));
         watch_look(a);
         a->database->begin(a);
+        loss_tell_again(a);
         status_send(a, false);
 }
 

@@ -9,18 +9,18 @@
 
 enum { EVIDENCE_MAX = 3 };
 
-void evidence_forget_old(const struct work *w)
+void evidence_keep_newest(const struct work *w, const char *name, int n_kept)
 {
         struct dirent **entries = NULL;
         char dir[PATH_SIZE], path[PATH_SIZE * 2];
         int n, n_left = 0;
 
-        work_state_path(w, EVIDENCE_DIR, dir);
+        work_state_path(w, name, dir);
         n = scandir(dir, &entries, NULL, alphasort);
         for (int i = 0; i < n; i++)
                 n_left += entries[i]->d_name[0] != '.';
         for (int i = 0; i < n; i++) {
-                if (entries[i]->d_name[0] != '.' && n_left > EVIDENCE_MAX) {
+                if (entries[i]->d_name[0] != '.' && n_left > n_kept) {
                         snprintf(path, sizeof(path), "%s/%s", dir, entries[i]->d_name);
                         (void)dir_remove(path); /* what is left is tried again next time */
                         n_left--;
@@ -28,4 +28,9 @@ void evidence_forget_old(const struct work *w)
                 free(entries[i]);
         }
         free(entries);
+}
+
+void evidence_forget_old(const struct work *w)
+{
+        evidence_keep_newest(w, EVIDENCE_DIR, EVIDENCE_MAX);
 }

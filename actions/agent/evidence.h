@@ -7,3 +7,6 @@
 
 /* Removes all but the newest three. */
 void evidence_forget_old(const struct work *w);
+
+/* The same for another such directory, @name in the state directory. */
+void evidence_keep_newest(const struct work *w, const char *name, int n_kept);

@@ -68,6 +68,8 @@ static void on_line(const char *line, void *userdata)
 
         if (json_unpack(object, "{s:s, s:s}", "level", &level, "text", &text) == 0)
                 agent_log(j->agent, level, "%s", text);
+        else if (json_object_get(object, "type"))
+                (void)link_send(j->agent->link, json_incref(object)); /* a message of the protocol */
         else
                 agent_log(j->agent, "warning", "%s", line);
         json_decref(object);

@@ -12,6 +12,7 @@
 #include "actions/mysql/backup.h"
 #include "actions/mysql/identity.h"
 #include "actions/mysql/jobs.h"
+#include "actions/mysql/lost-list.h"
 #include "actions/mysql/lost.h"
 #include "actions/mysql/options.h"
 #include "actions/mysql/replica.h"
@@ -50,17 +51,6 @@ static int save_run(const struct lost_run *run, void *userdata)
 
 /* --- What it is */
 
-/* "### INSERT INTO `test`.`t`" begins each row. */
-static const char *table_of(const char *line)
-{
-        static const char *const words[] = { "### INSERT INTO ", "### UPDATE ", "### DELETE FROM " };
-
-        for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
-                if (strncmp(line, words[i], strlen(words[i])) == 0)
-                        return line + strlen(words[i]);
-        return NULL;
-}
-
 static void add_table(char tables[static TABLES_SIZE], const char *name)
 {
         size_t n = strlen(tables);
@@ -87,7 +77,7 @@ static uint64_t count_rows(const char *path, char ret_tables[static TABLES_SIZE]
                 const char *table;
 
                 line[length - 1] = '\0';
-                table = table_of(line);
+                table = lost_list_table_of(line);
                 if (!table)
                         continue;
                 add_table(ret_tables, table);
@@ -165,6 +155,9 @@ static int save(struct evidence *e)
         r = write_evidence(e, path);
         if (r < 0)
                 return r;
+        lost_list_tell(w, path, e->n);
+        if (!w->settings->keep_diverged)
+                return file_remove(path);
         n_rows = count_rows(path, tables);
         work_log("warning", "saved in %s what only this server has: %" PRIu64 " transactions, %" PRIu64 " rows%s%s",
                  path, e->n, n_rows, n_rows > 0 ? " of " : "", tables);
@@ -172,7 +165,7 @@ static int save(struct evidence *e)
         return 0;
 }
 
-int work_evidence(struct work *w)
+static int find_and_save(struct work *w)
 {
         _cleanup_(sql_closep)
         MYSQL *there = NULL;
@@ -182,7 +175,7 @@ int work_evidence(struct work *w)
         int r;
 
         r = options_read(w, &o);
-        if (r < 0 || !w->settings->keep_diverged || !o.has_log || !file_exists(o.log_index))
+        if (r < 0 || !o.has_log || !file_exists(o.log_index))
                 return r;
         r = sql_connect_member(w, &w->order.primary, &there);
         if (r == 0)
@@ -202,4 +195,11 @@ int work_evidence(struct work *w)
                 return work_fail_errno(w, r,
                                        "cannot find out what only this server has: its binary log cannot be read");
         return e.n == 0 ? 0 : save(&e);
+}
+
+int work_evidence(struct work *w)
+{
+        int r = find_and_save(w);
+
+        return w->settings->keep_diverged ? r : 0; /* counting alone holds up no copy */
 }

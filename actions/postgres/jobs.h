@@ -76,6 +76,7 @@ work_job work_freeze; /* points it to nobody */
 work_job work_fitness; /* whether a running standby could take over */
 work_job work_limits; /* only whether its settings are enough */
 work_job work_hidden_limits; /* whether a primary that others have started has what the files say */
+work_job work_lost; /* tells which transactions the running standby has and order.primary has not */
 work_job work_rejoin; /* makes a stopped server a startable standby of order.primary */
 work_job work_check_clone; /* whether a copy can work; changes nothing */
 work_job work_clone; /* the same by a copy */

@@ -30,9 +30,20 @@ enum progress stage_close(struct agent *a, struct step *s)
         return step_close(a, s, CLOSE_FAST);
 }
 
+/* While the server still runs, and knows the names of its tables. A failure holds up nothing. */
+static enum progress count_lost(struct agent *a, struct step *s)
+{
+        enum progress progress;
+
+        if (s->fresh && (a->watch.state != WATCH_ALIVE || !a->server->view.known))
+                return STEP_NEXT;
+        progress = stage_work(a, s, work_lost);
+        return progress == STEP_FAILED ? STEP_NEXT : progress;
+}
+
 /* --- rejoin */
 
-static step_stage rejoin_check, rejoin_close, rejoin_start, rejoin_wait;
+static step_stage rejoin_check, rejoin_start, rejoin_wait;
 
 /*
  * A server that was rewound or copied needs WAL of its primary before it answers. Started to follow nobody, because the
@@ -55,7 +66,7 @@ static enum progress rejoin_follow(struct agent *a, struct step *s)
         enum progress progress;
 
         if (a->watch.state != WATCH_ALIVE || !a->server->view.known || s->notes->details.copy)
-                return step_goto(s, rejoin_close);
+                return step_goto(s, count_lost);
         progress = stage_work(a, s, work_follow);
         if (progress == STEP_NEXT) {
                 watch_signal(a, SIGHUP);
@@ -223,7 +234,7 @@ static bool is_rewinding(const struct agent *a)
 }
 
 static step_stage *const rejoin_stages[] = {
-        rejoin_known, rejoin_follow,  rejoin_check,   rejoin_close, rejoin_work,
+        rejoin_known, rejoin_follow,  rejoin_check,   count_lost,  rejoin_close, rejoin_work,
         rejoin_start, rejoin_answers, rejoin_compare, rejoin_wait,  rejoin_tidy, NULL,
 };
 
@@ -264,7 +275,7 @@ static enum progress clone_wait(struct agent *a, struct step *s)
 }
 
 static step_stage *const clone_stages[] = {
-        rejoin_known, clone_check, stage_close,     clone_work,  stage_start,
+        rejoin_known, clone_check, count_lost,      stage_close, clone_work,  stage_start,
         stage_known,  clone_wait,  stage_streaming, rejoin_tidy, set_up_starters, NULL,
 };
 

@@ -10,6 +10,7 @@
 #include "actions/agent/swap.h"
 #include "actions/postgres/work-archive.h"
 #include "actions/postgres/work-files.h"
+#include "actions/postgres/work-lost.h"
 #include "actions/postgres/work-ready.h"
 #include "actions/postgres/work-timeline.h"
 #include "election/base/buffer.h"
@@ -158,6 +159,7 @@ int work_clone(struct work *w)
                 r = work_keep_servers_out(w);
         if (r < 0)
                 return r;
+        lost_tell(w, &s);
         archive_save(w, &s);
         r = make(w, &p, &parts, &o);
         if (r == 0)

@@ -2,7 +2,6 @@
  * Making a stopped server a standby of the primary again: as it is, by pg_rewind, or by a copy. The
  * WAL that a rewind throws away is kept first: it is the only trace of transactions that are lost.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -10,25 +9,23 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "actions/agent/evidence.h"
 #include "actions/postgres/work-archive.h"
 #include "actions/postgres/work-files.h"
+#include "actions/postgres/work-lost.h"
 #include "actions/postgres/work-parts.h"
 #include "actions/postgres/work-source.h"
 #include "actions/postgres/work-timeline.h"
+#include "actions/postgres/work-wal.h"
 #include "election/base/cleanup.h"
 #include "election/base/units.h"
 #include "system/clock.h"
 #include "system/files.h"
 
 enum {
-        SEGMENT_NAME = 24, /* characters of a WAL file's name, the first eight are the timeline */
-        SEGMENTS_MAX = 64, /* that are kept as evidence, the oldest first */
         REWINDS_MAX = 5, /* that fail in a row for a reason that is not known, before a copy */
-        WORD_SIZE = 64,
 };
 
 #define REWIND_ROOM (UINT64_C(64) << 20) /* for the files that the primary has and this server has not */
@@ -41,99 +38,17 @@ enum need {
 
 /* --- Evidence */
 
-struct segments {
-        char first[SEGMENT_NAME + 1];
-        char last[SEGMENT_NAME + 1]; /* the one that was written last */
-        struct timespec last_time;
-};
-
-/* The name of the file that holds @lsn; 4 GiB of WAL share the middle part. */
-static void segment_name(uint32_t timeline, uint64_t lsn, uint32_t size,
-                         char ret[static SEGMENT_NAME + 1])
-{
-        uint64_t number = lsn / size, per_id = (uint64_t)0x100000000 / size;
-
-        snprintf(ret, SEGMENT_NAME + 1, "%08" PRIX32 "%08" PRIX32 "%08" PRIX32, timeline,
-                 (uint32_t)(number / per_id), (uint32_t)(number % per_id));
-}
-
-static bool is_segment_from(const char *name, const char *first)
-{
-        return strlen(name) == SEGMENT_NAME && strspn(name, "0123456789ABCDEF") == SEGMENT_NAME &&
-               strncmp(name, first, 8) == 0 && strcmp(name, first) >= 0;
-}
-
-static bool is_later(const struct timespec *a, const struct timespec *b)
-{
-        return a->tv_sec != b->tv_sec ? a->tv_sec > b->tv_sec : a->tv_nsec > b->tv_nsec;
-}
-
-/* Files behind the one that was written last are empty ones in reserve. */
-static void find_last(const struct dirent *const *entries, int n, const char *wal,
-                      struct segments *s)
-{
-        char path[PATH_SIZE * 2];
-        struct stat st;
-
-        for (int i = 0; i < n; i++) {
-                if (!is_segment_from(entries[i]->d_name, s->first))
-                        continue;
-                snprintf(path, sizeof(path), "%s/%s", wal, entries[i]->d_name);
-                if (stat(path, &st) < 0 || !is_later(&st.st_mtim, &s->last_time))
-                        continue;
-                s->last_time = st.st_mtim;
-                snprintf(s->last, sizeof(s->last), "%.24s", entries[i]->d_name);
-        }
-}
-
-static unsigned copy_segments(struct dirent *const *entries, int n, const char *wal,
-                              const struct segments *s, const char *to)
-{
-        char from_path[PATH_SIZE * 2], to_path[PATH_SIZE * 2];
-        unsigned n_copied = 0;
-
-        for (int i = 0; i < n && n_copied < SEGMENTS_MAX; i++) {
-                const char *name = entries[i]->d_name;
-
-                if (!is_segment_from(name, s->first) || strcmp(name, s->last) > 0)
-                        continue;
-                snprintf(from_path, sizeof(from_path), "%s/%s", wal, name);
-                snprintf(to_path, sizeof(to_path), "%s/%s", to, name);
-                if (file_copy(from_path, to_path) < 0)
-                        break;
-                n_copied++;
-        }
-        return n_copied;
-}
-
-/* Returns whether something is in @to, of PATH_SIZE + WORD_SIZE bytes, now. */
-static bool keep_evidence(struct work *w, const struct source *source, char *to)
+/* Returns whether something is in @to now. */
+static bool keep_evidence(struct work *w, const struct source *source, char to[static WAL_EVIDENCE_SIZE])
 {
         const struct controldata *c = &w->found->control;
         const struct history_entry *left = history_find(&source->history, c->timeline);
-        char evidence[PATH_SIZE], wal[PATH_SIZE];
-        struct dirent **entries = NULL;
-        struct segments s = { 0 };
-        unsigned n_copied;
-        int n;
+        const struct wal_span span = { c->timeline, left ? left->end : c->checkpoint, WAL_END };
 
         if (!w->settings->keep_diverged || c->segment_size == 0)
                 return false;
-        segment_name(c->timeline, left ? left->end : c->checkpoint, c->segment_size, s.first);
-        work_state_path(w, EVIDENCE_DIR, evidence);
-        work_path(w, "pg_wal", wal);
-        snprintf(to, PATH_SIZE + WORD_SIZE, "%s/%020" PRIu64 "-%08" PRIX32, evidence,
-                 w->order.epoch, c->timeline);
-        (void)mkdir(evidence, 0700); /* copying tells if it is not there */
-        (void)mkdir(to, 0700);
-        n = scandir(wal, &entries, NULL, alphasort);
-        find_last((const struct dirent *const *)entries, n, wal, &s);
-        n_copied = copy_segments(entries, n, wal, &s, to);
-        if (n_copied == 0)
-                work_log("warning", "cannot keep the WAL that only this server has: %s has no file from %s on", wal, s.first);
-        for (int i = 0; i < n; i++)
-                free(entries[i]);
-        free(entries);
+        wal_evidence_path(w, c->timeline, to);
+        (void)wal_keep(w, &span, to); /* it has warned */
         return true;
 }
 
@@ -250,7 +165,7 @@ static int rewind_server(struct work *w, const struct source *source)
 {
         const struct controldata *c = &w->found->control;
         const struct history_entry *left = history_find(&source->history, c->timeline);
-        char control[PATH_SIZE], copy[PATH_SIZE], evidence[PATH_SIZE + WORD_SIZE];
+        char control[PATH_SIZE], copy[PATH_SIZE], evidence[WAL_EVIDENCE_SIZE];
         bool rewound = true, kept;
         struct stat st;
         int r;
@@ -425,10 +340,16 @@ static int rejoin(struct work *w)
         case NEED_NOTHING:
                 return source_make_slot(w, &s);
         case NEED_CLONE:
+                lost_tell(w, &s);
                 return clone_if_allowed(w);
         case NEED_REWIND:
                 break;
         }
+        /* If only this server knows the names of tables, it is started and compared first, as after a crash. */
+        if (w->order.details->force || !controldata_was_primary(&w->found->control))
+                lost_tell(w, &s);
+        else if (!lost_tell_if_named(w, &s))
+                return source_make_slot(w, &s);
         if (!w->order.details->rewind && !w->order.details->force && !rewind_is_needed(w, &s))
                 return source_make_slot(w, &s);
         if (!w->order.details->rewind) {

@@ -100,16 +100,9 @@ static void status(struct api *a, struct http_request *r, const struct form *for
 
 json_t *api_json_time(uint64_t wall)
 {
-        time_t seconds = (time_t)(wall / USEC_PER_SEC);
-        char date[40], text[64];
-        struct tm tm;
+        char text[WALL_TEXT_SIZE];
 
-        if (!gmtime_r(&seconds, &tm))
-                return json_null();
-        (void)strftime(date, sizeof(date), "%Y-%m-%dT%H:%M:%S", &tm);
-        (void)snprintf(text, sizeof(text), "%s.%03uZ", date,
-                       (unsigned)(wall % USEC_PER_SEC / USEC_PER_MSEC));
-        return json_string(text);
+        return json_string(clock_print_wall(wall, text));
 }
 
 /* NULL if the value is something else. */

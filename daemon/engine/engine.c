@@ -18,6 +18,7 @@
 #include "daemon/engine/handlers.h"
 #include "daemon/engine/hands.h"
 #include "daemon/engine/internal.h"
+#include "daemon/engine/lost.h"
 #include "daemon/gossip/gossip.h"
 #include "daemon/peers/peers.h"
 #include "election/base/memory.h"
@@ -600,6 +601,8 @@ static void on_message(struct link *l, const char *type, json_t *message, void *
                 handlers_done(e->handlers, message);
         else if (strcmp(type, "said") == 0)
                 e->calls->said(e->api, message);
+        else if (strcmp(type, "lost") == 0)
+                lost_record(e, message);
         else if (strcmp(type, "reload") == 0)
                 engine_reload(e, message_get_string(message, "path"));
         else if (hands_read_event(e->conf, type, message, &hands)) {

@@ -297,12 +297,18 @@ static void on_log(struct agent *a, json_t *message)
                   "agent: %s", text);
 }
 
+static void on_lost(struct agent *a, json_t *message)
+{
+        if (json_object_set_new(message, "service", json_string(service_name(a))) == 0)
+                executor_tell_engine(a->holding.service->executor, json_incref(message));
+}
+
 static const struct {
         const char *type;
         void (*take)(struct agent *a, json_t *message);
 } messages[] = {
         { "hello", on_hello }, { "ack", on_ack }, { "status", on_status },
-        { "done", on_done },   { "log", on_log },
+        { "done", on_done },   { "log", on_log }, { "lost", on_lost },
 };
 
 static void on_message(struct link *l, const char *type, json_t *message, void *userdata)

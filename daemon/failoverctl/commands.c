@@ -49,6 +49,9 @@ static const struct ctl_command commands[] = {
           "Exit status with NODE: 0 it could take over, 1 it could not." },
         { "history", "[SERVICE]", "list past changes of master and other events",
           0, 1, 0, false, true, ctl_history, NULL },
+        { "lost", "[SERVICE]", "show the transactions that failovers have lost",
+          0, 1, 0, false, true, ctl_lost,
+          "They are known once the old master is back. On its machine, as root, each transaction is listed." },
         { "bootstrap", "SERVICE --initdb|--adopt [--restart]", "make this machine the first master",
           1, 1, CTL_OPTION_BOOTSTRAP | CTL_OPTION_YES, false, true, ctl_bootstrap,
           "--initdb creates a new database, --adopt uses the one in the data directory. If new settings\n"

@@ -352,6 +352,9 @@ enum ctl_exit ctl_restart(struct ctl *c);
 enum ctl_exit ctl_preflight(struct ctl *c);
 enum ctl_exit ctl_grants(struct ctl *c);
 enum ctl_exit ctl_history(struct ctl *c);
+/* Asks for the history of the service that is named, or of the only one, and lets @show print it. */
+enum ctl_exit ctl_show_history(struct ctl *c, void (*show)(const struct ctl *c, const json_t *body));
+enum ctl_exit ctl_lost(struct ctl *c);
 enum ctl_exit ctl_why_not(struct ctl *c);
 enum ctl_exit ctl_config(struct ctl *c);
 enum ctl_exit ctl_reload(struct ctl *c);

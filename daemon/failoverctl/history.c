@@ -69,6 +69,10 @@ static void print_history(const struct ctl *c, const json_t *body)
         struct ctl_table t = { .n_columns = 5 };
         size_t i, next = 0;
 
+        if (c->options.json) {
+                ctl_print_json(body);
+                return;
+        }
         json_array_foreach(json_object_get(body, "history"), i, change) {
                 while (is_earlier(json_array_get(events, next), change))
                         print_entry(&t, json_array_get(events, next++));
@@ -82,7 +86,7 @@ static void print_history(const struct ctl *c, const json_t *body)
         ctl_table_done(&t);
 }
 
-enum ctl_exit ctl_history(struct ctl *c)
+enum ctl_exit ctl_show_history(struct ctl *c, void (*show)(const struct ctl *c, const json_t *body))
 {
         char name[NAME_SIZE];
         const char *service = name;
@@ -101,12 +105,15 @@ enum ctl_exit ctl_history(struct ctl *c)
                 ask_service(c, service, "/history", &a);
         if (a.status != 200 || !a.body)
                 exit_status = ctl_complain(c, &a);
-        else if (c->options.json)
-                ctl_print_json(a.body);
         else
-                print_history(c, a.body);
+                show(c, a.body);
         ctl_answer_done(&a);
         return exit_status;
+}
+
+enum ctl_exit ctl_history(struct ctl *c)
+{
+        return ctl_show_history(c, print_history);
 }
 
 static void print_verdict(struct ctl_table *t, const json_t *v)

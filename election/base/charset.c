@@ -41,6 +41,11 @@ struct character character_read(const void *text, size_t n)
         return (struct character){ code, length, false };
 }
 
+bool character_is_control(uint32_t code)
+{
+        return code < ' ' || (code >= 0x7f && code < 0xa0);
+}
+
 void character_put(struct buffer *b, uint32_t code)
 {
         static const uint8_t first[] = { 0, 0, 0xc0, 0xe0, 0xf0 };

@@ -19,6 +19,9 @@ struct character {
 /* The first character of @n bytes, at least one, at @s. */
 struct character character_read(const void *s, size_t n);
 
+/* Whether a terminal would obey it rather than show it. */
+bool character_is_control(uint32_t code);
+
 /* Appends it in UTF-8. */
 void character_put(struct buffer *b, uint32_t code);
 
