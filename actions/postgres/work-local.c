@@ -34,6 +34,18 @@ int work_connect_locally(struct work *w, const char *dbname, enum refusal *ret_r
         return work_connect_any(w, "the server", (const char *)b.bytes, w->settings->own->dbname, ret_refusal, ret);
 }
 
+/* Before the value the server may log, as that a file of include_if_exists is missing. */
+static void keep_last_line(char *output)
+{
+        char *end = strrchr(output, '\n'), *before;
+
+        if (end)
+                *end = '\0';
+        before = strrchr(output, '\n');
+        if (before)
+                memmove(output, before + 1, strlen(before));
+}
+
 int work_get_setting(struct work *w, PGconn *conn, const char *name, char **ret)
 {
         const struct settings *s = w->settings;
@@ -58,6 +70,6 @@ int work_get_setting(struct work *w, PGconn *conn, const char *name, char **ret)
         }
         r = work_run(w, "postgres", args, NULL, ret);
         if (r == 0)
-                (*ret)[strcspn(*ret, "\n")] = '\0';
+                keep_last_line(*ret);
         return r;
 }
