@@ -8,6 +8,7 @@
 enum extension {
         EXTENSION_SITE = 1,
         EXTENSION_ESCAPE = 2,
+        EXTENSION_FAILOVER_SLOTS = 6,
 };
 
 static void put_text(struct buffer *b, enum extension tag, const char *text)
@@ -18,10 +19,27 @@ static void put_text(struct buffer *b, enum extension tag, const char *text)
         buffer_put_string(b, text);
 }
 
+static void put_count(struct buffer *b, enum extension tag, uint32_t count)
+{
+        if (count == 0)
+                return;
+        buffer_put_u8(b, (uint8_t)tag);
+        buffer_put_u32(b, sizeof(count)); /* as a blob */
+        buffer_put_u32(b, count);
+}
+
+static uint32_t get_count(struct reader *r)
+{
+        if (reader_get_u32(r) != sizeof(uint32_t))
+                r->failed = true;
+        return reader_get_u32(r);
+}
+
 static void put_extensions(struct buffer *b, const struct failover_report *r)
 {
         put_text(b, EXTENSION_SITE, r->site);
         put_text(b, EXTENSION_ESCAPE, r->escape);
+        put_count(b, EXTENSION_FAILOVER_SLOTS, r->failover_slots);
 }
 
 static void get_extension(struct reader *r, struct failover_report *ret)
@@ -34,6 +52,9 @@ static void get_extension(struct reader *r, struct failover_report *ret)
                 break;
         case EXTENSION_ESCAPE:
                 reader_get_string(r, ret->escape, sizeof(ret->escape));
+                break;
+        case EXTENSION_FAILOVER_SLOTS:
+                ret->failover_slots = get_count(r);
                 break;
         default:
                 (void)reader_get_blob(r, &n); /* of a later version */

@@ -64,6 +64,7 @@ static void own_report(struct node *n, struct node_service *s)
                 .unhealthy = is_unhealthy(s),
                 .writable = d->writable,
                 .streaming = d->streaming,
+                .failover_slots = d->failover_slots,
                 .clean = d->clean,
                 .outdated = d->outdated,
                 .disk = d->disk,
@@ -378,6 +379,7 @@ static bool differs(const struct node_database_status *a, const struct node_data
 {
         return a->state != b->state || a->role != b->role || a->healthy != b->healthy ||
                a->writable != b->writable || a->streaming != b->streaming ||
+               a->failover_slots != b->failover_slots ||
                a->frozen != b->frozen || a->clean != b->clean || a->outdated != b->outdated ||
                a->disk != b->disk || a->unsure != b->unsure || a->upstream != b->upstream ||
                !position_is_on_line(&a->position, &b->position);

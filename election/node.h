@@ -102,6 +102,7 @@ struct node_database_status {
         bool unsure; /* not healthy for want of looks: there were too few yet, or its agent does not work */
         bool writable;
         bool streaming;
+        uint32_t failover_slots; /* of logical subscribers, that are ready on this standby */
         bool frozen;
         bool clean;
         bool outdated;

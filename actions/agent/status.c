@@ -93,9 +93,10 @@ static bool is_news(const struct status *a, const struct status *b)
 
 static json_t *status_json(const struct status *s)
 {
-        return json_pack("{s:s, s:s, s:s, s:b, s:b, s:s, s:i, s:I, s:s, s:I, s:I, s:I, s:b, s:s, "
+        return json_pack("{s:s, s:i, s:s, s:s, s:b, s:b, s:s, s:i, s:I, s:s, s:I, s:I, s:I, s:b, s:s, "
                          "s:b, s:b, s:i, s:I, s:b, s:b, s:b, s:s, s:s*, s:I}",
-                         "type", "status", "state", s->state, "role", s->role, "writable",
+                         "type", "status", "failover_slots", (int)s->failover_slots,
+                         "state", s->state, "role", s->role, "writable",
                          s->writable, "healthy", s->healthy, "reason", s->reason, "postmaster",
                          (int)s->postmaster, "postmaster_start", (json_int_t)s->postmaster_start,
                          "system_id", s->system_id, "timeline", (json_int_t)s->timeline, "lsn",

@@ -25,6 +25,7 @@ struct status {
         char gtid[GTID_TEXT_SIZE]; /* of databases that have them: all transactions, as the server prints them */
         char upstream[ADDRESS_SIZE];
         unsigned version;
+        unsigned failover_slots;
 };
 
 /* Sends the status if it differs from the last one, or if @always. */

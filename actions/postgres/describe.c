@@ -63,6 +63,7 @@ static void describe_reason(const struct agent *a, struct status *s)
                 a->server->slots_warning,
                 a->server->archive_warning,
                 a->server->archive.warning,
+                a->server->logical.warning,
         };
 
         for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]) && s->reason[0] == '\0'; i++)
@@ -87,6 +88,7 @@ static void describe_alive(const struct agent *a, struct status *s)
                 return;
         s->streaming = v->streaming;
         s->frozen = v->frozen;
+        s->failover_slots = v->in_recovery ? a->server->logical.n_ready : 0;
         snprintf(s->system_id, sizeof(s->system_id), "%s", v->system_id);
         s->timeline = v->timeline;
         s->lsn = v->lsn;

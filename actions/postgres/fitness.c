@@ -61,8 +61,7 @@ static void on_done(struct agent *a, const struct work_result *result)
         }
 }
 
-/* The member that the standby receives from, if it is one. */
-static bool find_upstream(const struct agent *a, struct member *ret)
+bool fitness_find_upstream(const struct agent *a, struct member *ret)
 {
         for (size_t i = 0; a->server->view.streaming && i < a->settings.n_members; i++) {
                 const struct member *m = &a->settings.members[i];
@@ -86,7 +85,7 @@ void fitness_look(struct agent *a)
         if (a->watch.state != WATCH_ALIVE || a->watch.foreign || !a->server->view.known ||
             !a->server->view.in_recovery || a->promoting || a->closing.active || a->step || f->worker)
                 return;
-        order.has_primary = find_upstream(a, &order.primary);
+        order.has_primary = fitness_find_upstream(a, &order.primary);
         if (a->server->view.paused != f->was_paused ||
             (order.has_primary && strcmp(f->upstream, order.primary.name) != 0))
                 f->again = now;

@@ -15,5 +15,7 @@ struct fitness {
 
 /* Looks if it is time, on a standby that has nothing else to do. */
 void fitness_look(struct agent *a);
+/* The member that the standby receives from, if it is one. */
+bool fitness_find_upstream(const struct agent *a, struct member *ret);
 /* The server is gone, or the primary now. */
 void fitness_forget(struct agent *a);

@@ -7,6 +7,7 @@
 #include "actions/agent/work.h"
 #include "actions/postgres/controldata.h"
 #include "actions/postgres/own-settings.h"
+#include "actions/postgres/work-logical.h"
 
 /* Why a job has failed, where that tells what can help. */
 enum work_cause {
@@ -42,6 +43,7 @@ struct findings {
         bool wal_waits; /* for the archive, or for a later look; nothing is wrong */
         bool limits_hidden; /* our file keeps the server from what others have set and restarted it for */
         char doubt[TEXT_SIZE]; /* what speaks against a takeover by this standby */
+        struct logical_findings logical;
         char unit[NAME_SIZE]; /* of Debian's service for it: VERSION-NAME, or empty */
         char dbname[DBNAME_SIZE]; /* that our connections are to use here, or empty */
         bool absent; /* there is no data directory */

@@ -36,6 +36,7 @@ static void done(struct agent *a)
         process_cancel(s->archive.keeper);
         process_cancel(s->archive.worker);
         process_cancel(s->fitness.worker);
+        process_cancel(s->logical.worker);
         guard_end(a);
         view_done(a);
         free(s);
@@ -108,6 +109,7 @@ static void forget(struct agent *a)
         recovery_forget(a);
         a->server->checkpoint_wanted = false;
         round_forget(a);
+        logical_forget(a);
         archive_let_go(a);
         health_forget(a);
 }
@@ -147,6 +149,7 @@ static void tend(struct agent *a)
         round_keep(a);
         access_look(a);
         fitness_look(a);
+        logical_look(a);
         archive_look(a);
 }
 

@@ -10,7 +10,7 @@
 #define QUESTION_LIMIT (5 * USEC_PER_SEC)
 
 static const struct question *const questions[] = {
-        &slots_of_members, &slots_of_nobody, &slots_unread, &archive_late, &access_rights,
+        &slots_of_nobody, &slots_of_members, &slots_unread, &archive_late, &access_rights,
 };
 
 enum {

@@ -14,6 +14,7 @@
 #include "actions/postgres/fitness.h"
 #include "actions/postgres/guard.h"
 #include "actions/postgres/jobs.h"
+#include "actions/postgres/logical.h"
 #include "actions/postgres/own-settings.h"
 #include "actions/postgres/pidfile.h"
 #include "actions/postgres/probe.h"
@@ -35,6 +36,7 @@ struct server {
         struct readers readers;
         struct crash crash;
         struct fitness fitness;
+        struct logical logical;
         struct guard guard;
         struct unit unit;
         struct access access;

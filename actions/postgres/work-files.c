@@ -201,6 +201,9 @@ static void put_upstream(struct work *w, struct buffer *b, const char *dir, cons
         text_setting_put(b, "primary_slot_name", slot);
         work_state_path(w, CONF_STANDBY, path);
         text_setting_put(b, "include_if_exists", path);
+        work_state_path(w, WORK_LOGICAL_CONF, path);
+        if (w->settings->own->facts->conninfo_dbname && file_exists(path))
+                text_setting_put(b, "include_if_exists", path);
         free(conninfo);
 }
 

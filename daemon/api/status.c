@@ -71,6 +71,8 @@ static json_t *node_json(const struct api *a, const struct api_target *t,
                                      r->frozen, "outdated", r->outdated, "timeline", api_json_timeline(&r->position),
                                      "lsn", api_json_lsn(&r->position), "lag", lag_of(v, id),
                                      "upstream", api_json_string(api_member_name(a, r->upstream))));
+        if (r->failover_slots > 0)
+                (void)json_object_set_new(o, "failover_slots", api_json_u64(r->failover_slots));
         if (t->conf->database && position_counts_transactions(&r->position))
                 (void)json_object_set_new(o, "gtid", api_json_gtids(&r->position.gtids));
         return o;

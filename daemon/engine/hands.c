@@ -212,6 +212,13 @@ static void read_position(const json_t *message, struct failover_position *ret, 
         (void)message_get_u64(message, "lsn", &ret->lsn);
 }
 
+static uint32_t read_count(const json_t *message, const char *key)
+{
+        uint64_t n;
+
+        return message_get_u64(message, key, &n) && n <= UINT32_MAX ? (uint32_t)n : 0;
+}
+
 /* An agent that says nothing of it has no opinion. */
 static enum failover_disk read_disk(const char *name)
 {
@@ -234,6 +241,7 @@ static void read_status(const struct conf *conf, const json_t *message,
                 .unsure = message_is_true(message, "unsure"),
                 .writable = message_is_true(message, "writable"),
                 .streaming = message_is_true(message, "streaming"),
+                .failover_slots = read_count(message, "failover_slots"),
                 .frozen = message_is_true(message, "frozen"),
                 .clean = message_is_true(message, "clean"),
                 .outdated = message_is_true(message, "outdated"),

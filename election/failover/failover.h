@@ -108,6 +108,7 @@ struct failover_report {
         bool unhealthy; /* of this node only; neither this nor healthy: nobody has looked at it, or not often enough */
         bool writable;
         bool streaming;
+        uint32_t failover_slots; /* of logical subscribers, that are ready on this standby */
         bool frozen; /* receives nothing any more, for the free lease of @round */
         bool clean; /* when down: shut down cleanly */
         bool outdated; /* runs programs that were replaced: a restart is due */

@@ -141,6 +141,8 @@ static bool goes_before(const struct failover_config *c, const struct failover_v
                 return rb->n_errant > 0;
         if (order != 0)
                 return order > 0;
+        if (ra->failover_slots != rb->failover_slots)
+                return ra->failover_slots > rb->failover_slots;
         if (ra->priority != rb->priority)
                 return ra->priority > rb->priority;
         return a->node < b->node;
@@ -164,6 +166,8 @@ static void describe_place(const struct failover_config *c, const struct failove
                 (void)reject(ret, "fit, but on an older timeline than the best");
         else if (relation == POSITION_BEHIND)
                 (void)reject(ret, "fit, but %s behind the best", text);
+        else if (v->reports[ret->node].failover_slots < v->reports[best->node].failover_slots)
+                (void)reject(ret, "fit, with fewer failover slots than the best");
         else
                 (void)reject(ret, "fit, but the best is preferred by priority or name");
 }
@@ -180,6 +184,9 @@ static void add_doubt(const struct failover_config *c, const struct failover_vie
         if (r->database == FAILOVER_DATABASE_RUNNING && r->healthy && r->reason[0] != '\0' &&
             strcmp(r->reason, FAILOVER_REJOINING) != 0)
                 (void)snprintf(ret->reason + n, sizeof(ret->reason) - n, ", but %s", r->reason);
+        else if (r->failover_slots > 0)
+                (void)snprintf(ret->reason + n, sizeof(ret->reason) - n, "; %" PRIu32 " failover slot%s ready",
+                               r->failover_slots, r->failover_slots == 1 ? " is" : "s are");
 }
 
 unsigned failover_rank(const struct failover_config *c, const struct failover_view *view,
