@@ -166,9 +166,23 @@ static int change_source(struct work *w, MYSQL *m)
         sql_quote(m, password, quoted, sizeof(quoted));
         return sql_run(w, m,
                        "%s TO %s_host = '%s', %s_port = %u, %s_user = '%s', %s_password = %s, %s_connect_retry = 1,"
-                       " %s_heartbeat_period = " HEARTBEAT ", %s",
+                       " %s_heartbeat_period = " HEARTBEAT ", %s%s",
                        d->change_source, d->source, p->address, d->source, p->port, d->source,
-                       w->settings->replication_user, d->source, quoted, d->source, d->source, d->source_options);
+                       w->settings->replication_user, d->source, quoted, d->source, d->source, d->source_options,
+                       password[0] == '\0' && d->without_password ? d->without_password : "");
+}
+
+/* A power failure can tear the files in which a replica keeps its source and relay log. The primary has it all. */
+static int start_replica(struct work *w, MYSQL *m)
+{
+        int r;
+
+        if (change_source(w, m) == 0 && sql_run(w, m, "START REPLICA") == 0)
+                return 0;
+        r = sql_run(w, m, "RESET REPLICA ALL");
+        if (r == 0)
+                r = change_source(w, m);
+        return r < 0 ? r : sql_run(w, m, "START REPLICA");
 }
 
 static bool follows(const struct replica *here, const struct member *primary)
@@ -208,7 +222,5 @@ int work_follow(struct work *w)
                 r = sql_run(w, here, "STOP REPLICA");
         if (r == 0)
                 r = prepare(w, here);
-        if (r == 0)
-                r = change_source(w, here);
-        return r < 0 ? r : sql_run(w, here, "START REPLICA");
+        return r < 0 ? r : start_replica(w, here);
 }

@@ -89,6 +89,7 @@ static void describe_alive(const struct agent *a, struct status *s)
         s->streaming = v->streaming;
         s->frozen = v->frozen;
         s->failover_slots = v->in_recovery ? a->server->logical.n_ready : 0;
+        s->has_more = v->has_more;
         snprintf(s->system_id, sizeof(s->system_id), "%s", v->system_id);
         s->timeline = v->timeline;
         s->lsn = v->lsn;

@@ -18,6 +18,8 @@ from mysqllab import Lab as MySqlLab
 from mysqls import BIN
 
 DISABLED = "REPLICA_SIDE_DISABLED" if BIN else "SLAVESIDE_DISABLED"
+SOURCE, REPLICA = ("source", "replica") if BIN else ("master", "slave")
+PLUGINS = "plugin_load_add = semisync_source.so;semisync_replica.so\n" if BIN else ""
 SWITCHOVERS = int(os.environ.get("SWITCHOVERS", "10"))
 
 
@@ -30,6 +32,12 @@ def whole_and_equal(lab):
     primary, standby = lab.wait_whole()
     wait_for("equal tables", lambda: sums(primary) == sums(standby), 20, 0.1)
     return primary, standby
+
+
+def reconfigure(node, text):
+    with open(node.conf, "w", encoding="ascii") as file:
+        file.write(text)
+    node.ctl("reload")
 
 
 def tables_are_equal_behind_switchovers_under_load(lab):
@@ -111,8 +119,8 @@ def semi_synchronous_master_does_not_wait_for_itself(lab):
     """With a time-out of an hour, as people set it who want to lose nothing."""
     for node in lab.databases():
         with open(os.path.join(node.dir, "my.cnf"), "a", encoding="ascii") as file:
-            file.write("rpl_semi_sync_master_enabled = ON\nrpl_semi_sync_slave_enabled = ON\n"
-                       "rpl_semi_sync_master_timeout = 3600000\n")
+            file.write(PLUGINS + "rpl_semi_sync_%s_enabled = ON\nrpl_semi_sync_%s_enabled = ON\n"
+                       "rpl_semi_sync_%s_timeout = 3600000\n" % (SOURCE, REPLICA, SOURCE))
     for node in lab.wait_whole()[::-1]:
         # The step that has made it a standby may still be tidying up.
         wait_for("a restart", lambda: "failoverctl: " not in node.ctl("restart", SERVICE, check=False), 20, 0.2)
@@ -124,13 +132,14 @@ def semi_synchronous_master_does_not_wait_for_itself(lab):
         lab.wait_whole()
         wait_for("the client's next write", lambda: observer.client.last_ack() > since, 10)
         wait_for("commits to wait for the standby", lambda: lab.wait_whole()[0].sql(
-            "SELECT @@global.rpl_semi_sync_master_enabled") == "1", 20)
+            "SELECT @@global.rpl_semi_sync_%s_enabled" % SOURCE) == "1", 20)
     observer.stop()
 
 
 def standby_that_somebody_has_written_to_does_not_take_over(lab):
-    """An account with all privileges writes on it; the service goes on, and a copy makes it whole."""
+    """An account with all privileges writes on it; with "rejoin = manual" it waits for the order to copy."""
     primary, standby = lab.wait_whole()
+    reconfigure(standby, lab.configuration(standby).replace("mysql {", "mysql { rejoin = manual"))
     standby.sql("INSERT INTO test.ledger (n) VALUES (-1)")
     primary.sql("INSERT INTO test.ledger (n) VALUES (-2)")
 
@@ -142,6 +151,7 @@ def standby_that_somebody_has_written_to_does_not_take_over(lab):
     check("GTID" in reason or "transaction" in reason, reason)
     check("refused" in primary.ctl("switchover", SERVICE, check=False), "it was to take over all the same")
     standby.ctl("clone", SERVICE)
+    reconfigure(standby, lab.configuration(standby))
     whole_and_equal(lab)
     equal(primary.sql("SELECT n FROM test.ledger WHERE n < 0"), "-2", "rows of by hand")
 
@@ -149,10 +159,7 @@ def standby_that_somebody_has_written_to_does_not_take_over(lab):
 def what_is_received_is_applied_before_it_is_opened(lab):
     """The master's machine fails while the standby is behind with applying."""
     primary, standby = lab.wait_whole()
-    lock = lab.follow_program(standby.namespace, "setpriv", "--reuid", "mysql", "--regid", "mysql", "--clear-groups",
-                              "mariadb", "--no-defaults", "-S", standby.socket, "-e",
-                              "LOCK TABLES test.ledger READ; SELECT sleep(100)")
-    wait_for("the lock", lambda: "sleep" in standby.sql("SHOW PROCESSLIST"), 5)
+    lock = standby.lock_ledger()
     observer = Observer(lab)
     since = now()
     time.sleep(1)  # of writes that the standby receives and cannot apply
