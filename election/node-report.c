@@ -9,6 +9,7 @@ enum extension {
         EXTENSION_SITE = 1,
         EXTENSION_ESCAPE = 2,
         EXTENSION_FAILOVER_SLOTS = 6,
+        EXTENSION_WALL = 7,
 };
 
 static void put_text(struct buffer *b, enum extension tag, const char *text)
@@ -19,27 +20,28 @@ static void put_text(struct buffer *b, enum extension tag, const char *text)
         buffer_put_string(b, text);
 }
 
-static void put_count(struct buffer *b, enum extension tag, uint32_t count)
+static void put_number(struct buffer *b, enum extension tag, uint64_t number)
 {
-        if (count == 0)
+        if (number == 0)
                 return;
         buffer_put_u8(b, (uint8_t)tag);
-        buffer_put_u32(b, sizeof(count)); /* as a blob */
-        buffer_put_u32(b, count);
+        buffer_put_u32(b, sizeof(number));
+        buffer_put_u64(b, number);
 }
 
-static uint32_t get_count(struct reader *r)
+static uint64_t get_number(struct reader *r)
 {
-        if (reader_get_u32(r) != sizeof(uint32_t))
+        if (reader_get_u32(r) != sizeof(uint64_t))
                 r->failed = true;
-        return reader_get_u32(r);
+        return reader_get_u64(r);
 }
 
 static void put_extensions(struct buffer *b, const struct failover_report *r)
 {
         put_text(b, EXTENSION_SITE, r->site);
+        put_number(b, EXTENSION_WALL, r->wall);
         put_text(b, EXTENSION_ESCAPE, r->escape);
-        put_count(b, EXTENSION_FAILOVER_SLOTS, r->failover_slots);
+        put_number(b, EXTENSION_FAILOVER_SLOTS, r->failover_slots);
 }
 
 static void get_extension(struct reader *r, struct failover_report *ret)
@@ -50,11 +52,14 @@ static void get_extension(struct reader *r, struct failover_report *ret)
         case EXTENSION_SITE:
                 reader_get_string(r, ret->site, sizeof(ret->site));
                 break;
+        case EXTENSION_WALL:
+                ret->wall = get_number(r);
+                break;
         case EXTENSION_ESCAPE:
                 reader_get_string(r, ret->escape, sizeof(ret->escape));
                 break;
         case EXTENSION_FAILOVER_SLOTS:
-                ret->failover_slots = get_count(r);
+                ret->failover_slots = get_number(r);
                 break;
         default:
                 (void)reader_get_blob(r, &n); /* of a later version */

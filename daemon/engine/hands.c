@@ -238,13 +238,6 @@ static void read_position(const json_t *message, struct failover_position *ret, 
         (void)message_get_u64(message, "lsn", &ret->lsn);
 }
 
-static uint32_t read_count(const json_t *message, const char *key)
-{
-        uint64_t n;
-
-        return message_get_u64(message, key, &n) && n <= UINT32_MAX ? (uint32_t)n : 0;
-}
-
 /* An agent that says nothing of it has no opinion. */
 static enum failover_disk read_disk(const char *name)
 {
@@ -279,7 +272,6 @@ static void read_status(const struct conf *conf, const json_t *message,
                 .unsure = message_is_true(message, "unsure"),
                 .writable = message_is_true(message, "writable"),
                 .streaming = message_is_true(message, "streaming"),
-                .failover_slots = read_count(message, "failover_slots"),
                 .frozen = message_is_true(message, "frozen"),
                 .has_more = message_is_true(message, "has_more"),
                 .clean = message_is_true(message, "clean"),
@@ -287,6 +279,7 @@ static void read_status(const struct conf *conf, const json_t *message,
                 .disk = read_disk(message_get_string(message, "disk")),
                 .upstream = upstream ? conf_member_id(conf, upstream) : NODE_NOBODY,
         };
+        (void)message_get_u64(message, "failover_slots", &ret->failover_slots); /* 0 if it is not told */
         read_position(message, &ret->position, gtid_error);
         read_sync(json_object_get(message, "sync"), ret);
         if (reason && reason[0] != '\0')

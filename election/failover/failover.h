@@ -102,6 +102,7 @@ enum failover_database_role {
 struct failover_report {
         bool known; /* ever heard */
         struct instant heard; /* by this node's clock */
+        uint64_t wall, heard_wall; /* when it was sent and heard, by each one's wall clock; 0: unknown. For people only */
         enum failover_state state;
         enum failover_database_state database;
         enum failover_database_role role;
@@ -109,7 +110,7 @@ struct failover_report {
         bool unhealthy; /* of this node only; neither this nor healthy: nobody has looked at it, or not often enough */
         bool writable;
         bool streaming;
-        uint32_t failover_slots; /* of logical subscribers, that are ready on this standby */
+        uint64_t failover_slots; /* of logical subscribers, that are ready on this standby */
         bool frozen; /* receives nothing any more, for the free lease of @round */
         bool clean; /* when down: shut down cleanly */
         bool outdated; /* runs programs that were replaced: a restart is due */

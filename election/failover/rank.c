@@ -203,7 +203,7 @@ static void add_doubt(const struct failover_config *c, const struct failover_vie
             strcmp(r->reason, FAILOVER_REJOINING) != 0)
                 (void)snprintf(ret->reason + n, sizeof(ret->reason) - n, ", but %s", r->reason);
         else if (r->failover_slots > 0)
-                (void)snprintf(ret->reason + n, sizeof(ret->reason) - n, "; %" PRIu32 " failover slot%s ready",
+                (void)snprintf(ret->reason + n, sizeof(ret->reason) - n, "; %" PRIu64 " failover slot%s ready",
                                r->failover_slots, r->failover_slots == 1 ? " is" : "s are");
 }
 
