@@ -9,6 +9,7 @@ enum extension {
         EXTENSION_SITE = 1,
         EXTENSION_ESCAPE = 2,
         EXTENSION_ELASTIC = 5,
+        EXTENSION_FAILOVER_SLOTS = 6,
         EXTENSION_WALL = 7,
 };
 
@@ -67,6 +68,7 @@ static void put_extensions(struct buffer *b, const struct failover_report *r)
         put_text(b, EXTENSION_SITE, r->site);
         put_number(b, EXTENSION_WALL, r->wall);
         put_text(b, EXTENSION_ESCAPE, r->escape);
+        put_number(b, EXTENSION_FAILOVER_SLOTS, r->failover_slots);
 }
 
 static void get_extension(struct reader *r, struct failover_report *ret)
@@ -85,6 +87,9 @@ static void get_extension(struct reader *r, struct failover_report *ret)
                 break;
         case EXTENSION_ESCAPE:
                 reader_get_string(r, ret->escape, sizeof(ret->escape));
+                break;
+        case EXTENSION_FAILOVER_SLOTS:
+                ret->failover_slots = get_number(r);
                 break;
         default:
                 (void)reader_get_blob(r, &n); /* of a later version */

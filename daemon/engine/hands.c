@@ -291,6 +291,7 @@ static void read_status(const struct conf *conf, const json_t *message,
                 .disk = read_disk(message_get_string(message, "disk")),
                 .upstream = upstream ? conf_member_id(conf, upstream) : NODE_NOBODY,
         };
+        (void)message_get_u64(message, "failover_slots", &ret->failover_slots); /* 0 if it is not told */
         read_position(message, &ret->position, gtid_error);
         read_sync(json_object_get(message, "sync"), ret);
         if (reason && reason[0] != '\0')
