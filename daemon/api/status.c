@@ -75,6 +75,8 @@ static json_t *node_json(const struct api *a, const struct api_target *t,
                                      r->frozen, "outdated", r->outdated, "timeline", api_json_timeline(&r->position),
                                      "lsn", api_json_lsn(&r->position), "lag", lag_of(v, id),
                                      "upstream", api_json_string(api_member_name(a, r->upstream))));
+        if (r->failover_slots > 0)
+                (void)json_object_set_new(o, "failover_slots", api_json_u64(r->failover_slots));
         if (t->conf->database)
                 (void)json_object_set_new(o, "synchronous", json_boolean(sync_relies_on(&v->sync, id)));
         if (r->site[0] != '\0')
