@@ -32,8 +32,10 @@ static void cloud_done(struct cloud *c)
         json_decref(c->kept);
         (void)curl_multi_cleanup(c->curl); /* the process ends */
         timer_free(c->wake);
-        if (c->base)
-                event_base_free(c->base);
+        if (!c->base)
+                return;
+        (void)event_base_dispatch(c->base); /* until a command that was killed is reaped */
+        event_base_free(c->base);
 }
 
 static int run(int (*job)(struct cloud *c))
