@@ -65,7 +65,7 @@ class Aws(Counterpart):
     rights = []  # as docs/cloud.md lists them
 
     def create(self):
-        self.lock, self.name = LOCK, "failoverd%d" % self.number
+        self.answers, self.name = {}, "failoverd%d" % self.number
         with LOCK:
             self.apps, self.subnet = start()
             self.interfaces = [EC2.create_network_interface(self.subnet, "198.18.250.%d" % (4 + n)) for n in NODES]
@@ -133,8 +133,14 @@ class Aws(Counterpart):
     @route("POST", "/")
     def pass_on(self, request):
         app = self.apps[request.headers["Authorization"].split("/")[3]]
-        answer = app.post("/", base_url=self.urls[request.node], headers=request.headers.items(), data=request.body)
-        return answer.status_code, answer.text
+        key = request.node, request.body
+        if self.is_write(request) or not self.repeats_answers:
+            self.answers.clear()
+        if key not in self.answers:
+            with LOCK:
+                self.answers[key] = app.post("/", base_url=self.urls[request.node], headers=request.headers.items(),
+                                             data=request.body)
+        return self.answers[key].status_code, self.answers[key].text
 
 
 class ElasticIp(Aws):

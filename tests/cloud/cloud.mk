@@ -21,7 +21,7 @@ cloud-schedules: $(BUILD)/failoverd-cloud
 
 e2e-openstack: $(BUILD)/failoverd-cloud
 	$(Q)$(CHECK_cloud-agent) openstack
-	$(Q)$(call CLOUD,schedules.py) --schedules $(SCHEDULES) --jobs 4 openstack
+	$(Q)$(call CLOUD,schedules.py) --schedules $(SCHEDULES) --jobs 2 openstack
 
 demo-cloud:
 	$(Q)tests/lib/deps.sh --demo

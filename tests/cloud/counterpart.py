@@ -46,10 +46,13 @@ class Request:
         assert set(body) <= set(fields), "unknown fields in %s" % body
         return body
 
-    def wait_until_given_up(self):
+    def is_given_up(self, wait_msec=0):
         poll = select.poll()
         poll.register(self.connection, select.POLLRDHUP)
-        poll.poll()
+        return bool(poll.poll(wait_msec))
+
+    def wait_until_given_up(self):
+        self.is_given_up(None)
         self.given_up_at = time.time()
         self.given_up.set()
 
@@ -98,6 +101,7 @@ class Counterpart:
     prefix = ""  # of the API's paths; those of the metadata begin with /meta, those for tokens with /login
     is_conditional = False  # a call names the state that it changes
     timeout = 0.5  # of calls in schedules
+    repeats_answers = False  # a slow server need not be asked again while nothing has moved
 
     def __init__(self, folder, host="127.0.0.1"):
         self.number = next(NUMBERS)
@@ -203,6 +207,8 @@ class Counterpart:
 
     def carry_out(self, request):
         with self.lock:
+            if request.is_given_up() and not self.is_write(request):
+                return None  # or a server that has fallen behind never catches up
             before = self.owners()
             try:
                 answer = json.loads(json.dumps(self.dispatch(request)))

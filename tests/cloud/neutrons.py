@@ -148,7 +148,7 @@ class Installation:
 
 
 class OpenStack(Counterpart):
-    provider, is_conditional, timeout = "openstack", True, 5
+    provider, is_conditional, timeout = "openstack", True, 10
 
     def create(self):
         with LOCK:

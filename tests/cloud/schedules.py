@@ -40,6 +40,7 @@ def play(cloud, start, seed):
     faults, rate, leases = plan.sample(FAULTS, plan.randint(1, 5)), plan.uniform(0.1, 0.6), []
     cloud.choose_fault = lambda r: dice.choice(faults) if dice.random() < rate / (1 if cloud.is_write(r) else 3) else ""
     cloud.delay = lambda request: time.sleep(dice.uniform(0, 2 * TTL))
+    cloud.repeats_answers = True
     agents = [start(node) for node in NODES]
     for epoch in range(1, plan.randint(3, 5)):
         agent = plan.choice(agents)
@@ -107,7 +108,7 @@ def inside(options):
 def add_options(parser):
     parser.add_argument("--schedules", type=int, default=200)
     parser.add_argument("--seed", type=int, default=1, help="the first one")
-    parser.add_argument("--jobs", type=int, default=20)
+    parser.add_argument("--jobs", type=int, default=12)
 
 
 if __name__ == "__main__":
