@@ -108,8 +108,6 @@ static enum ctl_exit take_configuration(struct ctl *c)
 
 enum ctl_exit ctl_find_endpoints(struct ctl *c)
 {
-        if (!ctl_https_complete(&c->options))
-                return CTL_USAGE;
         return c->options.endpoint ? take_endpoints(c) : take_configuration(c);
 }
 

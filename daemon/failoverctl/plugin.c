@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "daemon/failoverctl/ctl.h"
+#include "daemon/failoverctl/https.h"
 
 #define TIMEOUT_DEFAULT (10 * USEC_PER_SEC)
 
@@ -54,6 +55,10 @@ static bool find_member(struct ctl *c, struct plugin *p)
         bool is_ipv6 = strchr(host, ':') && host[0] != '[', is_found;
         char endpoint[2 * HOST_SIZE];
 
+        if (!ctl_https_complete(o)) {
+                plugin_find(p, PLUGIN_UNKNOWN, "cannot use --cacert, --cert or --key as given");
+                return false;
+        }
         (void)snprintf(endpoint, sizeof(endpoint), is_ipv6 ? "[%s]%s%s" : "%s%s%s", host,
                        o->port ? ":" : "", o->port ? o->port : "");
         if (!given && (o->host || o->port || !has_config))

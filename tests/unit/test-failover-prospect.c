@@ -57,6 +57,10 @@ static void each_obstacle_is_named(void **state)
         w.view.reports[2].database = FAILOVER_DATABASE_DOWN;
         assert_prospect(&w, NODE_NOBODY, "no standby is ready; b: fit, but unhealthy");
         w = whole;
+        w.view.reports[2].elastic.state = FAILOVER_ELASTIC_UNKNOWN;
+        assert_prospect(&w, NODE_NOBODY,
+                        "no standby is ready; b: it would not get the elastic addresses");
+        w = whole;
         w.voters.is_up[3] = false;
         assert_prospect(&w, NODE_NOBODY, "no quorum without a: it takes 2, and 1 would be left");
         w.config.automatic = false;
