@@ -54,6 +54,8 @@ static const struct member *find_applicant(struct api *a, struct http_request *r
 
         if (!m)
                 api_reply_error(r, HTTP_NOTFOUND, "there is no member \"%.64s\"", name);
+        else if (!conf_tls_uses_cluster_ca(a->conf))
+                api_reply_error(r, 409, "TLS is off here, or uses a CA of your own");
         else if (!tls_authority_is_here(a->conf))
                 api_reply_error(
                         r, 409,

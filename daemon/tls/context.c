@@ -4,6 +4,8 @@
 #include "conf/conf.h"
 #include "daemon/tls/internal.h"
 
+enum { CHAIN_MAX = 12 * 1024 }; /* bytes of the other side's certificates, which are slow to read */
+
 static SSL_CTX *context_new(void)
 {
         SSL_CTX *c = SSL_CTX_new(TLS_method());
@@ -17,7 +19,7 @@ static SSL_CTX *context_new(void)
         SSL_CTX_set_session_cache_mode(c, SSL_SESS_CACHE_OFF);
         must_succeed(SSL_CTX_set_num_tickets(c, 0));
         SSL_CTX_set_mode(c, SSL_MODE_NO_AUTO_CHAIN);
-        SSL_CTX_set_max_cert_list(c, TLS_HANDSHAKE_MAX);
+        SSL_CTX_set_max_cert_list(c, CHAIN_MAX);
         SSL_CTX_set_cert_verify_callback(c, session_verify, NULL);
         return c;
 }

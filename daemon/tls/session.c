@@ -5,6 +5,9 @@
 
 #include "daemon/tls/internal.h"
 #include "election/base/memory.h"
+#include "system/clock.h"
+
+enum { KEY_UPDATES_BURST = 8 }; /* then one a second */
 
 struct tls_session {
         struct tls *tls;
@@ -14,6 +17,7 @@ struct tls_session {
         struct reader in; /* during a call */
         struct buffer *out; /* the same */
         size_t n_handshake; /* bytes that were read before it was open */
+        struct pace key_updates;
         bool is_open;
         char problem[TLS_PROBLEM_SIZE]; /* "": it has not failed */
 
@@ -153,10 +157,10 @@ static int transport_read(BIO *bio, char *bytes, size_t size, size_t *ret_n)
                 return 0;
         }
         s->n_handshake += s->is_open ? 0 : n;
-        if (s->n_handshake > TLS_HANDSHAKE_MAX) {
+        if (s->n_handshake > TLS_HANDSHAKE_MAX)
                 (void)refuse(s, TLS_REFUSED_LIMIT, "its handshake is too large");
+        if (s->problem[0])
                 return 0;
-        }
         memcpy(bytes, s->in.bytes, n);
         s->in = reader_of(s->in.bytes + n, s->in.n - n);
         *ret_n = n;
@@ -193,6 +197,21 @@ static BIO *transport_new(struct tls *t)
 
 /* Sessions. */
 
+/* A few bytes ask for new keys: one read that is full of that would hold up the loop. */
+static void on_message(int is_ours, int version, int type, const void *bytes, size_t n, SSL *ssl,
+                       void *userdata)
+{
+        struct tls_session *s = BIO_get_data(SSL_get_rbio(ssl));
+
+        (void)version;
+        (void)bytes;
+        (void)n;
+        (void)userdata;
+        if (s->is_open && !is_ours && type == SSL3_RT_HANDSHAKE &&
+            !pace_allows(&s->key_updates, clock_now(), USEC_PER_SEC, KEY_UPDATES_BURST))
+                (void)refuse(s, TLS_REFUSED_LIMIT, "it changes its keys too often");
+}
+
 struct tls_session *tls_session_new(struct tls *t, enum tls_side side, const struct address *other)
 {
         struct tls_session *s = must_alloc(1, sizeof(*s));
@@ -205,6 +224,7 @@ struct tls_session *tls_session_new(struct tls *t, enum tls_side side, const str
         SSL_set_bio(s->ssl, bio, bio);
         if (side == TLS_FROM_CLIENT) {
                 SSL_set_verify(s->ssl, SSL_VERIFY_PEER, NULL);
+                SSL_set_msg_callback(s->ssl, on_message);
                 SSL_set_mode(s->ssl, SSL_MODE_RELEASE_BUFFERS); /* thousands only wait */
         } else {
                 SSL_set_verify(s->ssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);

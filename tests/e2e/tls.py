@@ -12,6 +12,7 @@ import os
 import socket
 import ssl
 import struct
+import subprocess
 import sys
 import time
 
@@ -277,10 +278,18 @@ def begin_handshake(member, port, hello):
     return connection
 
 
+def update_keys_until_closed(member):
+    with subprocess.Popen(["openssl", "s_client", "-connect", "%s:%d" % (member.address, API)], bufsize=0,
+                          stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as client:
+        wait_for("its end", lambda: client.poll() is not None or not client.stdin.write(b"k\n"), 30, 0.02)
+
+
 def handshakes_have_limits(lab):
     n2, start = lab.stores[1], client_hello(lab)[:20]
     with n2.refusing("limit", "is too large"):
         until_closed(begin_handshake(n2, API, b""), 3 * (b"\x16\x03\x01\x40\x00" + b"\x01\x01\x00\x00" * 4096))
+    with n2.refusing("limit", "changes its keys too often"):
+        update_keys_until_closed(n2)
     with n2.refusing("limit", "takes too long"):
         until_closed(begin_handshake(n2, API, start), b"")
     with contextlib.ExitStack() as stack, n2.refusing("limit", "too many handshakes are under way"):
