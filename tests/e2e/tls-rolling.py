@@ -19,6 +19,7 @@ COMMIT = "0448447"
 
 class OldMember(Member):
     tls_block = None
+    profile = "cloud"  # a restart of the master fits into its lease on a busy machine, too
 
     def __init__(self, lab, name, number):
         super().__init__(lab, name, number)

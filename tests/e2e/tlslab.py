@@ -92,6 +92,7 @@ class Authority:
 
 class Member(Store):
     tls_block = ""  # what stands in it; None: there is none
+    profile = "lan"
     more = ""  # other blocks
 
     def __init__(self, lab, name, number):
@@ -102,7 +103,8 @@ class Member(Store):
 
     def configure(self):
         super().configure()
-        text = read(self.conf) + 'service "%s" { vip { address = "%s100/24" } }\n' % (SERVICE, NETWORK) + self.more
+        text = read(self.conf).replace("profile = lan", "profile = " + self.profile) + self.more
+        text += 'service "%s" { vip { address = "%s100/24"  interface = "eth0" } }\n' % (SERVICE, NETWORK)
         replace(self.conf, text + ("" if self.tls_block is None else "tls { %s }\n" % self.tls_block))
 
     def reload(self, tls_block):

@@ -9,7 +9,7 @@ if [ "${1:-}" = --demo ]; then
         shift
 else
         packages="$packages clang clang-format clang-tidy flake8 libclang-rt-14-dev valgrind libcmocka-dev patch nftables
-postgresql-client curl openssl haproxy systemd debhelper lintian man-db bash-completion serf etcd-client python3-etcd patroni
+postgresql-client curl openssl haproxy systemd debhelper lintian man-db bash-completion serf etcd-client python3-etcd python3-idna patroni
 prometheus nagios4-core libfaketime
 debootstrap systemd-container keepalived redis-server mypy mariadb-server mariadb-backup"
 fi
