@@ -448,6 +448,7 @@ def diverged_primary_is_rewound(w):
     assert one.sql("SELECT count(*) FROM t") == "1"
     a1.run("slots", 2)
     assert one.sql("SELECT slot_name FROM pg_replication_slots").startswith("failoverd_db_2_")
+    assert [m["tables"] for m in a1.all("lost")] == [{"postgres.public.t": 1001}], a1.all("lost")
     kept = glob.glob(one.state + "/evidence/*/*")
     assert kept and all(os.path.basename(k).startswith("00000002") for k in kept), kept
     assert not os.path.exists(one.data + ".old")
@@ -519,6 +520,7 @@ def two_primaries_that_part_at_one_point_are_told_apart(w):
     a1.run("rejoin", 4, primary=two.member(), seconds=50)
     print("    a twin was found and copied over in %.1f s" % (time.monotonic() - started))
     assert any("copying db" in str(m) for m in a1.all("log")), "a twin was followed"
+    assert [m["tables"] for m in a1.all("lost")] == [{"postgres.public.t": 1}], a1.all("lost")
     w.caught_up(two, one)
     assert one.sql("SELECT count(*) FROM t WHERE id = 1") == "0"
     assert one.sql("SELECT count(*) FROM t WHERE id = 2") == "1"
