@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "daemon/api/etcd.h"
+#include "daemon/api/gate.h"
 #include "daemon/api/gossip.h"
 #include "daemon/api/internal.h"
 #include "daemon/api/members.h"
@@ -49,6 +50,14 @@ void api_reply_not_allowed(struct http_request *r, const char *allowed)
 {
         http_header(r, "Allow", allowed);
         api_reply_text(r, HTTP_BADMETHOD, "Method Not Allowed\n");
+}
+
+void api_reply_unknown_path(struct http_request *r)
+{
+        if (strncmp(r->path, "/v1/", 4) == 0)
+                api_reply_error(r, HTTP_NOTFOUND, "unknown path");
+        else
+                api_reply_text(r, HTTP_NOTFOUND, "404 page not found\n");
 }
 
 void api_reply_outcome(struct http_request *r, const struct node_effect *answer)
@@ -257,6 +266,11 @@ static bool is_health_check(const char *path)
                strncmp(path, "/v1/services/", 13) == 0;
 }
 
+bool api_is_idle_options(const struct http_request *r)
+{
+        return r->method == HTTP_OPTIONS && !is_health_check(r->path);
+}
+
 /* The checks of health of the service that is meant when none is named. */
 static bool route_default_health(struct api *a, struct http_request *r)
 {
@@ -274,7 +288,7 @@ static void route(void *userdata, struct http_request *r)
         struct api *a = userdata;
         const char *rest;
 
-        if (r->method == HTTP_OPTIONS && !is_health_check(r->path)) {
+        if (api_is_idle_options(r)) {
                 api_reply_text(r, HTTP_OK, "");
                 return;
         }
@@ -283,6 +297,8 @@ static void route(void *userdata, struct http_request *r)
                 api_keys(a, r, rest);
                 return;
         }
+        if (api_auth(a, r))
+                return;
         rest = below(r->path, "/v1/members");
         if (rest) {
                 api_members_v1(a, r, rest);
@@ -312,7 +328,7 @@ static void route(void *userdata, struct http_request *r)
                 return;
         }
         if (!api_etcd(a, r) && !route_default_health(a, r))
-                api_reply_text(r, HTTP_NOTFOUND, "404 page not found\n");
+                api_reply_unknown_path(r);
 }
 
 /* Start and end. */
@@ -346,8 +362,10 @@ static int api_open(struct engine *e, struct api **ret)
         a->conf = conf;
         a->port = a->port_first = conf_member_by_id(conf, conf->self)->api_port;
         a->stats.started = clock_wall();
-        r = http_new(engine_base(e), at, places_of(conf, a->port, at), route, a, &a->http);
+        a->gate = gate_new(a, route);
+        r = http_new(engine_base(e), at, places_of(conf, a->port, at), gate_enter, a->gate, &a->http);
         if (r < 0) {
+                gate_free(a->gate);
                 free(a);
                 return r;
         }
@@ -375,6 +393,7 @@ static void api_close(struct api *a)
         if (!a)
                 return;
         http_free(a->http); /* whoever waits is told that the client has gone */
+        gate_free(a->gate);
         buffer_done(&a->body);
         for (size_t i = 0; i < SERVICES_MAX; i++)
                 json_decref(a->sayings[i].lines);
@@ -391,6 +410,7 @@ static void api_second(struct api *a)
 {
         if (!a)
                 return;
+        gate_second(a->gate);
         api_keys_tell_progress(a);
         if (a->leader != NODE_NOBODY)
                 a->stats.leader_seen = clock_wall();
@@ -453,4 +473,5 @@ static void api_said(struct api *a, const json_t *message)
         api_keep_saying(&a->sayings[t.service], message);
 }
 
-const struct engine_api api_calls = { api_open, api_close, api_woken, api_noted, api_said, api_second };
+const struct engine_api api_calls = { api_open, api_close, api_woken, api_noted, api_said, api_second,
+                                      gate_judge_rpc };

@@ -108,8 +108,6 @@ void api_drain(struct api *a, struct http_request *r, const struct form *form)
                 reply_progress(a, r, HTTP_OK);
         else if (r->method != HTTP_POST)
                 api_reply_not_allowed(r, "GET,HEAD,POST");
-        else if (!api_may_order(r))
-                api_reply_error(r, 403, "%s", API_ORDERS_ARE_LOCAL);
         else
                 begin(a, r, form);
 }

@@ -1,4 +1,4 @@
-/* What etcd answers beside keys and members: its version, statistics, and that there are no users. */
+/* What etcd answers beside keys and members: its version and statistics. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -9,8 +9,6 @@
 #include "system/clock.h"
 
 #define VERSION_BODY "{\"etcdserver\":\"3.4.23\",\"etcdcluster\":\"3.4.0\"}"
-#define ROOT_ROLE "{s:s, s:{s:{s:[s], s:[s]}}}"
-#define ROOT_ROLE_VALUES "role", "root", "permissions", "kv", "read", "/*", "write", "/*"
 
 enum {
         TIME_SIZE = 64,
@@ -177,109 +175,30 @@ static void get_store(struct api *a, struct http_request *r)
         api_reply_json(r, HTTP_OK, o);
 }
 
-/* Users and roles: there are none, and whoever asks is told as etcd tells it. */
-
-static void reply_message(struct api *a, struct http_request *r, int status, const char *message)
-{
-        api_put_cluster_id(a, r);
-        api_reply_json(r, status, json_pack("{s:o}", "message", api_json_string(message)));
-}
-
-static void reply(struct api *a, struct http_request *r, json_t *body)
-{
-        api_put_cluster_id(a, r);
-        api_reply_json(r, HTTP_OK, body);
-}
-
-static void auth_enable(struct api *a, struct http_request *r)
-{
-        if (r->method == HTTP_GET)
-                reply(a, r, json_pack("{s:b}", "enabled", 0));
-        else if (r->method == HTTP_PUT)
-                reply_message(a, r, 409, "auth: No root user available, please create one");
-        else
-                reply_message(a, r, 409, "auth: already disabled");
-}
-
-static void auth_users(struct api *a, struct http_request *r)
-{
-        reply(a, r, json_pack("{s:n}", "users"));
-}
-
-static void auth_roles(struct api *a, struct http_request *r)
-{
-        reply(a, r, json_pack("{s:[" ROOT_ROLE "]}", "roles", ROOT_ROLE_VALUES));
-}
-
-/* One user, or one role: @kind with a capital. */
-static void auth_one(struct api *a, struct http_request *r, const char *kind, const char *name)
-{
-        char message[128];
-
-        if (r->method == HTTP_PUT) {
-                reply_message(a, r, 501, "auth: users and roles are not supported");
-                return;
-        }
-        (void)snprintf(message, sizeof(message), "auth: %s %.64s does not exist.", kind, name);
-        reply_message(a, r, HTTP_NOTFOUND, message);
-}
-
 /* Paths. */
-
-enum {
-        ALLOW_GET = 1 << HTTP_GET,
-        ALLOW_CHANGES = 1 << HTTP_GET | 1 << HTTP_PUT | 1 << HTTP_DELETE,
-};
-
-static bool is_allowed(struct http_request *r, unsigned methods)
-{
-        if (methods & 1u << r->method)
-                return true;
-        api_reply_not_allowed(r, methods == ALLOW_GET ? "GET" : "GET,PUT,DELETE");
-        return false;
-}
 
 /* clang-format off */
 static const struct {
         const char *path;
-        unsigned methods;
         void (*handle)(struct api *a, struct http_request *r);
 } routes[] = {
-        { "/version",         ALLOW_GET,     get_version },
-        { "/v2/stats/self",   ALLOW_GET,     get_self },
-        { "/v2/stats/leader", ALLOW_GET,     get_leader },
-        { "/v2/stats/store",  ALLOW_GET,     get_store },
-        { "/v2/auth/enable",  ALLOW_CHANGES, auth_enable },
-        { "/v2/auth/users",   ALLOW_GET,     auth_users },
-        { "/v2/auth/roles",   ALLOW_GET,     auth_roles },
+        { "/version",         get_version },
+        { "/v2/stats/self",   get_self },
+        { "/v2/stats/leader", get_leader },
+        { "/v2/stats/store",  get_store },
 };
 /* clang-format on */
-
-static bool route_auth(struct api *a, struct http_request *r)
-{
-        static const char users[] = "/v2/auth/users/", roles[] = "/v2/auth/roles/";
-        bool is_user = strncmp(r->path, users, strlen(users)) == 0;
-        const char *name = r->path + strlen(users); /* both are as long */
-
-        if ((!is_user && strncmp(r->path, roles, strlen(roles)) != 0) || *name == '\0')
-                return false;
-        if (!is_allowed(r, ALLOW_CHANGES))
-                return true;
-        if (!is_user && r->method == HTTP_GET && strcmp(name, "root") == 0)
-                reply(a, r, json_pack(ROOT_ROLE, ROOT_ROLE_VALUES));
-        else
-                auth_one(a, r, is_user ? "User" : "Role", name);
-        return true;
-}
 
 bool api_etcd(struct api *a, struct http_request *r)
 {
         for (size_t i = 0; i < sizeof(routes) / sizeof(routes[0]); i++) {
                 if (strcmp(r->path, routes[i].path) != 0)
                         continue;
-                if (is_allowed(r, routes[i].methods))
+                if (r->method == HTTP_GET)
                         routes[i].handle(a, r);
+                else
+                        api_reply_not_allowed(r, "GET");
                 return true;
         }
-        return route_auth(a, r);
+        return false;
 }

@@ -1,4 +1,4 @@
-/* etcd's other paths: /version, /v2/stats and /v2/auth. */
+/* etcd's other paths: /version and /v2/stats. */
 #pragma once
 
 #include "daemon/api/internal.h"

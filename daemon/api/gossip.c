@@ -584,7 +584,7 @@ static void monitor(struct gossiper *g, struct http_request *r, const struct for
 /* clang-format off */
 static const struct route {
         const char *path;
-        bool is_order; /* POST, from this machine */
+        bool is_order; /* POST */
         void (*serve)(struct gossiper *g, struct http_request *r, const struct form *form);
 } routes[] = {
         { "",             false, show_state },
@@ -621,8 +621,6 @@ void api_gossip(struct api *a, struct http_request *r, const char *path)
                 api_reply_error(r, HTTP_NOTFOUND, "there is no /v1/gossip%s", path);
         else if (route->is_order != (r->method == HTTP_POST))
                 api_reply_not_allowed(r, route->is_order ? "POST" : "GET");
-        else if (route->is_order && !api_may_order(r))
-                api_reply_error(r, 403, API_ORDERS_ARE_LOCAL);
         else if (!g)
                 api_reply_error(
                         r, HTTP_SERVUNAVAIL,

@@ -54,6 +54,7 @@ struct api {
         struct engine *engine;
         const struct conf *conf;
         struct http *http;
+        struct gate *gate;
         uint16_t port_first,
                 port; /* of ours, at which clients looked for us at the start, and look now */
         struct watching *watching; /* clients that wait for a change of a key */
@@ -111,16 +112,18 @@ void api_reply_error(struct http_request *r, int status, const char *format, ...
 void api_reply_text(struct http_request *r, int status, const char *text);
 /* 405 with the methods that are allowed, as "GET,HEAD". */
 void api_reply_not_allowed(struct http_request *r, const char *allowed);
+void api_reply_unknown_path(struct http_request *r);
 /* The answer of the core was not "ok". */
 void api_reply_outcome(struct http_request *r, const struct node_effect *answer);
 
 void api_put_cluster_id(const struct api *a, struct http_request *r);
 
-/*
- * Whoever may order is on this machine. There are no passwords; a web page in a browser of this
- * machine, which could be made to ask the same, is turned away by the header that browsers add.
- */
-bool api_may_order(const struct http_request *r);
+/* OPTIONS where it is no check of health: the answer is empty. */
+bool api_is_idle_options(const struct http_request *r);
+/* Answers @r and returns true if its path is about users, roles, tokens or certificates. */
+bool api_auth(struct api *a, struct http_request *r);
+/* For the status: whether authentication is enabled, and the counts of orders and refusals. */
+json_t *api_access(struct api *a);
 
 /* Appends a line of the agent; one that was true for a moment only is replaced by the next one of that kind. */
 void api_keep_saying(struct api_sayings *s, const json_t *message);
@@ -129,9 +132,6 @@ void api_join_token(struct api *a, struct http_request *r, const struct member *
 void api_backup(struct api *a, struct http_request *r);
 void api_drain(struct api *a, struct http_request *r, const struct form *form);
 #define API_NO_ROOM "too many requests are waiting for an answer"
-#define API_ORDERS_ARE_LOCAL                                                                       \
-        "orders are accepted only from this machine itself: use failoverctl on a member of the "      \
-        "cluster"
 
 /* The service of that name; the only one, or the first by name, if @name is NULL. */
 bool api_find_service(const struct api *a, const char *name, struct api_target *ret);
@@ -159,6 +159,8 @@ void api_keys_tell_progress(struct api *a);
 struct store *api_store(struct api *a);
 /* Those of etcd, where @index is that of the store. */
 void api_keys_headers(struct api *a, struct http_request *r, uint64_t index);
+void api_keys_no_answer(struct api *a, struct http_request *r, const struct node_effect *answer);
+void api_keys_unauthorized(struct api *a, struct http_request *r);
 /* Too many clients wait already. */
 void api_keys_overloaded(struct api *a, struct http_request *r);
 /* Answers with what is in the directory @node, now or piece by piece. */

@@ -6,6 +6,7 @@
 
 #include <uthash.h>
 
+#include "daemon/api/gate.h"
 #include "daemon/api/internal.h"
 #include "daemon/api/keys.h"
 #include "election/base/memory.h"
@@ -92,7 +93,7 @@ static void reply_cause(struct api *a, struct http_request *r, unsigned code, ui
 }
 
 /* What is too large, or the like, is the client's fault; everything else is ours. */
-static void reply_no_answer(struct api *a, struct http_request *r, const struct node_effect *answer)
+void api_keys_no_answer(struct api *a, struct http_request *r, const struct node_effect *answer)
 {
         switch (answer->outcome) {
         case NODE_REFUSED:
@@ -114,6 +115,11 @@ static void reply_no_answer(struct api *a, struct http_request *r, const struct 
                 break;
         }
         reply_cause(a, r, RAFT_INTERNAL, 0, CAUSE_TIMEOUT);
+}
+
+void api_keys_unauthorized(struct api *a, struct http_request *r)
+{
+        reply_cause(a, r, STORE_KEY_FORBIDDEN, 0, "Insufficient credentials");
 }
 
 static void reply_event(struct api *a, struct http_request *r, const struct store_event *e,
@@ -169,11 +175,12 @@ static void read_now(struct api *a, struct http_request *r, const char *path,
 static void on_read_confirmed(struct call *c, const struct node_effect *answer)
 {
         const struct reading *reading = c->data;
+        const struct key_use use = { .path = reading->path, .is_recursive = reading->listing.recursive };
 
-        if (answer->outcome == NODE_OK)
+        if (answer->outcome != NODE_OK)
+                api_keys_no_answer(c->api, c->request, answer);
+        else if (gate_admits_key(c->request, &use)) /* by the policy of the state that is shown */
                 read_now(c->api, c->request, reading->path, reading->listing);
-        else
-                reply_no_answer(c->api, c->request, answer);
         call_end(c);
 }
 
@@ -194,7 +201,7 @@ static void on_written(struct call *c, const struct node_effect *answer)
         const struct store_result *result = answer->result;
 
         if (answer->outcome != NODE_OK || !result)
-                reply_no_answer(c->api, c->request, answer);
+                api_keys_no_answer(c->api, c->request, answer);
         else if (result->error == (enum store_error)RAFT_INTERNAL)
                 reply_cause(c->api, c->request, RAFT_INTERNAL, 0, CAUSE_TIMEOUT);
         else if (result->error != STORE_OK)
@@ -309,6 +316,7 @@ static void tell_progress(struct watching *w)
                          store_index(api_store(w->api)));
 
         w->is_progress_due = false;
+        gate_review(w->api->gate);
         if (stream_events(w))
                 http_stream_send(w->request, line, (size_t)n);
 }
@@ -382,6 +390,7 @@ void api_keys_woken(struct api *a, const uint64_t *watchers, size_t n)
         _cleanup_(buffer_done)
         struct buffer b = { 0 };
 
+        gate_review(a->gate);
         for (size_t i = 0; i < n; i++) {
                 struct watching *w;
 
@@ -434,10 +443,27 @@ static void begin_quorum_read(struct api *a, struct http_request *r, const char 
                 on_read_confirmed(c, &(struct node_effect){ .outcome = NODE_OVERLOADED });
 }
 
+/* A TTL on a directory removes all that is below it. */
+static bool expires_directory(struct api *a, const char *path, const struct store_key_command *c)
+{
+        const struct store_node *node;
+
+        return c->has_ttl && c->action == STORE_SET &&
+               (c->directory || (store_get(api_store(a), path, &node) == STORE_OK && store_node_view(node).directory));
+}
+
 static void serve(struct api *a, struct http_request *r, enum keys_method method, const char *path,
                   struct keys_request *request)
 {
-        if (method != KEYS_GET && method != KEYS_HEAD) {
+        const struct key_use use = {
+                .path = path,
+                .is_write = method != KEYS_GET && method != KEYS_HEAD,
+                .is_recursive = request->listing.recursive || expires_directory(a, path, &request->command),
+        };
+
+        if (!gate_admits_key(r, &use))
+                return;
+        if (use.is_write) {
                 request->command.path = path;
                 begin_write(a, r, request);
         } else if (request->quorum) {

@@ -489,9 +489,7 @@ static void change(struct api *a, struct http_request *r, enum node_change_type 
         struct call *call;
 
         c->type = type;
-        if (!api_may_order(r)) {
-                reply_message(a, r, 403, API_ORDERS_ARE_LOCAL);
-        } else if (understand(a, r, id, c)) {
+        if (understand(a, r, id, c)) {
                 call = call_new(a, r, on_changed, c, free);
                 if (call && !call_started(call, engine_change(a->engine, c, call_answered, call)))
                         on_changed(call, &(struct node_effect){ .outcome = NODE_OVERLOADED });

@@ -333,11 +333,6 @@ static bool take_method(struct http_request *r, const char *method, struct engin
         return true;
 }
 
-bool api_may_order(const struct http_request *r)
-{
-        return r->is_local && !r->is_from_page;
-}
-
 static void take_order(struct api *a, struct http_request *r, const struct order_verb *verb,
                        const struct api_target *t, const struct form *form)
 {
@@ -345,8 +340,6 @@ static void take_order(struct api *a, struct http_request *r, const struct order
 
         if (r->method != HTTP_POST)
                 api_reply_not_allowed(r, "POST");
-        else if (!api_may_order(r))
-                api_reply_error(r, 403, "%s", API_ORDERS_ARE_LOCAL);
         else if (take_target(a, r, verb, t, form_value(form, "to"), &order) &&
                  take_method(r, form_value(form, "method"), &order))
                 begin_order(a, r, t, &order);
@@ -434,8 +427,6 @@ static void route(struct api *a, struct http_request *r, const char *path, const
         if (strcmp(path, "/backup") == 0) {
                 if (r->method != HTTP_POST)
                         api_reply_not_allowed(r, "POST");
-                else if (!api_may_order(r))
-                        api_reply_error(r, 403, "%s", API_ORDERS_ARE_LOCAL);
                 else
                         api_backup(a, r);
                 return;

@@ -726,6 +726,7 @@ int engine_main(struct conf *conf, const struct engine_api *api)
 
         /* What libevent does in the middle of things needs memory, too. Before anything else of it is used. */
         event_set_mem_functions(must_malloc, must_realloc, free);
+        json_set_alloc_funcs(must_malloc, free);
         r = start(&e);
         if (r == -ENOMEM)
                 memory_end(0); /* not every part of the start says so */

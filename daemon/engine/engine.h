@@ -8,6 +8,7 @@
 #include <stdint.h>
 
 #include "conf/conf.h"
+#include "daemon/gossip/rpc.h"
 #include "election/node.h"
 
 enum {
@@ -32,6 +33,7 @@ struct engine_api {
         void (*said)(struct api *a, const json_t *message);
         /* Another second has passed. */
         void (*second)(struct api *a);
+        gossip_rpc_guard *judge_rpc; /* its userdata is the API */
 };
 
 /*

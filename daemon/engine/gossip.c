@@ -60,7 +60,7 @@ static void start_rpc(struct engine *e)
                 (void)log_warning(r, "the serf client's protocol is off: cannot listen at %s",
                                   c->rpc_listen);
         else
-                e->gossip_rpc = gossip_rpc_new(e->base, &at, c->rpc_key, e->gossip);
+                e->gossip_rpc = gossip_rpc_new(e->base, &at, c->rpc_key, e->gossip, e->calls->judge_rpc, e->api);
 }
 
 void engine_gossip_start(struct engine *e)

@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "daemon/failoverctl/ctl.h"
+#include "daemon/failoverctl/login.h"
 #include "election/base/memory.h"
 
 #define CONNECT_TIMEOUT USEC_PER_SEC
@@ -262,6 +263,7 @@ void ctl_ask_one(struct ctl *c, size_t i, const struct ctl_question *q, struct c
         *ret = (struct ctl_answer){ .endpoint = i };
         (void)snprintf(url, sizeof(url), "http://%s%s", e->host_port, q->path);
         if (curl && c->transfers) {
+                ctl_login_show(c, i, curl);
                 prepare(curl, url, &t, &headers);
                 code = perform(c, curl, &t);
         }
@@ -467,6 +469,7 @@ enum ctl_exit ctl_complain(struct ctl *c, const struct ctl_answer *a)
         case 400:
         case 404:
                 return CTL_USAGE;
+        case 401:
         case 403:
         case 409:
                 return CTL_REFUSED;

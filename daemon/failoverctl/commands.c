@@ -7,6 +7,9 @@
         "A majority of the members confirms the answer. --local asks one member alone, which may\n" \
         "answer with an older state."
 #define VALUE_DETAILS "Without VALUE, the value is read from standard input."
+#define ROLE_DETAILS                                                                               \
+        "add, grant and revoke take NAME ROLE..., remove takes NAME. A ROLE is read, operate, admin,\n" \
+        "keys, keys:/DIRECTORY, read:/DIRECTORY, or one that \"role add\" has made.\n"
 #define LOCK_DETAILS                                                                                \
         "Waits for its turn, at most for --timeout. The command finds FAILOVER_EPOCH in its\n"      \
         "environment, a number that grows with every turn. The command is killed before anybody\n"  \
@@ -81,6 +84,24 @@ static const struct ctl_command commands[] = {
           0, 0, 0, false, false, ctl_reload,
           "Needs root; systemctl reload failoverd does the same. Prints what has changed, and what needs a\n"
           "restart. Exit status: 0 done, 1 refused, nothing has changed, 3 failoverd is not running." },
+        { "auth", "status|enable|disable|anonymous ...", "show or change whether clients need credentials",
+          1, 2, 0, false, true, ctl_auth,
+          "After enable, keys and the state of the cluster need a token, a password or a certificate. Root and\n"
+          "the group failoverd on a member never do. \"auth anonymous none|health|read\" says what is left\n"
+          "to everybody; the default is health." },
+        { "token", "list|add|grant|revoke|remove ...", "manage the tokens of clients",
+          1, CTL_ARGUMENTS_MAX, CTL_OPTION_TTL, false, true, ctl_token,
+          ROLE_DETAILS "add prints the token; it cannot be shown again." },
+        { "user", "list|add|passwd|grant|revoke|remove ...", "manage users with passwords",
+          1, CTL_ARGUMENTS_MAX, 0, false, true, ctl_user,
+          ROLE_DETAILS "add and passwd read the password from standard input." },
+        { "client-cert", "list|add|grant|revoke|remove ...", "give roles to certificates of clients",
+          1, CTL_ARGUMENTS_MAX, 0, false, true, ctl_client_cert,
+          ROLE_DETAILS "NAME is the common name in the certificate." },
+        { "role", "list|add|grant|revoke|remove ...", "manage named sets of keys, as etcd has them",
+          1, CTL_ARGUMENTS_MAX, 0, false, true, ctl_role,
+          "grant and revoke take NAME read|write|readwrite PATH... A star at the end of a PATH stands for\n"
+          "any rest. The role guest is for clients without credentials." },
         { "get", "KEY", "print the value of a key",
           1, 1, CTL_OPTION_READ | CTL_OPTION_SORT, false, true, ctl_get, READ_DETAILS },
         { "set", "KEY [VALUE]", "set a key",

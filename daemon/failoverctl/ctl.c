@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "daemon/failoverctl/login.h"
 #include "election/base/endpoint.h"
 #include "election/base/memory.h"
 #include "election/base/version.h"
@@ -101,6 +102,8 @@ static enum ctl_exit run(struct ctl *c, const struct ctl_command *command)
 {
         enum ctl_exit exit_status = CTL_YES;
 
+        if (command->needs_cluster && !ctl_login_find(c))
+                return CTL_USAGE;
         c->color = wants_color(&c->options);
         if (command->needs_cluster)
                 exit_status = c->options.endpoint ? take_endpoints(c) : take_configuration(c);

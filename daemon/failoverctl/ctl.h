@@ -33,6 +33,7 @@ enum {
         CTL_ANSWER_MAX = 64 * 1024 * 1024, /* bytes of one answer */
         CTL_ARGUMENTS_MAX = 8,
         CTL_ENDPOINTS_MAX = 16,
+        CTL_SECRET_SIZE = 256, /* bytes of a password or a token, with the final NUL */
         CTL_WAKES_MAX = 2,
         CTL_STRINGS_MAX = 16,
 };
@@ -115,6 +116,7 @@ struct ctl_options {
         struct ctl_strings deletes; /* keys of tags */
         struct ctl_strings nodes;
         uint64_t relays;
+        const char *user, *token_file;
         const char *to;
         const char *value_before; /* --swap-with-value, --with-value */
         uint64_t index_before; /* --swap-with-index, --with-index; 0: none */
@@ -133,6 +135,12 @@ struct ctl_endpoint {
         char host_port[ADDRESS_SIZE];
 };
 
+struct ctl_login {
+        char user[NAME_SIZE]; /* "": the secret is a token */
+        char secret[CTL_SECRET_SIZE]; /* "": there is none */
+        bool is_for_others; /* not for the member on this machine */
+};
+
 struct ctl {
         struct ctl_options options;
         struct conf *conf; /* NULL with --endpoint */
@@ -143,6 +151,7 @@ struct ctl {
         void *transfers; /* libcurl's; made by the first question */
         int wakes[CTL_WAKES_MAX]; /* descriptors: one that is readable ends a question at once */
         size_t n_wakes;
+        struct ctl_login login;
         bool color;
 };
 
@@ -355,6 +364,11 @@ enum ctl_exit ctl_history(struct ctl *c);
 enum ctl_exit ctl_why_not(struct ctl *c);
 enum ctl_exit ctl_config(struct ctl *c);
 enum ctl_exit ctl_reload(struct ctl *c);
+enum ctl_exit ctl_auth(struct ctl *c);
+enum ctl_exit ctl_user(struct ctl *c);
+enum ctl_exit ctl_role(struct ctl *c);
+enum ctl_exit ctl_token(struct ctl *c);
+enum ctl_exit ctl_client_cert(struct ctl *c);
 enum ctl_exit ctl_get(struct ctl *c);
 enum ctl_exit ctl_set(struct ctl *c);
 enum ctl_exit ctl_mk(struct ctl *c);

@@ -23,6 +23,8 @@ static enum ctl_exit exit_of(const struct ctl_answer *a, int64_t code)
         if (a->status == 500 || a->status == 503 || code == CTL_ERROR_RAFT ||
             code == CTL_ERROR_ELECTION)
                 return CTL_UNKNOWN;
+        if (a->status == 401 && ctl_string(a->body, "cause")[0] != '/') /* not about our own keys */
+                return CTL_REFUSED;
         if (code >= CTL_ERROR_PARAMETER_FIRST && code <= CTL_ERROR_PARAMETER_LAST)
                 return CTL_USAGE;
         return CTL_NO;

@@ -55,6 +55,18 @@ static int take_timeout(struct ctl_options *o, const char *s)
         return 0;
 }
 
+static int take_user(struct ctl_options *o, const char *s)
+{
+        o->user = s;
+        return 0;
+}
+
+static int take_token_file(struct ctl_options *o, const char *s)
+{
+        o->token_file = s;
+        return 0;
+}
+
 static int take_to(struct ctl_options *o, const char *s)
 {
         o->to = s;
@@ -155,6 +167,8 @@ static const struct ctl_option_row rows[] = {
         { "endpoints",       0,   0,                    TAKE(take_endpoint), NULL,             NULL },
         { "output",          'o', 0,                    TAKE(take_output),   "json|table",     "format of the output; default: table; for keys, also extended" },
         { "timeout",         0,   0,                    TAKE(take_timeout),  "DURATION",       "give up after this time, as in 500ms, 10s or 2min" },
+        { "token-file",      0,   0,                    TAKE(take_token_file), "FILE",         "show the token in this file; default: $FAILOVERCTL_TOKEN" },
+        { "user",            'u', 0,                    TAKE(take_user),     "NAME[:PASSWORD]", "log in as this user; default: $FAILOVERCTL_USER" },
         { "no-color",        0,   0,                    FLAG(no_color),      NULL,             "no colours; NO_COLOR in the environment does the same" },
         { "version",         0,   0,                    FLAG(version),       NULL,             "print the version" },
         { "help",            'h', 0,                    FLAG(help),          NULL,             "print this help; after a command, the help for that command" },

@@ -36,6 +36,8 @@ struct asked {
 struct client {
         struct gossip_rpc *rpc;
         struct bufferevent *connection;
+        struct event *later; /* when the guard is asked again */
+        struct address from;
         bool is_greeted;
         bool is_known;
         bool is_ending; /* when all is sent */
@@ -49,6 +51,9 @@ struct gossip_rpc {
         struct event_base *base;
         struct gossiper *gossiper;
         char *key;
+        gossip_rpc_guard *guard;
+        void *userdata;
+        bool is_on_loopback;
         struct port *port;
         struct client *clients;
         unsigned n_clients;

@@ -7,6 +7,8 @@
 #include <errno.h>
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>
+#include <event2/event.h>
+#include <openssl/crypto.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,7 +21,7 @@
 
 #define SILENCE_MAX (60 * USEC_PER_SEC) /* of unanswered bytes, as TCP counts them */
 
-enum { VERSION = 1 };
+enum { VERSION = 1, LATER_USEC = 5000 };
 
 struct header {
         struct raw command;
@@ -218,9 +220,14 @@ static void handshake(struct client *c, uint64_t sequence, const struct body *b)
         rpc_reply(c, sequence, problem);
 }
 
+static bool is_key(const struct client *c, struct raw key)
+{
+        return key.n == strlen(c->rpc->key) && CRYPTO_memcmp(key.bytes, c->rpc->key, key.n) == 0;
+}
+
 static void auth(struct client *c, uint64_t sequence, const struct body *b)
 {
-        c->is_known = raw_equal(b->auth_key, raw_of(c->rpc->key));
+        c->is_known = is_key(c, b->auth_key);
         rpc_reply(c, sequence, c->is_known ? "" : "Invalid authentication token");
 }
 
@@ -228,28 +235,29 @@ static void auth(struct client *c, uint64_t sequence, const struct body *b)
 static const struct command {
         const char *name;
         bool has_body;
+        bool is_order;
         void (*run)(struct client *c, uint64_t sequence, const struct body *b);
 } commands[] = {
-        { "handshake",        true,  handshake }, /* these two come first */
-        { "auth",             true,  auth },
-        { "event",            true,  rpc_event },
-        { "force-leave",      true,  rpc_force_leave },
-        { "join",             true,  rpc_join },
-        { "members",          false, rpc_members },
-        { "members-filtered", true,  rpc_members },
-        { "tags",             true,  rpc_tags },
-        { "stream",           true,  rpc_stream },
-        { "monitor",          true,  rpc_monitor },
-        { "stop",             true,  rpc_stop },
-        { "leave",            false, rpc_leave },
-        { "query",            true,  rpc_query },
-        { "respond",          true,  rpc_respond },
-        { "install-key",      true,  rpc_install_key },
-        { "use-key",          true,  rpc_use_key },
-        { "remove-key",       true,  rpc_remove_key },
-        { "list-keys",        false, rpc_list_keys },
-        { "stats",            false, rpc_stats },
-        { "get-coordinate",   true,  rpc_get_coordinate },
+        { "handshake",        true,  false, handshake }, /* these two come first */
+        { "auth",             true,  false, auth },
+        { "event",            true,  true,  rpc_event },
+        { "force-leave",      true,  true,  rpc_force_leave },
+        { "join",             true,  true,  rpc_join },
+        { "members",          false, false, rpc_members },
+        { "members-filtered", true,  false, rpc_members },
+        { "tags",             true,  true,  rpc_tags },
+        { "stream",           true,  false, rpc_stream },
+        { "monitor",          true,  false, rpc_monitor },
+        { "stop",             true,  false, rpc_stop },
+        { "leave",            false, true,  rpc_leave },
+        { "query",            true,  true,  rpc_query },
+        { "respond",          true,  true,  rpc_respond },
+        { "install-key",      true,  true,  rpc_install_key },
+        { "use-key",          true,  true,  rpc_use_key },
+        { "remove-key",       true,  true,  rpc_remove_key },
+        { "list-keys",        false, true,  rpc_list_keys },
+        { "stats",            false, false, rpc_stats },
+        { "get-coordinate",   true,  false, rpc_get_coordinate },
 };
 /* clang-format on */
 
@@ -271,17 +279,43 @@ static unsigned count_tasks(const struct client *c)
         return n;
 }
 
-static void run(struct client *c, const struct command *command, uint64_t sequence,
+static enum gossip_rpc_verdict ask_guard(struct client *c, const struct command *command,
+                                         const struct body *b)
+{
+        const struct gossip_rpc_attempt attempt = {
+                .fd = bufferevent_getfd(c->connection),
+                .from = c->from,
+                .command = command->name,
+                .is_order = command->is_order,
+                .is_on_loopback = c->rpc->is_on_loopback,
+                .needs_key = c->rpc->key[0] != '\0',
+                .has_key = command == &commands[AUTH] ? is_key(c, b->auth_key) : c->is_known,
+        };
+
+        return c->is_greeted ? c->rpc->guard(c->rpc->userdata, &attempt) : GOSSIP_RPC_ALLOWED;
+}
+
+/* False: not yet. */
+static bool run(struct client *c, const struct command *command, uint64_t sequence,
                 const struct body *b)
 {
+        enum gossip_rpc_verdict verdict = ask_guard(c, command, b);
+
+        if (verdict == GOSSIP_RPC_LATER) {
+                c->is_ending = evtimer_add(c->later, &(struct timeval){ .tv_usec = LATER_USEC }) < 0;
+                return false;
+        }
         if (!c->is_greeted && command != &commands[HANDSHAKE])
                 end_with(c, sequence, "Handshake required");
         else if (!c->is_known && command != &commands[HANDSHAKE] && command != &commands[AUTH])
                 rpc_reply(c, sequence, "Authentication required");
+        else if (verdict == GOSSIP_RPC_REFUSED && !c->rpc->key[0])
+                end_with(c, sequence, "Permission denied: this needs root or the group failoverd");
         else if (count_tasks(c) == TASKS_MAX && command->run != rpc_stop)
                 end_with(c, sequence, "Too many requests are pending");
         else
                 command->run(c, sequence, b);
+        return true;
 }
 
 /* Takes one request if it is whole. */
@@ -303,9 +337,8 @@ static bool take_request(struct client *c, struct reader *r)
         }
         if (commands[i].has_body)
                 msgpack_get_struct(&whole, body_fields, sizeof(b), &b);
-        if (whole.failed)
+        if (whole.failed || !run(c, &commands[i], h.sequence, &b))
                 return false;
-        run(c, &commands[i], h.sequence, &b);
         *r = whole;
         return true;
 }
@@ -318,6 +351,7 @@ static void client_free(struct client *c)
                 rpc_task_stop(c->tasks);
         DL_DELETE(c->rpc->clients, c);
         c->rpc->n_clients--;
+        event_free(c->later);
         bufferevent_free(c->connection);
         free(c);
 }
@@ -335,6 +369,15 @@ static void on_read(struct bufferevent *connection, void *userdata)
         if (r.n > GOSSIP_RPC_REQUEST_MAX ||
             (c->is_ending && evbuffer_get_length(bufferevent_get_output(connection)) == 0))
                 client_free(c);
+}
+
+static void on_later(evutil_socket_t fd, short what, void *userdata)
+{
+        struct client *c = userdata;
+
+        (void)fd;
+        (void)what;
+        on_read(c->connection, c);
 }
 
 static void on_written(struct bufferevent *connection, void *userdata)
@@ -364,7 +407,7 @@ static void on_acceptable(evutil_socket_t fd, short what, void *userdata)
         if (connection < 0)
                 return;
         c = must_alloc(1, sizeof(*c));
-        *c = (struct client){ .rpc = r, .is_known = !r->key[0] };
+        *c = (struct client){ .rpc = r, .from = from, .is_known = !r->key[0] };
         if (r->n_clients < GOSSIP_RPC_CLIENTS_MAX)
                 c->connection = bufferevent_socket_new(r->base, connection, BEV_OPT_CLOSE_ON_FREE);
         if (!c->connection) {
@@ -372,6 +415,7 @@ static void on_acceptable(evutil_socket_t fd, short what, void *userdata)
                 free(c);
                 return;
         }
+        c->later = evtimer_new(r->base, on_later, c); /* without memory the process ends */
         DL_APPEND(r->clients, c);
         r->n_clients++;
         bufferevent_setcb(c->connection, on_read, on_written, on_end, c);
@@ -379,12 +423,16 @@ static void on_acceptable(evutil_socket_t fd, short what, void *userdata)
 }
 
 struct gossip_rpc *gossip_rpc_new(struct event_base *base, const struct endpoint *at,
-                                  const char *key, struct gossiper *gossiper)
+                                  const char *key, struct gossiper *gossiper,
+                                  gossip_rpc_guard *guard, void *userdata)
 {
         struct gossip_rpc *r = must_alloc(1, sizeof(*r));
 
         *r = (struct gossip_rpc){ .base = base,
                                   .gossiper = gossiper,
+                                  .guard = guard,
+                                  .userdata = userdata,
+                                  .is_on_loopback = address_is_loopback(&at->address),
                                   .key = must_copy(key, strlen(key)) };
         r->port = port_new(base, &(struct port_config){ .at = *at,
                                                         .user = "serf's clients (rpc_listen)",

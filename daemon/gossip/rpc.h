@@ -4,10 +4,9 @@
  */
 #pragma once
 
-#include <event2/event.h>
-
 #include "election/base/endpoint.h"
 
+struct event_base;
 struct gossiper;
 struct gossip_rpc;
 
@@ -18,7 +17,26 @@ enum {
         GOSSIP_RPC_OUTPUT_MAX = 4 << 20, /* bytes that wait for a client that does not read */
 };
 
-/* Listens at @at; clients must know @key if it is not "". */
+/* A command that a client has sent. */
+struct gossip_rpc_attempt {
+        int fd;
+        struct address from;
+        const char *command;
+        bool is_order;
+        bool is_on_loopback; /* the port is */
+        bool needs_key, has_key;
+};
+
+enum gossip_rpc_verdict {
+        GOSSIP_RPC_ALLOWED,
+        GOSSIP_RPC_REFUSED,
+        GOSSIP_RPC_LATER, /* ask again in a moment */
+};
+
+typedef enum gossip_rpc_verdict gossip_rpc_guard(void *userdata, const struct gossip_rpc_attempt *attempt);
+
+/* Listens at @at; clients must know @key if it is not "". @guard is asked about each command. */
 struct gossip_rpc *gossip_rpc_new(struct event_base *base, const struct endpoint *at,
-                                  const char *key, struct gossiper *gossiper);
+                                  const char *key, struct gossiper *gossiper,
+                                  gossip_rpc_guard *guard, void *userdata);
 void gossip_rpc_free(struct gossip_rpc *r);

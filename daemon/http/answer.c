@@ -117,10 +117,13 @@ static struct buffer *new_answer(struct http *h)
 }
 
 /* The request has its answer: its connection is free for the next one. */
-static void end_request(struct connection *c)
+static void end_request(struct connection *c, int status, const void *body, size_t n)
 {
         struct http_request *r = &c->request;
 
+        if (r->ended)
+                r->ended(r, status, body, n);
+        r->ended = NULL;
         c->is_busy = false;
         c->is_closing |= r->wants_close;
         buffer_clear(&r->headers);
@@ -151,7 +154,7 @@ void http_reply(struct http_request *r, int status, const char *content_type, co
         if (r->method != HTTP_HEAD && status != HTTP_NOCONTENT)
                 buffer_put(b, body, n);
         connection_send(c, b->bytes, b->n);
-        end_request(c);
+        end_request(c, status, body, n);
 }
 
 /* HTTP/1.0 knows no chunks: there the end of the connection is the end of the answer. */
@@ -215,7 +218,7 @@ void http_stream_end(struct http_request *r, const char *content_type, const voi
         if (r->minor > 0)
                 buffer_put_text(b, "0\r\n\r\n");
         connection_send(c, b->bytes, b->n);
-        end_request(c);
+        end_request(c, HTTP_OK, part, n);
 }
 
 void http_stream_cut(struct http_request *r)

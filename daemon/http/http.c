@@ -171,6 +171,8 @@ void connection_close(struct connection *c)
 
         if (c->is_busy && c->request.gone)
                 c->request.gone(&c->request);
+        if (c->request.ended)
+                c->request.ended(&c->request, 0, NULL, 0);
         if (c->is_due)
                 DL_DELETE2(h->due, c, prev_due, next_due);
         turn_forget(c);
@@ -194,7 +196,8 @@ static void begin_connection(struct http *h, int fd)
 {
         struct connection *c = must_alloc(1, sizeof(*c));
 
-        *c = (struct connection){ .http = h, .fd = fd, .is_local = http_socket_is_local(fd) };
+        *c = (struct connection){ .http = h, .fd = fd };
+        c->is_local = http_socket_is_local(fd, &c->from);
         c->since = clock_now();
         c->readable = event_new(h->base, fd, EV_READ | EV_PERSIST, connection_readable, c);
         c->writable = event_new(h->base, fd, EV_WRITE | EV_PERSIST, connection_writable, c);

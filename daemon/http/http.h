@@ -59,6 +59,9 @@ struct http_request {
         const char *body; /* of PUT and POST, whatever its type */
         size_t n_body;
         const char *content_type; /* NULL if it does not say */
+        const char *authorization; /* the same */
+        struct address from;
+        int fd; /* only for asking the kernel about the client */
         bool is_form_malformed; /* the type of the body cannot be understood */
         bool is_local; /* the client is on this machine */
         bool is_from_page; /* a browser says that a web page made it */
@@ -66,6 +69,9 @@ struct http_request {
         void *userdata;
         void (*turn)(struct http_request *r); /* see http_wait_turn() */
         bool turn_when_taken;
+        /* Called once, if set: with the answer, or with @status 0 if the client has gone before. */
+        void (*ended)(struct http_request *r, int status, const void *body, size_t n);
+        void *visit; /* of whoever has set that */
 
         /* Of the server. */
         struct buffer headers; /* of the answer */

@@ -35,6 +35,7 @@ struct connection {
         struct buffer out; /* to be sent */
         size_t n_out; /* bytes of it that were sent */
         struct instant since; /* of what it does now: silence, a request, an answer */
+        struct address from;
         bool is_local;
         bool is_busy; /* a request waits for its answer */
         bool is_processing; /* in the loop over what was read */

@@ -73,15 +73,27 @@ static struct text trim(struct text t)
 
 /* The request line. */
 
-static enum http_method method_of(const struct text *name)
+const char *http_method_name(enum http_method m)
 {
         static const char *const names[] = {
                 [HTTP_GET] = "GET",   [HTTP_HEAD] = "HEAD",     [HTTP_PUT] = "PUT",
                 [HTTP_POST] = "POST", [HTTP_DELETE] = "DELETE", [HTTP_OPTIONS] = "OPTIONS",
         };
 
+        return m == HTTP_OTHER ? "(other method)" : names[m];
+}
+
+bool http_method_changes(enum http_method m)
+{
+        return m != HTTP_GET && m != HTTP_HEAD && m != HTTP_OPTIONS;
+}
+
+static enum http_method method_of(const struct text *name)
+{
         for (unsigned i = 0; i < HTTP_OTHER; i++) {
-                if (name->n == strlen(names[i]) && memcmp(name->s, names[i], name->n) == 0)
+                const char *known = http_method_name((enum http_method)i);
+
+                if (name->n == strlen(known) && memcmp(name->s, known, name->n) == 0)
                         return (enum http_method)i;
         }
         return HTTP_OTHER;
@@ -227,6 +239,11 @@ static bool parse_known(struct http_parser *p, const char *bytes, const struct t
                 return parse_encoding(p, &value);
         } else if (is_text(name, "Connection")) {
                 parse_connection(p, value);
+        } else if (is_text(name, "Authorization") && value.n > 0) {
+                if (p->authorization)
+                        return fail(p, BAD_REQUEST);
+                value.s[value.n] = '\0'; /* its line has been read */
+                p->authorization = (size_t)(value.s - bytes);
         } else if (is_text(name, "Origin")) {
                 p->is_from_page = true;
         } else if (is_text(name, "Expect")) {
@@ -242,7 +259,7 @@ static bool parse_known(struct http_parser *p, const char *bytes, const struct t
 /* A name that only begins with a known letter need not be compared with all known names. */
 static bool may_be_known(const struct text *name)
 {
-        return strchr("HhCcTtOoEe", name->s[0]) != NULL;
+        return strchr("AaHhCcTtOoEe", name->s[0]) != NULL;
 }
 
 static bool parse_header(struct http_parser *p, const char *bytes, struct text line)

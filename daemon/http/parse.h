@@ -26,6 +26,10 @@ enum http_method {
         HTTP_OTHER, /* any other name */
 };
 
+const char *http_method_name(enum http_method m);
+/* It is not GET, HEAD or OPTIONS. */
+bool http_method_changes(enum http_method m);
+
 enum http_progress {
         HTTP_MORE, /* it is not whole yet */
         HTTP_WHOLE,
@@ -59,6 +63,7 @@ struct http_parser {
         size_t path; /* percent-decoded, ends with a NUL, has no other */
         size_t query; /* as it came, ends with a NUL; 0: none */
         size_t content_type; /* ends with a NUL; 0: none */
+        size_t authorization; /* the same */
         size_t body; /* where it begins */
         size_t n_body; /* 0 for a method whose body means nothing: it is read and dropped */
         bool has_content_type;

@@ -62,7 +62,7 @@ int http_socket_listen(const struct endpoint *at)
         return fd;
 }
 
-bool http_socket_is_local(int fd)
+bool http_socket_is_local(int fd, struct address *ret_peer)
 {
         struct sockaddr_storage from, to;
         socklen_t n_from = sizeof(from), n_to = sizeof(to);
@@ -71,7 +71,7 @@ bool http_socket_is_local(int fd)
         if (getpeername(fd, (struct sockaddr *)&from, &n_from) < 0 ||
             getsockname(fd, (struct sockaddr *)&to, &n_to) < 0)
                 return false;
-        peer = sockaddr_get(&from).address;
+        *ret_peer = peer = sockaddr_get(&from).address;
         own = sockaddr_get(&to).address;
         return address_is_loopback(&peer) || address_equal(&peer, &own);
 }

@@ -12,4 +12,4 @@ int http_socket_listen(const struct endpoint *at);
  * Whether the other end of the connection @fd is on this machine: it comes from loopback, or from the
  * very address it talks to. The kernel routes neither from outside.
  */
-bool http_socket_is_local(int fd);
+bool http_socket_is_local(int fd, struct address *ret_peer);

@@ -30,16 +30,17 @@ ROOMS = {
     "executor": ("daemon/executor", ["executor.h", "agent-hello.h", "agent-program.h", "child-guard.h", "ownership.h", "privileges.h"], ["base", "system", "netlink", "conf", "ground"]),
     "engine": ("daemon/engine", ["engine.h", "joining.h"],
                ["base", "system", "gossip", "node", "conf", "ground", "disk", "peers", "pool"]),
+    "access": ("daemon/access", ["edit.h", "logins.h", "peer.h", "policy.h"], ["base", "system", "ground"]),
     "api": ("daemon/api", ["api.h"],
-            ["base", "system", "store", "node", "conf", "http", "pool", "engine"]),
+            ["base", "system", "store", "node", "conf", "ground", "http", "pool", "access", "engine"]),
     "daemon": ("daemon", [], ["base", "system", "node", "conf", "ground", "disk", "executor", "engine", "api"]),
     "failoverctl": ("daemon/failoverctl", [], ["base", "system", "conf", "executor"]),
 }
 
 # Libraries by the beginning of the header's name, and the rooms that may use them.
 LIBRARIES = {
-    "event2/": ["system", "agent", "postgres", "mysql", "ground", "disk", "http", "peers", "pool", "executor", "engine"],
-    "jansson.h": ["system", "agent", "ground", "pool", "executor", "engine", "api", "failoverctl"],
+    "event2/": ["access", "system", "agent", "postgres", "mysql", "ground", "disk", "http", "peers", "pool", "executor", "engine"],
+    "jansson.h": ["access", "system", "agent", "ground", "pool", "executor", "engine", "api", "failoverctl"],
     "curl/": ["failoverctl"],
     "libpq-fe.h": ["postgres"],
     "mysql.h": ["mysql"],
@@ -48,9 +49,9 @@ LIBRARIES = {
     "linux/rtnetlink": ["netlink"],
     "confuse.h": ["conf"],
     "systemd/": ["executor", "failoverctl"],
-    "pthread.h": ["disk"],
-    "openssl/": ["ground", "pool"],
-    "utlist.h": ["store", "gossip", "http", "pool"],
+    "pthread.h": ["disk", "access"],
+    "openssl/": ["access", "ground", "pool"],
+    "utlist.h": ["store", "gossip", "http", "pool", "api"],
     "pcre2.h": ["gossip"],
     "uthash.h": ["store", "engine", "api"],
 }

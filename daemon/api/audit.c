@@ -1,0 +1,224 @@
+/* Who has asked for what, from where, and what came of it. */
+#include "daemon/api/audit.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "daemon/base/journal.h"
+#include "election/base/charset.h"
+#include "election/base/memory.h"
+#include "election/history.h"
+#include "system/clock.h"
+
+#define MESSAGE_ORDER "5b0c1f6e8d2a4c7fa3e94d17b6082c51"
+#define MESSAGE_REFUSED "c47e2a90f15b4d38b8d6037a9e5f41d2"
+#define MINUTE (60 * USEC_PER_SEC)
+
+enum { BODY_MAX = 16 * 1024 }; /* bytes of a request or an answer that are looked into */
+
+/* Parameters that are recorded. All others may be secrets: passwords, keys, payloads. */
+static bool is_public(const char *name)
+{
+        static const char *const names[] = {
+                "to",     "method",      "stop", "name",     "order",      "address", "set",
+                "delete", "prune",       "role", "peerURLs", "clientURLs", "roles",   "grant",
+                "revoke", "permissions", "ttl",  "enabled",  "anonymous",
+        };
+
+        for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+                if (strcmp(name, names[i]) == 0)
+                        return true;
+        }
+        return false;
+}
+
+static void add_parameter(struct audit_entry *e, const char *name, const char *value)
+{
+        size_t n = strlen(e->what);
+
+        (void)snprintf(e->what + n, sizeof(e->what) - n, " %s=%s", name, value);
+}
+
+static void add_form(struct audit_entry *e, const char *body, size_t n, const char *query)
+{
+        char *body_copy = body ? must_copy(body, n) : NULL;
+        char *query_copy = must_copy(query, strlen(query));
+        char cause[FORM_CAUSE_SIZE];
+        struct form form;
+
+        if (form_parse(body_copy, n, query_copy, &form, cause) < 0)
+                form.n = 0;
+        for (size_t i = 0; i < form.n; i++) {
+                if (is_public(form.fields[i].name))
+                        add_parameter(e, form.fields[i].name, form.fields[i].value);
+        }
+        free(body_copy);
+        free(query_copy);
+}
+
+static void add_object(struct audit_entry *e, json_t *object)
+{
+        const char *name;
+        json_t *value;
+
+        json_object_foreach(object, name, value) {
+                if (is_public(name) && !json_is_null(value)) {
+                        char *text = json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY);
+
+                        add_parameter(e, name, text);
+                        free(text);
+                }
+        }
+        if (json_string_length(json_object_get(object, "password")) > 0)
+                add_parameter(e, "password", "(hidden)");
+}
+
+static void add_parameters(struct audit_entry *e, const struct http_request *r)
+{
+        bool is_short = r->n_body <= BODY_MAX;
+        json_auto_t *object = is_short ? json_loadb(r->body, r->n_body, 0, NULL) : NULL;
+
+        add_form(e, is_short && !object ? r->form : NULL, r->n_form, r->query);
+        add_object(e, object);
+        if (!is_short)
+                add_parameter(e, "body", "(too long)");
+}
+
+void audit_describe(const struct api *a, const struct http_request *r, bool is_order,
+                    struct audit_entry *e)
+{
+        struct api_target t;
+
+        (void)snprintf(e->what, sizeof(e->what), "%s %s", http_method_name(r->method), r->path);
+        if (is_order)
+                add_parameters(e, r);
+        if (sscanf(r->path, "/v1/services/%63[^/]", e->service) != 1 ||
+            !api_find_service(a, e->service, &t))
+                e->service[0] = '\0';
+        e->is_gossip = strcmp(r->path, "/v1/gossip/event") == 0 ||
+                       strcmp(r->path, "/v1/gossip/query") == 0 ||
+                       strcmp(r->path, "/v1/gossip/tags") == 0;
+}
+
+const char *audit_result(int status, const void *body, size_t n, char ret[static AUDIT_TEXT_SIZE])
+{
+        json_auto_t *answer = NULL;
+        const char *why = "";
+
+        if (status == 0)
+                return "unknown, the client did not wait for the answer";
+        if (status < HTTP_BADREQUEST)
+                return status == 202 ? "accepted" : "done";
+        answer = json_loadb(body, n, 0, NULL);
+        (void)json_unpack(answer, "{s?s, s?s}", "message", &why, "error",
+                          &why); /* or it gives no reason */
+        (void)snprintf(ret, AUDIT_TEXT_SIZE, "%s (%d) %s",
+                       status < HTTP_INTERNAL ? "not done" : "unknown", status, why);
+        return ret;
+}
+
+static void publish(struct audit *a, const struct history_event *event)
+{
+        bool is_refusal = strcmp(event->kind, "refused") == 0;
+
+        log_event(
+                &(struct log_fields){ .priority = is_refusal ? LOG_WARNING : LOG_NOTICE,
+                                      .service = event->service,
+                                      .message_id = is_refusal ? MESSAGE_REFUSED : MESSAGE_ORDER },
+                "%s: %s", is_refusal ? "refused" : "order", event->text);
+        engine_history_add(a->engine, event);
+}
+
+/* Names and paths come from strangers: they must not begin a line, or speak to a terminal. */
+static void record(struct audit *a, const char *kind, struct audit_entry e, const char *result)
+{
+        char who[CALLER_TEXT_SIZE], from[ADDRESS_SIZE] = "nowhere", text[LOG_LINE_MAX];
+        json_auto_t *fields = NULL;
+        char *details;
+
+        charset_make_plain(e.who.name);
+        charset_make_plain(e.what);
+        if (e.from.family)
+                address_print(&e.from, from, sizeof(from));
+        (void)snprintf(text, sizeof(text), "%s from %s: %s: %s", caller_print(&e.who, who), from,
+                       e.what, result);
+        charset_make_plain(text);
+        fields = json_pack("{s:s, s:s, s:s, s:o}", "who", who, "from", from, "what", e.what,
+                           "result", api_json_string(result));
+        details = json_dumps(fields, JSON_COMPACT);
+        publish(a, &(struct history_event){ .service = e.service[0] ? e.service : NULL,
+                                            .kind = kind,
+                                            .text = text,
+                                            .details = details });
+        free(details);
+}
+
+void audit_order(struct audit *a, const struct audit_entry *e, const char *result)
+{
+        a->n_orders++;
+        record(a, e->is_gossip ? "gossip" : "order", *e, result);
+}
+
+/* Counts a refusal; whether there is room for its record. */
+static bool count_refusal(struct audit *a, const struct address *from)
+{
+        char key[ADDRESS_SIZE] = "nowhere";
+        json_int_t n;
+
+        if (!a->by_address) {
+                a->by_address = json_object();
+                a->minute_end = instant_after(clock_now(), MINUTE);
+        }
+        if (from->family)
+                address_print(from, key, sizeof(key));
+        n = json_integer_value(json_object_get(a->by_address, key));
+        if (n > 0 || a->n_recorded < AUDIT_REFUSALS_MAX)
+                (void)json_object_set_new(a->by_address, key, json_integer(n + 1));
+        a->n_refused++;
+        return n < AUDIT_REFUSALS_EACH_MAX && a->n_recorded < AUDIT_REFUSALS_MAX;
+}
+
+void audit_refusal(struct audit *a, const struct audit_entry *e, const char *why)
+{
+        if (!count_refusal(a, &e->from)) {
+                a->n_left_out++;
+                return;
+        }
+        a->n_recorded++;
+        record(a, "refused", *e, why);
+}
+
+static void sum_up(struct audit *a)
+{
+        const char *address, *worst = "";
+        char text[AUDIT_TEXT_SIZE];
+        json_int_t most = 0;
+        json_t *n;
+
+        json_object_foreach(a->by_address, address, n) {
+                if (json_integer_value(n) > most) {
+                        most = json_integer_value(n);
+                        worst = address;
+                }
+        }
+        (void)snprintf(text, sizeof(text),
+                       "%" PRIu64 " more requests in the last minute; most came from %s",
+                       a->n_left_out, worst);
+        publish(a, &(struct history_event){ .kind = "refused", .text = text });
+}
+
+void audit_second(struct audit *a)
+{
+        if (!a->by_address || !instant_reached(a->minute_end, clock_now()))
+                return;
+        if (a->n_left_out > 0)
+                sum_up(a);
+        json_decref(TAKE_PTR(a->by_address));
+        a->n_recorded = a->n_left_out = 0;
+}
+
+void audit_done(struct audit *a)
+{
+        json_decref(a->by_address);
+}

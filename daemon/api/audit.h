@@ -1,0 +1,41 @@
+/* Orders and refused attempts, for the journal and the history. */
+#pragma once
+
+#include "daemon/access/policy.h"
+#include "daemon/api/internal.h"
+
+enum {
+        AUDIT_TEXT_SIZE = 240,
+        AUDIT_REFUSALS_MAX = 100, /* that are recorded in a minute; the others are counted */
+        AUDIT_REFUSALS_EACH_MAX = 20, /* of them, from one address */
+};
+
+struct audit {
+        struct engine *engine;
+        uint64_t n_orders, n_refused; /* since the start */
+
+        /* Refusals in the minute that the first of them has begun. */
+        struct instant minute_end;
+        json_t *by_address; /* how many; NULL: there were none */
+        uint64_t n_recorded, n_left_out;
+};
+
+struct audit_entry {
+        struct caller who;
+        struct address from;
+        char service[NAME_SIZE]; /* empty: the cluster */
+        bool is_gossip; /* such orders may be many, and must not push others out of the history */
+        char what[AUDIT_TEXT_SIZE];
+};
+
+/* Says in @e what @r asks for, without its secrets. Its parameters are read if @is_order. */
+void audit_describe(const struct api *a, const struct http_request *r, bool is_order,
+                    struct audit_entry *e);
+/* The result of an order by its answer; @status 0: the client has gone before. Returns @ret. */
+const char *audit_result(int status, const void *body, size_t n, char ret[static AUDIT_TEXT_SIZE]);
+
+void audit_order(struct audit *a, const struct audit_entry *e, const char *result);
+void audit_refusal(struct audit *a, const struct audit_entry *e, const char *why);
+
+void audit_second(struct audit *a);
+void audit_done(struct audit *a);

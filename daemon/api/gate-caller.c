@@ -1,0 +1,57 @@
+/* Who asks: by a token or a password, by the owner of a local socket, or by a certificate. */
+#include <stdio.h>
+#include <string.h>
+
+#include "daemon/access/peer.h"
+#include "daemon/api/gate.h"
+
+/* A user that does not exist takes as long as one that does. */
+static enum login by_secret(struct visit *v)
+{
+        struct caller *who = &v->entry.who;
+        struct credentials shown;
+
+        if (!credentials_parse(v->request->authorization, &shown)) {
+                *who = (struct caller){ .kind = CALLER_TOKEN, .name = "(malformed)" };
+                return LOGIN_DONE;
+        }
+        *who = (struct caller){ .kind = shown.is_token ? CALLER_TOKEN : CALLER_USER };
+        memcpy(who->name, shown.name, sizeof(who->name));
+        if (shown.is_token) {
+                secret_digest(shown.secret, who->hash);
+                return LOGIN_DONE;
+        }
+        return logins_hash(v->gate->logins,
+                           &(struct password){ .from = v->entry.from,
+                                               .user = shown.name,
+                                               .text = shown.secret,
+                                               .like = policy_hash(gate_policy(v->gate), who) },
+                           who->hash);
+}
+
+enum login gate_local_caller(struct gate *g, int fd, struct caller *ret)
+{
+        uid_t uid;
+
+        *ret = (struct caller){ .kind = CALLER_ANONYMOUS };
+        return peer_uid(fd, &uid) < 0 ? LOGIN_DONE : logins_local(g->logins, uid, ret);
+}
+
+enum login gate_identify(struct visit *v)
+{
+        const struct http_request *r = v->request;
+        struct caller *who = &v->entry.who;
+
+        if (r->authorization && policy_is_enabled(gate_policy(v->gate)))
+                return by_secret(v);
+        /* A web page gets nothing from the user of the browser. */
+        if (r->is_local && !r->is_from_page) {
+                enum login login = gate_local_caller(v->gate, r->fd, who);
+
+                if (login != LOGIN_DONE || who->is_trusted)
+                        return login;
+        }
+        if (r->authorization)
+                return by_secret(v);
+        return LOGIN_DONE;
+}

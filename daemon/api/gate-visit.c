@@ -1,0 +1,188 @@
+/* The life of a request at the gate: its beginning, what it waits for, and its end. */
+#include <string.h>
+#include <utlist.h>
+
+#include "daemon/api/gate.h"
+#include "election/base/memory.h"
+
+enum {
+        WAITING_MAX = 1024, /* requests whose callers are not known yet */
+        WAITING_EACH_MAX = 128, /* of them, from one address */
+        KEPT_BYTES_MAX = 64 << 20, /* of large requests that are put aside */
+        SMALL_BYTES_MAX = 4096, /* of one that is not large */
+};
+
+static void stop_waiting(struct visit *v)
+{
+        if (v->is_waiting)
+                DL_DELETE2(v->gate->waiting, v, prev_waiting, next_waiting);
+        v->is_waiting = false;
+}
+
+static void visit_free(struct visit *v)
+{
+        v->gate->n_bytes_kept -= v->kept.n;
+        buffer_done(&v->kept);
+        free((char *)v->key.path);
+        free(v);
+}
+
+static void on_ended(struct http_request *r, int status, const void *body, size_t n)
+{
+        struct visit *v = r->visit;
+        char result[AUDIT_TEXT_SIZE];
+
+        /* An order that needs no right brings its own secret, which the handler judges. */
+        if (v->is_admitted && v->demand.right == RIGHT_NONE && status / 100 != 2)
+                audit_refusal(&v->gate->audit, &v->entry, audit_result(status, body, n, result));
+        else if (v->is_admitted)
+                audit_order(&v->gate->audit, &v->entry, audit_result(status, body, n, result));
+        stop_waiting(v);
+        DL_DELETE(v->gate->visits, v);
+        v->request = NULL;
+        if (!v->is_on_stack)
+                visit_free(v);
+}
+
+/* A handler may use the strings of its request until it returns, even when it has answered. */
+static void on_turn(struct http_request *r)
+{
+        struct visit *v = r->visit;
+
+        v->is_on_stack = true;
+        gate_judge(v);
+        v->is_on_stack = false;
+        if (!v->request)
+                visit_free(v);
+}
+
+void gate_enter(void *gate, struct http_request *r)
+{
+        struct visit *v = must_alloc(1, sizeof(*v));
+
+        v->gate = gate;
+        v->request = r;
+        v->demand = demand_of(r->path, http_method_changes(r->method));
+        if (api_is_idle_options(r))
+                v->demand = (struct demand){ DEMAND_OPEN, RIGHT_NONE };
+        v->entry.from = r->from;
+        DL_APPEND(v->gate->visits, v);
+        r->visit = v;
+        r->ended = on_ended;
+        on_turn(r);
+}
+
+/* Putting aside. */
+
+static size_t size_of(const char *s)
+{
+        return s ? strlen(s) + 1 : 0;
+}
+
+/* There is room for it. */
+static char *keep_bytes(struct buffer *b, const char *bytes, size_t n)
+{
+        if (!bytes)
+                return NULL;
+        buffer_put(b, bytes, n);
+        return (char *)b->bytes + b->n - n;
+}
+
+/* Makes the request's strings outlive the call of the server; false if there is no room. */
+static bool keep(struct visit *v)
+{
+        struct http_request *r = v->request;
+        struct buffer *b = &v->kept;
+        size_t n = size_of(r->path) + size_of(r->query) + size_of(r->content_type) +
+                   size_of(r->authorization) + r->n_body + 1;
+        char *body;
+
+        if (b->bytes)
+                return true;
+        if (!http_may_keep(r) ||
+            (n > SMALL_BYTES_MAX && v->gate->n_bytes_kept + n > KEPT_BYTES_MAX))
+                return false;
+        *b = (struct buffer){ .bytes = must_malloc(n), .n_max = n };
+        r->path = keep_bytes(b, r->path, size_of(r->path));
+        r->query = keep_bytes(b, r->query, size_of(r->query));
+        r->content_type = keep_bytes(b, r->content_type, size_of(r->content_type));
+        r->authorization = keep_bytes(b, r->authorization, size_of(r->authorization));
+        r->body = body = keep_bytes(b, r->body, r->n_body + 1);
+        r->form = r->form ? body : NULL;
+        v->gate->n_bytes_kept += b->n;
+        return true;
+}
+
+static void give_up(struct visit *v, const struct node_effect *answer)
+{
+        if (v->demand.kind == DEMAND_KEYS)
+                api_keys_no_answer(v->gate->api, v->request, answer);
+        else
+                api_reply_outcome(v->request, answer);
+}
+
+void visit_repeat(struct visit *v)
+{
+        http_on_gone(v->request, NULL, NULL, false);
+        http_wait_turn(v->request, on_turn, false);
+}
+
+static void on_confirmed(struct call *c, const struct node_effect *answer)
+{
+        struct visit *v = c->request->visit;
+
+        v->is_confirmed = answer->outcome == NODE_OK;
+        if (v->is_confirmed)
+                visit_repeat(v);
+        else
+                give_up(v, answer);
+        call_end(c);
+}
+
+void visit_confirm(struct visit *v)
+{
+        const struct node_effect no_room = { .outcome = NODE_OVERLOADED };
+        struct api *a = v->gate->api;
+        struct call *c;
+
+        if (!keep(v)) {
+                give_up(v, &no_room);
+                return;
+        }
+        c = call_new(a, v->request, on_confirmed, NULL, NULL);
+        if (c && !call_started(c, engine_read(a->engine, call_answered, c)))
+                on_confirmed(c, &no_room);
+}
+
+static bool may_wait(const struct visit *v)
+{
+        const struct visit *other;
+        size_t n = 0, n_same = 0;
+
+        DL_FOREACH2(v->gate->waiting, other, next_waiting)
+        {
+                n++;
+                n_same += address_equal(&other->entry.from, &v->entry.from);
+        }
+        return n_same < WAITING_EACH_MAX && api_may_wait(v->request, n, WAITING_MAX);
+}
+
+void visit_wait(struct visit *v, enum login login)
+{
+        if (login == LOGIN_BUSY || !may_wait(v) || !keep(v)) {
+                give_up(v, &(struct node_effect){ .outcome = NODE_OVERLOADED });
+                return;
+        }
+        v->is_waiting = true;
+        DL_APPEND2(v->gate->waiting, v, prev_waiting, next_waiting);
+}
+
+void visits_wake(void *gate)
+{
+        struct gate *g = gate;
+
+        while (g->waiting) {
+                visit_repeat(g->waiting);
+                stop_waiting(g->waiting);
+        }
+}

@@ -1,0 +1,264 @@
+/* The verdict on each request. */
+#include "daemon/api/gate.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <utlist.h>
+
+#include "election/base/memory.h"
+#include "system/clock.h"
+
+/* The policy. */
+
+const json_t *gate_policy(struct gate *g)
+{
+        const struct store_node *node;
+        struct store_view key = { 0 };
+
+        if (store_get(api_store(g->api), GATE_POLICY_KEY, &node) == STORE_OK)
+                key = store_node_view(node);
+        if (!g->policy || key.modified != g->policy_index) {
+                json_decref(g->policy);
+                g->policy = policy_parse(key.value);
+                g->policy_index = key.modified;
+        }
+        return g->policy;
+}
+
+static bool changes_policy(const struct raft_entry *e)
+{
+        struct store_command c;
+        bool does;
+
+        if (!e || store_command_peek(e->bytes, e->n) != STORE_KEY ||
+            store_command_is_clients(e->bytes, e->n) ||
+            store_command_decode(e->bytes, e->n, &c) < 0)
+                return false;
+        does = strcmp(c.key.path, GATE_POLICY_KEY) == 0;
+        store_command_done(&c);
+        return does;
+}
+
+static uint64_t find_policy_entry(const struct node *n)
+{
+        for (uint64_t i = raft_index_last(node_raft(n)); i > raft_index_snapshot(node_raft(n));
+             i--) {
+                if (changes_policy(node_entry_at(n, i)))
+                        return i;
+        }
+        return 0;
+}
+
+bool gate_is_behind(const struct gate *g)
+{
+        return !node_is_current(engine_node(g->api->engine)) &&
+               store_applied(api_store(g->api)) < g->policy_entry;
+}
+
+/* Refusals. */
+
+/* Why @v may not have what it asks for; NULL if it may. */
+static const char *objection(const struct visit *v)
+{
+        static const char *const needs[] = {
+                [RIGHT_HEALTH] = "health checks need credentials here",
+                [RIGHT_READ] = "this needs the role read",
+                [RIGHT_OPERATE] = "this needs the role operate",
+                [RIGHT_ADMIN] = "this needs the role admin",
+        };
+        const json_t *policy = gate_policy(v->gate);
+        const char *doubt = policy_doubt(policy, &v->entry.who, clock_wall());
+
+        if (doubt)
+                return doubt;
+        if (v->request->is_from_page && v->demand.right > RIGHT_READ)
+                return "web pages may not give orders";
+        if (policy_right(policy, &v->entry.who) < v->demand.right)
+                return needs[v->demand.right];
+        if (v->key.path && !policy_allows_key(policy, &v->entry.who, &v->key))
+                return v->key.is_write ? "no role allows writing this key"
+                                       : "no role allows reading this key";
+        return NULL;
+}
+
+/* 401 asks for credentials, and is the only refusal that etcd's clients know. */
+static int status_of_refusal(const struct visit *v)
+{
+        const json_t *policy = gate_policy(v->gate);
+
+        if (v->demand.kind == DEMAND_KEYS || policy_doubt(policy, &v->entry.who, clock_wall()))
+                return 401;
+        if (!policy_is_enabled(policy))
+                return 403;
+        return policy_account(policy, &v->entry.who) && strncmp(v->request->path, "/v2/", 4) != 0
+                       ? 403
+                       : 401;
+}
+
+static void refuse(struct visit *v, const char *why)
+{
+        struct http_request *r = v->request;
+        enum caller_kind kind = v->entry.who.kind;
+        const char *advice = "";
+        int status = status_of_refusal(v);
+
+        v->is_admitted = false;
+        audit_refusal(&v->gate->audit, &v->entry, why);
+        if (status == 401)
+                http_header(r, "WWW-Authenticate", "Basic realm=\"failoverd\"");
+        if (v->demand.kind == DEMAND_KEYS) {
+                api_keys_unauthorized(v->gate->api, r);
+                return;
+        }
+        if (kind == CALLER_ANONYMOUS || kind == CALLER_LOCAL)
+                advice =
+                        "; show a token, or use failoverctl on a member as root or in the group " LOGINS_GROUP;
+        api_reply_json(r, status,
+                       json_pack("{s:s+, s:s+}", "error", why, advice, "message",
+                                 status == 401 ? "Insufficient credentials" : why,
+                                 status == 401 ? "" : advice));
+}
+
+static void turn_away(struct visit *v, const char *why)
+{
+        const json_t *policy = gate_policy(v->gate);
+        bool is_guess = policy_is_enabled(policy) &&
+                        policy_doubt(policy, &v->entry.who, clock_wall());
+
+        if (v->demand.kind == DEMAND_UNKNOWN_PATH && !is_guess) {
+                api_reply_unknown_path(v->request);
+        } else if (v->demand.kind == DEMAND_UNKNOWN_METHOD && !is_guess) {
+                api_reply_not_allowed(v->request, "GET");
+        } else {
+                audit_describe(v->gate->api, v->request, v->demand.kind == DEMAND_ORDER, &v->entry);
+                refuse(v, why);
+        }
+}
+
+/* Verdicts. */
+
+/* As in etcd, credentials that are not needed are ignored while authentication is off. */
+static bool is_for_anybody(const struct visit *v)
+{
+        const json_t *policy = gate_policy(v->gate);
+
+        if (v->demand.kind == DEMAND_OPEN)
+                return true;
+        if (gate_is_behind(v->gate) && v->demand.right != RIGHT_HEALTH)
+                return false;
+        if (v->demand.kind == DEMAND_KEYS)
+                return !policy_is_enabled(policy);
+        return v->demand.right != RIGHT_NONE &&
+               !(policy_is_enabled(policy) && v->request->authorization) &&
+               policy_right(policy, &(struct caller){ 0 }) >= v->demand.right;
+}
+
+/* Whether our policy may be too old for @v: a member that was away must not pass on what is forbidden by now. */
+static bool needs_confirmation(const struct visit *v)
+{
+        if (v->is_confirmed || v->entry.who.is_trusted || v->demand.kind == DEMAND_OPEN ||
+            v->demand.right == RIGHT_HEALTH)
+                return false;
+        if (gate_is_behind(v->gate))
+                return true;
+        if (v->demand.kind == DEMAND_KEYS)
+                return http_method_changes(v->request->method) &&
+                       !node_is_current(engine_node(v->gate->api->engine));
+        return v->demand.kind == DEMAND_ORDER && v->demand.right != RIGHT_NONE && !objection(v);
+}
+
+void gate_judge(struct visit *v)
+{
+        enum login login = LOGIN_DONE;
+        const char *why;
+
+        v->entry.who = (struct caller){ 0 };
+        if (!is_for_anybody(v))
+                login = gate_identify(v);
+        if (login != LOGIN_DONE) {
+                visit_wait(v, login);
+                return;
+        }
+        why = objection(v);
+        if (!why && v->demand.kind == DEMAND_ORDER) {
+                audit_describe(v->gate->api, v->request, true, &v->entry);
+                v->is_admitted = true;
+        }
+        if (needs_confirmation(v))
+                visit_confirm(v);
+        else if (why)
+                turn_away(v, why);
+        else
+                v->gate->route(v->gate->api, v->request);
+}
+
+bool gate_admits_key(struct http_request *r, const struct key_use *use)
+{
+        struct visit *v = r->visit;
+        const char *why = "the policy is no key for clients";
+
+        free((char *)v->key.path);
+        v->key = *use;
+        v->key.path = must_copy(use->path, strlen(use->path));
+        if (strncmp(use->path, GATE_POLICY_KEY, strlen(GATE_POLICY_KEY)) != 0)
+                why = objection(v);
+        if (!why)
+                return true;
+        (void)snprintf(v->entry.what, sizeof(v->entry.what), "%s /v2/keys%s",
+                       http_method_name(r->method), use->path);
+        refuse(v, why);
+        return false;
+}
+
+/* Answers that go on. */
+
+static void review(struct gate *g)
+{
+        struct visit *v;
+
+        g->reviewed_index = g->policy_index;
+        DL_FOREACH(g->visits, v) {
+                if (v->request->is_streaming && objection(v))
+                        http_stream_cut(v->request);
+        }
+}
+
+void gate_review(struct gate *g)
+{
+        if (policy_is_enabled(gate_policy(g)) && g->reviewed_index != g->policy_index)
+                review(g);
+}
+
+void gate_second(struct gate *g)
+{
+        if (policy_is_enabled(gate_policy(g)))
+                review(g); /* tokens expire */
+        audit_second(&g->audit);
+}
+
+json_t *api_access(struct api *a)
+{
+        return json_pack("{s:b, s:o, s:o}", "enabled", policy_is_enabled(gate_policy(a->gate)),
+                         "orders", api_json_u64(a->gate->audit.n_orders), "refused",
+                         api_json_u64(a->gate->audit.n_refused));
+}
+
+struct gate *gate_new(struct api *a, http_handler *route)
+{
+        struct gate *g = must_alloc(1, sizeof(*g));
+
+        *g = (struct gate){ .api = a,
+                            .route = route,
+                            .logins = logins_new(engine_base(a->engine), visits_wake, g),
+                            .audit = { .engine = a->engine },
+                            .policy_entry = find_policy_entry(engine_node(a->engine)) };
+        return g;
+}
+
+void gate_free(struct gate *g)
+{
+        logins_free(g->logins);
+        audit_done(&g->audit);
+        json_decref(g->policy);
+        free(g);
+}

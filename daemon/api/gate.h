@@ -1,0 +1,85 @@
+/*
+ * What stands between every request and its handler: who asks, may they, and the record of it. Where that takes
+ * time the request is put aside, and later judged again from the beginning, by the policy of then.
+ */
+#pragma once
+
+#include "daemon/access/logins.h"
+#include "daemon/api/audit.h"
+#include "daemon/gossip/rpc.h"
+
+/* Where the policy is. Listings and watches of directories leave out what begins with '_'. */
+#define GATE_POLICY_KEY STORE_SYSTEM_DIRECTORY "/_access"
+
+struct gate {
+        struct api *api;
+        http_handler *route; /* gets what is let in */
+        struct logins *logins;
+        struct audit audit;
+        json_t *policy; /* see gate_policy() */
+        uint64_t policy_index; /* of its key; 0: there is none */
+        uint64_t policy_entry; /* its last change in the log that we have started with; 0: none */
+        uint64_t reviewed_index; /* the policy that answers under way were last compared with */
+        struct visit *visits; /* all requests that are not answered yet, oldest first */
+        struct visit *waiting; /* those that wait for @logins */
+        size_t n_bytes_kept; /* of requests that were put aside */
+};
+
+/* One request, from its arrival to the end of its answer. */
+struct visit {
+        struct gate *gate;
+        struct http_request *request; /* NULL: it has ended while it was judged or served */
+        struct demand demand;
+        struct audit_entry entry;
+        struct key_use key; /* the path is our copy; NULL: it is about no key */
+        struct buffer kept; /* the strings of a request that was put aside */
+        bool is_admitted; /* an order whose result is to be recorded */
+        bool is_confirmed; /* the store has all that was committed before it came */
+        bool is_waiting;
+        bool is_on_stack;
+        struct visit *prev, *next;
+        struct visit *prev_waiting, *next_waiting;
+};
+
+/* gate.c */
+
+struct gate *gate_new(struct api *a, http_handler *route);
+/* When all requests have ended. */
+void gate_free(struct gate *g);
+
+/* Lets it in, refuses it, or puts it aside. */
+void gate_judge(struct visit *v);
+/* Whether @r may do that; it has been answered if not. */
+bool gate_admits_key(struct http_request *r, const struct key_use *use);
+
+/* As the store has it now; valid until the next call. */
+const json_t *gate_policy(struct gate *g);
+/* After a start, the log may have a policy that the store has not yet. */
+bool gate_is_behind(const struct gate *g);
+/* Before watchers are told anything: cuts off those that a new policy does not allow. */
+void gate_review(struct gate *g);
+void gate_second(struct gate *g);
+
+/* gate-visit.c */
+
+/* The handler of the HTTP server. */
+void gate_enter(void *gate, struct http_request *r);
+/* It is judged again when the store has all that is committed now, or answered if no majority says what that is. */
+void visit_confirm(struct visit *v);
+/* For anything but LOGIN_DONE: it is judged again later, or answered now. */
+void visit_wait(struct visit *v, enum login login);
+/* One that was put aside before is judged again, soon. */
+void visit_repeat(struct visit *v);
+/* The progress of the logins. */
+void visits_wake(void *gate);
+
+/* gate-caller.c */
+
+/* Finds out who asks. What the policy makes of that is another matter. */
+enum login gate_identify(struct visit *v);
+/* The user of this machine at the other end of @fd; anonymous if there is none. */
+enum login gate_local_caller(struct gate *g, int fd, struct caller *ret);
+
+/* gate-rpc.c */
+
+gossip_rpc_guard gate_judge_rpc; /* its userdata is the API */

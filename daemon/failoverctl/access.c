@@ -1,0 +1,353 @@
+/* auth, user, token, client-cert and role: who may do what. */
+#include <inttypes.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "daemon/failoverctl/login.h"
+
+/* What a command is about. */
+struct subject {
+        const char *command;
+        const char *path;
+        const char *one, *many; /* keys in answers */
+};
+
+static const struct subject settings = { "auth", "/v1/auth", NULL, NULL };
+static const struct subject users = { "user", "/v2/auth/users", "user", "users" };
+static const struct subject roles = { "role", "/v2/auth/roles", "role", "roles" };
+static const struct subject tokens = { "token", "/v1/auth/tokens", "token", "tokens" };
+static const struct subject certificates = { "client-cert", "/v1/auth/certificates", "certificate",
+                                             "certificates" };
+
+typedef void printer(const struct ctl *c, const struct subject *s, const json_t *answer);
+
+/* Takes @body. A change is about the entry that the second argument names. */
+static enum ctl_exit ask(struct ctl *c, const struct subject *s, enum ctl_method method,
+                         json_t *body, printer *print)
+{
+        _cleanup_(freep)
+        char *text = json_dumps(body, JSON_COMPACT);
+        enum ctl_exit exit_status = CTL_YES;
+        char url[CTL_URL_SIZE] = "";
+        struct ctl_answer a;
+
+        json_decref(body);
+        if (method == CTL_PUT && !text) {
+                fputs("failoverctl: roles, paths and passwords must be UTF-8\n", stderr);
+                return CTL_USAGE;
+        }
+        ctl_url_append(url, s->path, true);
+        if (s->one && method != CTL_GET) {
+                ctl_url_append(url, "/", true);
+                ctl_url_append(url, c->options.arguments[1], false);
+        }
+        ctl_ask(c,
+                &(struct ctl_question){ .method = method,
+                                        .path = url,
+                                        .json = text,
+                                        .timeout = c->options.timeout },
+                &a);
+        if (a.status != 200 && a.status != 201)
+                exit_status = ctl_complain(c, &a);
+        else if (print && c->options.json && !a.body)
+                puts("{}");
+        else if (print && c->options.json)
+                ctl_print_json(a.body);
+        else if (print)
+                print(c, s, a.body);
+        ctl_answer_done(&a);
+        return exit_status;
+}
+
+/* Printing. */
+
+/* Strings, or roles by their names. */
+static void print_words(const char *label, const json_t *list)
+{
+        const json_t *item;
+        size_t i;
+
+        printf("  %s:", label);
+        json_array_foreach(list, i, item)
+                printf(" %s",
+                       json_is_string(item) ? json_string_value(item) : ctl_string(item, "role"));
+        if (i == 0)
+                fputs(" -", stdout);
+}
+
+static void print_patterns(const json_t *patterns)
+{
+        print_words("read", json_object_get(patterns, "read"));
+        print_words("write", json_object_get(patterns, "write"));
+}
+
+static void print_entry(const struct ctl *c, const struct subject *s, const json_t *entry)
+{
+        time_t expires = ctl_number(entry, "expires");
+        char date[32];
+        struct tm tm;
+
+        if (ctl_has(entry, "secret")) {
+                puts(ctl_string(entry, "secret"));
+                return;
+        }
+        ctl_print_colored(c, stdout, CTL_BOLD, "%-16s", ctl_string(entry, s->one));
+        if (s == &roles)
+                print_patterns(json_object_get(json_object_get(entry, "permissions"), "kv"));
+        else
+                print_words("roles", json_object_get(entry, "roles"));
+        if (expires && gmtime_r(&expires, &tm) && strftime(date, sizeof(date), "%FT%TZ", &tm))
+                printf("  until: %s", date);
+        putchar('\n');
+}
+
+static void print_list(const struct ctl *c, const struct subject *s, const json_t *answer)
+{
+        const json_t *entry;
+        size_t i;
+
+        json_array_foreach(json_object_get(answer, s->many), i, entry)
+                print_entry(c, s, entry);
+}
+
+static void print_removed(const struct ctl *c, const struct subject *s, const json_t *answer)
+{
+        (void)answer;
+        printf("removed %s %s\n", s->one, c->options.arguments[1]);
+}
+
+static void print_state(const struct ctl *c, const struct subject *s, const json_t *state)
+{
+        (void)s;
+        ctl_print_colored(c, stdout, CTL_BOLD, "authentication is %s",
+                          ctl_bool(state, "enabled") ? "enabled" : "disabled");
+        printf("\nwithout credentials: %s", ctl_string(state, "anonymous"));
+        if (!ctl_bool(state, "enabled")) {
+                fputs(", and all keys", stdout);
+        } else if (ctl_has(state, "guest")) {
+                fputs(", and the keys of the role guest", stdout);
+                print_patterns(json_object_get(state, "guest"));
+        }
+        printf("\nyou are %s: %s", ctl_string(state, "caller"), ctl_string(state, "right"));
+        if (ctl_has(state, "roles"))
+                print_words("roles", json_object_get(state, "roles"));
+        putchar('\n');
+        if (ctl_has(state, "refused"))
+                printf("since this member's start: orders %" PRId64 ", refused requests %" PRId64
+                       "\n",
+                       ctl_number(state, "orders"), ctl_number(state, "refused"));
+}
+
+/* Users, tokens, certificates and roles. */
+
+/* NULL if one is not UTF-8. */
+static json_t *arguments_from(const struct ctl *c, size_t first)
+{
+        json_auto_t *list = json_array();
+
+        for (size_t i = first; i < c->options.n_arguments; i++) {
+                if (json_array_append_new(list, json_string(c->options.arguments[i])) < 0)
+                        return NULL;
+        }
+        return TAKE_PTR(list);
+}
+
+static enum ctl_exit list(struct ctl *c, const struct subject *s)
+{
+        return ask(c, s, CTL_GET, NULL, print_list);
+}
+
+static enum ctl_exit add(struct ctl *c, const struct subject *s)
+{
+        json_t *ttl = c->options.ttl ? json_integer((json_int_t)(c->options.ttl / USEC_PER_SEC))
+                                     : NULL;
+
+        return ask(c, s, CTL_PUT,
+                   json_pack("{s:o, s:o*}", "roles", arguments_from(c, 2), "ttl", ttl),
+                   print_entry);
+}
+
+/* add and passwd. */
+static enum ctl_exit put_user(struct ctl *c, const struct subject *s)
+{
+        char password[CTL_SECRET_SIZE], again[CTL_SECRET_SIZE];
+
+        if (!ctl_read_password("New password: ", password))
+                return CTL_USAGE;
+        if (isatty(STDIN_FILENO) &&
+            (!ctl_read_password("Again: ", again) || strcmp(password, again) != 0)) {
+                fputs("failoverctl: the passwords differ\n", stderr);
+                return CTL_USAGE;
+        }
+        return ask(c, s, CTL_PUT,
+                   json_pack("{s:s, s:o, s:b}", "password", password, "roles", arguments_from(c, 2),
+                             "new", strcmp(c->options.arguments[0], "add") == 0),
+                   print_entry);
+}
+
+/* grant and revoke. */
+static enum ctl_exit change_roles(struct ctl *c, const struct subject *s)
+{
+        return ask(c, s, CTL_PUT, json_pack("{s:o}", c->options.arguments[0], arguments_from(c, 2)),
+                   print_entry);
+}
+
+static enum ctl_exit change_patterns(struct ctl *c, const struct subject *s)
+{
+        const char *use = c->options.arguments[2];
+        bool is_both = strcmp(use, "readwrite") == 0;
+        json_auto_t *patterns = arguments_from(c, 3);
+
+        if (!is_both && strcmp(use, "read") != 0 && strcmp(use, "write") != 0) {
+                fprintf(stderr, "failoverctl: expected read, write or readwrite, not \"%s\"\n",
+                        use);
+                return CTL_USAGE;
+        }
+        return ask(c, s, CTL_PUT,
+                   json_pack("{s:{s:{s:O, s:O*}}}", c->options.arguments[0], "kv",
+                             is_both ? "read" : use, patterns, "write", is_both ? patterns : NULL),
+                   print_entry);
+}
+
+static enum ctl_exit remove_entry(struct ctl *c, const struct subject *s)
+{
+        return ask(c, s, CTL_DELETE, NULL, print_removed);
+}
+
+/* On and off. */
+
+static enum ctl_exit status(struct ctl *c, const struct subject *s)
+{
+        return ask(c, s, CTL_GET, NULL, print_state);
+}
+
+static enum ctl_exit put_settings(struct ctl *c, const struct subject *s, json_t *body)
+{
+        enum ctl_exit exit_status = ask(c, s, CTL_PUT, body, NULL);
+
+        return exit_status == CTL_YES ? status(c, s) : exit_status;
+}
+
+static enum ctl_exit enable(struct ctl *c, const struct subject *s)
+{
+        return put_settings(
+                c, s,
+                json_pack("{s:b}", "enabled", strcmp(c->options.arguments[0], "enable") == 0));
+}
+
+static enum ctl_exit anonymous(struct ctl *c, const struct subject *s)
+{
+        return put_settings(c, s, json_pack("{s:s}", "anonymous", c->options.arguments[1]));
+}
+
+/* A member of an earlier version lets everybody in, and shows them the hashes. Complains of it. */
+static bool finds_older_member(struct ctl *c)
+{
+        for (size_t i = 0; i < c->n_endpoints; i++) {
+                struct ctl_answer a;
+                bool is_older;
+
+                ctl_ask_one(c, i,
+                            &(struct ctl_question){ .path = settings.path,
+                                                    .timeout = 2 * USEC_PER_SEC },
+                            &a);
+                is_older = a.status == 404;
+                ctl_answer_done(&a);
+                if (is_older) {
+                        fprintf(stderr,
+                                "failoverctl: the member at %s runs a version without authentication; upgrade it first\n",
+                                c->endpoints[i].host_port);
+                        return true;
+                }
+        }
+        return false;
+}
+
+enum { MANY = CTL_ARGUMENTS_MAX };
+
+/* The first row that fits counts. Those without a subject are for all but the settings. */
+/* clang-format off */
+static const struct verb {
+        const struct subject *subject;
+        const char *name, *usage;
+        size_t n_min, n_max; /* arguments behind it */
+        bool needs_upgraded_members;
+        enum ctl_exit (*run)(struct ctl *c, const struct subject *s);
+} verbs[] = {
+        { &settings, "status",    "",                                   0, 0,    false, status },
+        { &settings, "enable",    "",                                   0, 0,    true,  enable },
+        { &settings, "disable",   "",                                   0, 0,    false, enable },
+        { &settings, "anonymous", " none|health|read",                  1, 1,    false, anonymous },
+        { &users,    "add",       " NAME [ROLE...]",                    1, MANY, true,  put_user },
+        { &users,    "passwd",    " NAME",                              1, 1,    true,  put_user },
+        { &roles,    "add",       " NAME",                              1, 1,    false, add },
+        { &roles,    "grant",     " NAME read|write|readwrite PATH...", 3, MANY, false, change_patterns },
+        { &roles,    "revoke",    " NAME read|write|readwrite PATH...", 3, MANY, false, change_patterns },
+        { NULL,      "list",      "",                                   0, 0,    false, list },
+        { NULL,      "add",       " NAME [ROLE...]",                    1, MANY, false, add },
+        { NULL,      "grant",     " NAME ROLE...",                      2, MANY, false, change_roles },
+        { NULL,      "revoke",    " NAME ROLE...",                      2, MANY, false, change_roles },
+        { NULL,      "remove",    " NAME",                              1, 1,    false, remove_entry },
+};
+/* clang-format on */
+
+enum { N_VERBS = sizeof(verbs) / sizeof(verbs[0]) };
+
+static const struct verb *find_verb(const struct subject *s, const char *name)
+{
+        for (const struct verb *v = verbs; v < verbs + N_VERBS; v++) {
+                if ((v->subject ? v->subject == s : s != &settings) && strcmp(v->name, name) == 0)
+                        return v;
+        }
+        return NULL;
+}
+
+static enum ctl_exit print_usage(const struct subject *s)
+{
+        fputs("usage:\n", stderr);
+        for (const struct verb *v = verbs; v < verbs + N_VERBS; v++) {
+                if (find_verb(s, v->name) == v)
+                        fprintf(stderr, "  failoverctl %s %s%s\n", s->command, v->name, v->usage);
+        }
+        return CTL_USAGE;
+}
+
+static enum ctl_exit run(struct ctl *c, const struct subject *s)
+{
+        const struct verb *v = find_verb(s, c->options.arguments[0]);
+        size_t n = c->options.n_arguments - 1;
+
+        if (!v || n < v->n_min || n > v->n_max || (n > 0 && !c->options.arguments[1][0]))
+                return print_usage(s);
+        if (c->options.ttl && v->run != add) {
+                fputs("failoverctl: --ttl is for \"token add\"\n", stderr);
+                return CTL_USAGE;
+        }
+        return v->needs_upgraded_members && finds_older_member(c) ? CTL_REFUSED : v->run(c, s);
+}
+
+enum ctl_exit ctl_auth(struct ctl *c)
+{
+        return run(c, &settings);
+}
+
+enum ctl_exit ctl_user(struct ctl *c)
+{
+        return run(c, &users);
+}
+
+enum ctl_exit ctl_role(struct ctl *c)
+{
+        return run(c, &roles);
+}
+
+enum ctl_exit ctl_token(struct ctl *c)
+{
+        return run(c, &tokens);
+}
+
+enum ctl_exit ctl_client_cert(struct ctl *c)
+{
+        return run(c, &certificates);
+}

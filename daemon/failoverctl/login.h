@@ -1,0 +1,14 @@
+/* The token or the password with which failoverctl says who it is. */
+#pragma once
+
+#include <curl/curl.h>
+
+#include "daemon/failoverctl/ctl.h"
+
+/* Fills @c->login from options and environment; false after a complaint. */
+bool ctl_login_find(struct ctl *c);
+/* For a question to the endpoint number @i. */
+void ctl_login_show(const struct ctl *c, size_t i, CURL *curl);
+
+/* One line of standard input, which a terminal does not show; false after a complaint. */
+bool ctl_read_password(const char *prompt, char ret[static CTL_SECRET_SIZE]);
