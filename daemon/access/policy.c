@@ -176,7 +176,8 @@ enum right policy_right(const json_t *policy, const struct caller *c)
         if (c->is_trusted)
                 return RIGHT_ADMIN;
         if (policy_is_enabled(policy) &&
-            !right_parse(text_of(json_object_get(policy, "anonymous")), &right))
+            (!right_parse(text_of(json_object_get(policy, "anonymous")), &right) ||
+             right > RIGHT_READ))
                 right = RIGHT_NONE;
         if (account && right < RIGHT_HEALTH)
                 right = RIGHT_HEALTH;

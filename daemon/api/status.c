@@ -203,6 +203,7 @@ json_t *api_status_json(struct api *a)
                               api_member_name(a, a->conf->self), "raft", raft_json(a), "members",
                               members_json(a), "services", services_json(a, now));
 
+        (void)json_object_set_new(o, "access", api_access(a));
         api_add_vitals(a, o, now);
         return o;
 }

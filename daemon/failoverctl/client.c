@@ -271,6 +271,7 @@ void ctl_ask_one(struct ctl *c, size_t i, const struct ctl_question *q, struct c
                 memory_end(0);
         if (code == CURLE_OK) {
                 take_answer(curl, &t, ret);
+                ctl_login_pass_over(c, ret);
         } else {
                 ret->is_woken = t.is_woken;
                 ret->is_late = code == CURLE_OPERATION_TIMEDOUT;

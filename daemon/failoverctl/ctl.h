@@ -138,6 +138,7 @@ struct ctl_endpoint {
 struct ctl_login {
         char user[NAME_SIZE]; /* "": the secret is a token */
         char secret[CTL_SECRET_SIZE]; /* "": there is none */
+        bool was_missed; /* by another member, and the user has been told */
         bool is_for_others; /* not for the member on this machine */
 };
 

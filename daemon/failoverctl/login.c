@@ -114,3 +114,20 @@ void ctl_login_show(const struct ctl *c, size_t i, CURL *curl)
         (void)curl_easy_setopt(curl, CURLOPT_USERNAME, c->login.user[0] ? c->login.user : "token");
         (void)curl_easy_setopt(curl, CURLOPT_PASSWORD, c->login.secret);
 }
+
+void ctl_login_pass_over(struct ctl *c, struct ctl_answer *a)
+{
+        size_t i = a->endpoint;
+
+        if (a->status != 401 || i == 0 || c->options.endpoint || c->login.secret[0] ||
+            ctl_string(a->body, "cause")[0] == '/')
+                return;
+        if (!c->login.was_missed)
+                fprintf(stderr,
+                        "failoverctl: %s asks for credentials; put a token into failoverctl.token beside %s\n",
+                        c->endpoints[i].name, c->options.config);
+        c->login.was_missed = true;
+        ctl_answer_done(a);
+        a->endpoint = i;
+        (void)snprintf(a->problem, sizeof(a->problem), "%s: no credentials", c->endpoints[i].name);
+}

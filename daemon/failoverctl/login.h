@@ -9,6 +9,8 @@
 bool ctl_login_find(struct ctl *c);
 /* For a question to the endpoint number @i. */
 void ctl_login_show(const struct ctl *c, size_t i, CURL *curl);
+/* Another member that does not know who we are counts as silent: locks and watches wait for our own. */
+void ctl_login_pass_over(struct ctl *c, struct ctl_answer *a);
 
 /* One line of standard input, which a terminal does not show; false after a complaint. */
 bool ctl_read_password(const char *prompt, char ret[static CTL_SECRET_SIZE]);

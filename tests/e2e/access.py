@@ -270,7 +270,7 @@ def no_secret_can_be_read(lab):
     for state in "disable", "enable":
         lab.admin("auth", state)
         for path in POLICY, POLICY + "/?quorum=true", POLICY + "?wait=true", "/v2/keys//_failoverd/x/../%5faccess":
-            equal([lab.status(method, path, login) for method in ("GET",)], [401], path)
+            equal(lab.status("GET", path, login), 401, path)
         equal(lab.status("PUT", POLICY + "?prevValue=x", login), 401)
     equal(lab.status("GET", "/liveness", basic("secretive:open-sesame")), 200)
     shown = lab.first.log() + "".join(lab.ask("GET", path, login)[1] for path in (

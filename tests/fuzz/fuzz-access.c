@@ -24,9 +24,11 @@ static void judge(const json_t *policy, const char *header, const char *path)
         } else {
                 assert(policy_right(policy, &who) <= RIGHT_READ);
         }
-        if (policy_allows_key(policy, &who, &(struct key_use){ .path = path, .is_recursive = true }))
+        if (policy_allows_key(policy, &who,
+                              &(struct key_use){ .path = path, .is_recursive = true }))
                 assert(policy_allows_key(policy, &who, &(struct key_use){ .path = path }));
-        assert(demand_of(path, true).kind != DEMAND_OPEN && demand_of(path, true).kind != DEMAND_QUESTION);
+        assert(demand_of(path, true).kind != DEMAND_OPEN &&
+               demand_of(path, true).kind != DEMAND_QUESTION);
 }
 
 static void change(struct edit e, edit_action *action)
@@ -44,10 +46,18 @@ static void change_all(json_t *policy, const json_t *body, const char *name)
         static const char *const tables[] = { "roles", "users", "tokens", "certificates" };
 
         for (size_t i = 0; i < 4; i++) {
-                const struct edit e = { .policy = policy, .table = tables[i], .name = name, .body = body,
+                const struct edit e = { .policy = policy,
+                                        .table = tables[i],
+                                        .name = name,
+                                        .body = body,
                                         .hash = i == 1 ? "hash" : NULL };
-                edit_action *const actions[] = { i == 0 ? edit_put_role : edit_put_account, edit_show, edit_list,
-                                                 edit_settings, edit_disable, edit_enable, edit_remove };
+                edit_action *const actions[] = { i == 0 ? edit_put_role : edit_put_account,
+                                                 edit_show,
+                                                 edit_list,
+                                                 edit_settings,
+                                                 edit_disable,
+                                                 edit_enable,
+                                                 edit_remove };
 
                 for (size_t j = 0; j < sizeof(actions) / sizeof(actions[0]); j++)
                         change(e, actions[j]);

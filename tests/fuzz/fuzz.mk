@@ -4,6 +4,7 @@
 FUZZ_SECONDS ?= 30
 FUZZ ?= $(patsubst tests/fuzz/fuzz-%.c,%,$(wildcard tests/fuzz/fuzz-*.c))
 
+FUZZ_SOURCES_access        := $(addprefix daemon/access/,edit.c policy.c rights.c secret.c)
 FUZZ_SOURCES_conf          := $(wildcard conf/*.c)
 FUZZ_SOURCES_store-command := $(wildcard election/store/*.c)
 FUZZ_SOURCES_store-snapshot := $(wildcard election/store/*.c)
