@@ -159,6 +159,7 @@ void api_keys_tell_progress(struct api *a);
 struct store *api_store(struct api *a);
 /* Those of etcd, where @index is that of the store. */
 void api_keys_headers(struct api *a, struct http_request *r, uint64_t index);
+/* For a request that cannot be served, unless there is more wrong with it. */
 void api_keys_no_answer(struct api *a, struct http_request *r, const struct node_effect *answer);
 void api_keys_unauthorized(struct api *a, struct http_request *r);
 /* Too many clients wait already. */

@@ -93,7 +93,7 @@ static void reply_cause(struct api *a, struct http_request *r, unsigned code, ui
 }
 
 /* What is too large, or the like, is the client's fault; everything else is ours. */
-void api_keys_no_answer(struct api *a, struct http_request *r, const struct node_effect *answer)
+static void reply_no_answer(struct api *a, struct http_request *r, const struct node_effect *answer)
 {
         switch (answer->outcome) {
         case NODE_REFUSED:
@@ -178,7 +178,7 @@ static void on_read_confirmed(struct call *c, const struct node_effect *answer)
         const struct key_use use = { .path = reading->path, .is_recursive = reading->listing.recursive };
 
         if (answer->outcome != NODE_OK)
-                api_keys_no_answer(c->api, c->request, answer);
+                reply_no_answer(c->api, c->request, answer);
         else if (gate_admits_key(c->request, &use)) /* by the policy of the state that is shown */
                 read_now(c->api, c->request, reading->path, reading->listing);
         call_end(c);
@@ -201,7 +201,7 @@ static void on_written(struct call *c, const struct node_effect *answer)
         const struct store_result *result = answer->result;
 
         if (answer->outcome != NODE_OK || !result)
-                api_keys_no_answer(c->api, c->request, answer);
+                reply_no_answer(c->api, c->request, answer);
         else if (result->error == (enum store_error)RAFT_INTERNAL)
                 reply_cause(c->api, c->request, RAFT_INTERNAL, 0, CAUSE_TIMEOUT);
         else if (result->error != STORE_OK)
@@ -545,4 +545,16 @@ void api_keys(struct api *a, struct http_request *r, const char *path)
                             "the key is too long or too deep, or leads above the root");
         else
                 serve(a, r, method, clean, &request);
+}
+
+void api_keys_no_answer(struct api *a, struct http_request *r, const struct node_effect *answer)
+{
+        struct keys_request request;
+        enum keys_method method;
+        struct form form;
+
+        if (!method_of(r, &method))
+                api_reply_not_allowed(r, KEYS_METHODS);
+        else if (understand(a, r, method, &form, &request))
+                reply_no_answer(a, r, answer);
 }

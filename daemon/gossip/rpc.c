@@ -269,6 +269,17 @@ static void end_with(struct client *c, uint64_t sequence, const char *error)
         c->is_ending = true;
 }
 
+/* Where serf's client expects a body, it shows the error only after it has read one. */
+static void deny(struct client *c, uint64_t sequence)
+{
+        struct buffer b = { 0 };
+
+        rpc_put_header(&b, sequence, "Permission denied: this needs root or the group failoverd");
+        msgpack_put_map(&b, 0);
+        rpc_send(c, &b);
+        c->is_ending = true;
+}
+
 static unsigned count_tasks(const struct client *c)
 {
         const struct task *t;
@@ -310,7 +321,7 @@ static bool run(struct client *c, const struct command *command, uint64_t sequen
         else if (!c->is_known && command != &commands[HANDSHAKE] && command != &commands[AUTH])
                 rpc_reply(c, sequence, "Authentication required");
         else if (verdict == GOSSIP_RPC_REFUSED && !c->rpc->key[0])
-                end_with(c, sequence, "Permission denied: this needs root or the group failoverd");
+                deny(c, sequence);
         else if (count_tasks(c) == TASKS_MAX && command->run != rpc_stop)
                 end_with(c, sequence, "Too many requests are pending");
         else

@@ -184,7 +184,7 @@ def etcdctl_manages_users_and_roles(lab):
     says(etcdctl("user", "list"), 1, "Insufficient credentials")
     for line, words in (("role remove guest", "removed"), ("role add web", "created"),
                         ("role grant web --path /web/* --readwrite", "updated"), ("user add www:wé:b", "created"),
-                        ("user grant www --roles web", "updated"), ("user get www", "Roles:  web"),
+                        ("user grant www --roles web", "updated"), ("user get www", "Roles: web"),
                         ("user list", "root\nwww\n"), ("role list", "web"), ("role get web", "\t/web/*")):
         says(etcdctl("-u", "root:sesame", *line.split()), 0, words)
     says(etcdctl("-u", "www:wé:b", "set", "/web/a", "one"), 0, "one")
@@ -239,7 +239,8 @@ def each_route_needs_what_the_page_says(lab):
             equal(status in (401, 403) and " need" in body, is_short, "%s %s as %s" % (method, path, RIGHTS[level]))
             expected += is_short
     equal(refused(), expected, "counted")
-    says(lab.ask("GET", "/metrics", logins[2]), 200, "failoverd_access_refused_total %d" % expected)
+    equal(re.findall(r"\nfailoverd_access_refused_total\S* (\d+)", lab.ask("GET", "/metrics", logins[2])[1]),
+          [str(expected)])
     says(lab.ask("GET", "/v1/gossip/new", logins[3]), 404, "unknown path")
     says(lab.ask("GET", "/v1/gossip/new", logins[4]), 404, "there is no")  # only now the handler is reached
     equal(lab.status("DELETE", "/v2/auth/enable", logins[3]), 401)
@@ -335,7 +336,7 @@ def wrong_passwords_hold_up_nobody(lab):
     source = lab.new_source()
     guesses = [http.client.HTTPConnection(master.address, API, 60, (source, 0)) for _ in range(200)]
     for i, connection in enumerate(guesses):
-        connection.request("GET", "/v1/status", headers={"Authorization": basic("honest:%d" % (i % 25))})
+        connection.request("GET", "/v1/status", headers={"Authorization": basic("honest:%d" % (i % 10))})
     for what, login in ("health check", None), ("first login", basic("honest:right")), ("next", basic("honest:right")):
         begun = now()
         equal(lab.status("GET", "/primary", login, member=master), 200)

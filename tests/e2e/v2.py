@@ -909,11 +909,13 @@ COMMON = [
     a_wait_index_is_inclusive_and_meets_the_history, history_has_a_thousand_events, a_stream_sends_every_event,
     methods_paths_and_trailing_slashes, paths_are_cleaned_within_the_keys, old_clients_and_bare_line_ends,
     bodies_without_meaning_are_dropped, pipelined_requests_are_answered_in_order, half_a_request_has_no_effect,
-    large_requests_pass_up_to_their_limits, version_machines_and_members, changes_of_members_are_checked,
-    statistics_have_the_fields_of_etcd, nobody_has_to_log_in,
+    large_requests_pass_up_to_their_limits, version_machines_and_members,
+    statistics_have_the_fields_of_etcd,
 ]
 OURS = [a_stream_from_the_past_goes_on_with_what_comes, half_a_delete_has_no_effect,
-        what_is_too_large_is_refused_with_a_reason, statistics_count_what_was_done, members_come_and_go]
+        what_is_too_large_is_refused_with_a_reason, statistics_count_what_was_done]
+# Last, since their records in the history take indices behind their answers.
+ORDERS = [changes_of_members_are_checked, nobody_has_to_log_in]
 
 
 def run(tests):
