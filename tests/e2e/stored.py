@@ -93,12 +93,26 @@ def without_seconds(answer):
     return {key: without_seconds(value) for key, value in answer.items()}
 
 
+def without_backups(answer):
+    """The backups of this test are orders, whose records come into the history at their own pace."""
+    def is_backup(item):
+        if "nodes" in item:
+            return all(map(is_backup, item["nodes"]))
+        return "POST /v1/backup" in item.get("value", item.get("text", ""))
+
+    if "nodes" in answer.get("node", {}):
+        answer["node"]["nodes"] = [node for node in answer["node"]["nodes"] if not is_backup(node)]
+    if all(map(is_backup, answer.get("events", []))):
+        answer.pop("events", None)
+    return answer
+
+
 def answers(lab):
     """What each member says of all that it has stored."""
     found = {}
     for node in lab.nodes.values():
         wait_for("%s to take part" % node.name, lambda n=node: takes_part(n), 30, 0.1)
-        found[node.name] = {path: without_seconds(ask(node, path)) for path in QUESTIONS}
+        found[node.name] = {path: without_seconds(without_backups(ask(node, path))) for path in QUESTIONS}
         found[node.name]["events"] = without_seconds(events(node))
     for node in lab.databases():
         equal(found[node.name], found["witness"], "answers of %s and of the witness" % node.name)

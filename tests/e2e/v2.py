@@ -942,7 +942,7 @@ def is_up():
 def inside(options):
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     server = Etcd() if options.etcd else Daemon(options.build, CONF)
-    tests = COMMON if options.etcd else COMMON + OURS
+    tests = COMMON + ORDERS if options.etcd else COMMON + OURS + ORDERS + [members_come_and_go]
     try:
         server.start()
         wait_for("the first write", is_up)

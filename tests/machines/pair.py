@@ -175,7 +175,8 @@ class Pair(Network):
 
     def check_handed_over(self, old: Machine):
         """The last change of the master had not to wait for a lease."""
-        last = self.witness.run("failoverctl", "history", SERVICE).splitlines()[-1]
+        lines = self.witness.run("failoverctl", "history", SERVICE).splitlines()
+        last = [line for line in lines if line.split()[1] == "epoch"][-1]
         check(last.endswith("handed over by " + old.name), "the last change was " + last)
 
     def errors(self, since):
