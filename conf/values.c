@@ -361,6 +361,7 @@ _Static_assert(sizeof(enum conf_mode) == sizeof(unsigned), "choices are stored a
 
 static const char *const log_levels[] = { "error", "warning", "notice", "info", "debug", NULL };
 static const char *const profiles[] = { "fast", "lan", "cloud", NULL };
+static const char *const needs[] = { "required", "optional", NULL };
 static const char *const roles[] = { "member", "witness", "observer", NULL };
 static const char *const modes[] = { "automatic", "manual", NULL };
 static const char *const replications[] = { "async", "sync", "strict", NULL };
@@ -368,6 +369,8 @@ static const char *const sync_sites[] = { "any", "other", NULL };
 static const char *const on_crash[] = { "failover", "restart", NULL };
 static const char *const gossip_profiles[] = { "lan", "wan", "local", NULL };
 static const char *const rejoins[] = { "manual", "rewind", "clone", "rewind,clone", NULL };
+/* MySQL has no rewind: files that name it mean the rest. */
+static const char *const mysql_rejoins[] = { "manual", "rewind", "clone", "rewind,clone", "flashback", "flashback,clone", NULL };
 
 /* clang-format off */
 const struct conf_type type_duration = {
@@ -441,6 +444,10 @@ const struct conf_type type_role = {
         .noun = "a role", .accepted = "member, witness or observer",
         .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = roles, .is_bare = true,
 };
+const struct conf_type type_need = {
+        .noun = "a need", .accepted = "required or optional",
+        .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = needs, .is_bare = true,
+};
 const struct conf_type type_mode = {
         .noun = "a mode", .accepted = "automatic or manual",
         .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = modes, .is_bare = true,
@@ -468,6 +475,10 @@ const struct conf_type type_on_crash = {
 const struct conf_type type_rejoin = {
         .noun = "a way to rejoin", .accepted = "manual, rewind, clone or \"rewind,clone\"",
         .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = rejoins,
+};
+const struct conf_type type_mysql_rejoin = {
+        .noun = "a way to rejoin", .accepted = "manual, clone, flashback or \"flashback,clone\"",
+        .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = mysql_rejoins,
 };
 const struct conf_type type_gossip_profile = {
         .noun = "a profile", .accepted = "lan, wan or local",

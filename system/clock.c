@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/timerfd.h>
 #include <time.h>
@@ -124,6 +125,11 @@ uint64_t clock_wall(void)
         return (uint64_t)t.tv_sec * USEC_PER_SEC + (uint64_t)t.tv_nsec / 1000;
 }
 
+uint64_t clock_wall_at_boot(void)
+{
+        return clock_wall() - (uint64_t)read_nsec(CLOCK_BOOTTIME) / NSEC_PER_USEC;
+}
+
 void clock_print_time_of_day(char *ret)
 {
         int64_t nsec = read_nsec(CLOCK_REALTIME);
@@ -137,4 +143,16 @@ void clock_print_time_of_day(char *ret)
         n = strftime(ret, TIME_OF_DAY_SIZE, "%F %T", &tm);
         (void)snprintf(ret + n, TIME_OF_DAY_SIZE - n, ".%03d",
                        (int)(nsec % NSEC_PER_SEC / NSEC_PER_MSEC)); /* fits */
+}
+
+const char *clock_print_wall(uint64_t wall, char ret[static WALL_TEXT_SIZE])
+{
+        time_t seconds = (time_t)(wall / USEC_PER_SEC);
+        struct tm tm = { 0 };
+        size_t n;
+
+        (void)gmtime_r(&seconds, &tm); /* the year of any such number fits */
+        n = strftime(ret, WALL_TEXT_SIZE, "%Y-%m-%dT%H:%M:%S", &tm);
+        (void)snprintf(ret + n, WALL_TEXT_SIZE - n, ".%03uZ", (unsigned)(wall % USEC_PER_SEC / USEC_PER_MSEC));
+        return ret;
 }

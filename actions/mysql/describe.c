@@ -55,7 +55,8 @@ static void describe_reason(const struct agent *a, struct status *s)
 {
         const struct view *v = &a->server->view;
         const char *const reasons[] = { a->health.reason,         a->disk.reason,    v->applier_error, a->server->apply_error,
-                                        applier_trouble(a), v->receiver_error, a->server->settle_warning };
+                                        applier_trouble(a), v->receiver_error, a->server->pulse.excuse,
+                                        server_role(a) == ROLE_PRIMARY ? a->server->settle_warning : "" };
 
         for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]) && s->reason[0] == '\0'; i++)
                 snprintf(s->reason, sizeof(s->reason), "%s", reasons[i]);
@@ -76,6 +77,7 @@ void server_describe(const struct agent *a, struct status *ret)
         ret->healthy = ret->healthy && v->applier_error[0] == '\0' && a->server->apply_error[0] == '\0';
         ret->streaming = v->is_read_only && v->receives && v->applier_error[0] == '\0'; /* so it is rejoined */
         ret->frozen = v->is_read_only && !v->is_receiver_on;
+        ret->has_more = v->is_read_only && v->has_more;
         ret->timeline = v->timeline;
         ret->lsn = v->lsn;
         ret->replayed = v->applied;

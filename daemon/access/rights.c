@@ -53,6 +53,14 @@ static const struct route {
         CHECK("/cluster",    READ),
         CHECK("/history",    READ),
 
+        CHECK("/sync",             HEALTH),
+        CHECK("/synchronous",      HEALTH),
+        CHECK("/quorum",           HEALTH),
+        CHECK("/async",            HEALTH),
+        CHECK("/asynchronous",     HEALTH),
+        CHECK("/read-only-sync",   HEALTH),
+        CHECK("/read-only-quorum", HEALTH),
+
         { "/metrics",                  ASK(READ),    CLOSED },
         { "/v1/status",                ASK(READ),    CLOSED },
         { "/v1/history",               ASK(READ),    CLOSED },

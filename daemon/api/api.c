@@ -369,6 +369,7 @@ static int api_open(struct engine *e, struct api **ret)
                 free(a);
                 return r;
         }
+        http_use_tls(a->http, engine_tls(e));
         api_members_changed(a);
         *ret = a;
         return 0;

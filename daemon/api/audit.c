@@ -23,7 +23,7 @@ static bool is_public(const char *name)
         static const char *const names[] = {
                 "to",     "method",      "stop", "name",     "order",      "address", "set",
                 "delete", "prune",       "role", "peerURLs", "clientURLs", "roles",   "grant",
-                "revoke", "permissions", "ttl",  "enabled",  "anonymous",
+                "revoke", "permissions", "ttl",  "enabled",  "anonymous",  "member",  "serial",
         };
 
         for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {

@@ -174,7 +174,8 @@ static void change(struct api *a, struct http_request *r, edit_action *action, s
                 e.hash = hash;
         }
         e.body = body;
-        e.policy = policy = json_deep_copy(e.policy);
+        policy = json_deep_copy(e.policy);
+        e.policy = policy;
         if (body && action(&e))
                 swap(a, r, &e);
         else

@@ -29,6 +29,19 @@ static enum login by_secret(struct visit *v)
                            who->hash);
 }
 
+/* A member can do everything through the log anyway. */
+static void by_certificate(struct visit *v)
+{
+        const char *name = http_client_name(v->request);
+        struct caller *who = &v->entry.who;
+
+        if (!name || strlen(name) >= sizeof(who->name))
+                return;
+        who->is_trusted = members_by_name(node_members(engine_node(v->gate->api->engine)), name);
+        who->kind = who->is_trusted ? CALLER_MEMBER : CALLER_CERTIFICATE;
+        (void)snprintf(who->name, sizeof(who->name), "%s", name);
+}
+
 enum login gate_local_caller(struct gate *g, int fd, struct caller *ret)
 {
         uid_t uid;
@@ -53,5 +66,7 @@ enum login gate_identify(struct visit *v)
         }
         if (r->authorization)
                 return by_secret(v);
+        if (!r->is_from_page)
+                by_certificate(v);
         return LOGIN_DONE;
 }

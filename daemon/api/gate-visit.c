@@ -3,6 +3,7 @@
 #include <utlist.h>
 
 #include "daemon/api/gate.h"
+#include "daemon/api/tls.h"
 #include "election/base/memory.h"
 
 enum {
@@ -58,9 +59,13 @@ static void on_turn(struct http_request *r)
 
 void gate_enter(void *gate, struct http_request *r)
 {
-        struct visit *v = must_alloc(1, sizeof(*v));
+        struct gate *g = gate;
+        struct visit *v;
 
-        v->gate = gate;
+        if (!api_tls_admits(g->api, r))
+                return;
+        v = must_alloc(1, sizeof(*v));
+        v->gate = g;
         v->request = r;
         v->demand = demand_of(r->path, http_method_changes(r->method));
         if (api_is_idle_options(r))

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "daemon/api/internal.h"
+#include "daemon/api/tls.h"
 #include "election/base/memory.h"
 #include "election/service-keys.h"
 #include "system/clock.h"
@@ -100,16 +101,9 @@ static void status(struct api *a, struct http_request *r, const struct form *for
 
 json_t *api_json_time(uint64_t wall)
 {
-        time_t seconds = (time_t)(wall / USEC_PER_SEC);
-        char date[40], text[64];
-        struct tm tm;
+        char text[WALL_TEXT_SIZE];
 
-        if (!gmtime_r(&seconds, &tm))
-                return json_null();
-        (void)strftime(date, sizeof(date), "%Y-%m-%dT%H:%M:%S", &tm);
-        (void)snprintf(text, sizeof(text), "%s.%03uZ", date,
-                       (unsigned)(wall % USEC_PER_SEC / USEC_PER_MSEC));
-        return json_string(text);
+        return json_string(clock_print_wall(wall, text));
 }
 
 /* NULL if the value is something else. */
@@ -418,6 +412,10 @@ static void route(struct api *a, struct http_request *r, const char *path, const
 
         if (strncmp(path, services, strlen(services)) == 0) {
                 route_service(a, r, path + strlen(services), form);
+                return;
+        }
+        if (strncmp(path, "/tls", strlen("/tls")) == 0) {
+                api_tls(a, r, path + strlen("/tls"), form);
                 return;
         }
         if (strcmp(path, "/drain") == 0) {

@@ -18,8 +18,10 @@
 #include "daemon/engine/handlers.h"
 #include "daemon/engine/hands.h"
 #include "daemon/engine/internal.h"
+#include "daemon/engine/lost.h"
 #include "daemon/gossip/gossip.h"
 #include "daemon/peers/peers.h"
+#include "daemon/tls/tls.h"
 #include "election/base/memory.h"
 #include "election/describe.h"
 #include "system/clock.h"
@@ -510,6 +512,7 @@ static void on_alive(evutil_socket_t fd, short what, void *userdata)
         (void)what;
         (void)link_send(e->link, json_pack("{s:s}", "type", "alive")); /* or the link ends us */
         e->is_preferred = e->is_preferred || session_prefer();
+        engine_tls_refresh(e);
         engine_marks_second(e);
         engine_vitals_second(e);
         engine_handlers_second(e);
@@ -549,6 +552,7 @@ static int start_peers(struct engine *e)
                                                    .recognise = recognise,
                                                    .is_for_all = node_message_is_for_all };
 
+        config.tls = e->tls = tls_new(e->conf);
         config.n_members = engine_members_peers(e, config.members);
         name_ourselves(e, &config);
         return peers_new(e->base, &config, &callbacks, &e->peers);
@@ -601,6 +605,8 @@ static void on_message(struct link *l, const char *type, json_t *message, void *
                 handlers_done(e->handlers, message);
         else if (strcmp(type, "said") == 0)
                 e->calls->said(e->api, message);
+        else if (strcmp(type, "lost") == 0)
+                lost_record(e, message);
         else if (strcmp(type, "reload") == 0)
                 engine_reload(e, message_get_string(message, "path"));
         else if (hands_read_event(e->conf, type, message, &hands)) {
@@ -692,6 +698,7 @@ static void done(struct engine *e)
         e->calls->close(e->api);
         engine_gossip_done(e);
         peers_free(e->peers);
+        tls_free(e->tls);
         engine_handlers_done(e);
         engine_vitals_done(e);
         link_free(e->link);

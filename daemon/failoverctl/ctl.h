@@ -74,6 +74,7 @@ enum ctl_option {
         CTL_OPTION_PRUNE = 1 << 19,
         CTL_OPTION_SET = 1 << 20,
         CTL_OPTION_ANSWERS = 1 << 21,
+        CTL_OPTION_PLUGIN = 1 << 29,
         CTL_OPTION_COALESCE = 1 << 22,
         CTL_OPTION_FOR_STOP = 1 << 23,
 };
@@ -89,6 +90,7 @@ struct ctl_options {
         unsigned given; /* bits of enum ctl_option */
         const char *config;
         const char *endpoint; /* NULL: those of the configuration */
+        const char *cacert, *cert, *key; /* files for TLS, or NULL */
         bool json;
         bool extended; /* keys with their indices */
         bool no_color;
@@ -116,6 +118,7 @@ struct ctl_options {
         struct ctl_strings deletes; /* keys of tags */
         struct ctl_strings nodes;
         uint64_t relays;
+        const char *warning, *critical, *host, *port, *timeout_result; /* of the monitoring plugin */
         const char *user, *token_file;
         const char *to;
         const char *value_before; /* --swap-with-value, --with-value */
@@ -132,7 +135,8 @@ struct ctl_options {
 /* A member as it is asked: the local one first. */
 struct ctl_endpoint {
         char name[NAME_SIZE]; /* "" if it was only given by its address */
-        char host_port[ADDRESS_SIZE];
+        char host_port[HOST_SIZE + sizeof(":65535")];
+        bool has_tls;
 };
 
 struct ctl_login {
@@ -193,10 +197,13 @@ const struct ctl_option_row *ctl_option_at(size_t i);
 
 /*
  * Reads the command line after the command's name was found; complains to standard error. Returns
- * 0, or -EINVAL.
+ * 0, or -EINVAL; @ret_command is set then, too, as far as the line was read.
  */
 int ctl_parse(int argc, char **argv, struct ctl_options *ret,
               const struct ctl_command **ret_command);
+
+/* Whom to ask, by --endpoint or by the configuration; complains to standard error. */
+enum ctl_exit ctl_find_endpoints(struct ctl *c);
 
 /* Runs the command line. */
 enum ctl_exit ctl_main(int argc, char **argv);
@@ -204,6 +211,7 @@ enum ctl_exit ctl_main(int argc, char **argv);
 /* What failoverd keeps in its run_dir, so that changed files mislead nobody. */
 
 #define CTL_RUN_DIR_USUAL "/run/failoverd"
+#define CTL_CONFIG_DEFAULT "/etc/failoverd/failoverd.conf"
 
 /*
  * Where the members of @conf's cluster are by the list that failoverd here goes by. Returns how many; 0: it has
@@ -226,7 +234,7 @@ struct ctl_answer {
         bool is_open; /* a change that was asked for may have been made, or may still be */
         bool is_late; /* the time was over */
         bool is_woken; /* one of the wakes ended it */
-        char problem[256]; /* why nobody answered */
+        char problem[512]; /* why nobody answered */
 };
 void ctl_answer_done(struct ctl_answer *a);
 
@@ -332,6 +340,10 @@ struct ctl_table {
         size_t n_max;
 };
 void ctl_table_done(struct ctl_table *t);
+
+/* A line for each of @nodes that has elastic addresses, or for the one called @name; what is wrong, or NULL. elastic.c */
+void ctl_print_elastic(const json_t *nodes, const char *name);
+json_t *ctl_elastic_problem(const json_t *service, const json_t *node);
 /* The next row, all empty. */
 struct ctl_cell *ctl_table_row(struct ctl_table *t);
 void ctl_cell(struct ctl_cell *cell, enum ctl_color color, const char *format, ...)
@@ -362,7 +374,14 @@ enum ctl_exit ctl_restart(struct ctl *c);
 enum ctl_exit ctl_preflight(struct ctl *c);
 enum ctl_exit ctl_grants(struct ctl *c);
 enum ctl_exit ctl_history(struct ctl *c);
+/* Asks for the history of the service that is named, or of the only one, and lets @show print it. */
+enum ctl_exit ctl_show_history(struct ctl *c, void (*show)(const struct ctl *c, const json_t *body));
+enum ctl_exit ctl_lost(struct ctl *c);
 enum ctl_exit ctl_why_not(struct ctl *c);
+enum ctl_exit ctl_can_failover(struct ctl *c);
+/* These two return the exit statuses of a monitoring plugin, to which 2 is no wrong usage. */
+enum ctl_exit ctl_plugin(struct ctl *c);
+enum ctl_exit ctl_plugin_misused(void);
 enum ctl_exit ctl_config(struct ctl *c);
 enum ctl_exit ctl_reload(struct ctl *c);
 enum ctl_exit ctl_auth(struct ctl *c);
@@ -385,6 +404,7 @@ enum ctl_exit ctl_exec_watch(struct ctl *c);
 enum ctl_exit ctl_lock(struct ctl *c);
 enum ctl_exit ctl_elect(struct ctl *c);
 enum ctl_exit ctl_member(struct ctl *c);
+enum ctl_exit ctl_tls(struct ctl *c);
 enum ctl_exit ctl_backup(struct ctl *c);
 enum ctl_exit ctl_members(struct ctl *c);
 enum ctl_exit ctl_join(struct ctl *c);

@@ -6,8 +6,6 @@
 #include "daemon/failoverctl/ctl.h"
 #include "election/base/units.h"
 
-#define CONFIG_DEFAULT "/etc/failoverd/failoverd.conf"
-
 enum {
         LONG_FIRST = 256, /* what getopt returns for row 0 of the table */
         TTL_SECONDS_MAX = 1000 * 1000 * 1000,
@@ -44,6 +42,24 @@ static int take_output(struct ctl_options *o, const char *format)
 static int take_endpoint(struct ctl_options *o, const char *s)
 {
         o->endpoint = s;
+        return 0;
+}
+
+static int take_cacert(struct ctl_options *o, const char *s)
+{
+        o->cacert = s;
+        return 0;
+}
+
+static int take_cert(struct ctl_options *o, const char *s)
+{
+        o->cert = s;
+        return 0;
+}
+
+static int take_key(struct ctl_options *o, const char *s)
+{
+        o->key = s;
         return 0;
 }
 
@@ -113,6 +129,36 @@ static int take_after(struct ctl_options *o, const char *s)
         return take_number(s, &o->after_index);
 }
 
+static int take_warning(struct ctl_options *o, const char *s)
+{
+        o->warning = s;
+        return 0;
+}
+
+static int take_critical(struct ctl_options *o, const char *s)
+{
+        o->critical = s;
+        return 0;
+}
+
+static int take_host(struct ctl_options *o, const char *s)
+{
+        o->host = s;
+        return 0;
+}
+
+static int take_port(struct ctl_options *o, const char *s)
+{
+        o->port = s;
+        return 0;
+}
+
+static int take_timeout_result(struct ctl_options *o, const char *s)
+{
+        o->timeout_result = s;
+        return 0;
+}
+
 static int take_status(struct ctl_options *o, const char *s)
 {
         o->status = s;
@@ -166,6 +212,9 @@ static const struct ctl_option_row rows[] = {
         { "endpoint",        0,   0,                    TAKE(take_endpoint), "HOST:PORT",      "ask only this member; needs no configuration; commas separate several" },
         { "endpoints",       0,   0,                    TAKE(take_endpoint), NULL,             NULL },
         { "output",          'o', 0,                    TAKE(take_output),   "json|table",     "format of the output; default: table; for keys, also extended" },
+        { "cacert",          0,   0,                    TAKE(take_cacert),   "FILE",           "use TLS, and trust this CA; or FAILOVERCTL_CACERT" },
+        { "cert",            0,   0,                    TAKE(take_cert),     "FILE",           "use TLS, and show this certificate; or FAILOVERCTL_CERT" },
+        { "key",             0,   0,                    TAKE(take_key),      "FILE",           "the key of that certificate; or FAILOVERCTL_KEY" },
         { "timeout",         0,   0,                    TAKE(take_timeout),  "DURATION",       "give up after this time, as in 500ms, 10s or 2min" },
         { "token-file",      0,   0,                    TAKE(take_token_file), "FILE",         "show the token in this file; default: $FAILOVERCTL_TOKEN" },
         { "user",            'u', 0,                    TAKE(take_user),     "NAME[:PASSWORD]", "log in as this user; default: $FAILOVERCTL_USER" },
@@ -177,6 +226,11 @@ static const struct ctl_option_row rows[] = {
         { "initdb",          0,   CTL_OPTION_BOOTSTRAP, FLAG(initdb),        NULL,             "create a new database" },
         { "adopt",           0,   CTL_OPTION_BOOTSTRAP, FLAG(adopt),         NULL,             "use the existing database" },
         { "restart",         0,   CTL_OPTION_BOOTSTRAP, FLAG(restart),       NULL,             "restart its server if settings need it" },
+        { "warning",         0,   CTL_OPTION_PLUGIN,    TAKE(take_warning),  "RANGE",          "or -w: warn if the value is outside of RANGE" },
+        { "critical",        0,   CTL_OPTION_PLUGIN,    TAKE(take_critical), "RANGE",          "or -c: the same for critical" },
+        { "hostname",        0,   CTL_OPTION_PLUGIN,    TAKE(take_host),     "HOST",           "or -H: the member to check; default: this machine" },
+        { "port",            0,   CTL_OPTION_PLUGIN,    TAKE(take_port),     "PORT",           "or -p: its port for clients" },
+        { "timeout-result",  0,   CTL_OPTION_PLUGIN,    TAKE(take_timeout_result), "STATE",          "ok, warning, critical or unknown (the default) after a time-out" },
         { "ttl",             0,   CTL_OPTION_TTL,       TAKE(take_ttl),      "SECONDS",        "expire after this time unless renewed" },
         { "recursive",       'r', CTL_OPTION_RECURSIVE, FLAG(recursive),     NULL,             "include everything below" },
         { "dir",             0,   CTL_OPTION_DIR,       FLAG(dir),           NULL,             "also remove an empty directory" },
@@ -241,6 +295,23 @@ static const struct ctl_option_row *row_of(int option)
                         return &rows[i];
         }
         return NULL; /* getopt has complained */
+}
+
+/* Monitoring plugins all have the same letters, of which -c and -p mean something else to other commands. */
+#define PLUGIN_LETTERS "+w:c:H:p:t:Vho:"
+
+static int option_of_plugin(int option)
+{
+        static const char *const names[LONG_FIRST] = {
+                ['w'] = "warning", ['c'] = "critical", ['H'] = "hostname",
+                ['p'] = "port",    ['t'] = "timeout",  ['V'] = "version",
+        };
+
+        for (size_t i = 0; option < LONG_FIRST && names[option] && i < N_ROWS; i++) {
+                if (strcmp(rows[i].name, names[option]) == 0)
+                        return LONG_FIRST + (int)i;
+        }
+        return option;
 }
 
 static int take_option(struct ctl_options *o, int option, const char *value)
@@ -312,15 +383,17 @@ static int take_word(int argc, char **argv, struct ctl_options *o,
 }
 
 /* Options up to the next word; behind "--" there are none. */
-static int take_options(int argc, char **argv, struct ctl_options *o, bool *ended)
+static int take_options(int argc, char **argv, const struct ctl_command *command,
+                        struct ctl_options *o, bool *ended)
 {
+        bool is_plugin = command && command->options & CTL_OPTION_PLUGIN;
         struct option long_options[N_ROWS + 1];
         char short_options[2 * N_ROWS];
         int option, begin = optind;
 
         make_getopt(long_options, short_options);
-        while ((option = getopt_long(argc, argv, short_options, long_options, NULL)) >= 0) {
-                int r = take_option(o, option, optarg);
+        while ((option = getopt_long(argc, argv, is_plugin ? PLUGIN_LETTERS : short_options, long_options, NULL)) >= 0) {
+                int r = take_option(o, is_plugin ? option_of_plugin(option) : option, optarg);
 
                 if (r < 0)
                         return r;
@@ -333,24 +406,25 @@ static int take_options(int argc, char **argv, struct ctl_options *o, bool *ende
 int ctl_parse(int argc, char **argv, struct ctl_options *ret,
               const struct ctl_command **ret_command)
 {
-        struct ctl_options o = { .config = CONFIG_DEFAULT };
-        const struct ctl_command *command = NULL;
+        struct ctl_options o = { .config = CTL_CONFIG_DEFAULT };
+        bool is_plugin = argc > 0 && strcmp(basename(argv[0]), "check_failoverd") == 0;
+        const struct ctl_command *command = is_plugin ? ctl_command_by_name("check") : NULL;
         bool ended = false;
-        int r = take_options(argc, argv, &o, &ended);
+        int r = take_options(argc, argv, command, &o, &ended);
 
         while (r == 0 && optind < argc) {
                 r = take_word(argc, argv, &o, &command);
                 if (r == 0 && !ended && optind < argc)
-                        r = take_options(argc, argv, &o, &ended);
+                        r = take_options(argc, argv, command, &o, &ended);
         }
         if (r == 0 && command && !o.help && !o.version) {
                 r = check_options(&o, command);
                 if (r == 0)
                         r = check_arguments(&o, command);
         }
+        *ret_command = command;
         if (r < 0)
                 return r;
         *ret = o;
-        *ret_command = command;
         return 0;
 }

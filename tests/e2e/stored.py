@@ -96,9 +96,8 @@ def without_seconds(answer):
 def without_backups(answer):
     """The backups of this test are orders, whose records come into the history at their own pace."""
     def is_backup(item):
-        if "nodes" in item:
-            return all(map(is_backup, item["nodes"]))
-        return "POST /v1/backup" in item.get("value", item.get("text", ""))
+        is_only_hidden = item.get("key") == "/_failoverd/events" and "nodes" not in item
+        return is_only_hidden or "POST /v1/backup" in item.get("text", "")
 
     if "nodes" in answer.get("node", {}):
         answer["node"]["nodes"] = [node for node in answer["node"]["nodes"] if not is_backup(node)]

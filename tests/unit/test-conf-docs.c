@@ -127,7 +127,7 @@ static bool follow_block(const char *s, const struct conf_section **section)
         return true;
 }
 
-enum { OPTIONS_MAX = 128 };
+enum { OPTIONS_MAX = 256 };
 
 static void count_options(const char *path, unsigned seen[OPTIONS_MAX])
 {
