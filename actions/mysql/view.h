@@ -11,6 +11,7 @@ struct view {
         bool receives; /* connected to its source */
         bool is_receiver_on; /* the same, or tries to */
         bool applies;
+        bool has_more; /* in its relay log than it has told since its start, perhaps */
         bool is_purged; /* the source has not kept what this server needs next, or has never had it */
         char system_id[24]; /* of the service, from our own table; or empty */
         uint32_t timeline; /* the epoch of the last mastership that has come here */
@@ -22,6 +23,7 @@ struct view {
         char receiver_error[TEXT_SIZE];
         char applier_error[TEXT_SIZE];
         char log_index[PATH_SIZE];
+        bool waits_for_standby; /* a commit does, to be confirmed; asked only while nothing is committed */
         bool wants_copy; /* another member, of this server */
         unsigned version;
         struct instant asked;
@@ -30,6 +32,7 @@ struct view {
 struct pulse {
         struct event *retry; /* the next try to connect to a server that starts */
         struct view next; /* the answers so far of the look under way */
+        char excuse[TEXT_SIZE]; /* what is wrong with a master that counts as well all the same */
         bool late; /* the last question took too long */
         bool hurry; /* looks again as soon as the session is free */
 };

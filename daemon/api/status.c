@@ -59,6 +59,7 @@ static json_t *node_json(const struct api *a, const struct api_target *t,
 
         if (!r->known)
                 return o;
+        api_put_elastic(o, r, t->conf);
         (void)json_object_update_new(
                 o, json_pack("{s:o, s:s, s:b, s:o, s:o, s:o}", "age_ms",
                              api_json_msec(instant_until(now, r->heard)), "state",
@@ -149,6 +150,7 @@ static json_t *service_json(struct api *a, const struct api_target *t, struct in
                       "database", t->conf->database != NULL, "addresses_here", v.addresses);
         if (!o)
                 return NULL;
+        api_put_elastic_ips(o, t->conf);
         if (t->conf->observer)
                 (void)json_object_set_new(o, "observed", json_true());
         (void)json_object_set_new(o, "vips", vips_json(t->conf));
@@ -220,6 +222,7 @@ json_t *api_status_json(struct api *a)
                               "tls", api_tls_status(a), "members",
                               members_json(a), "services", services_json(a, now));
 
+        (void)json_object_set_new(o, "access", api_access(a));
         api_add_vitals(a, o, now);
         return o;
 }
@@ -278,8 +281,10 @@ json_t *api_why_not(struct api *a, const struct api_target *t)
 {
         struct failover_verdict verdicts[MEMBERS_MAX];
         unsigned n = node_why_not(engine_node(a->engine), t->service, clock_now(), verdicts);
+        struct node_service_view view;
         json_t *list = json_array(), *answer;
 
+        node_service_view(engine_node(a->engine), t->service, clock_now(), &view);
         for (unsigned i = 0; i < n; i++) {
                 const struct failover_verdict *v = &verdicts[i];
 
@@ -289,6 +294,7 @@ json_t *api_why_not(struct api *a, const struct api_target *t)
                                         v->eligible, "rank",
                                         v->eligible ? api_json_u64(v->rank) : json_null(), "reason",
                                         api_json_string(v->reason)));
+                api_put_elastic(json_array_get(list, i), &view.reports[v->node], t->conf);
         }
         answer = json_pack("{s:s, s:o}", "service", t->conf->name, "verdicts", list);
         api_put_replication(a, t, answer);

@@ -181,13 +181,12 @@ void api_tls(struct api *a, struct http_request *r, const char *path, const stru
         static const struct {
                 const char *path;
                 enum http_method method;
-                bool is_order;
                 void (*handle)(struct api *a, struct http_request *r, const struct form *form);
         } routes[] = {
-                { "", HTTP_GET, false, show },
-                { "/certificate", HTTP_POST, false, give_certificate },
-                { "/revoke", HTTP_POST, true, revoke_serial },
-                { "/token", HTTP_POST, true, give_token },
+                { "", HTTP_GET, show },
+                { "/certificate", HTTP_POST, give_certificate },
+                { "/revoke", HTTP_POST, revoke_serial },
+                { "/token", HTTP_POST, give_token },
         };
 
         for (size_t i = 0; i < sizeof(routes) / sizeof(routes[0]); i++) {
@@ -195,8 +194,6 @@ void api_tls(struct api *a, struct http_request *r, const char *path, const stru
                         continue;
                 if (r->method != routes[i].method)
                         api_reply_not_allowed(r, routes[i].method == HTTP_GET ? "GET" : "POST");
-                else if (routes[i].is_order && !api_may_order(r))
-                        api_reply_error(r, 403, "%s", API_ORDERS_ARE_LOCAL);
                 else
                         routes[i].handle(a, r, form);
                 return;

@@ -71,7 +71,8 @@ static json_t *step_arguments(const struct conf *conf, const struct conf_service
                 return json_pack("{s:s, s:s*}", "mode", failover_mode_name(run->mode), "target",
                                  name_of(conf, run->peer));
         case FAILOVER_STEP_CHECKPOINT:
-                return run->for_restart ? json_pack("{s:b}", "restart", 1) : json_object();
+                return run->for_restart ? json_pack("{s:b}", "restart", 1)
+                                        : json_pack("{s:s*}", "target", name_of(conf, run->peer));
         case FAILOVER_STEP_BOOTSTRAP:
                 return json_pack("{s:s}", "method", failover_bootstrap_name(run->bootstrap));
         case FAILOVER_STEP_REJOIN:
@@ -238,6 +239,17 @@ static void read_position(const json_t *message, struct failover_position *ret, 
         (void)message_get_u64(message, "lsn", &ret->lsn);
 }
 
+static void read_elastic(const json_t *message, struct failover_elastic *ret)
+{
+        const char *state = message_get_string(message, "state"), *reason = message_get_string(message, "reason");
+
+        ret->state = FAILOVER_ELASTIC_HELD;
+        while (ret->state < FAILOVER_ELASTIC_UNKNOWN && (!state || strcmp(state, failover_elastic_name(ret->state)) != 0))
+                ret->state++;
+        ret->is_stuck = message_is_true(message, "stuck");
+        (void)snprintf(ret->reason, sizeof(ret->reason), "%s", reason ? reason : ""); /* may be cut */
+}
+
 /* An agent that says nothing of it has no opinion. */
 static enum failover_disk read_disk(const char *name)
 {
@@ -316,6 +328,10 @@ bool hands_read_event(const struct conf *conf, const char *type, json_t *message
         } else if (strcmp(type, "closed") == 0) {
                 e->type = NODE_HANDS_CLOSED;
                 e->text = message_get_string(message, "reason");
+        } else if (strcmp(type, "elastic") == 0) {
+                e->type = NODE_HANDS_ADDRESSES;
+                read_elastic(message, &ret->elastic);
+                e->elastic = &ret->elastic;
         } else if (strcmp(type, "addresses") == 0) {
                 e->type = NODE_HANDS_ADDRESSES;
                 e->ok = message_is_true(message, "present");
