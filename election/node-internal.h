@@ -9,7 +9,6 @@ enum {
         NODE_NOTES_MAX = 8192, /* receipts of entries that are not applied yet */
         NODE_STAMPS_MAX = 64, /* renewals of one service that are not answered */
         NODE_ATTEST_MAX = 64, /* leases in one question about expiry */
-        NODE_HISTORY_TTL_SEC = 30 * 24 * 3600,
         NODE_ORDER_TTL_SEC = 60,
         NODE_HOLD_USEC = 1000, /* that something waits at most for more to go out with */
         NODE_ENTRY_COST = 64, /* bytes that an entry of the log counts beside its command */
@@ -65,6 +64,7 @@ struct node_service {
         bool has_campaigned; /* since the last grant to anybody */
         bool addresses;
         char why_apart[FAILOVER_REASON_SIZE]; /* how the last attempt failed to start the database, or to make it follow */
+        struct failover_elastic elastic;
         char address_problem[FAILOVER_REASON_SIZE]; /* why this node cannot have them; empty: it can */
         bool looked_at; /* nothing has changed since the last look */
         struct instant report_at;

@@ -102,6 +102,7 @@ struct node_database_status {
         bool unsure; /* not healthy for want of looks: there were too few yet, or its agent does not work */
         bool writable;
         bool streaming;
+        uint64_t failover_slots; /* of logical subscribers, that are ready on this standby */
         bool frozen;
         bool clean;
         bool outdated;
@@ -194,6 +195,7 @@ struct node_event {
         bool ok;
         const char *text;
         const struct node_database_status *status;
+        const struct failover_elastic *elastic; /* NODE_HANDS_ADDRESSES: it is about these instead */
 };
 
 enum node_outcome {

@@ -29,6 +29,11 @@ uint64_t clock_wall(void);
 /* The same for the start of this machine. */
 uint64_t clock_wall_at_boot(void);
 
+enum { WALL_TEXT_SIZE = 48 };
+
+/* Such a time as "2024-05-01T10:00:00.123Z". Returns @ret. */
+const char *clock_print_wall(uint64_t wall, char ret[static WALL_TEXT_SIZE]);
+
 /*
  * Writes the id of this boot into @ret of BOOT_ID_SIZE bytes: readings of the lease clock may be
  * compared only within one boot. Returns 0 or a negative errno.

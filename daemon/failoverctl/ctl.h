@@ -33,6 +33,7 @@ enum {
         CTL_ANSWER_MAX = 64 * 1024 * 1024, /* bytes of one answer */
         CTL_ARGUMENTS_MAX = 8,
         CTL_ENDPOINTS_MAX = 16,
+        CTL_SECRET_SIZE = 256, /* bytes of a password or a token, with the final NUL */
         CTL_WAKES_MAX = 2,
         CTL_STRINGS_MAX = 16,
 };
@@ -118,6 +119,7 @@ struct ctl_options {
         struct ctl_strings nodes;
         uint64_t relays;
         const char *warning, *critical, *host, *port, *timeout_result; /* of the monitoring plugin */
+        const char *user, *token_file;
         const char *to;
         const char *value_before; /* --swap-with-value, --with-value */
         uint64_t index_before; /* --swap-with-index, --with-index; 0: none */
@@ -137,6 +139,13 @@ struct ctl_endpoint {
         bool has_tls;
 };
 
+struct ctl_login {
+        char user[NAME_SIZE]; /* "": the secret is a token */
+        char secret[CTL_SECRET_SIZE]; /* "": there is none */
+        bool was_missed; /* by another member, and the user has been told */
+        bool is_for_others; /* not for the member on this machine */
+};
+
 struct ctl {
         struct ctl_options options;
         struct conf *conf; /* NULL with --endpoint */
@@ -147,6 +156,7 @@ struct ctl {
         void *transfers; /* libcurl's; made by the first question */
         int wakes[CTL_WAKES_MAX]; /* descriptors: one that is readable ends a question at once */
         size_t n_wakes;
+        struct ctl_login login;
         bool color;
 };
 
@@ -330,6 +340,10 @@ struct ctl_table {
         size_t n_max;
 };
 void ctl_table_done(struct ctl_table *t);
+
+/* A line for each of @nodes that has elastic addresses, or for the one called @name; what is wrong, or NULL. elastic.c */
+void ctl_print_elastic(const json_t *nodes, const char *name);
+json_t *ctl_elastic_problem(const json_t *service, const json_t *node);
 /* The next row, all empty. */
 struct ctl_cell *ctl_table_row(struct ctl_table *t);
 void ctl_cell(struct ctl_cell *cell, enum ctl_color color, const char *format, ...)
@@ -360,6 +374,9 @@ enum ctl_exit ctl_restart(struct ctl *c);
 enum ctl_exit ctl_preflight(struct ctl *c);
 enum ctl_exit ctl_grants(struct ctl *c);
 enum ctl_exit ctl_history(struct ctl *c);
+/* Asks for the history of the service that is named, or of the only one, and lets @show print it. */
+enum ctl_exit ctl_show_history(struct ctl *c, void (*show)(const struct ctl *c, const json_t *body));
+enum ctl_exit ctl_lost(struct ctl *c);
 enum ctl_exit ctl_why_not(struct ctl *c);
 enum ctl_exit ctl_can_failover(struct ctl *c);
 /* These two return the exit statuses of a monitoring plugin, to which 2 is no wrong usage. */
@@ -367,6 +384,11 @@ enum ctl_exit ctl_plugin(struct ctl *c);
 enum ctl_exit ctl_plugin_misused(void);
 enum ctl_exit ctl_config(struct ctl *c);
 enum ctl_exit ctl_reload(struct ctl *c);
+enum ctl_exit ctl_auth(struct ctl *c);
+enum ctl_exit ctl_user(struct ctl *c);
+enum ctl_exit ctl_role(struct ctl *c);
+enum ctl_exit ctl_token(struct ctl *c);
+enum ctl_exit ctl_client_cert(struct ctl *c);
 enum ctl_exit ctl_get(struct ctl *c);
 enum ctl_exit ctl_set(struct ctl *c);
 enum ctl_exit ctl_mk(struct ctl *c);
