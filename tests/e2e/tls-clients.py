@@ -37,7 +37,8 @@ def haproxy_finds_the_master(lab):
     if lab.mastership()[0] != "n1":
         lab.stores[0].ctl("switchover", SERVICE, "--to", "n1")
     proxy = lab.add(Machine, "proxy", 20)
-    replace(proxy.dir + "/conf", "global\n log stdout format raw daemon\ndefaults\n log global\n option log-health-checks\n"
+    replace(proxy.dir + "/conf", "global\n log stdout format raw daemon\n"
+            "defaults\n log global\n option log-health-checks\n"
             "frontend front\n bind :5432\n default_backend primary\n" + example(lab, "HAProxy"))
     proxy.spawn("haproxy", "-db", "-f", proxy.dir + "/conf")
     for verdict in ("n1 succeeded.*code: 200", "n2 failed.*code: 503"):

@@ -9,6 +9,7 @@ import ctypes
 import http.client
 import json
 import os
+import re
 import socket
 import ssl
 import struct
@@ -83,6 +84,10 @@ def until_closed(connection, sent):
     return answer
 
 
+def metric(lab, member, name):
+    return float(re.search(r"^failoverd_%s\S* (\S+)" % name, lab.ask(member, "GET", "/metrics")[1], re.M).group(1))
+
+
 def client_hello(lab):
     outgoing = ssl.MemoryBIO()
     with contextlib.suppress(ssl.SSLWantReadError):
@@ -101,6 +106,7 @@ def clients_need_tls_but_for_health(lab):
     with n1.refusing("clear", "requires TLS"):
         for path in ("/v2/keys/large", "/v2/keys/health", "/v1/status", "/history", "/v1/services/web/cluster"):
             equal(ask(n1.address, "GET", path)[0], 403, path)
+    equal(metric(lab, n1, 'tls_refused_total.*reason="clear"'), 5, "the metric")
     equal(ask(n1.address, "GET", "/v1/services/%s/liveness" % SERVICE)[0], 200)
     for path in ("/v1/tls/token?member=n2", "/v1/tls/revoke?serial=1"):
         check(lab.ask(n1, "POST", path)[0] in (401, 403), "a stranger may ask for " + path)
@@ -329,6 +335,7 @@ def expiry_is_told_30_days_before(lab):
               "the status of %s does not warn" % member.name)
     expires = json.loads(wait_for("the handler", lambda: read(n2.dir + "/told"), 20, 0.1))["expires"]
     check(28 * DAY < expires - time.time() <= 29 * DAY, "the handler is told %s" % expires)
+    equal(metric(lab, n2, "tls_certificate_expiry_timestamp_seconds"), expires, "the metric")
 
 
 def no_mastership_is_lost_to_a_date(lab):

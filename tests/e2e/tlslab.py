@@ -1,7 +1,6 @@
 """Three stores with TLS and a service that has only an address, and CAs such as administrators have."""
 
 import contextlib
-import datetime
 import http.client
 import json
 import os
@@ -73,7 +72,7 @@ class Authority:
 
     def issue(self, name, address="127.0.0.1", seconds=365 * DAY, usage="serverAuth,clientAuth"):
         def date(offset):
-            return datetime.datetime.fromtimestamp(time.time() + offset, datetime.timezone.utc).strftime("%y%m%d%H%M%SZ")
+            return time.strftime("%y%m%d%H%M%SZ", time.gmtime(time.time() + offset))
 
         self.issued += 1
         identity = "%s/%s-%d" % (self.dir, name, self.issued)
@@ -124,8 +123,9 @@ class Member(Store):
 
     def failoverd(self, *words, status=0):
         """What it says of a task that is done by hand."""
-        done = subprocess.run(["ip", "netns", "exec", self.name, self.lab.build + "/failoverd", "-c", self.conf, *words],
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=60, cwd=self.dir)
+        command = ["ip", "netns", "exec", self.name, self.lab.build + "/failoverd", "-c", self.conf, *words]
+        done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=60,
+                              cwd=self.dir)
         equal(done.returncode, status, done.stdout)
         return done.stdout
 
