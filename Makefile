@@ -47,6 +47,7 @@ ROOM_http        := daemon/http
 ROOM_pool        := daemon/gossip
 ROOM_peers       := daemon/peers
 ROOM_executor    := daemon/executor
+ROOM_checks      := daemon/checks
 ROOM_engine      := daemon/engine
 ROOM_api         := daemon/api
 ROOM_daemon      := daemon
@@ -55,7 +56,7 @@ ROOM_manual      := packaging/manual
 ROOM_sim         := tests/sim
 ROOM_testlib     := tests/lib
 ROOMS := base raft store gossip failover node system netlink conf agent $(DATABASES) ground disk http peers pool \
-         executor engine api daemon failoverctl manual sim testlib
+         executor checks engine api daemon failoverctl manual sim testlib
 
 NEEDS_base        := base
 NEEDS_raft        := raft base
@@ -67,7 +68,7 @@ NEEDS_system      := system base
 NEEDS_netlink     := netlink base
 NEEDS_conf        := conf system base
 NEEDS_agent       := agent system base
-NEEDS_daemon      := daemon api engine executor peers pool http disk ground conf netlink system gossip \
+NEEDS_daemon      := daemon api engine checks executor peers pool http disk ground conf netlink system gossip \
                      $(NEEDS_node)
 NEEDS_failoverctl := failoverctl executor conf system base
 NEEDS_manual      := manual daemon $(NEEDS_failoverctl)

@@ -165,6 +165,49 @@ static void compare_databases(const struct pair *of_service, const struct conf_d
                 add(p.changes, BY_ALL, "%s of %s was added", b->kind, of_service->where);
 }
 
+static const char *title_of(const void *block)
+{
+        return *(char *const *)block;
+}
+
+static const void *block_by_title(const struct conf_section *section, const void *parent, const char *title)
+{
+        const void *block;
+
+        for (size_t i = 0; (block = conf_block_get(section, parent, i)); i++) {
+                if (strcmp(title_of(block), title) == 0)
+                        break;
+        }
+        return block;
+}
+
+/* The blocks of a @kind with titles inside of a pair; a reload takes them as a whole. */
+static void compare_titled(const struct pair *outer, const char *kind)
+{
+        const struct conf_section *section = conf_section_find(kind);
+        size_t n_before = outer->changes->n;
+        char where[2 * WHERE_SIZE];
+        bool has_moved = false;
+        struct pair p = *outer;
+
+        p.where = where;
+        for (size_t i = 0; (p.a = conf_block_get(section, outer->a, i)); i++) {
+                (void)snprintf(where, sizeof(where), "%s \"%s\" of %s", kind, title_of(p.a), outer->where); /* fits */
+                p.b = block_by_title(section, outer->b, title_of(p.a));
+                has_moved |= p.b != conf_block_get(section, outer->b, i);
+                if (p.b)
+                        compare_options(&p, kind);
+                else
+                        add(p.changes, BY_RELOAD, "%s was removed", where);
+        }
+        for (size_t i = 0; (p.b = conf_block_get(section, outer->b, i)); i++) {
+                if (!block_by_title(section, outer->a, title_of(p.b)))
+                        add(p.changes, BY_RELOAD, "%s \"%s\" of %s was added", kind, title_of(p.b), outer->where);
+        }
+        if (has_moved && p.changes->n == n_before)
+                add(p.changes, BY_RELOAD, "the %ss of %s have a new order", kind, outer->where);
+}
+
 static void compare_service(const struct conf *now, const struct conf *next,
                             const struct conf_service *a, struct conf_changes *ret)
 {
@@ -180,6 +223,7 @@ static void compare_service(const struct conf *now, const struct conf *next,
                 return;
         }
         compare_options(&p, "service");
+        compare_titled(&p, "check");
         compare_vips(&p, a, b, "was removed");
         compare_vips(&p, b, a, "was added");
         compare_databases(&p, a->database, b->database);
@@ -442,6 +486,8 @@ static void take_service(struct conf_service *now, struct conf_service *next)
         take_options("service", now, next);
         if (same_kind(now->database, next->database))
                 take_options(now->database->kind, now->database, next->database);
+        swap(now->checks, next->checks, sizeof(now->checks));
+        swap(&now->n_checks, &next->n_checks, sizeof(now->n_checks));
         swap(now->vips, next->vips, sizeof(now->vips));
         swap(&now->n_vips, &next->n_vips, sizeof(now->n_vips));
 }

@@ -25,6 +25,7 @@ enum {
         CONF_FILES_MAX = 128, /* files read for one configuration */
         CONF_VIPS_MAX = 16, /* vip blocks in one service */
         CONF_HANDLERS_MAX = 32, /* handler blocks */
+        CONF_CHECKS_MAX = 16, /* check blocks in one service */
         CONF_TEXTS_MAX = 64, /* values in a list of texts */
         CONF_TAGS_BYTES_MAX = 512, /* of all tags together, as a member is told them */
         CONF_GOSSIP_LABEL_MAX = 255, /* bytes */
@@ -166,6 +167,34 @@ struct conf_mysql {
         bool keep_diverged; /* the data directory is renamed, not removed, before a clone */
 };
 
+enum conf_when {
+        CONF_WHEN_ALWAYS,
+        CONF_WHEN_MASTER,
+        CONF_WHEN_STANDBY,
+};
+
+struct conf_check {
+        char *name;
+        char *plugin, *tcp, *http, *file, *unit; /* what it looks at: all but one are "" */
+        usec_t max_age; /* of the file; 0: any */
+        char *user; /* who runs the plugin */
+        enum conf_when when;
+        usec_t interval;
+        usec_t timeout;
+        unsigned rise;
+        unsigned fall;
+        bool warning_is_bad;
+};
+
+struct conf_url {
+        char host[HOST_SIZE + 6]; /* as it was written, with its port */
+        struct contact server;
+        const char *path; /* lives as long as the text */
+};
+
+/* Reads "http://HOST[:PORT][/PATH]". Returns 0, or -EINVAL. */
+int conf_url_parse(const char *text, struct conf_url *ret);
+
 struct conf_vip {
         struct address address;
         unsigned prefix; /* length; that of the whole address if none was written */
@@ -190,6 +219,8 @@ struct conf_service {
         size_t n_members;
         bool has_member_list; /* they were named; otherwise all that may hold a service */
         struct conf_database *database; /* NULL if the service has none */
+        struct conf_check *checks[CONF_CHECKS_MAX];
+        size_t n_checks;
         struct conf_vip *vips[CONF_VIPS_MAX];
         size_t n_vips;
 };

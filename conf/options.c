@@ -20,6 +20,7 @@
 #define VIP(field) offsetof(struct conf_vip, field)
 #define GOSSIP(field) offsetof(struct conf_gossip, field)
 #define HANDLER(field) offsetof(struct conf_handler, field)
+#define CHECK(field) offsetof(struct conf_check, field)
 #define RANGE(from, to) .min = (from), .max = (to)
 
 /* Where the blocks of a kind are: as a part of the structure around them, in a list there, or as the database. */
@@ -61,6 +62,9 @@ const struct conf_section conf_sections[] = {
           .meaning = "Any other server of this node that belongs to the service, by a program that looks after it; see [agents.md](agents.md)." },
         { "vip", .parent = "service", LIST(conf_service, vips, conf_vip, "vip blocks in a service"), .check = check_vip,
           .meaning = "An address that moves with the master; a service may have several." },
+        { "check", .parent = "service", .is_titled = true, LIST(conf_service, checks, conf_check, "checks in a service"),
+          .check = check_check,
+          .meaning = "Judges whether this node can do the work of the service, by one of plugin, tcp, http, file and unit; see [checks.md](checks.md)." },
         { "gossip", INSIDE(conf, gossip), .complete = complete_gossip, .check = check_gossip,
           .meaning = "Failure detection, events and queries: a pool that agents of HashiCorp's serf can join." },
         { "handler", .parent = "gossip", .is_titled = true, LIST(conf_gossip, handlers, conf_handler, "handlers"),
@@ -242,6 +246,33 @@ const struct conf_option conf_options[] = {
           .meaning = "The network interface for the address; by default the one that has another address of the same network at that time." },
         { "vip", "label", &type_label, VIP(label), BY_RELOAD, .defaults = { "" },
           .meaning = "The label of an IPv4 address, as old tools show it." },
+
+        { "check", "plugin", &type_text, CHECK(plugin), BY_RELOAD, .is_secret = true, .defaults = { "" },
+          .meaning = "A Nagios plugin with its arguments, run by /bin/sh." },
+        { "check", "tcp", &type_text, CHECK(tcp), BY_RELOAD, .defaults = { "" },
+          .meaning = "HOST:PORT that must accept a connection." },
+        { "check", "http", &type_text, CHECK(http), BY_RELOAD, .defaults = { "" },
+          .meaning = "An http:// address that must answer with a status from 200 to 399." },
+        { "check", "file", &type_path, CHECK(file), BY_RELOAD, .defaults = { "" },
+          .meaning = "A file that must exist." },
+        { "check", "max_age", &type_duration, CHECK(max_age), BY_RELOAD, RANGE(0, SEC(2592000)), .defaults = { "0s" },
+          .meaning = "How long ago that file may have been modified; 0s allows any age." },
+        { "check", "unit", &type_text, CHECK(unit), BY_RELOAD, .defaults = { "" },
+          .meaning = "A systemd unit that must be active, by its full name." },
+        { "check", "when", &type_when, CHECK(when), BY_RELOAD, .defaults = { "always" },
+          .meaning = "In which role of this node the check runs and counts." },
+        { "check", "interval", &type_duration, CHECK(interval), BY_RELOAD, RANGE(MSEC(50), SEC(3600)), .defaults = { "2s" },
+          .meaning = "From the beginning of one look to that of the next; looks never overlap." },
+        { "check", "timeout", &type_duration, CHECK(timeout), BY_RELOAD, RANGE(MSEC(10), SEC(3600)), .defaults = { "5s" },
+          .meaning = "How long a look may take; a plugin is then ended and does not vote." },
+        { "check", "rise", &type_number, CHECK(rise), BY_RELOAD, RANGE(1, 100), .defaults = { "2" },
+          .meaning = "How many good results in a row make a red check green." },
+        { "check", "fall", &type_number, CHECK(fall), BY_RELOAD, RANGE(1, 100), .defaults = { "3" },
+          .meaning = "How many bad results in a row make it red." },
+        { "check", "warning_is_bad", &type_bool, CHECK(warning_is_bad), BY_RELOAD, .defaults = { "false" },
+          .meaning = "Whether WARNING, exit status 1, counts like CRITICAL." },
+        { "check", "user", &type_name, CHECK(user), BY_RELOAD, .defaults = { "nobody" },
+          .meaning = "The user of the operating system that runs the plugin." },
 
         { "gossip", "enabled", &type_bool, GOSSIP(enabled), BY_RESTART, .defaults = { "true" },
           .meaning = "Whether this node takes part; without gossip, a failover works, but later." },

@@ -326,6 +326,7 @@ _Static_assert(sizeof(enum conf_mode) == sizeof(unsigned), "choices are stored a
 static const char *const log_levels[] = { "error", "warning", "notice", "info", "debug", NULL };
 static const char *const profiles[] = { "fast", "lan", "cloud", NULL };
 static const char *const roles[] = { "member", "witness", "observer", NULL };
+static const char *const whens[] = { "always", "master", "standby", NULL };
 static const char *const modes[] = { "automatic", "manual", NULL };
 static const char *const on_crash[] = { "failover", "restart", NULL };
 static const char *const gossip_profiles[] = { "lan", "wan", "local", NULL };
@@ -402,6 +403,10 @@ const struct conf_type type_profile = {
 const struct conf_type type_role = {
         .noun = "a role", .accepted = "member, witness or observer",
         .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = roles, .is_bare = true,
+};
+const struct conf_type type_when = {
+        .noun = "a role in a service", .accepted = "always, master or standby",
+        .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = whens, .is_bare = true,
 };
 const struct conf_type type_mode = {
         .noun = "a mode", .accepted = "automatic or manual",

@@ -230,6 +230,7 @@ static const char *event_name(enum node_event_type type)
                 [NODE_CONFIGURED] = "other options",
                 [NODE_HANDS_STATUS] = "status of the database",
                 [NODE_HANDS_ACK] = "the hands are ready until the deadline",
+                [NODE_CHECKED] = "findings of the checks",
                 [NODE_HANDS_DONE] = "step ended",
                 [NODE_HANDS_CLOSED] = "the hands let go",
                 [NODE_HANDS_ADDRESSES] = "addresses changed",
@@ -263,6 +264,7 @@ void describe_event(const struct node_event *event, const struct describe_names 
                     failover_database_role_name(event->status->role));
                 break;
         case NODE_HANDS_ACK:
+        case NODE_CHECKED:
                 say(&t, " of %s", service_name(names, event->service));
                 break;
         case NODE_HANDS_DONE:

@@ -61,6 +61,7 @@ struct node_service {
         struct node_holder holder;
         struct node_database_status status;
         struct instant status_at; /* it came */
+        struct failover_findings findings;
         bool addresses;
         char why_apart[FAILOVER_REASON_SIZE]; /* how the last attempt failed to start the database, or to make it follow */
         char address_problem[FAILOVER_REASON_SIZE]; /* why this node cannot have them; empty: it can */

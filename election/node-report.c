@@ -8,6 +8,8 @@
 enum extension {
         EXTENSION_SITE = 1,
         EXTENSION_ESCAPE = 2,
+        EXTENSION_CHECKS_COLOR = 3,
+        EXTENSION_CHECKS_PROBLEM = 4,
 };
 
 static void put_text(struct buffer *b, enum extension tag, const char *text)
@@ -18,9 +20,27 @@ static void put_text(struct buffer *b, enum extension tag, const char *text)
         buffer_put_string(b, text);
 }
 
+static void put_checks(struct buffer *b, const struct failover_checks *checks)
+{
+        if (checks->color == FAILOVER_UNCHECKED)
+                return;
+        buffer_put_u8(b, EXTENSION_CHECKS_COLOR);
+        buffer_put_blob(b, &(uint8_t){ (uint8_t)checks->color }, 1);
+        put_text(b, EXTENSION_CHECKS_PROBLEM, checks->problem);
+}
+
+static enum failover_color get_color(struct reader *r)
+{
+        size_t n;
+        const uint8_t *color = reader_get_blob(r, &n);
+
+        return !r->failed && n == 1 && *color <= FAILOVER_RED ? *color : FAILOVER_UNDECIDED;
+}
+
 static void put_extensions(struct buffer *b, const struct failover_report *r)
 {
         put_text(b, EXTENSION_SITE, r->site);
+        put_checks(b, &r->checks);
         put_text(b, EXTENSION_ESCAPE, r->escape);
 }
 
@@ -31,6 +51,12 @@ static void get_extension(struct reader *r, struct failover_report *ret)
         switch (reader_get_u8(r)) {
         case EXTENSION_SITE:
                 reader_get_string(r, ret->site, sizeof(ret->site));
+                break;
+        case EXTENSION_CHECKS_COLOR:
+                ret->checks.color = get_color(r);
+                break;
+        case EXTENSION_CHECKS_PROBLEM:
+                reader_get_string(r, ret->checks.problem, sizeof(ret->checks.problem));
                 break;
         case EXTENSION_ESCAPE:
                 reader_get_string(r, ret->escape, sizeof(ret->escape));

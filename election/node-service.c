@@ -76,6 +76,7 @@ static void own_report(struct node *n, struct node_service *s)
                 .upstream = d->upstream,
                 .priority = s->config.failover.priority
         };
+        r->checks = failover_stands_by(r->state) ? s->findings.as_standby : s->findings.as_master;
         r->n_errant = failover_errant(s->failover, &errant);
         r->frozen = r->round != 0 && r->round == s->view.freed;
         /* Whoever is no master has closed it, or does so now: an old answer is no reason for an alarm elsewhere. */
@@ -518,6 +519,11 @@ void node_service_hands(struct node *n, const struct node_event *event)
         switch (event->type) {
         case NODE_HANDS_STATUS:
                 got_status(n, event->service, event->status);
+                break;
+        case NODE_CHECKED:
+                s->findings = *event->findings;
+                s->looked_at = false;
+                send_report(n, event->service);
                 break;
         case NODE_HANDS_ACK:
                 if (event->epoch == s->holder.epoch)

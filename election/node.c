@@ -432,6 +432,7 @@ static void take_event(struct node *n, const struct node_event *event)
                 break;
         case NODE_HANDS_STATUS:
         case NODE_HANDS_ACK:
+        case NODE_CHECKED:
         case NODE_HANDS_DONE:
         case NODE_HANDS_CLOSED:
         case NODE_HANDS_ADDRESSES:

@@ -141,6 +141,7 @@ enum node_event_type {
         NODE_CONFIGURED,
         NODE_HANDS_STATUS, /* @status of the database of @service */
         NODE_HANDS_ACK, /* the hold of @service and @epoch is armed */
+        NODE_CHECKED, /* the checks of @service have new @findings */
         NODE_HANDS_DONE, /* step @id of @service ended: @ok, @text, @status->position */
         NODE_HANDS_CLOSED, /* the hands let go of @service by themselves: @ok if it is proved */
         NODE_HANDS_ADDRESSES, /* clients reach this node at those of @service: @ok; @text: what is in the way, or would be */
@@ -191,6 +192,7 @@ struct node_event {
         bool ok;
         const char *text;
         const struct node_database_status *status;
+        const struct failover_findings *findings;
 };
 
 enum node_outcome {

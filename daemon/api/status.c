@@ -62,6 +62,10 @@ static json_t *node_json(const struct api *a, const struct api_target *t,
                              failover_state_name(r->state), "closed", r->closed, "epoch",
                              api_json_u64(r->epoch), "priority", api_json_u64(r->priority),
                              "reason", r->reason[0] ? api_json_string(r->reason) : json_null()));
+        if (r->checks.color != FAILOVER_UNCHECKED)
+                (void)json_object_set_new(
+                        o, "checks", json_pack("{s:s, s:o}", "state", failover_color_name(r->checks.color), "problem",
+                                               api_json_string(r->checks.problem[0] ? r->checks.problem : NULL)));
         if (t->conf->database)
                 (void)json_object_update_new(
                         o, json_pack("{s:s, s:s, s:b, s:b, s:b, s:b, s:b, s:o, s:o, s:o, s:o}",
@@ -140,6 +144,8 @@ static json_t *service_json(const struct api *a, const struct api_target *t, str
         (void)json_object_set_new(o, "writable_without_lease", intruders_json(a, t, &v));
         (void)json_object_set_new(o, "order", order_of(a, &v.order));
         (void)json_object_set_new(o, "step_here", step_json(&a->steps[t->service]));
+        if (t->conf->n_checks > 0)
+                (void)json_object_set_new(o, "checks_here", engine_checks_json(a->engine, t->service));
         (void)json_object_set_new(o, "nodes", nodes_json(a, t, &v, now));
         return o;
 }

@@ -203,6 +203,7 @@ static void carry_out(struct engine *e, const struct node_effect *effect)
                 break;
         case NODE_NOTE:
                 journal(e, &effect->note);
+                engine_checks_noted(e, &effect->note);
                 e->calls->noted(e->api, &effect->note);
                 engine_handlers_noted(e, &effect->note);
                 break;
@@ -596,6 +597,8 @@ static void on_message(struct link *l, const char *type, json_t *message, void *
                 handlers_done(e->handlers, message);
         else if (strcmp(type, "said") == 0)
                 e->calls->said(e->api, message);
+        else if (strcmp(type, "checked") == 0)
+                engine_checks_answered(e, message);
         else if (strcmp(type, "reload") == 0)
                 engine_reload(e, message_get_string(message, "path"));
         else if (hands_read_event(e->conf, type, message, &hands))
@@ -684,6 +687,7 @@ static void done(struct engine *e)
         engine_requests_done(e);
         e->calls->close(e->api);
         engine_gossip_done(e);
+        engine_checks_done(e);
         peers_free(e->peers);
         engine_handlers_done(e);
         link_free(e->link);

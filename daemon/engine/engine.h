@@ -47,6 +47,9 @@ const struct conf *engine_conf(const struct engine *e);
 struct event_base *engine_base(const struct engine *e);
 /* NULL until the executor has said hello. For looking only; changes go through the calls below. */
 struct node *engine_node(const struct engine *e);
+
+/* The checks of a service on this node, each with its last result. */
+json_t *engine_checks_json(const struct engine *e, size_t service);
 /* NULL: it is off. */
 struct gossiper *engine_gossiper(const struct engine *e);
 /* Of this process, as node_config. */

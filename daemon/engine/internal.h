@@ -55,6 +55,7 @@ struct engine {
         struct gossiper *gossip; /* NULL: it is off */
         struct gossip_rpc *gossip_rpc; /* NULL: it is off */
         struct node *node;
+        struct checks *checks[SERVICES_MAX];
         struct handlers *handlers;
         struct event *leaderless; /* comes when no leader was known for too long: */
         bool is_quorum_lost; /* then handlers were told so */
@@ -121,6 +122,14 @@ void engine_start_forget(struct engine *e);
 
 /* Goes by what can change while the node lives, after the configuration was read again. */
 void engine_node_configure(struct engine *e);
+
+/* checks.c */
+
+/* Starts the checks, or goes by another configuration or member list. */
+void engine_checks_configure(struct engine *e);
+void engine_checks_noted(struct engine *e, const struct node_note *note);
+void engine_checks_answered(struct engine *e, const json_t *message);
+void engine_checks_done(struct engine *e);
 
 /* reload.c */
 

@@ -123,6 +123,7 @@ void engine_members_follow(struct engine *e)
                                                                         : GOSSIP_PORT };
         }
         conf_adopt(e->conf, members, list->n);
+        engine_checks_configure(e);
         memset(e->names.members, 0, sizeof(e->names.members));
         for (size_t i = 0; i < e->conf->cluster.n_members; i++)
                 e->names.members[e->conf->cluster.members[i]->id] =

@@ -147,7 +147,7 @@ static int set_descriptors(const struct child_command *command)
         if (command->script) {
                 if (dup2(command->script->input, STDIN_FILENO) < 0 ||
                     dup2(command->script->output, STDOUT_FILENO) < 0 ||
-                    dup2(command->script->output, STDERR_FILENO) < 0)
+                    dup2(command->script->errors, STDERR_FILENO) < 0)
                         return -errno;
                 return 0;
         }
@@ -166,7 +166,7 @@ static int child_execute(const struct child_command *command, pid_t parent)
 
         fork_reset_signals();
         if (!command->is_engine)
-                reset_favours(command->script);
+                reset_favours(command->script && !command->script->is_urgent);
         if (setsid() < 0)
                 return -errno;
         r = set_descriptors(command);

@@ -27,7 +27,9 @@ struct child {
 /* What a command gets that is run for its output. */
 struct child_script {
         int input; /* its standard input */
-        int output; /* its standard output and error */
+        int output; /* its standard output, */
+        int errors; /* and error */
+        bool is_urgent; /* it does not stand behind the databases */
         const char *const *environment; /* NAME=VALUE, beside the usual; ends with NULL */
 };
 

@@ -85,6 +85,12 @@ static void on_run(struct executor *x, struct service *s, json_t *message)
         step_run(s, message);
 }
 
+static void on_check(struct executor *x, struct service *s, json_t *message)
+{
+        (void)x;
+        plugins_take(s, message);
+}
+
 static void on_release(struct executor *x, struct service *s, json_t *message)
 {
         uint64_t epoch;
@@ -157,7 +163,7 @@ static const struct {
         { "state", true, on_state },        { "ready", false, on_ready },
         { "handler", false, on_handler },   { "alive", false, on_alive },
         { "reloaded", false, on_reloaded }, { "members", false, on_members },
-        { "received", false, on_received },
+        { "received", false, on_received }, { "check", true, on_check },
 };
 
 void engine_said(struct executor *x, const char *type, json_t *message)

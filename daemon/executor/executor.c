@@ -335,6 +335,7 @@ static void tear_down(struct executor *x)
 {
         engine_child_done(x);
         runner_free(x->runner);
+        plugins_done(&x->plugins);
         control_free(x->control);
         reload_done(x);
         json_decref(x->members);

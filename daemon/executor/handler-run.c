@@ -2,32 +2,24 @@
 #include "daemon/executor/handler-run.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "daemon/base/journal.h"
 #include "daemon/base/message-bytes.h"
 #include "daemon/executor/child-guard.h"
+#include "daemon/executor/child-output.h"
 #include "daemon/executor/child.h"
 #include "daemon/executor/handler.h"
 #include "election/base/memory.h"
 #include "system/clock.h"
 
-enum {
-        READ_SIZE = 16 * 1024, /* bytes read at a time, */
-        READS_MAX = 4, /* so often in a row: what a pipe holds */
-        REASON_SIZE = 160,
-};
-
-/* Between two looks at the output: who writes without end is read at that pace. */
-#define READ_PAUSE (5 * USEC_PER_MSEC)
+enum { REASON_SIZE = 160 };
 
 enum stage {
         STAGE_IDLE,
@@ -41,10 +33,10 @@ struct run {
         int priority;
         run_ended_function on_ended;
         void *userdata;
-        const struct conf_handler *conf;
-        /* What is still needed of a handler that is gone from the configuration: */
-        struct conf_handler last;
+        enum run_kind kind;
         char name[NAME_SIZE];
+        char *command;
+        usec_t timeout;
         struct user user;
         int user_error; /* why there is none; 0: there is one */
 
@@ -54,11 +46,8 @@ struct run {
         int status;
         bool was_held_up; /* when its time was over the shell had ended, but not all behind it */
         struct event *timer;
-        int output; /* -1: at its end */
-        struct event *readable;
-        struct event *pause;
-        char ring[HANDLER_OUTPUT_MAX];
-        size_t n_written; /* all that was ever put into the ring */
+        struct child_output output;
+        struct child_output errors; /* of a plugin; others have one pipe for both */
 };
 
 void handler_arm(struct event *e, usec_t wait)
@@ -69,53 +58,10 @@ void handler_arm(struct event *e, usec_t wait)
                 (void)log_error(-ENOMEM, "cannot arm a timer of the handlers");
 }
 
-/* Output. */
-
-static void ring_put(struct run *run, const char *bytes, size_t n)
-{
-        for (size_t i = n > sizeof(run->ring) ? n - sizeof(run->ring) : 0; i < n; i++)
-                run->ring[(run->n_written + i) % sizeof(run->ring)] = bytes[i];
-        run->n_written += n;
-}
-
-static void ring_copy(const struct run *run, struct buffer *ret)
-{
-        size_t begin = run->n_written % sizeof(run->ring);
-
-        if (run->n_written > sizeof(run->ring))
-                buffer_put(ret, run->ring + begin, sizeof(run->ring) - begin);
-        else if (run->n_written == sizeof(run->ring))
-                begin = sizeof(run->ring);
-        if (begin > 0)
-                buffer_put(ret, run->ring, begin);
-}
-
 static void close_output(struct run *run)
 {
-        (void)event_del(run->pause); /* it exists */
-        if (run->readable)
-                event_free(run->readable);
-        if (run->output >= 0)
-                (void)close(run->output); /* only read from */
-        run->readable = NULL;
-        run->output = -1;
-}
-
-/* What there is now, at most what a pipe holds; closes it at its end. */
-static void read_output(struct run *run)
-{
-        char bytes[READ_SIZE];
-
-        for (int i = 0; i < READS_MAX && run->output >= 0; i++) {
-                ssize_t n = read(run->output, bytes, sizeof(bytes));
-
-                if (n > 0)
-                        ring_put(run, bytes, (size_t)n);
-                else if (n < 0 && (errno == EAGAIN || errno == EINTR))
-                        return;
-                else
-                        close_output(run);
-        }
+        child_output_close(&run->output);
+        child_output_close(&run->errors);
 }
 
 /* The end of a run. */
@@ -136,33 +82,37 @@ static int describe_end(const struct run *run, char ret[static REASON_SIZE])
                 (void)snprintf(ret, REASON_SIZE, "%s longer than %.3g s and was ended",
                                run->was_held_up ? "a background process kept its output open"
                                                 : "it ran",
-                               (double)run->conf->timeout / (double)USEC_PER_SEC);
+                               (double)run->timeout / (double)USEC_PER_SEC);
         return -1;
 }
 
 /* All of the run is over, or was killed. */
 static void finish(struct run *run)
 {
-        struct buffer output = { 0 };
+        bool has_only_errors = run->output.n == 0 && run->errors.n > 0;
+        const struct child_output *output = has_only_errors ? &run->errors : &run->output;
         char reason[REASON_SIZE];
-        int status = describe_end(run, reason);
+        const struct run_end end = { describe_end(run, reason), reason, output->bytes, output->n, has_only_errors };
 
         close_output(run);
         (void)event_del(run->timer); /* it exists */
+        /* What is deaf to SIGTERM would pile up look by look, or act behind the next hook. */
+        if (run->stage != STAGE_RUNNING && run->kind != RUN_HANDLER)
+                child_signal_group(&run->child, SIGKILL);
         child_reap(&run->child);
-        ring_copy(run, &output);
         run->stage = STAGE_IDLE;
-        run->on_ended(status, reason, &output, run->userdata);
-        buffer_done(&output);
+        run->on_ended(&end, run->userdata);
 }
 
 /*
  * The shell alone is not all: somebody in a pipe behind it may still write the answer. Who stays in
  * the background for good, and has its own output, is not waited for.
  */
-static void finish_if_over(struct run *run)
+static void finish_if_over(void *userdata)
 {
-        if (run->has_ended && (run->output < 0 || run->stage == STAGE_KILLED))
+        struct run *run = userdata;
+
+        if (run->has_ended && (!run->output.readable || run->stage == STAGE_KILLED))
                 finish(run);
 }
 
@@ -173,30 +123,9 @@ static void on_shell_ended(struct child *c, int status, void *userdata)
         (void)c;
         run->has_ended = true;
         run->status = status;
-        read_output(run);
+        child_output_read(&run->output);
+        child_output_read(&run->errors);
         finish_if_over(run);
-}
-
-static void on_readable(evutil_socket_t fd, short what, void *userdata)
-{
-        struct run *run = userdata;
-
-        (void)fd;
-        (void)what;
-        read_output(run);
-        if (run->output >= 0)
-                handler_arm(run->pause, READ_PAUSE);
-        finish_if_over(run);
-}
-
-static void on_pause_over(evutil_socket_t fd, short what, void *userdata)
-{
-        struct run *run = userdata;
-
-        (void)fd;
-        (void)what;
-        if (event_add(run->readable, NULL) < 0)
-                close_output(run);
 }
 
 /* The time of a run is over, or that for ending in good order. */
@@ -264,23 +193,11 @@ static void close_pair(int fds[2])
         }
 }
 
-/*
- * A pipe of which our end, @ours, does not block. Its mode lets another user open it by the names
- * /dev/stdin and /dev/stderr; who has no process with it cannot reach it.
- */
-static int open_pipe(int ours, int ret[2])
-{
-        if (pipe2(ret, O_CLOEXEC) < 0 || fcntl(ret[ours], F_SETFL, O_NONBLOCK) < 0 ||
-            fchmod(ret[0], 0666) < 0)
-                return -errno;
-        return 0;
-}
-
 /* All input is there before the handler begins, so that nobody waits for it to be read. */
 static int fill_input(const json_t *message, int ret[2])
 {
         struct buffer input = { 0 };
-        int r = open_pipe(1, ret);
+        int r = child_pipe(1, ret);
 
         (void)message_get_bytes(message, "input", &input); /* without any it is empty */
         if (r == 0 && input.n > 0 && write(ret[1], input.bytes, input.n) != (ssize_t)input.n)
@@ -291,7 +208,7 @@ static int fill_input(const json_t *message, int ret[2])
         return r;
 }
 
-static int start_child(struct run *run, const json_t *message, int input, int output)
+static int start_child(struct run *run, const json_t *message, int input, const int outputs[2])
 {
         char grace[24];
         const char *const argv[] = { "failoverd: handler",
@@ -299,11 +216,13 @@ static int start_child(struct run *run, const json_t *message, int input, int ou
                                      grace,
                                      "/bin/sh",
                                      "-c",
-                                     run->conf->command,
+                                     run->command,
                                      NULL };
         char **environment = environment_of(message);
         const struct child_script script = { .input = input,
-                                             .output = output,
+                                             .output = outputs[0],
+                                             .errors = outputs[run->kind == RUN_PLUGIN],
+                                             .is_urgent = run->kind == RUN_HOOK,
                                              .environment = (const char *const *)environment };
         /* A guard that was only forked would share our memory: then each page that we write must be copied. */
         const struct child_command command = {
@@ -319,29 +238,21 @@ static int start_child(struct run *run, const json_t *message, int input, int ou
 
 static int start(struct run *run, const json_t *message)
 {
-        int input[2] = { -1, -1 }, output[2] = { -1, -1 };
-        int result;
+        int input[2] = { -1, -1 }, outputs[2] = { -1, -1 };
+        int r;
 
-        result = run->user_error < 0 ? run->user_error : fill_input(message, input);
-        if (result == 0)
-                result = open_pipe(0, output);
-        if (result == 0) {
-                run->readable = event_new(run->base, output[0], EV_READ, on_readable, run);
-                if (!run->readable || event_priority_set(run->readable, run->priority) < 0 ||
-                    event_add(run->readable, NULL) < 0)
-                        result = -ENOMEM;
-        }
-        if (result == 0)
-                result = start_child(run, message, input[0], output[1]);
-        if (result == 0) {
-                run->output = output[0];
-                output[0] = -1;
-        } else {
+        r = run->user_error < 0 ? run->user_error : fill_input(message, input);
+        if (r >= 0)
+                r = outputs[0] = child_output_open(&run->output, run->base, run->priority);
+        if (r >= 0 && run->kind == RUN_PLUGIN)
+                r = outputs[1] = child_output_open(&run->errors, run->base, run->priority);
+        if (r >= 0)
+                r = start_child(run, message, input[0], outputs);
+        if (r < 0)
                 close_output(run);
-        }
         close_pair(input);
-        close_pair(output);
-        return result;
+        close_pair(outputs);
+        return r;
 }
 
 static const char *explain(int r)
@@ -356,12 +267,11 @@ const char *run_begin(struct run *run, const json_t *message)
         int r;
 
         run->has_ended = false;
-        run->n_written = 0;
         r = start(run, message);
         if (r < 0)
                 return explain(r);
         run->stage = STAGE_RUNNING;
-        handler_arm(run->timer, run->conf->timeout);
+        handler_arm(run->timer, run->timeout);
         return NULL;
 }
 
@@ -369,7 +279,7 @@ const char *run_begin(struct run *run, const json_t *message)
 
 const char *run_name(const struct run *run)
 {
-        return run->conf->name;
+        return run->name;
 }
 
 bool run_is_idle(const struct run *run)
@@ -377,34 +287,30 @@ bool run_is_idle(const struct run *run)
         return run->stage == STAGE_IDLE;
 }
 
-void run_configure(struct run *run, const struct conf_handler *conf)
+void run_configure(struct run *run, const struct run_command *command)
 {
-        run->conf = conf;
-        run->user_error = geteuid() == 0 ? user_lookup(conf->user, &run->user)
+        static const char *const kinds[] = { [RUN_HANDLER] = "handler", [RUN_PLUGIN] = "check", [RUN_HOOK] = "hook" };
+
+        run->kind = command->kind;
+        (void)snprintf(run->name, sizeof(run->name), "%s", command->name); /* fits */
+        free(run->command);
+        run->command = must_copy(command->text, strlen(command->text));
+        run->timeout = command->timeout;
+        run->user_error = geteuid() == 0 ? user_lookup(command->user, &run->user)
                                          : user_self(&run->user);
         if (run->user_error < 0)
-                (void)log_error(run->user_error,
-                                "cannot look up the user \"%s\": handler %s will not run",
-                                conf->user, conf->name);
-}
-
-void run_keep(struct run *run)
-{
-        (void)snprintf(run->name, sizeof(run->name), "%s", run->conf->name); /* fits */
-        run->last = (struct conf_handler){ .name = run->name, .timeout = run->conf->timeout };
-        run->conf = &run->last;
+                (void)log_error(run->user_error, "cannot look up the user \"%s\": %s %s will not run",
+                                command->user, kinds[run->kind], run->name);
 }
 
 void run_free(struct run *run)
 {
         child_signal_group(&run->child, SIGTERM);
         child_abandon(&run->child);
-        if (run->pause)
-                close_output(run);
+        close_output(run);
         if (run->timer)
                 event_free(run->timer);
-        if (run->pause)
-                event_free(run->pause);
+        free(run->command);
         free(run);
 }
 
@@ -419,13 +325,16 @@ static struct event *new_timer(struct run *run, event_callback_fn callback)
         return e;
 }
 
-struct run *run_new(struct event_base *base, int priority, const struct conf_handler *conf, run_ended_function on_ended,
-                    void *userdata)
+struct run *run_new(struct event_base *base, int priority, const struct run_command *command,
+                    run_ended_function on_ended, void *userdata)
 {
         struct run *run = must_alloc(1, sizeof(*run));
 
         *run = (struct run){
-                .base = base, .priority = priority, .on_ended = on_ended, .userdata = userdata, .output = -1
+                .base = base, .priority = priority, .on_ended = on_ended, .userdata = userdata
+        };
+        run->output = run->errors = (struct child_output){
+                .keeps_first = command->kind == RUN_PLUGIN, .on_read = finish_if_over, .userdata = run
         };
         run->child = (struct child){ .pid_fd = -1,
                                      .priority = priority,
@@ -433,9 +342,8 @@ struct run *run_new(struct event_base *base, int priority, const struct conf_han
                                      .on_ended = on_shell_ended,
                                      .userdata = run };
         run->timer = new_timer(run, on_time_over);
-        run->pause = new_timer(run, on_pause_over);
-        if (run->timer && run->pause) {
-                run_configure(run, conf);
+        if (run->timer) {
+                run_configure(run, command);
                 return run;
         }
         run_free(run);

@@ -1,6 +1,6 @@
 /*
- * One handler at work: its command gets its input at once, and its output and its end are waited for, but not for
- * longer than its time.
+ * One handler, plugin or hook at work: its command gets its input at once, and its output and its end are waited for,
+ * but not for longer than its time.
  */
 #pragma once
 
@@ -9,29 +9,43 @@
 #include <stdbool.h>
 
 #include "conf/conf.h"
-#include "election/base/buffer.h"
 #include "election/base/time.h"
 
 struct run;
 
-/* The exit status, or -1; @reason is empty if all is well. */
-typedef void (*run_ended_function)(int status, const char *reason, const struct buffer *output, void *userdata);
+enum run_kind {
+        RUN_HANDLER,
+        RUN_PLUGIN, /* its first words count, and whether they are on standard output */
+        RUN_HOOK, /* clients may wait for it: it is not the last to get a processor */
+};
 
-/*
- * Its events come last in @base, with @priority. @conf must live as long as it, or until another one comes. NULL without
- * memory.
- */
-struct run *run_new(struct event_base *base, int priority, const struct conf_handler *conf, run_ended_function on_ended,
-                    void *userdata);
+struct run_command {
+        enum run_kind kind;
+        const char *name;
+        const char *text; /* for /bin/sh -c */
+        const char *user;
+        usec_t timeout;
+};
+
+struct run_end {
+        int status; /* of its exit, or -1 */
+        const char *reason; /* empty if all is well */
+        const char *output;
+        size_t n_output;
+        bool has_only_errors; /* a plugin wrote to standard error alone, and that is the output */
+};
+
+typedef void (*run_ended_function)(const struct run_end *end, void *userdata);
+
+/* Its events have @priority in @base. @command is copied. NULL without memory. */
+struct run *run_new(struct event_base *base, int priority, const struct run_command *command,
+                    run_ended_function on_ended, void *userdata);
 
 /* Asks what runs to end, and does not wait for it. */
 void run_free(struct run *run);
 
 /* From the next time on. */
-void run_configure(struct run *run, const struct conf_handler *conf);
-
-/* Its handler is gone from the configuration, whose memory is needed no more: what runs may end. */
-void run_keep(struct run *run);
+void run_configure(struct run *run, const struct run_command *command);
 
 const char *run_name(const struct run *run);
 bool run_is_idle(const struct run *run);

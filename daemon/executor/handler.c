@@ -49,18 +49,16 @@ struct runner {
 
 /* Answers. */
 
-/* Whether the answer is complete; @output may be NULL. */
-static bool answer(struct runner *r, const struct order *o, int status, const char *reason,
-                   const struct buffer *output)
+/* Whether the answer is complete. */
+static bool answer(struct runner *r, const struct order *o, const struct run_end *end)
 {
         json_t *message;
 
         if (o->is_forgotten)
                 return true;
         message = json_pack("{s:s, s:I, s:i, s:s}", "type", "handled", "id", (json_int_t)o->id,
-                            "status", status, "reason", reason);
-        if (!message || message_set_bytes(message, "output", output ? output->bytes : NULL,
-                                          output ? output->n : 0) < 0) {
+                            "status", end->status, "reason", end->reason);
+        if (!message || message_set_bytes(message, "output", end->output, end->n_output) < 0) {
                 json_decref(message);
                 return false;
         }
@@ -77,18 +75,18 @@ static void order_done(struct order *o)
 /* Ends an order that is not run. */
 static void refuse(struct runner *r, struct order *o, const char *reason)
 {
-        (void)answer(r, o, -1, reason, NULL); /* without memory nobody can be told */
+        (void)answer(r, o, &(struct run_end){ .status = -1, .reason = reason }); /* without memory nobody can be told */
         order_done(o);
 }
 
 /* Runs. */
 
-static void on_run_ended(int status, const char *reason, const struct buffer *output, void *userdata)
+static void on_run_ended(const struct run_end *end, void *userdata)
 {
         struct handler *h = userdata;
         struct runner *r = h->runner;
 
-        if (!answer(r, &h->order, status, reason, output))
+        if (!answer(r, &h->order, end))
                 (void)log_error(-ENOMEM, "cannot report the end of handler %s", run_name(h->run));
         order_done(&h->order);
         r->n_running--;
@@ -216,11 +214,11 @@ void runner_forget_ids(struct runner *r)
 
 /* Life. */
 
-static struct handler *handler_new(struct runner *r, const struct conf_handler *conf)
+static struct handler *handler_new(struct runner *r, const struct run_command *command)
 {
         struct handler *h = must_alloc(1, sizeof(*h));
 
-        *h = (struct handler){ .runner = r, .run = run_new(r->base, r->priority, conf, on_run_ended, h) };
+        *h = (struct handler){ .runner = r, .run = run_new(r->base, r->priority, command, on_run_ended, h) };
         if (h->run)
                 return h;
         handler_free(h);
@@ -253,7 +251,6 @@ static void retire(struct handler *h)
                 handler_free(h);
                 return;
         }
-        run_keep(h->run);
         MUST_GROW(r->gone, r->n_gone, r->n_gone_max);
         r->gone[r->n_gone++] = h;
 }
@@ -267,12 +264,14 @@ int runner_configure(struct runner *r, const struct conf_gossip *conf)
         r->handlers = handlers;
         r->n_handlers = 0;
         for (size_t i = 0; result == 0 && i < conf->n_handlers; i++) {
-                struct handler *h = take_handler(before, n_before, conf->handlers[i]->name);
+                const struct conf_handler *c = conf->handlers[i];
+                const struct run_command command = { RUN_HANDLER, c->name, c->command, c->user, c->timeout };
+                struct handler *h = take_handler(before, n_before, c->name);
 
                 if (h)
-                        run_configure(h->run, conf->handlers[i]);
+                        run_configure(h->run, &command);
                 else
-                        h = handler_new(r, conf->handlers[i]);
+                        h = handler_new(r, &command);
                 if (h)
                         r->handlers[r->n_handlers++] = h;
                 else

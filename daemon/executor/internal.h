@@ -12,6 +12,7 @@
 #include "conf/conf.h"
 #include "daemon/executor/engine-child.h"
 #include "daemon/executor/executor.h"
+#include "daemon/executor/plugins.h"
 #include "daemon/executor/privileges.h"
 #include "daemon/executor/reload.h"
 #include "daemon/executor/service.h"
@@ -58,6 +59,7 @@ struct executor {
         struct user engine_user;
         struct engine_child engine;
         struct runner *runner; /* of the handlers */
+        struct plugins plugins;
         struct service *services;
         size_t n_services;
         int run_fd; /* directory */

@@ -133,6 +133,15 @@ static void look_at_setting(const struct conf_setting *setting, void *userdata)
                                                       search->service->database->user });
 }
 
+static void look_at_scripts(struct machine *m, const struct conf_service *s)
+{
+        for (size_t i = 0; i < s->n_checks; i++) {
+                const struct conf_check *c = s->checks[i];
+
+                look_at_command(m, &(struct command){ "check ", c->name, c->plugin, c->user });
+        }
+}
+
 static void look_at_commands(struct machine *m)
 {
         const struct conf *conf = m->conf;
@@ -145,6 +154,8 @@ static void look_at_commands(struct machine *m)
         for (size_t i = 0; i < conf->n_services; i++) {
                 const struct conf_service *s = conf->services[i];
 
+                if (conf_service_has_member(s, conf->self))
+                        look_at_scripts(m, s);
                 /* That of another agent is looked at whenever the configuration is read. */
                 if (s->database && conf_database_is_ours(s->database) && conf_service_has_member(s, conf->self))
                         conf_each_setting(s->database, look_at_setting, &(struct command_search){ m, s });

@@ -114,6 +114,9 @@ static void find_node_problems(const json_t *service, const json_t *node, json_t
         if (strcmp(ctl_string(node, "state"), "fenced") == 0)
                 problem(problems, "%s is fenced: it could not verify that it has released service %s",
                         ctl_string(node, "node"), ctl_string(service, "name"));
+        if (ctl_has(json_object_get(node, "checks"), "problem"))
+                problem(problems, "service %s on %s: %s", ctl_string(service, "name"), ctl_string(node, "node"),
+                        ctl_string(json_object_get(node, "checks"), "problem"));
         if (strncmp(ctl_string(node, "reason"), "address ", 8) == 0)
                 problem(problems,
                         is_holder(service, node) ? "%s is the master of service %s, but: %s"
@@ -352,6 +355,31 @@ static void print_service_head(const struct ctl *c, const json_t *service, bool 
         putchar('\n');
 }
 
+/* Each check of the member that answers; of the others, problems are named below. */
+static void print_checks(const struct ctl *c, const json_t *checks)
+{
+        static const char *const headings[] = { "CHECK HERE", "STATE", "LAST", "" };
+        struct ctl_table t = { 0 };
+        const json_t *check;
+        size_t i;
+
+        if (json_array_size(checks) == 0)
+                return;
+        put_headings(&t, headings, 4);
+        json_array_foreach(checks, i, check) {
+                const char *state = ctl_string(check, "state");
+                struct ctl_cell *row = ctl_table_row(&t);
+
+                ctl_cell(&row[0], CTL_PLAIN, "%s", ctl_string(check, "name"));
+                ctl_cell(&row[1], strcmp(state, "red") == 0 ? CTL_RED : CTL_PLAIN, "%s", state);
+                ctl_cell(&row[2], CTL_PLAIN, "%s", ctl_string(check, "result"));
+                ctl_cell(&row[3], CTL_PLAIN, "%s", ctl_string(check, "text"));
+        }
+        putchar('\n');
+        ctl_table_print(c, &t, 2, stdout);
+        ctl_table_done(&t);
+}
+
 static void print_service(const struct ctl *c, const json_t *service, bool is_known)
 {
         static const char *const headings[] = { "NODE",     "STATE", "DATABASE", "ROLE",
@@ -367,6 +395,7 @@ static void print_service(const struct ctl *c, const json_t *service, bool is_kn
                 put_node(&t, service, node);
         ctl_table_print(c, &t, 2, stdout);
         ctl_table_done(&t);
+        print_checks(c, json_object_get(service, "checks_here"));
 }
 
 /* Nothing to complain of yet, but nobody could take over from a master without it. */

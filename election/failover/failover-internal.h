@@ -113,6 +113,7 @@ struct failover {
         struct instant unhealthy_until; /* then it is handed over, because its health is lost; NEVER: all is well */
         usec_t health_patience; /* the next wait of that kind, */
         struct instant health_calm_at; /* which is the first one again from here on */
+        usec_t red_patience; /* how long it is master before red checks move the service */
         bool is_told_ill; /* the journal has it, */
         struct instant ill_told_at; /* for the last time since then */
         struct instant upgrade_at; /* a hand-over for new programs is not tried before; NEVER: no need */
@@ -201,12 +202,18 @@ void care_run(struct failover *f, const struct failover_view *v, enum failover_s
 void errant_look(struct failover *f, const struct failover_view *v);
 
 /* health.c */
+/* Whether clients are served by this master, for all that is known. */
+bool health_is_good(const struct failover *f, const struct failover_view *v);
 /* Notes for people that a master's health has gone bad, and why, and that it is well again. */
 void health_tell(struct failover *f, const struct failover_view *v);
 /* Of a master: for so long that another node should have the service. */
 bool health_is_lost(struct failover *f, const struct failover_view *v);
 /* It is being handed over for that. */
 void health_moves(struct failover *f, const struct failover_view *v);
+/* Whether a master hands over now because its checks are red, and to which green node. */
+bool health_yields(struct failover *f, const struct failover_view *v, node_id *ret_target);
+/* The wait that follows on one of @patience that was in vain. */
+usec_t health_longer(usec_t patience);
 
 /* restart.c: the operator's restart of the database of this node, whatever that is. */
 void restart_begin(struct failover *f, const struct failover_view *v);

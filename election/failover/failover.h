@@ -97,6 +97,29 @@ enum failover_database_role {
         FAILOVER_ROLE_STANDBY,
 };
 
+/* What the checks of a service say of a node, from good to bad. Members tell each other these numbers. */
+enum failover_color {
+        FAILOVER_UNCHECKED, /* it has none in its role */
+        FAILOVER_GREEN,
+        FAILOVER_UNDECIDED, /* they have not voted, or one has begun to fail */
+        FAILOVER_RED,
+};
+
+struct failover_checks {
+        enum failover_color color;
+        char problem[FAILOVER_REASON_SIZE]; /* the first check that is red, or else does not vote; or empty */
+};
+
+/* For both roles, so that a node is never judged by the checks of the one that it has just left. */
+struct failover_findings {
+        struct failover_checks as_master, as_standby;
+};
+
+static inline bool failover_stands_by(enum failover_state s)
+{
+        return s == FAILOVER_STANDBY || s == FAILOVER_CANDIDATE || s == FAILOVER_CAMPAIGNING;
+}
+
 /* What a node tells the others about its side of a service. */
 struct failover_report {
         bool known; /* ever heard */
@@ -106,6 +129,7 @@ struct failover_report {
         enum failover_database_role role;
         bool healthy;
         bool unhealthy; /* of this node only; neither this nor healthy: nobody has looked at it, or not often enough */
+        struct failover_checks checks;
         bool writable;
         bool streaming;
         bool frozen; /* receives nothing any more, for the free lease of @round */
@@ -326,6 +350,7 @@ unsigned failover_rank(const struct failover_config *c, const struct failover_vi
 const char *failover_state_name(enum failover_state s);
 const char *failover_state_phrase(enum failover_state s);
 const char *failover_step_name(enum failover_step s);
+const char *failover_color_name(enum failover_color c);
 const char *failover_database_state_name(enum failover_database_state s);
 const char *failover_database_role_name(enum failover_database_role r);
 const char *failover_mode_name(enum failover_mode m);

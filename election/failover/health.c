@@ -7,9 +7,18 @@
 
 #define DATABASE_PATIENCE (10 * USEC_PER_SEC)
 #define PATIENCE USEC_PER_SEC /* of a service that is only addresses: it moves in a moment */
+#define RED_PATIENCE (10 * USEC_PER_SEC) /* with red checks, the second time */
 #define PATIENCE_MAX (300 * USEC_PER_SEC)
 #define TOLD_INTERVAL (60 * USEC_PER_SEC) /* trouble that comes and goes is told once in it */
 #define CALM (3600 * USEC_PER_SEC) /* without a move, until the next one is as if there had been none */
+
+bool health_is_good(const struct failover *f, const struct failover_view *v)
+{
+        const struct failover_report *own = own_report(f, v);
+
+        return (!f->config.has_database || own->database == FAILOVER_DATABASE_RUNNING) && !own->unhealthy &&
+               own->checks.color != FAILOVER_RED && !v->unaddressed;
+}
 
 void health_tell(struct failover *f, const struct failover_view *v)
 {
@@ -45,8 +54,56 @@ bool health_is_lost(struct failover *f, const struct failover_view *v)
         return false;
 }
 
+usec_t health_longer(usec_t patience)
+{
+        return patience * 2 < PATIENCE_MAX ? patience * 2 : PATIENCE_MAX;
+}
+
 void health_moves(struct failover *f, const struct failover_view *v)
 {
-        f->health_patience = f->health_patience * 2 < PATIENCE_MAX ? f->health_patience * 2 : PATIENCE_MAX;
+        f->health_patience = health_longer(f->health_patience);
         f->health_calm_at = instant_after(v->now, CALM);
+}
+
+static bool find_green(const struct failover *f, const struct failover_view *v, node_id *ret)
+{
+        struct failover_verdict verdicts[MEMBERS_MAX];
+        unsigned n = failover_rank(&f->config, v, verdicts);
+        char why_not[FAILOVER_REASON_SIZE];
+
+        for (unsigned i = 0; i < n; i++) {
+                node_id node = verdicts[i].node;
+
+                if (v->reports[node].checks.color <= FAILOVER_GREEN && target_is_fit(f, v, node, why_not)) {
+                        *ret = node;
+                        return true;
+                }
+        }
+        return false;
+}
+
+/*
+ * Checks have counted to "fall", so there is no more to wait for. But one that is red wherever the master is would send
+ * the service round and round: a node that has not been a green master since its last try waits longer each time.
+ */
+bool health_yields(struct failover *f, const struct failover_view *v, node_id *ret_target)
+{
+        enum failover_color color = own_report(f, v)->checks.color;
+        struct instant next = instant_after(f->since, f->red_patience);
+
+        /* The report is of the state in which this event found us, and so are its checks. */
+        if (f->state != FAILOVER_MASTER || own_report(f, v)->state != FAILOVER_MASTER)
+                return false;
+        if (color <= FAILOVER_GREEN)
+                f->red_patience = 0;
+        if (color != FAILOVER_RED || v->paused || !f->config.automatic || !f->config.health_failover)
+                return false;
+        if (!instant_reached(next, v->now)) {
+                f->wake = instant_earlier(f->wake, next);
+                return false;
+        }
+        if (!find_green(f, v, ret_target))
+                return false;
+        f->red_patience = f->red_patience ? health_longer(f->red_patience) : RED_PATIENCE;
+        return true;
 }

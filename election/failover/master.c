@@ -727,6 +727,14 @@ static bool look_at_health(struct failover *f, const struct failover_view *v)
         return happen(f, v, MASTER_UNHEALTHY, own_report(f, v)->reason);
 }
 
+static bool look_at_checks(struct failover *f, const struct failover_view *v)
+{
+        if (!health_yields(f, v, &f->target))
+                return false;
+        f->is_ordered = false;
+        return happen(f, v, MASTER_UNHEALTHY, own_report(f, v)->checks.problem);
+}
+
 static bool look_at_restart(struct failover *f, const struct failover_view *v)
 {
         return restart_is_ready(f) && happen(f, v, MASTER_RESTART_ORDERED, "");
@@ -859,7 +867,7 @@ static void look(struct failover *f, const struct failover_view *v)
         static bool (*const looks[])(struct failover *, const struct failover_view *) = {
                 look_at_lease,    look_at_steps, look_at_target,       look_at_drain,   look_at_database,
                 look_at_recovery, look_at_order, look_at_forced_order, look_at_addresses, look_at_health,
-                look_at_restart,  look_at_upgrade, look_at_clock,      look_at_choice,
+                look_at_checks,   look_at_restart, look_at_upgrade,    look_at_clock,   look_at_choice,
         };
         /* A bound, not a rule: no chain of moves within one view is longer than the states. */
         unsigned left = FAILOVER_STATES;

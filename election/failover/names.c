@@ -89,6 +89,18 @@ const char *failover_database_role_name(enum failover_database_role r)
         return NAME_OF(names, r);
 }
 
+const char *failover_color_name(enum failover_color c)
+{
+        static const char *const names[] = {
+                [FAILOVER_UNCHECKED] = "unchecked",
+                [FAILOVER_GREEN] = "green",
+                [FAILOVER_UNDECIDED] = "undecided",
+                [FAILOVER_RED] = "red",
+        };
+
+        return NAME_OF(names, c);
+}
+
 const char *failover_mode_name(enum failover_mode m)
 {
         static const char *const names[] = {

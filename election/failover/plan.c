@@ -123,8 +123,7 @@ void plan_handover(struct failover *f, const struct failover_view *v)
         static const enum failover_step steps[] = { FAILOVER_STEP_CHECKPOINT,
                                                     FAILOVER_STEP_ADDRESS_REMOVE,
                                                     FAILOVER_STEP_DEMOTE };
-        const struct failover_report *own = own_report(f, v);
-        unsigned first = own->database == FAILOVER_DATABASE_RUNNING && !own->unhealthy && !v->unaddressed ? 0 : 1;
+        unsigned first = health_is_good(f, v) ? 0 : 1;
 
         f->demote_mode = FAILOVER_MODE_FAST;
         plan_start(f, v, steps + first, 3 - first);

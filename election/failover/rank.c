@@ -90,6 +90,17 @@ static bool database_fit(const struct failover_view *v, const struct failover_re
         return true;
 }
 
+static bool is_red(const struct failover_report *r)
+{
+        return r->checks.color == FAILOVER_RED;
+}
+
+/* Red checks take the service from nobody but for a green node: not by way of a lease that ran out, either. */
+static bool may_be_red(const struct failover_view *v, node_id node)
+{
+        return node == v->holder || (v->lease == FAILOVER_LEASE_FREE && node == v->reserved_for) || is_forced(v, node);
+}
+
 static bool fit(const struct failover_config *c, const struct failover_view *v,
                 struct failover_verdict *ret)
 {
@@ -107,6 +118,8 @@ static bool fit(const struct failover_config *c, const struct failover_view *v,
                 return reject(ret, "%s",
                               strncmp(r->reason, address, strlen(address)) == 0 ? r->reason
                                                                                 : "it is being drained");
+        if (is_red(r) && !may_be_red(v, ret->node))
+                return reject(ret, "%s", r->checks.problem);
         if (!c->has_database)
                 return true;
         return database_fit(v, r, ret) && data_fit(c, v, r, ret);
@@ -139,6 +152,8 @@ static bool goes_before(const struct failover_config *c, const struct failover_v
                 return rb->n_errant > 0;
         if (order != 0)
                 return order > 0;
+        if (is_red(ra) != is_red(rb))
+                return is_red(rb);
         if (ra->priority != rb->priority)
                 return ra->priority > rb->priority;
         return a->node < b->node;
@@ -156,7 +171,8 @@ static void describe_place(const struct failover_config *c, const struct failove
         position_print_distance(there, distance, text);
         if (ret == best)
                 (void)reject(ret, "the best candidate");
-        else if (rank_is_unhealthy(c, v, ret->node) || v->reports[ret->node].n_errant > 0)
+        else if (rank_is_unhealthy(c, v, ret->node) || v->reports[ret->node].n_errant > 0 ||
+                 is_red(&v->reports[ret->node]))
                 (void)reject(ret, "fit");
         else if (relation == POSITION_DIVERGED)
                 (void)reject(ret, "fit, but on an older timeline than the best");
@@ -172,6 +188,8 @@ static void add_doubt(const struct failover_config *c, const struct failover_vie
         const struct failover_report *r = &v->reports[ret->node];
         size_t n = strlen(ret->reason);
 
+        if (r->checks.problem[0] != '\0')
+                (void)snprintf(ret->reason + n, sizeof(ret->reason) - n, ", but %s", r->checks.problem);
         if (rank_is_unhealthy(c, v, ret->node))
                 (void)snprintf(ret->reason + n, sizeof(ret->reason) - n, ", but unhealthy%s%s",
                                r->reason[0] ? ": " : "", r->reason);

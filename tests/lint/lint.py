@@ -28,8 +28,9 @@ ROOMS = {
     "pool": ("daemon/gossip", ["gossip.h", "rpc.h"], ["base", "system", "gossip", "conf", "ground"]),
     "peers": ("daemon/peers", ["peers.h"], ["base", "system", "ground"]),
     "executor": ("daemon/executor", ["executor.h", "agent-hello.h", "agent-program.h", "child-guard.h", "ownership.h", "privileges.h"], ["base", "system", "netlink", "conf", "ground"]),
+    "checks": ("daemon/checks", ["checks.h"], ["base", "system", "failover", "conf", "ground"]),
     "engine": ("daemon/engine", ["engine.h", "joining.h"],
-               ["base", "system", "gossip", "node", "conf", "ground", "disk", "peers", "pool"]),
+               ["base", "system", "gossip", "node", "conf", "ground", "checks", "disk", "peers", "pool"]),
     "api": ("daemon/api", ["api.h"],
             ["base", "system", "store", "node", "conf", "http", "pool", "engine"]),
     "daemon": ("daemon", [], ["base", "system", "node", "conf", "ground", "disk", "executor", "engine", "api"]),
@@ -38,8 +39,8 @@ ROOMS = {
 
 # Libraries by the beginning of the header's name, and the rooms that may use them.
 LIBRARIES = {
-    "event2/": ["system", "agent", "postgres", "mysql", "ground", "disk", "http", "peers", "pool", "executor", "engine"],
-    "jansson.h": ["system", "agent", "ground", "pool", "executor", "engine", "api", "failoverctl"],
+    "event2/": ["system", "agent", "postgres", "mysql", "ground", "disk", "http", "peers", "pool", "executor", "checks", "engine"],
+    "jansson.h": ["system", "agent", "ground", "pool", "executor", "checks", "engine", "api", "failoverctl"],
     "curl/": ["failoverctl"],
     "libpq-fe.h": ["postgres"],
     "mysql.h": ["mysql"],
@@ -47,8 +48,8 @@ LIBRARIES = {
     "libmnl/": ["netlink"],
     "linux/rtnetlink": ["netlink"],
     "confuse.h": ["conf"],
-    "systemd/": ["executor", "failoverctl"],
-    "pthread.h": ["disk"],
+    "systemd/": ["checks", "executor", "failoverctl"],
+    "pthread.h": ["checks", "disk"],
     "openssl/": ["ground", "pool"],
     "utlist.h": ["store", "gossip", "http", "pool"],
     "pcre2.h": ["gossip"],

@@ -454,6 +454,28 @@ static int run_health(struct line *l)
         return 0;
 }
 
+static int run_checks(struct line *l)
+{
+        struct failover_checks checks = { .color = FAILOVER_GREEN };
+        struct failover_findings findings = { 0 };
+        struct machine *m;
+        int r = parse_machine(l, l->words[0], &m);
+
+        if (r < 0)
+                return r;
+        while (checks.color <= FAILOVER_RED && strcmp(l->words[1], failover_color_name(checks.color)) != 0)
+                checks.color++;
+        if (checks.color > FAILOVER_RED || !m->node || (l->n > 2 && strcmp(l->words[2], "as-master") != 0))
+                return complain(l, "the checks of a running node are green, undecided or red, perhaps only as-master");
+        if (checks.color == FAILOVER_RED)
+                (void)snprintf(checks.problem, sizeof(checks.problem), "check web is red");
+        findings.as_master = checks;
+        if (l->n == 2)
+                findings.as_standby = checks;
+        world_feed(l->script->world, m, &(struct node_event){ .type = NODE_CHECKED, .findings = &findings });
+        return 0;
+}
+
 static int run_database(struct line *l)
 {
         static const struct {
@@ -610,6 +632,7 @@ static const struct command commands[] = {
         { "hint",           2, 3, false, run_hint },
         { "database",       2, 2, false, run_database },
         { "health",         2, 2, false, run_health },
+        { "checks",         2, 3, false, run_checks },
         { "replication",    2, 2, false, run_replication },
         { "write",          1, 1, false, run_write },
         { "errant",         2, 2, false, run_errant },

@@ -1,0 +1,347 @@
+/* Each check has one look under way at most, and one timer: for its limit, then for the next one. */
+#include "daemon/checks/checks.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "daemon/base/entropy.h"
+#include "daemon/base/journal.h"
+#include "daemon/base/message-bytes.h"
+#include "daemon/checks/probe.h"
+#include "daemon/checks/tally.h"
+#include "election/base/memory.h"
+#include "system/clock.h"
+
+/* Behind its timeout a look is ended, and says so. One that hangs in the kernel does not. */
+#define STUCK_AFTER (2 * USEC_PER_SEC)
+#define UNKNOWN_TOLD_EVERY (600 * USEC_PER_SEC)
+
+struct check {
+        struct checks *all;
+        struct tally tally;
+        struct event *timer;
+        uint64_t look; /* the id of the one under way; 0: none */
+        struct instant began;
+        bool is_void; /* it was begun in another role */
+        struct event *probe; /* waits for the result of a built-in one */
+        struct instant quiet_until; /* the journal has heard that it does not vote */
+};
+
+struct checks {
+        struct checks_config config;
+        const struct conf_service *service;
+        enum failover_state state;
+        struct check *list[CONF_CHECKS_MAX];
+        size_t n;
+        uint64_t last_look;
+        struct event *sum; /* comes when a tally has changed */
+        struct failover_findings told;
+};
+
+static bool applies(const struct check *c, enum failover_state state)
+{
+        if (c->tally.conf->when == CONF_WHEN_MASTER)
+                return state == FAILOVER_MASTER;
+        return c->tally.conf->when == CONF_WHEN_ALWAYS || failover_stands_by(state);
+}
+
+/*
+ * While we open or close the service ourselves, it is no news that it does not answer. Nor is it
+ * that a standby does not replicate when there is no master.
+ */
+static bool is_excused(const struct check *c)
+{
+        enum failover_state state = c->all->state;
+
+        if (c->tally.conf->when == CONF_WHEN_STANDBY)
+                return state != FAILOVER_STANDBY;
+        return state != FAILOVER_MASTER && !failover_stands_by(state);
+}
+
+/* In the engine libevent does not come back without memory. */
+static void arm(struct event *timer, usec_t wait)
+{
+        const struct timeval tv = timeval_of(wait);
+
+        (void)evtimer_add(timer, &tv);
+}
+
+/* Results. */
+
+static struct failover_checks sum_in(const struct checks *all, enum failover_state state)
+{
+        const struct tally *list[CONF_CHECKS_MAX] = { 0 };
+        size_t n = 0;
+
+        for (size_t i = 0; i < all->n; i++)
+                if (applies(all->list[i], state))
+                        list[n++] = &all->list[i]->tally;
+        return tally_sum(list, n);
+}
+
+static bool same_sum(const struct failover_checks *a, const struct failover_checks *b)
+{
+        return a->color == b->color && strcmp(a->problem, b->problem) == 0;
+}
+
+static void on_sum(evutil_socket_t fd, short what, void *userdata)
+{
+        struct checks *all = userdata;
+        const struct failover_findings now = { .as_master = sum_in(all, FAILOVER_MASTER),
+                                               .as_standby = sum_in(all, FAILOVER_STANDBY) };
+
+        (void)fd;
+        (void)what;
+        if (same_sum(&now.as_master, &all->told.as_master) &&
+            same_sum(&now.as_standby, &all->told.as_standby))
+                return;
+        all->told = now;
+        all->config.changed(all->config.service, &now, all->config.userdata);
+}
+
+static void tell(const struct check *c, int priority, const char *what)
+{
+        const struct tally *t = &c->tally;
+
+        log_event(&(struct log_fields){ .priority = priority, .service = c->all->service->name },
+                  "check %s %s%s%s", t->conf->name, what, t->last.text[0] ? ": " : "",
+                  t->last.text);
+}
+
+static void count(struct check *c, struct result result)
+{
+        enum failover_color before = tally_color(&c->tally);
+
+        if (c->is_void)
+                return;
+        tally_add(&c->tally, &result, is_excused(c));
+        if (tally_color(&c->tally) != before)
+                tell(c, c->tally.is_red ? LOG_WARNING : LOG_INFO,
+                     c->tally.is_red ? "is red" : "is green");
+        if (result.status == RESULT_UNKNOWN && instant_reached(c->quiet_until, c->began)) {
+                tell(c, LOG_WARNING, "does not vote");
+                c->quiet_until = instant_after(c->began, UNKNOWN_TOLD_EVERY);
+        }
+        event_active(c->all->sum, EV_TIMEOUT, 0);
+}
+
+static void end_look(struct check *c, struct result result)
+{
+        count(c, result);
+        c->look = 0;
+        arm(c->timer, instant_until(instant_after(c->began, c->tally.conf->interval), clock_now()));
+}
+
+/* Looks. */
+
+static void close_probe(struct check *c)
+{
+        int fd = event_get_fd(c->probe);
+
+        event_free(TAKE_PTR(c->probe));
+        (void)close(fd); /* only read from */
+}
+
+static void on_probed(evutil_socket_t fd, short what, void *userdata)
+{
+        struct result result;
+
+        (void)what;
+        if (read(fd, &result, sizeof(result)) != (ssize_t)sizeof(result))
+                result = result_of(RESULT_UNKNOWN, "its result was lost");
+        close_probe(userdata);
+        end_look(userdata, result);
+}
+
+static int start_probe(struct check *c)
+{
+        int fd = probe_start(c->tally.conf);
+
+        if (fd < 0)
+                return fd;
+        c->probe = event_new(c->all->config.base, fd, EV_READ, on_probed, c);
+        (void)event_add(c->probe, NULL); /* as in arm() */
+        return 0;
+}
+
+static int start_plugin(const struct check *c)
+{
+        const struct checks *all = c->all;
+        const struct conf *conf = all->config.conf;
+        json_t *variables = json_pack(
+                "{s:s, s:s, s:s, s:s}", "FAILOVER_SERVICE", all->service->name, "FAILOVER_ROLE",
+                all->state == FAILOVER_MASTER ? "master" : "standby", "FAILOVER_SELF",
+                conf->node.name, "FAILOVER_CLUSTER", conf->cluster.name);
+
+        return link_send(all->config.executor,
+                         json_pack("{s:s, s:s, s:s, s:I, s:o}", "type", "check", "service",
+                                   all->service->name, "check", c->tally.conf->name, "id",
+                                   (json_int_t)c->look, "environment", variables));
+}
+
+static void end_plugin(struct check *c, const json_t *message)
+{
+        const char *reason = message_get_string(message, "reason");
+        struct plugin_end end = {
+                .status = (int)json_integer_value(json_object_get(message, "status")),
+                .reason = reason ? reason : "",
+                .has_only_errors = message_is_true(message, "only_errors"),
+        };
+        struct buffer output = { 0 };
+
+        (void)message_get_bytes(message, "output", &output); /* or it is empty */
+        end.output = (const char *)output.bytes;
+        end.n_output = output.n;
+        end_look(c, result_of_plugin(&end));
+        buffer_done(&output);
+}
+
+void checks_answered(struct checks *all, const json_t *message)
+{
+        uint64_t id;
+
+        if (!message_get_u64(message, "id", &id))
+                return;
+        for (size_t i = 0; i < all->n; i++)
+                if (all->list[i]->look == id)
+                        end_plugin(all->list[i], message);
+}
+
+static void begin_look(struct check *c)
+{
+        int r;
+
+        c->look = ++c->all->last_look;
+        c->began = clock_now();
+        c->is_void = false;
+        r = c->tally.conf->plugin[0] ? start_plugin(c) : start_probe(c);
+        if (r < 0)
+                end_look(c, result_of(RESULT_UNKNOWN, "cannot start it: %s", strerror(-r)));
+        else
+                arm(c->timer, c->tally.conf->timeout + STUCK_AFTER);
+}
+
+static void on_timer(evutil_socket_t fd, short what, void *userdata)
+{
+        struct check *c = userdata;
+
+        (void)fd;
+        (void)what;
+        if (c->look != 0)
+                count(c, result_of(RESULT_UNKNOWN, "it hangs, and cannot be ended"));
+        else if (applies(c, c->all->state))
+                begin_look(c);
+}
+
+void checks_moved(struct checks *all, enum failover_state state)
+{
+        for (size_t i = 0; i < all->n; i++) {
+                struct check *c = all->list[i];
+
+                if (applies(c, state) == applies(c, all->state))
+                        continue;
+                c->tally = (struct tally){ .conf = c->tally.conf };
+                c->is_void = true;
+                if (c->look == 0)
+                        arm(c->timer, 0);
+                event_active(all->sum, EV_TIMEOUT, 0);
+        }
+        all->state = state;
+}
+
+json_t *checks_json(const struct checks *all)
+{
+        json_t *list = json_array();
+
+        for (size_t i = 0; i < all->n; i++) {
+                const struct tally *t = &all->list[i]->tally;
+                enum failover_color color = applies(all->list[i], all->state) ? tally_color(t)
+                                                                              : FAILOVER_UNCHECKED;
+                const char *result = t->has_result ? result_status_name(t->last.status) : NULL;
+
+                (void)json_array_append_new(list, json_pack("{s:s, s:s, s:s?, s:s}", "name",
+                                                            t->conf->name, "state",
+                                                            failover_color_name(color), "result",
+                                                            result, "text", t->last.text));
+        }
+        return list;
+}
+
+/* Life. */
+
+static bool same_subject(const struct conf_check *a, const struct conf_check *b)
+{
+        return strcmp(a->name, b->name) == 0 && a->when == b->when &&
+               strcmp(a->plugin, b->plugin) == 0 && strcmp(a->tcp, b->tcp) == 0 &&
+               strcmp(a->http, b->http) == 0 && strcmp(a->file, b->file) == 0 &&
+               strcmp(a->unit, b->unit) == 0;
+}
+
+/* The check for @conf, taken out of the list, or a new one. */
+static struct check *take_check(struct checks *all, const struct conf_check *conf)
+{
+        struct check *c;
+
+        for (size_t i = 0; i < all->n; i++)
+                if (all->list[i] && same_subject(all->list[i]->tally.conf, conf))
+                        return TAKE_PTR(all->list[i]);
+        c = must_alloc(1, sizeof(*c));
+        c->all = all;
+        c->timer = evtimer_new(all->config.base, on_timer, c);
+        return c;
+}
+
+static void free_list(struct checks *all)
+{
+        for (size_t i = 0; i < all->n; i++) {
+                struct check *c = all->list[i];
+
+                if (!c)
+                        continue;
+                if (c->probe)
+                        close_probe(c);
+                event_free(c->timer);
+                free(c);
+        }
+}
+
+void checks_configure(struct checks *all)
+{
+        const struct conf_service *s = all->service;
+        size_t n = conf_service_has_member(s, all->config.conf->self) ? s->n_checks : 0;
+        struct check *list[CONF_CHECKS_MAX] = { 0 };
+
+        for (size_t i = 0; i < n; i++) {
+                list[i] = take_check(all, s->checks[i]);
+                list[i]->tally.conf = s->checks[i];
+                if (list[i]->look == 0)
+                        arm(list[i]->timer, 0);
+        }
+        free_list(all);
+        memcpy(all->list, list, sizeof(list));
+        all->n = n;
+        event_active(all->sum, EV_TIMEOUT, 0);
+}
+
+struct checks *checks_new(const struct checks_config *config)
+{
+        struct checks *all = must_alloc(1, sizeof(*all));
+
+        all->config = *config;
+        all->service = config->conf->services[config->service];
+        /* Answers for another service, or for the engine before this one, match no look. */
+        all->last_look = entropy_number() >> 2;
+        all->sum = event_new(config->base, -1, 0, on_sum, all);
+        checks_configure(all);
+        return all;
+}
+
+void checks_free(struct checks *all)
+{
+        if (!all)
+                return;
+        free_list(all);
+        event_free(all->sum);
+        free(all);
+}

@@ -1,0 +1,43 @@
+/*
+ * The checks of one service on this node: looks at their intervals, and says what they come to. A
+ * part of the engine, without privileges; the executor is asked to run plugins. What follows from a
+ * colour is decided in election/failover/health.c.
+ */
+#pragma once
+
+#include <event2/event.h>
+#include <jansson.h>
+
+#include "conf/conf.h"
+#include "election/failover/failover.h"
+#include "system/link.h"
+
+struct checks;
+
+struct checks_config {
+        struct event_base *base;
+        struct link *executor;
+        const struct conf *conf;
+        size_t service;
+        /* Called from the loop, never from inside a function of this room. */
+        void (*changed)(size_t service, const struct failover_findings *findings, void *userdata);
+        void *userdata;
+};
+
+struct checks *checks_new(const struct checks_config *config);
+void checks_free(struct checks *all);
+
+/*
+ * After a reload, while the blocks of before are still in memory. A check that looks at the same as
+ * before keeps its colour.
+ */
+void checks_configure(struct checks *all);
+
+/* What the node does about the service has changed. */
+void checks_moved(struct checks *all, enum failover_state state);
+
+/* A "checked" message of the executor; ignored if it is about another service. */
+void checks_answered(struct checks *all, const json_t *message);
+
+/* Each check with its colour and last result, for the status. */
+json_t *checks_json(const struct checks *all);

@@ -1,0 +1,97 @@
+/* The thread of a probe, and the simplest of them: the age of a file. */
+#include "daemon/checks/probe.h"
+
+#include <errno.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "election/base/memory.h"
+#include "system/clock.h"
+
+static struct result probe_file(const struct probe *p)
+{
+        struct stat st;
+        double age;
+
+        if (stat(p->subject, &st) < 0)
+                return result_of(errno == EACCES || errno == ENOMEM ? RESULT_UNKNOWN
+                                                                    : RESULT_CRITICAL,
+                                 "%s: %s", p->subject, strerror(errno));
+        age = (double)clock_wall() / USEC_PER_SEC - (double)st.st_mtim.tv_sec -
+              (double)st.st_mtim.tv_nsec / 1e9;
+        return result_of(p->max_age > 0 && age * USEC_PER_SEC > (double)p->max_age ? RESULT_CRITICAL
+                                                                                   : RESULT_OK,
+                         "%s is %.1f s old", p->subject, age);
+}
+
+static void *work(void *userdata)
+{
+        struct probe *p = userdata;
+        const struct result result = p->look(p);
+
+        (void)send(p->fd, &result, sizeof(result), MSG_NOSIGNAL); /* or nobody waits any more */
+        (void)close(p->fd);
+        free(p);
+        return NULL;
+}
+
+/* Signals are for the loop. */
+static int start_thread(struct probe *p)
+{
+        sigset_t all, before;
+        pthread_t thread;
+        int r;
+
+        (void)sigfillset(&all); /* none of these can fail */
+        (void)pthread_sigmask(SIG_SETMASK, &all, &before);
+        r = -pthread_create(&thread, NULL, work, p);
+        (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+        if (r == 0)
+                (void)pthread_detach(thread);
+        return r;
+}
+
+static struct probe *probe_new(const struct conf_check *c, int fd)
+{
+        const struct {
+                const char *subject;
+                struct result (*look)(const struct probe *p);
+        } kinds[] = {
+                { c->tcp, probe_tcp },
+                { c->http, probe_http },
+                { c->file, probe_file },
+                { c->unit, probe_unit },
+        };
+        struct probe *p = must_alloc(1, sizeof(*p));
+
+        *p = (struct probe){ .max_age = c->max_age, .timeout = c->timeout, .fd = fd };
+        for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+                if (!kinds[i].subject[0])
+                        continue;
+                p->look = kinds[i].look;
+                (void)snprintf(p->subject, sizeof(p->subject), "%s", kinds[i].subject); /* fits */
+        }
+        return p;
+}
+
+int probe_start(const struct conf_check *conf)
+{
+        struct probe *p;
+        int fds[2], r;
+
+        if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, fds) < 0)
+                return -errno;
+        p = probe_new(conf, fds[1]);
+        r = start_thread(p);
+        if (r == 0)
+                return fds[0];
+        (void)close(fds[0]); /* never used */
+        (void)close(fds[1]);
+        free(p);
+        return r;
+}

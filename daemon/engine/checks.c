@@ -1,0 +1,46 @@
+/* The checks of all services, and the way of their findings into the core. */
+#include "daemon/checks/checks.h"
+
+#include "daemon/engine/internal.h"
+
+static void on_changed(size_t service, const struct failover_findings *findings, void *userdata)
+{
+        engine_feed(userdata, &(struct node_event){ .type = NODE_CHECKED,
+                                                    .service = service,
+                                                    .findings = findings });
+}
+
+void engine_checks_configure(struct engine *e)
+{
+        for (size_t i = 0; i < e->conf->n_services; i++) {
+                const struct checks_config config = { e->base, e->link, e->conf, i, on_changed, e };
+
+                if (e->checks[i])
+                        checks_configure(e->checks[i]);
+                else
+                        e->checks[i] = checks_new(&config);
+        }
+}
+
+void engine_checks_noted(struct engine *e, const struct node_note *note)
+{
+        if (note->type == NODE_NOTE_MOVED)
+                checks_moved(e->checks[note->service], note->state_to);
+}
+
+void engine_checks_answered(struct engine *e, const json_t *message)
+{
+        for (size_t i = 0; i < e->conf->n_services; i++)
+                checks_answered(e->checks[i], message);
+}
+
+json_t *engine_checks_json(const struct engine *e, size_t service)
+{
+        return checks_json(e->checks[service]);
+}
+
+void engine_checks_done(struct engine *e)
+{
+        for (size_t i = 0; i < e->conf->n_services; i++)
+                checks_free(e->checks[i]);
+}

@@ -1,0 +1,181 @@
+#!/usr/bin/env python3
+"""An address follows the checks of its service: real plugins, a real HAProxy. Root.
+
+    checks.py [--build DIR] [TEST...]"""
+
+import os
+import signal
+import statistics
+import sys
+import time
+
+from expect import check, equal, kill_pids, wait_for
+from lab import SERVICE, main_of_cluster
+from scriptlab import AddressLab, AddressRecord, have, service_at, verdict, write
+
+PLUGINS = "/usr/lib/nagios/plugins/"
+INTERVAL, FALL = 0.2, 3
+
+HAPROXY = """global
+  maxconn 50
+frontend front
+  mode http
+  timeout client 5s
+  bind 127.0.0.1:80
+  bind [::1]:80
+  monitor-uri /health
+"""
+BUS = """<busconfig><listen>%s</listen><policy context="default">
+<allow user="*"/><allow own="*"/><allow send_destination="*"/><allow receive_sender="*"/></policy></busconfig>"""
+
+
+class CheckLab(AddressLab):
+    """Its system bus is its own."""
+
+    def start(self):
+        os.environ["DBUS_SYSTEM_BUS_ADDRESS"] = "unix:path=%s/bus" % self.dir
+        super().start()
+
+
+def blocks(**options):
+    return "\n".join('check "%s" { %s  interval = %dms  fall = %d }' % (name, text, INTERVAL * 1000, FALL)
+                     for name, text in options.items())
+
+
+def expect(node, key, **wanted):
+    def found():
+        return {c["name"]: c[key] for c in service_at(node).get("checks_here", [])}
+
+    wait_for("%s on %s" % (wanted, node.name), lambda: wanted.items() <= found().items(), 60, 0.1)
+
+
+def start_haproxy(node):
+    write(node.dir + "/haproxy.cfg", HAPROXY)
+    return node.lab.follow_program(node.namespace, "haproxy", "-f", node.dir + "/haproxy.cfg")
+
+
+def say(node, status):
+    write(node.dir + "/status", str(status))
+
+
+DUMMY = 'plugin = "%scheck_dummy `cat @HERE@/status` $FAILOVER_ROLE-`id -un`"' % PLUGINS
+
+
+def address_follows_haproxy(lab):
+    proxies = {node: start_haproxy(node) for node in lab.databases()}
+    record = AddressRecord(lab)
+    for subject in ('http = "http://127.0.0.1/health"', 'plugin = "%scheck_http -I 127.0.0.1 -u /health"' % PLUGINS):
+        lab.use(blocks(proxy=subject))
+        times = []
+        for _ in range(4):
+            for node in lab.databases():
+                expect(node, "state", proxy="green")
+            master, standby = lab.wait_whole()
+            since = time.time()
+            proxies[master].stop()
+            times.append(record.arrival(standby, since) - since)
+            lab.wait_master(standby)
+            proxies[master] = start_haproxy(master)
+        print("    %s: the other one has the address after %.3f s (median), %.3f s (longest); %d looks are %.1f s" %
+              (subject.split()[0], statistics.median(times), max(times), FALL, FALL * INTERVAL))
+    record.check_never_two()
+    lab.use("")
+    for proxy in proxies.values():
+        proxy.stop()
+
+
+def red_master_waits_for_a_green_standby(lab):
+    master, standby = lab.wait_whole()
+    epoch = service_at(master)["epoch"]
+    say(master, 1)
+    say(standby, 2)
+    lab.use(blocks(app=DUMMY))
+    expect(master, "state", app="green")
+    wait_for("the standby to be no candidate", lambda: not verdict(lab.witness, standby)["eligible"], 60, 0.1)
+    equal(verdict(lab.witness, standby)["reason"], "check app is red: CRITICAL: standby-nobody")
+    check("check app is red" in master.ctl("switchover", SERVICE, check=False), "a switchover is not refused")
+
+    lab.use(blocks(app=DUMMY + "  warning_is_bad = true"))
+    wait_for("the witness to name it", lambda: "on %s: check app is red: WARNING: master-nobody" % master.name
+             in lab.witness.ctl("status", check=False), 60, 0.1)
+    say(standby, 3)
+    expect(standby, "result", app="UNKNOWN")
+    expect(standby, "state", app="red")
+    equal(service_at(master)["epoch"], epoch, "the epoch")
+    say(standby, 0)
+    lab.wait_master(standby)
+    lab.use("")
+
+
+def checks_run_in_their_role(lab):
+    master, standby = lab.wait_whole()
+    say(master, 0)
+    say(standby, 0)
+    lab.use(blocks(serves=DUMMY + "  when = master", waits='plugin = "true"  when = standby'))
+    expect(master, "state", serves="green", waits="unchecked")
+    expect(standby, "state", serves="unchecked", waits="green")
+    say(master, 2)
+    expect(standby, "state", serves="green", waits="unchecked")
+    expect(master, "state", serves="unchecked", waits="green")
+    lab.use("")
+
+
+def servers_are_judged(lab):
+    proxy = start_haproxy(lab.db1)
+    lab.use(blocks(name='tcp = "localhost:80"', closed='tcp = "127.0.0.1:81"',
+                   page='http = "http://[::1]/health"  timeout = 300ms', error='http = "http://localhost"'))
+    expect(lab.db1, "result", name="OK", closed="CRITICAL", page="OK", error="CRITICAL")
+    expect(lab.db1, "text", error="HTTP/1.1 503 Service Unavailable")
+    kill_pids([proxy.process.pid], signal.SIGSTOP)
+    expect(lab.db1, "state", page="red")
+    lab.use("")  # while looks are under way
+    kill_pids([proxy.process.pid])
+
+
+def files_are_judged(lab):
+    path = lab.db1.dir + "/beat"
+    os.mkdir(lab.db1.dir + "/closed", 0o700)
+    lab.use(blocks(fresh='file = "@HERE@/beat"  max_age = 1h', there='file = "@HERE@/beat"',
+                   hidden='file = "@HERE@/closed/beat"'))
+    expect(lab.db1, "result", fresh="CRITICAL", there="CRITICAL", hidden="UNKNOWN")
+    write(path, "")
+    expect(lab.db1, "result", fresh="OK", there="OK")
+    os.utime(path, (0, time.time() - 3601))
+    expect(lab.db1, "result", fresh="CRITICAL", there="OK")
+
+
+def units_are_judged(lab):
+    bus = os.environ["DBUS_SYSTEM_BUS_ADDRESS"]
+    lab.use(blocks(web='unit = "web@1.service"'))
+    expect(lab.db1, "result", web="UNKNOWN")
+    write(lab.dir + "/bus.conf", BUS % bus)
+    daemon = lab.follow_program(lab.client, "dbus-daemon", "--print-address", "--config-file", lab.dir + "/bus.conf")
+    wait_for("the bus", lambda: any(line.startswith(bus) for line in daemon.lines), 30)
+    lab.follow_program(lab.client, "/usr/bin/python3", os.path.dirname(__file__) + "/units.py", bus, lab.dir)
+    expect(lab.db1, "text", web="there is no unit web@1.service")
+    for state, result in (("active", "OK"), ("failed", "CRITICAL"), ("reloading", "OK"), ("activating", "CRITICAL")):
+        write(lab.dir + "/web@1.service", state)
+        expect(lab.db1, "result", web=result)
+
+
+def mistakes_are_named(lab):
+    path = lab.dir + "/wrong.conf"
+    for options, words in (("", "looks at nothing"), ('tcp = "a:1" file = "/a"', "several things"),
+                           ('tcp = "localhost"', "not a host with a port"), ('http = "https://a/"', "check_http"),
+                           ('http = "http://a/b c"', "not a plain HTTP"), ('unit = "nginx"', "full name"),
+                           ('tcp = "a:1" max_age = 1s', "only a file"), ("when = never", "always, master or standby")):
+        write(path, 'service "x" {\ncheck "c" { %s }\n}\n' % options + lab.configuration(lab.db1))
+        said = lab.db1.ctl("config", "check", path, check=False)
+        check("wrong.conf:2" in said and words in said, "%s: %s" % (options, said))
+
+
+def engine_was_never_replaced(lab):
+    for node in lab.databases():
+        equal(node.log().count("the engine is ready"), 1, "starts of the engine")
+
+
+TESTS = [address_follows_haproxy, red_master_waits_for_a_green_standby, checks_run_in_their_role, servers_are_judged,
+         files_are_judged, units_are_judged, mistakes_are_named, engine_was_never_replaced]
+
+if __name__ == "__main__" and have("monitoring-plugins-basic", "haproxy", "dbus-daemon", "python3-jeepney"):
+    sys.exit(main_of_cluster(__doc__, TESTS, CheckLab))

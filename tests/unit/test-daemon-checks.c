@@ -1,0 +1,130 @@
+/* What plugins and servers say, and what that comes to. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "daemon/checks/tally.h"
+
+static const struct conf_check web = { .name = "web", .rise = 2, .fall = 3 };
+
+/* A digit for each result; "e" is a CRITICAL that is excused. */
+static struct tally after(const char *results)
+{
+        struct tally t = { .conf = &web };
+
+        for (const char *c = results; *c; c++) {
+                const struct result r = { .status = *c == 'e' ? RESULT_CRITICAL
+                                                              : (enum result_status)(*c - '0') };
+
+                tally_add(&t, &r, *c == 'e');
+        }
+        return t;
+}
+
+static void votes_in_a_row_decide(void **state)
+{
+        static const char *const cases[][2] = {
+                { "", "undecided" },  { "3333", "undecided" }, { "22", "undecided" },
+                { "0", "green" },     { "111", "green" },      { "022022", "green" },
+                { "0eeee", "green" }, { "023333", "green" },   { "222", "red" },
+                { "023232", "red" },  { "222020", "red" },     { "222333", "red" },
+                { "22200", "green" },
+        };
+
+        (void)state;
+        for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+                const struct tally t = after(cases[i][0]);
+
+                assert_string_equal(failover_color_name(tally_color(&t)), cases[i][1]);
+        }
+}
+
+static enum failover_color sum_of(const char *first, const char *second)
+{
+        const struct tally a = after(first), b = after(second);
+
+        return tally_sum((const struct tally *[]){ &a, &b }, 2).color;
+}
+
+static void a_node_is_green_only_without_doubt(void **state)
+{
+        (void)state;
+        assert_int_equal(tally_sum(NULL, 0).color, FAILOVER_UNCHECKED);
+        assert_int_equal(sum_of("0", "3"), FAILOVER_GREEN);
+        assert_int_equal(sum_of("3", "3"), FAILOVER_UNDECIDED);
+        assert_int_equal(sum_of("0", ""), FAILOVER_UNDECIDED);
+        assert_int_equal(sum_of("0", "02"), FAILOVER_UNDECIDED);
+        assert_int_equal(sum_of("3", "222"), FAILOVER_RED);
+}
+
+static void a_plugin_votes_on_standard_output_or_silently(void **state)
+{
+        struct plugin_end end = { 2, "exit status 2", "FULL | used=9\nmore", 18, false };
+
+        (void)state;
+        assert_int_equal(result_of_plugin(&end).status, RESULT_CRITICAL);
+        assert_string_equal(result_of_plugin(&end).text, "FULL");
+        end.has_only_errors = true;
+        assert_int_equal(result_of_plugin(&end).status, RESULT_UNKNOWN);
+        end = (struct plugin_end){ .status = 2, .reason = "exit status 2" };
+        assert_int_equal(result_of_plugin(&end).status, RESULT_CRITICAL);
+}
+
+static void only_a_good_status_line_is_ok(void **state)
+{
+        static const char *const bad[] = {
+                "", "HTTP/1.1 20", "HTTP/1.1 2000", "HTTP/1.1\n200", "HTTP/1.1 404 No", "220 mail"
+        };
+
+        (void)state;
+        assert_int_equal(result_of_http("HTTP/1.0 302\r\n").status, RESULT_OK);
+        for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
+                assert_int_equal(result_of_http(bad[i]).status, RESULT_CRITICAL);
+}
+
+static void assert_plain(struct result r)
+{
+        assert_in_range(r.status, RESULT_OK, RESULT_UNKNOWN);
+        for (const char *c = r.text; *c; c++)
+                assert_in_range(*c, ' ', '~');
+}
+
+static void damaged_input_gives_one_plain_line(void **state)
+{
+        unsigned seed = 1;
+
+        (void)state;
+        for (int i = 0; i < 20000; i++) {
+                char text[400] = "";
+                struct conf_url url;
+
+                (void)snprintf(text, sizeof(text), "%s%0*d",
+                               i % 2 ? "HTTP/1.1 200 " : "http://a:80/", i % 350, 0);
+                for (int k = 0; k < 2; k++)
+                        text[rand_r(&seed) % 24] = (char)rand_r(&seed);
+                assert_plain(result_of_http(text));
+                assert_plain(result_of_plugin(
+                        &(struct plugin_end){ i % 7 - 1, "", text, sizeof(text), false }));
+                if (conf_url_parse(text, &url) == 0)
+                        assert_true(url.path[0] == '/' && !strpbrk(url.path, " \r\n") &&
+                                    !strpbrk(url.host, " \r\n"));
+        }
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test(votes_in_a_row_decide),
+                cmocka_unit_test(a_node_is_green_only_without_doubt),
+                cmocka_unit_test(a_plugin_votes_on_standard_output_or_silently),
+                cmocka_unit_test(only_a_good_status_line_is_ok),
+                cmocka_unit_test(damaged_input_gives_one_plain_line),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}
