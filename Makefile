@@ -174,7 +174,7 @@ install: all
 	install -D -m 640 conf/failoverd.conf $(DESTDIR)/usr/share/doc/failoverd/failoverd.conf.sample
 	install -m 644 docs/*.md $(DESTDIR)/usr/share/doc/failoverd/
 	install -D -m 644 -t $(DESTDIR)/usr/share/doc/failoverd/examples docs/examples/*.conf docs/examples/*.cnf docs/examples/agent.py
-	install -m 755 docs/examples/redis-guard.py $(DESTDIR)/usr/share/doc/failoverd/examples/
+	install -m 755 docs/examples/redis-guard.py docs/examples/pgbouncer-hook $(DESTDIR)/usr/share/doc/failoverd/examples/
 
 help:
 	@echo 'make demo         install what is missing, and show the main job live (root)'

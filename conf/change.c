@@ -224,6 +224,7 @@ static void compare_service(const struct conf *now, const struct conf *next,
         }
         compare_options(&p, "service");
         compare_titled(&p, "check");
+        compare_titled(&p, "hook");
         compare_vips(&p, a, b, "was removed");
         compare_vips(&p, b, a, "was added");
         compare_databases(&p, a->database, b->database);
@@ -488,6 +489,8 @@ static void take_service(struct conf_service *now, struct conf_service *next)
                 take_options(now->database->kind, now->database, next->database);
         swap(now->checks, next->checks, sizeof(now->checks));
         swap(&now->n_checks, &next->n_checks, sizeof(now->n_checks));
+        swap(now->hooks, next->hooks, sizeof(now->hooks));
+        swap(&now->n_hooks, &next->n_hooks, sizeof(now->n_hooks));
         swap(now->vips, next->vips, sizeof(now->vips));
         swap(&now->n_vips, &next->n_vips, sizeof(now->n_vips));
 }

@@ -97,3 +97,25 @@ int check_check(const struct loading *l, const void *block)
                 warn_of_user(l, c, c->user);
         return check_subject(l, c);
 }
+
+int complete_hook(const struct loading *l, void *block)
+{
+        struct conf_hook *h = block;
+
+        if (places_find(l->places, h, "on") ||
+            type_hook_point.parse(conf_option_find("hook", "on"), h->name, &h->on) == 0)
+                return 0;
+        return REFUSE(l, h, NULL, "hook \"%s\" does not say when it runs; write on = %s", h->name,
+                      type_hook_point.accepted);
+}
+
+int check_hook(const struct loading *l, const void *block)
+{
+        const struct conf_hook *h = block;
+
+        if (is_blank(h->command))
+                return REFUSE(l, h, "command",
+                              "command: it is empty; write what /bin/sh should run");
+        warn_of_user(l, h, h->user);
+        return 0;
+}

@@ -16,6 +16,7 @@ int complete_service(const struct loading *l, void *block);
 int complete_postgres(const struct loading *l, void *block);
 int complete_gossip(const struct loading *l, void *block);
 int complete_handler(const struct loading *l, void *block);
+int complete_hook(const struct loading *l, void *block); /* check-scripts.c */
 
 /* All members of the cluster that may hold a service may hold this one. */
 void conf_let_all_hold(struct conf_service *s, const struct conf_cluster *cluster);

@@ -26,6 +26,7 @@ enum {
         CONF_VIPS_MAX = 16, /* vip blocks in one service */
         CONF_HANDLERS_MAX = 32, /* handler blocks */
         CONF_CHECKS_MAX = 16, /* check blocks in one service */
+        CONF_HOOKS_MAX = 16, /* hook blocks in one service */
         CONF_TEXTS_MAX = 64, /* values in a list of texts */
         CONF_TAGS_BYTES_MAX = 512, /* of all tags together, as a member is told them */
         CONF_GOSSIP_LABEL_MAX = 255, /* bytes */
@@ -187,6 +188,24 @@ struct conf_check {
         bool warning_is_bad;
 };
 
+enum conf_hook_point {
+        CONF_BEFORE_PROMOTE,
+        CONF_AFTER_PROMOTE,
+        CONF_BEFORE_DEMOTE,
+        CONF_AFTER_DEMOTE,
+};
+
+extern const char *const conf_hook_points[]; /* their names */
+
+struct conf_hook {
+        char *name;
+        enum conf_hook_point on;
+        char *command; /* for /bin/sh -c */
+        char *user;
+        usec_t timeout;
+        bool must_succeed;
+};
+
 struct conf_url {
         char host[HOST_SIZE + 6]; /* as it was written, with its port */
         struct contact server;
@@ -222,6 +241,8 @@ struct conf_service {
         struct conf_database *database; /* NULL if the service has none */
         struct conf_check *checks[CONF_CHECKS_MAX];
         size_t n_checks;
+        struct conf_hook *hooks[CONF_HOOKS_MAX]; /* in the order of the file */
+        size_t n_hooks;
         struct conf_vip *vips[CONF_VIPS_MAX];
         size_t n_vips;
 };

@@ -21,6 +21,7 @@
 #define GOSSIP(field) offsetof(struct conf_gossip, field)
 #define HANDLER(field) offsetof(struct conf_handler, field)
 #define CHECK(field) offsetof(struct conf_check, field)
+#define HOOK(field) offsetof(struct conf_hook, field)
 #define RANGE(from, to) .min = (from), .max = (to)
 
 /* Where the blocks of a kind are: as a part of the structure around them, in a list there, or as the database. */
@@ -65,6 +66,9 @@ const struct conf_section conf_sections[] = {
         { "check", .parent = "service", .is_titled = true, LIST(conf_service, checks, conf_check, "checks in a service"),
           .check = check_check,
           .meaning = "Judges whether this node can do the work of the service, by one of plugin, tcp, http, file and unit; see [checks.md](checks.md)." },
+        { "hook", .parent = "service", .is_titled = true, LIST(conf_service, hooks, conf_hook, "hooks in a service"),
+          .complete = complete_hook, .check = check_hook,
+          .meaning = "A command that is a step in each change of master; see [hooks.md](hooks.md). The hooks of one point are run in the order of the file." },
         { "gossip", INSIDE(conf, gossip), .complete = complete_gossip, .check = check_gossip,
           .meaning = "Failure detection, events and queries: a pool that agents of HashiCorp's serf can join." },
         { "handler", .parent = "gossip", .is_titled = true, LIST(conf_gossip, handlers, conf_handler, "handlers"),
@@ -275,6 +279,17 @@ const struct conf_option conf_options[] = {
           .meaning = "Whether WARNING, exit status 1, counts like CRITICAL." },
         { "check", "user", &type_name, CHECK(user), BY_RELOAD, .defaults = { "nobody" },
           .meaning = "The user of the operating system that runs the plugin." },
+
+        { "hook", "on", &type_hook_point, HOOK(on), BY_RELOAD, .computed = "its title",
+          .meaning = "The point at which it is run." },
+        { "hook", "command", &type_text, HOOK(command), BY_RELOAD, .is_secret = true,
+          .meaning = "What /bin/sh runs." },
+        { "hook", "user", &type_name, HOOK(user), BY_RELOAD, .defaults = { "nobody" },
+          .meaning = "The user of the operating system that runs it." },
+        { "hook", "timeout", &type_duration, HOOK(timeout), BY_RELOAD, RANGE(MSEC(100), SEC(600)), .defaults = { "10s" },
+          .meaning = "How long it may run before it is ended and counts as failed." },
+        { "hook", "must_succeed", &type_bool, HOOK(must_succeed), BY_RELOAD, .defaults = { "false" },
+          .meaning = "Whether a failure before a change calls that off, and a failure after it is retried." },
 
         { "gossip", "enabled", &type_bool, GOSSIP(enabled), BY_RESTART, .defaults = { "true" },
           .meaning = "Whether this node takes part; without gossip, a failover works, but later." },

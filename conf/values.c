@@ -327,6 +327,7 @@ static const char *const log_levels[] = { "error", "warning", "notice", "info", 
 static const char *const profiles[] = { "fast", "lan", "cloud", NULL };
 static const char *const roles[] = { "member", "witness", "observer", NULL };
 static const char *const whens[] = { "always", "master", "standby", NULL };
+const char *const conf_hook_points[] = { "before_promote", "after_promote", "before_demote", "after_demote", NULL };
 static const char *const modes[] = { "automatic", "manual", NULL };
 static const char *const on_crash[] = { "failover", "restart", NULL };
 static const char *const gossip_profiles[] = { "lan", "wan", "local", NULL };
@@ -403,6 +404,10 @@ const struct conf_type type_profile = {
 const struct conf_type type_role = {
         .noun = "a role", .accepted = "member, witness or observer",
         .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = roles, .is_bare = true,
+};
+const struct conf_type type_hook_point = {
+        .noun = "a point in a change of master", .accepted = "before_promote, after_promote, before_demote or after_demote",
+        .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = conf_hook_points, .is_bare = true,
 };
 const struct conf_type type_when = {
         .noun = "a role in a service", .accepted = "always, master or standby",

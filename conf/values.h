@@ -51,6 +51,7 @@ extern const struct conf_type type_log_level; /* choices: an enum each */
 extern const struct conf_type type_profile;
 extern const struct conf_type type_role;
 extern const struct conf_type type_when;
+extern const struct conf_type type_hook_point;
 extern const struct conf_type type_mode;
 extern const struct conf_type type_on_crash;
 extern const struct conf_type type_rejoin; /* unsigned: bits of enum conf_rejoin */

@@ -88,6 +88,8 @@ static void own_report(struct node *n, struct node_service *s)
                 r->writable = r->state == FAILOVER_MASTER;
         if (s->address_problem[0] != '\0')
                 memcpy(r->reason, s->address_problem, sizeof(r->reason));
+        else if (failover_bar(s->failover)[0] != '\0')
+                memcpy(r->reason, failover_bar(s->failover), sizeof(r->reason));
         else if (failover_waits(s->failover)[0] != '\0')
                 memcpy(r->reason, failover_waits(s->failover), sizeof(r->reason));
         else if (failover_is_ahead(s->failover))
@@ -128,6 +130,7 @@ void node_service_refresh(struct node *n, size_t service)
         v->lease = node_lease_state(n, service);
         v->valid_until = s->holder.valid_until;
         v->demote_at = s->holder.demote_at;
+        v->has_addresses = s->addresses;
         v->has_address_problem = s->address_problem[0] != '\0';
         v->unaddressed = v->has_address_problem && !s->addresses;
         if (l) {
@@ -618,6 +621,7 @@ void node_service_configure(struct node *n, const struct node_service_config *se
                 c->crash_restart = next->crash_restart;
                 c->health_failover = next->health_failover;
                 c->health_interval = next->health_interval;
+                memcpy(c->hook_limits, next->hook_limits, sizeof(c->hook_limits));
                 c->upgrade_restart = next->upgrade_restart;
                 c->max_loss = next->max_loss;
                 c->max_lost_transactions = next->max_lost_transactions;

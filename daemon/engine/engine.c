@@ -603,6 +603,8 @@ static void on_message(struct link *l, const char *type, json_t *message, void *
                 e->calls->said(e->api, message);
         else if (strcmp(type, "checked") == 0)
                 engine_checks_answered(e, message);
+        else if (strcmp(type, "hooked") == 0)
+                engine_hook_ended(e, message);
         else if (strcmp(type, "reload") == 0)
                 engine_reload(e, message_get_string(message, "path"));
         else if (hands_read_event(e->conf, type, message, &hands)) {

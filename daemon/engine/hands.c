@@ -48,6 +48,9 @@ static json_t *step_arguments(const struct conf *conf, const struct conf_service
         case FAILOVER_STEP_DEMOTE:
                 return json_pack("{s:s, s:s*}", "mode", failover_mode_name(run->mode), "target",
                                  name_of(conf, run->peer));
+        case FAILOVER_STEP_BEFORE_DEMOTE:
+        case FAILOVER_STEP_AFTER_DEMOTE:
+                return json_pack("{s:s*}", "target", name_of(conf, run->peer));
         case FAILOVER_STEP_CHECKPOINT:
                 return run->for_restart ? json_pack("{s:b}", "restart", 1) : json_object();
         case FAILOVER_STEP_BOOTSTRAP:

@@ -150,6 +150,12 @@ void engine_checks_noted(struct engine *e, const struct node_note *note);
 void engine_checks_answered(struct engine *e, const json_t *message);
 void engine_checks_done(struct engine *e);
 
+/* hooks.c */
+
+void engine_hooks_configure(const struct conf_service *s, struct failover_config *ret);
+/* A "hooked" message of the executor. */
+void engine_hook_ended(struct engine *e, const json_t *message);
+
 /* reload.c */
 
 /* Takes over from the file @path what can change while we run, and tells the executor. */

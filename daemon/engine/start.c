@@ -104,6 +104,7 @@ static void configure_service(const struct conf *conf, const struct conf_service
                 .demote_hard = s->demote_hard,
         };
         memcpy(f->members, s->members, sizeof(f->members));
+        engine_hooks_configure(s, f);
 }
 
 static int durable_of(struct engine *e, struct raft_entry **ret_entries, struct raft_durable *ret)

@@ -22,6 +22,7 @@
 #include "daemon/executor/files.h"
 #include "daemon/executor/grip.h"
 #include "daemon/executor/handler.h"
+#include "daemon/executor/hooks.h"
 #include "daemon/executor/internal.h"
 #include "daemon/executor/privileges.h"
 #include "daemon/executor/reload.h"
@@ -211,6 +212,8 @@ static int service_init(struct service *s, struct executor *x, const struct conf
         s->timer_fd = -1;
         r = grip_new(s);
         if (r == 0)
+                r = hooks_configure(s);
+        if (r == 0)
                 r = addresses_new(s);
         if (r < 0)
                 return log_error(r, "cannot prepare the service %s", conf->name);
@@ -348,6 +351,7 @@ static void tear_down(struct executor *x)
                         agent_free(s->agents[j]);
                 addresses_done(s);
                 grip_done(s);
+                hooks_done(s);
         }
         free(x->services);
         free_event(x->on_sigterm);

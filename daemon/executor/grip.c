@@ -14,6 +14,7 @@
 #include "daemon/executor/engine-child.h"
 #include "daemon/executor/hold-file.h"
 #include "daemon/executor/holding.h"
+#include "daemon/executor/hooks.h"
 #include "daemon/executor/internal.h"
 
 /* Explained in packaging/failoverd.catalog. */
@@ -95,6 +96,7 @@ static void say_closed(struct service *s, bool ok, const char *reason)
 static void forget_hold(struct service *s)
 {
         holdings_released(s);
+        hooks_released(s);
         hold_file_remove(s);
         s->epoch_dead = s->hold.epoch;
         (void)set_grip(s, GRIP_NONE); /* logged, and ends the executor */

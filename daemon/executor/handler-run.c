@@ -21,6 +21,9 @@
 
 enum { REASON_SIZE = 160 };
 
+/* From SIGTERM to SIGKILL; less than any lease keeps in reserve by default. */
+#define CANCEL_WAIT (50 * USEC_PER_MSEC)
+
 enum stage {
         STAGE_IDLE,
         STAGE_RUNNING,
@@ -45,6 +48,7 @@ struct run {
         bool has_ended; /* the shell; something else of its group may still write */
         int status;
         bool was_held_up; /* when its time was over the shell had ended, but not all behind it */
+        bool is_cancelled;
         struct event *timer;
         struct child_output output;
         struct child_output errors; /* of a plugin; others have one pipe for both */
@@ -78,6 +82,8 @@ static int describe_end(const struct run *run, char ret[static REASON_SIZE])
         }
         if (run->stage == STAGE_RUNNING)
                 child_describe_end(run->status, ret, REASON_SIZE);
+        else if (run->is_cancelled)
+                (void)snprintf(ret, REASON_SIZE, "it was cancelled");
         else
                 (void)snprintf(ret, REASON_SIZE, "%s longer than %.3g s and was ended",
                                run->was_held_up ? "a background process kept its output open"
@@ -145,6 +151,16 @@ static void on_time_over(evutil_socket_t fd, short what, void *userdata)
         run->stage = STAGE_KILLED;
         child_signal_group(&run->child, SIGKILL);
         finish_if_over(run);
+}
+
+void run_cancel(struct run *run)
+{
+        if (run->stage == STAGE_IDLE || run->stage == STAGE_KILLED || run->is_cancelled)
+                return;
+        run->is_cancelled = true;
+        run->stage = STAGE_ASKED_TO_END;
+        child_signal_group(&run->child, SIGTERM);
+        handler_arm(run->timer, CANCEL_WAIT);
 }
 
 /* The beginning. */
@@ -230,7 +246,8 @@ static int start_child(struct run *run, const json_t *message, int input, const 
         };
         int r;
 
-        (void)snprintf(grace, sizeof(grace), "%" PRIu64, HANDLER_END_WAIT / USEC_PER_MSEC);
+        (void)snprintf(grace, sizeof(grace), "%" PRIu64,
+                       (run->kind == RUN_HOOK ? CANCEL_WAIT : HANDLER_END_WAIT) / USEC_PER_MSEC);
         r = child_start(run->base, &command, &run->child);
         free_environment(environment);
         return r;
@@ -266,7 +283,7 @@ const char *run_begin(struct run *run, const json_t *message)
 {
         int r;
 
-        run->has_ended = false;
+        run->has_ended = run->is_cancelled = false;
         r = start(run, message);
         if (r < 0)
                 return explain(r);

@@ -56,5 +56,8 @@ bool run_is_idle(const struct run *run);
  */
 const char *run_begin(struct run *run, const json_t *message);
 
+/* Ends what runs, with little time for good order. run_ended_function is called as ever. */
+void run_cancel(struct run *run);
+
 /* Arms a timer; what fails is logged. */
 void handler_arm(struct event *timer, usec_t wait);

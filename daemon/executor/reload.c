@@ -17,6 +17,7 @@
 #include "daemon/executor/engine-child.h"
 #include "daemon/executor/files.h"
 #include "daemon/executor/handler.h"
+#include "daemon/executor/hooks.h"
 #include "daemon/executor/internal.h"
 
 enum { WHY_SIZE = CONF_PATH_SIZE + CONF_TEXT_SIZE + 16 };
@@ -96,6 +97,8 @@ static void take(struct executor *x, struct conf *next)
         for (size_t i = 0; i < x->n_services; i++) {
                 for (size_t j = 0; j < x->services[i].n_agents; j++)
                         agent_configure(x->services[i].agents[j]);
+                if (hooks_configure(&x->services[i]) < 0)
+                        (void)log_error(0, "cannot prepare the hooks of %s", x->services[i].conf->name);
         }
         hand_on(x);
 }

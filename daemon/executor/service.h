@@ -41,6 +41,8 @@ struct service {
         size_t n_agents;
         json_t *address_step; /* of the engine, which waits for its turn; or NULL */
 
+        struct hooks *hooks; /* NULL: it never had any */
+
         char role[ROLE_SIZE]; /* by the engine, for people; "": it has not changed since the engine began */
 
         /* How letting go ended, until an engine knows. */

@@ -12,6 +12,7 @@
 #include "daemon/executor/address.h"
 #include "daemon/executor/agent.h"
 #include "daemon/executor/grip.h"
+#include "daemon/executor/hooks.h"
 #include "daemon/executor/internal.h"
 #include "daemon/executor/steps.h"
 
@@ -43,6 +44,10 @@ static const struct step_kind kinds[] = {
         { "slots",          true,  false, false, false },
         { "address_add",    false, true,  false, false },
         { "address_remove", false, false, false, true  },
+        { "before_promote", false, true,  false, false },
+        { "after_promote",  false, true,  false, false },
+        { "before_demote",  false, true,  false, false },
+        { "after_demote",   false, true,  false, false },
 };
 // clang-format on
 
@@ -141,6 +146,18 @@ static void run_agent_step(struct service *s, const struct request *q, json_t *m
         agent_run(service_database(s), &step, json_is_object(args) ? json_incref(args) : NULL);
 }
 
+static bool is_address_step(const struct step_kind *kind)
+{
+        return strncmp(kind->name, "address_", strlen("address_")) == 0;
+}
+
+static void run_hook_step(struct service *s, const struct request *q, const json_t *message)
+{
+        const struct step step = { .id = q->id, .epoch = q->epoch, .name = q->kind->name, .deadline = q->deadline };
+
+        hooks_run(s, &step, message_get_string(json_object_get(message, "args"), "target"));
+}
+
 static void run_now(struct service *s, json_t *message)
 {
         struct request q = {
@@ -161,10 +178,16 @@ static void run_now(struct service *s, json_t *message)
                 return;
         }
         s->epoch_seen = q.epoch;
+        if (q.kind->needs_hold && (q.kind->may_write || is_address_step(q.kind)))
+                hooks_opening(s);
+        else if (is_address_step(q.kind))
+                hooks_closing(s);
         if (q.kind->for_agent)
                 run_agent_step(s, &q, message);
-        else
+        else if (is_address_step(q.kind))
                 run_address_step(s, &q);
+        else
+                run_hook_step(s, &q, message);
 }
 
 static void run_address_step_that_waits(struct service *s)
@@ -209,7 +232,7 @@ void step_run(struct service *s, json_t *message)
         const struct step_kind *kind = kind_by_name(message_get_string(message, "step"));
 
         run_address_step_that_waits(s);
-        if (kind && !kind->for_agent && kind->needs_hold) {
+        if (kind && is_address_step(kind) && kind->needs_hold) {
                 s->address_step = json_incref(message);
                 arm_address_turn(s->executor);
         } else {
@@ -219,6 +242,7 @@ void step_run(struct service *s, json_t *message)
 
 void step_cancel(struct service *s, uint64_t id)
 {
+        hooks_cancel(s, id);
         if (service_database(s))
                 steps_cancel(&service_database(s)->steps, id);
 }

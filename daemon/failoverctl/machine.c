@@ -140,6 +140,11 @@ static void look_at_scripts(struct machine *m, const struct conf_service *s)
 
                 look_at_command(m, &(struct command){ "check ", c->name, c->plugin, c->user });
         }
+        for (size_t i = 0; i < s->n_hooks; i++) {
+                const struct conf_hook *h = s->hooks[i];
+
+                look_at_command(m, &(struct command){ "hook ", h->name, h->command, h->user });
+        }
 }
 
 static void look_at_commands(struct machine *m)

@@ -117,7 +117,8 @@ static void find_node_problems(const json_t *service, const json_t *node, json_t
         if (ctl_has(json_object_get(node, "checks"), "problem"))
                 problem(problems, "service %s on %s: %s", ctl_string(service, "name"), ctl_string(node, "node"),
                         ctl_string(json_object_get(node, "checks"), "problem"));
-        if (strncmp(ctl_string(node, "reason"), "address ", 8) == 0)
+        if (strncmp(ctl_string(node, "reason"), "address ", 8) == 0 ||
+            strncmp(ctl_string(node, "reason"), "before_promote ", 15) == 0)
                 problem(problems,
                         is_holder(service, node) ? "%s is the master of service %s, but: %s"
                                                  : "%s cannot take over service %s: %s",

@@ -4,7 +4,7 @@
 #include "election/failover/failover.h"
 
 enum {
-        FAILOVER_PLAN_MAX = 4, /* steps of one role change */
+        FAILOVER_PLAN_MAX = 6, /* steps of one role change */
         FAILOVER_EFFECTS_MAX = 32, /* effects of one call; asserted */
 };
 
@@ -60,6 +60,7 @@ enum master_event {
         MASTER_UNADDRESSED, /* nobody reaches it, and another node can take over */
         MASTER_UNHEALTHY, /* for good, and another node can take over */
         MASTER_TARGET_LOST, /* before anything was closed */
+        MASTER_VETOED, /* a hand-over, by a hook, before anything was closed */
         MASTER_TARGET_READY, /* it has everything */
         MASTER_CHECKPOINT_LATE, /* that of a hand-over, before anything was closed */
         MASTER_CLOSE_LATE, /* that of a hand-over */
@@ -75,6 +76,14 @@ enum restart_stage {
         RESTART_PREPARING, /* a checkpoint is made, and the configuration looked at, while all goes on */
         RESTART_CLOSING,
         RESTART_STARTING, /* of a standby; a master has a plan */
+};
+
+struct failover_hooks {
+        bool owes_before_promote, owes_after_promote; /* on the way to being master, or back to it */
+        struct instant deadline; /* of those that were begun last */
+        char bar[FAILOVER_REASON_SIZE]; /* why this node is no candidate; empty: it is one */
+        struct instant barred_until;
+        usec_t bar_length;
 };
 
 struct failover_plan {
@@ -101,6 +110,7 @@ struct failover {
         struct instant deadline; /* MASTER_TIMED_OUT comes then; FOREVER if never */
         struct instant wake; /* when a view should be looked at again */
         struct failover_plan plan;
+        struct failover_hooks hooks;
         enum failover_mode demote_mode;
         bool plan_done;
         uint64_t plan_step; /* id of the running step of the plan, or 0 */
@@ -127,6 +137,7 @@ struct failover {
         struct instant closed_at; /* when that was known */
         uint64_t order_answered; /* id of the order that was answered last */
         bool release_reserved;
+        uint64_t handed_epoch; /* the last mastership that this node handed over */
         struct instant began; /* of the role change that is under way */
         char why[FAILOVER_REASON_SIZE]; /* it is in its state */
         char cause[FAILOVER_REASON_SIZE]; /* of the role change that is under way */
@@ -214,6 +225,15 @@ void health_moves(struct failover *f, const struct failover_view *v);
 bool health_yields(struct failover *f, const struct failover_view *v, node_id *ret_target);
 /* The wait that follows on one of @patience that was in vain. */
 usec_t health_longer(usec_t patience);
+
+/* hooks.c */
+void hooks_promotion(struct failover *f, const struct failover_view *v);
+bool hooks_are_due(const struct failover *f, enum failover_step step);
+/* Their step is started; returns its deadline. */
+struct instant hooks_begin(struct failover *f, const struct failover_view *v, enum failover_step step);
+/* before_promote has failed: others have their turn. */
+void hooks_bar(struct failover *f, const struct failover_view *v, const char *why);
+void hooks_look(struct failover *f, const struct failover_view *v);
 
 /* restart.c: the operator's restart of the database of this node, whatever that is. */
 void restart_begin(struct failover *f, const struct failover_view *v);

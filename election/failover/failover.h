@@ -57,8 +57,17 @@ enum failover_step {
         FAILOVER_STEP_POSITION, /* report the position now */
         FAILOVER_STEP_ADDRESS_ADD,
         FAILOVER_STEP_ADDRESS_REMOVE,
+        FAILOVER_STEP_BEFORE_PROMOTE, /* the operator's hooks: all of that point */
+        FAILOVER_STEP_AFTER_PROMOTE,
+        FAILOVER_STEP_BEFORE_DEMOTE,
+        FAILOVER_STEP_AFTER_DEMOTE,
         FAILOVER_STEPS,
 };
+
+static inline bool failover_step_is_hook(enum failover_step s)
+{
+        return s >= FAILOVER_STEP_BEFORE_PROMOTE && s <= FAILOVER_STEP_AFTER_DEMOTE;
+}
 
 enum failover_mode {
         FAILOVER_MODE_FAST,
@@ -155,6 +164,9 @@ struct failover_report {
 /* The reason of a node whose database is on its way to follow the master, and has had little time for it. */
 #define FAILOVER_REJOINING "rejoining"
 
+/* Begins the reason of a node that is no candidate for a while. */
+#define FAILOVER_BARRED "before_promote failed: "
+
 enum failover_lease_state {
         FAILOVER_LEASE_UNUSED, /* never granted: the service was not set up yet */
         FAILOVER_LEASE_FREE,
@@ -193,6 +205,7 @@ struct failover_view {
         struct instant closed_by; /* THEIRS: unless it renews, the holder has closed by then */
         struct instant valid_until; /* OURS: act only before */
         struct instant demote_at; /* OURS: closing begins here at the latest */
+        bool has_addresses; /* they are here */
         bool has_address_problem; /* the hands know what is wrong with the addresses here, and try again; perhaps: */
         bool unaddressed; /* clients do not reach this node at them */
         bool paused;
@@ -276,6 +289,7 @@ struct failover_config {
         usec_t report_interval;
         usec_t demote_soft;
         usec_t demote_hard;
+        usec_t hook_limits[FAILOVER_STEPS]; /* how long the hooks of a step may take together; 0: it has none */
 };
 
 /* What is known of a node whose database accepts writes without the lease. All zero at first. */
@@ -326,6 +340,8 @@ bool failover_hands_over(const struct failover *f);
 const char *failover_stays(const struct failover *f);
 /* For whom a candidate waits that could take the lease, and why; empty if it does not. */
 const char *failover_waits(const struct failover *f);
+/* FAILOVER_BARRED with its cause, or empty. */
+const char *failover_bar(const struct failover *f);
 /* Whether the database here has what its master lacks: the one or the other is of no use. */
 bool failover_is_ahead(const struct failover *f);
 /* How many transactions the database here has that its master never had; @ret_text names them, or is empty. */

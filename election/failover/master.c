@@ -86,6 +86,11 @@ static void end_earlier_order(struct failover *f, const struct failover_view *v)
         if (order->type == FAILOVER_ORDER_NONE || order->epoch >= v->epoch)
                 return;
         e = end_order(f, v);
+        if (order->epoch == f->handed_epoch && order->type == FAILOVER_ORDER_SWITCHOVER) {
+                failover_text(e, "undone: the target did not take over, and %s is the master again",
+                              failover_member(&f->config, f->config.self));
+                return;
+        }
         e->ok = order->target == NODE_NOBODY || order->target == f->config.self;
         if (e->ok)
                 failover_text(e, "done");
@@ -151,6 +156,7 @@ static void give_to_target(struct failover *f, const struct failover_view *v)
 {
         plan_drop(f);
         f->release_reserved = true;
+        f->handed_epoch = v->epoch;
         failover_add(f, FAILOVER_RELEASE)->peer = f->target;
         set_deadline(f, v, FAILOVER_RELEASE_RETRY);
 }
@@ -274,6 +280,7 @@ static const struct master_rule rules[] = {
         { FAILOVER_SWITCHING,   MASTER_TARGET_READY,   give_to_target, FAILOVER_RELEASING,   "shut down, and the target has all data" },
         { FAILOVER_SWITCHING,   MASTER_STEPS_DONE,     release,        FAILOVER_RELEASING,   "shut down cleanly, ready for the next master" },
         { FAILOVER_SWITCHING,   MASTER_TARGET_LOST,    stay,           FAILOVER_MASTER,      "the target failed before anything was shut down" },
+        { FAILOVER_SWITCHING,   MASTER_VETOED,         stay,           FAILOVER_MASTER,      "before_demote failed, and nothing was shut down" },
         { FAILOVER_SWITCHING,   MASTER_CHECKPOINT_LATE, stay,          FAILOVER_MASTER,      "the checkpoint took too long, and nothing was shut down" },
         { FAILOVER_SWITCHING,   MASTER_STEPS_FAILED,   demote,         FAILOVER_DEMOTING,    "the switchover failed during the shutdown" },
         { FAILOVER_SWITCHING,   MASTER_TIMED_OUT,      undo_handover,  FAILOVER_RESTARTING,  "the target did not receive all data in time" },
@@ -802,7 +809,8 @@ static bool target_has_everything(const struct failover *f, const struct failove
 static bool is_serving(const struct failover *f)
 {
         return f->plan.current < f->plan.n &&
-               f->plan.steps[f->plan.current] == FAILOVER_STEP_CHECKPOINT;
+               (f->plan.steps[f->plan.current] == FAILOVER_STEP_CHECKPOINT ||
+                f->plan.steps[f->plan.current] == FAILOVER_STEP_BEFORE_DEMOTE);
 }
 
 static bool look_at_target(struct failover *f, const struct failover_view *v)
@@ -880,6 +888,7 @@ static void look(struct failover *f, const struct failover_view *v)
                 assert(!moved || left-- > 0);
                 i = moved ? 0 : i + 1;
         }
+        hooks_look(f, v);
         errant_look(f, v);
         if (f->state == FAILOVER_STANDBY || f->state == FAILOVER_CANDIDATE)
                 care_look(f, v);
@@ -889,9 +898,11 @@ static void look(struct failover *f, const struct failover_view *v)
 static void handover_step_ended(struct failover *f, const struct failover_event *event,
                                 const struct failover_view *v, enum failover_step step)
 {
-        if (step == FAILOVER_STEP_CHECKPOINT && is_stopping(f, v))
+        bool had_own_time = step == FAILOVER_STEP_CHECKPOINT || failover_step_is_hook(step);
+
+        if (had_own_time && is_stopping(f, v))
                 f->deadline = v->drain_until;
-        else if (step == FAILOVER_STEP_CHECKPOINT)
+        else if (had_own_time)
                 set_deadline(f, v, FAILOVER_SWITCH_LIMIT);
         if (step == FAILOVER_STEP_DEMOTE) {
                 f->closed = event->position;
@@ -905,7 +916,14 @@ static void handover_step_ended(struct failover *f, const struct failover_event 
  */
 static bool may_fail(const struct failover_view *v, enum failover_step step)
 {
-        return step == FAILOVER_STEP_CHECKPOINT || (step == FAILOVER_STEP_ADDRESS_ADD && v->has_address_problem);
+        return step == FAILOVER_STEP_CHECKPOINT || step == FAILOVER_STEP_BEFORE_DEMOTE ||
+               step == FAILOVER_STEP_AFTER_DEMOTE || (step == FAILOVER_STEP_ADDRESS_ADD && v->has_address_problem);
+}
+
+/* No hook keeps the service on a node that cannot serve it, or against an operator who insists. */
+static bool may_veto(const struct failover *f, const struct failover_view *v)
+{
+        return health_is_good(f, v) && !is_stopping(f, v) && !order_forces(v, f->target);
 }
 
 static void step_ended(struct failover *f, const struct failover_event *event,
@@ -926,6 +944,13 @@ static void step_ended(struct failover *f, const struct failover_event *event,
                 restart_fail(f, event->text ? event->text : "");
                 return;
         }
+        if (!ok && step == FAILOVER_STEP_BEFORE_DEMOTE && may_veto(f, v)) {
+                f->plan_step = 0;
+                (void)happen(f, v, MASTER_VETOED, event->text ? event->text : "");
+                return;
+        }
+        if (!ok && step == FAILOVER_STEP_BEFORE_PROMOTE)
+                hooks_bar(f, v, event->text ? event->text : "");
         if (!ok && !may_fail(v, step)) {
                 f->plan_step = 0;
                 (void)happen(f, v, MASTER_STEPS_FAILED, event->text ? event->text : "");
@@ -992,6 +1017,7 @@ void failover_configure(struct failover *f, const struct failover_config *config
         assert(config->self == f->config.self && config->steps_before == f->config.steps_before);
         f->config = *config;
         f->wake = INSTANT_NEVER; /* what was compared may be gone: look again */
+        f->hooks.barred_until = INSTANT_NEVER; /* the hook may have been mended */
 }
 
 struct instant failover_deadline(const struct failover *f)

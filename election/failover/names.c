@@ -56,6 +56,10 @@ const char *failover_step_name(enum failover_step s)
                 [FAILOVER_STEP_POSITION] = "position",
                 [FAILOVER_STEP_ADDRESS_ADD] = "address_add",
                 [FAILOVER_STEP_ADDRESS_REMOVE] = "address_remove",
+                [FAILOVER_STEP_BEFORE_PROMOTE] = "before_promote",
+                [FAILOVER_STEP_AFTER_PROMOTE] = "after_promote",
+                [FAILOVER_STEP_BEFORE_DEMOTE] = "before_demote",
+                [FAILOVER_STEP_AFTER_DEMOTE] = "after_demote",
         };
 
         return NAME_OF(names, s);
@@ -146,6 +150,7 @@ const char *master_event_name(enum master_event e)
                 [MASTER_UNADDRESSED] = "unaddressed",
                 [MASTER_UNHEALTHY] = "unhealthy",
                 [MASTER_TARGET_LOST] = "target_lost",
+                [MASTER_VETOED] = "vetoed",
                 [MASTER_TARGET_READY] = "target_ready",
                 [MASTER_CHECKPOINT_LATE] = "checkpoint_late",
                 [MASTER_CLOSE_LATE] = "close_late",

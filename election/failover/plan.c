@@ -7,6 +7,8 @@ static bool is_needed(const struct failover *f, enum failover_step step)
 {
         if (step == FAILOVER_STEP_ADDRESS_ADD || step == FAILOVER_STEP_ADDRESS_REMOVE)
                 return f->config.has_address;
+        if (failover_step_is_hook(step))
+                return hooks_are_due(f, step);
         return f->config.has_database;
 }
 
@@ -34,8 +36,9 @@ static struct instant deadline_of(const struct failover *f, const struct failove
 static void run_current(struct failover *f, const struct failover_view *v)
 {
         enum failover_step step = f->plan.steps[f->plan.current];
+        struct instant deadline = failover_step_is_hook(step) ? hooks_begin(f, v, step) : deadline_of(f, v, step);
 
-        f->plan_step = failover_run(f, step, deadline_of(f, v, step), f->target);
+        f->plan_step = failover_run(f, step, deadline, f->target);
         f->effects[f->n_effects - 1].mode = f->demote_mode;
 }
 
@@ -78,10 +81,11 @@ void plan_drop(struct failover *f)
 /* The address comes after the database is writable: clients that follow it must not be refused. */
 void plan_promotion(struct failover *f, const struct failover_view *v)
 {
-        static const enum failover_step steps[] = { FAILOVER_STEP_PROMOTE,
+        static const enum failover_step steps[] = { FAILOVER_STEP_BEFORE_PROMOTE, FAILOVER_STEP_PROMOTE,
                                                     FAILOVER_STEP_ADDRESS_ADD };
 
-        plan_start(f, v, steps, 2);
+        hooks_promotion(f, v);
+        plan_start(f, v, steps, 3);
 }
 
 void plan_restart(struct failover *f, const struct failover_view *v)
@@ -94,12 +98,12 @@ void plan_restart(struct failover *f, const struct failover_view *v)
 
 static void close_and_open(struct failover *f, const struct failover_view *v, enum failover_mode mode)
 {
-        static const enum failover_step steps[] = { FAILOVER_STEP_DEMOTE, FAILOVER_STEP_RESTART,
-                                                    FAILOVER_STEP_ADDRESS_ADD };
+        static const enum failover_step steps[] = { FAILOVER_STEP_DEMOTE, FAILOVER_STEP_BEFORE_PROMOTE,
+                                                    FAILOVER_STEP_RESTART, FAILOVER_STEP_ADDRESS_ADD };
 
         f->demote_mode = mode;
         f->target = NODE_NOBODY;
-        plan_start(f, v, steps, 3);
+        plan_start(f, v, steps, 4);
 }
 
 /* Half a stop may be under way, which only a harder one ends. */
@@ -120,13 +124,13 @@ void plan_renewal(struct failover *f, const struct failover_view *v)
  */
 void plan_handover(struct failover *f, const struct failover_view *v)
 {
-        static const enum failover_step steps[] = { FAILOVER_STEP_CHECKPOINT,
-                                                    FAILOVER_STEP_ADDRESS_REMOVE,
-                                                    FAILOVER_STEP_DEMOTE };
+        static const enum failover_step steps[] = { FAILOVER_STEP_CHECKPOINT, FAILOVER_STEP_BEFORE_DEMOTE,
+                                                    FAILOVER_STEP_ADDRESS_REMOVE, FAILOVER_STEP_DEMOTE,
+                                                    FAILOVER_STEP_AFTER_DEMOTE };
         unsigned first = health_is_good(f, v) ? 0 : 1;
 
         f->demote_mode = FAILOVER_MODE_FAST;
-        plan_start(f, v, steps + first, 3 - first);
+        plan_start(f, v, steps + first, 5 - first);
 }
 
 void plan_demotion(struct failover *f, const struct failover_view *v, enum failover_mode mode)

@@ -116,6 +116,8 @@ static bool fit(const struct failover_config *c, const struct failover_view *v,
                               (v->now.usec - r->heard.usec) / USEC_PER_MSEC);
         if (r->state == FAILOVER_FENCED)
                 return reject(ret, "fenced: it could not verify that it has released the service");
+        if (strncmp(r->reason, FAILOVER_BARRED, strlen(FAILOVER_BARRED)) == 0)
+                return reject(ret, "%s", r->reason);
         if (r->drained)
                 return reject(ret, "%s",
                               strncmp(r->reason, address, strlen(address)) == 0 ? r->reason

@@ -163,6 +163,8 @@ static int run_service(struct line *l)
                         s->manual = true;
                 else if (strcmp(l->words[i], "crash_restart") == 0)
                         s->crash_restart = true;
+                else if (strcmp(l->words[i], "hooks") == 0)
+                        s->hooks = true;
                 else if (strcmp(l->words[i], "gtids") == 0)
                         s->gtids = true;
                 else if ((v = value_of(l->words[i], "max_loss")))
@@ -454,6 +456,24 @@ static int run_health(struct line *l)
         return 0;
 }
 
+static int run_hook(struct line *l)
+{
+        enum failover_step step = FAILOVER_STEP_BEFORE_PROMOTE;
+        bool hangs = strcmp(l->words[2], "hangs") == 0, works = strcmp(l->words[2], "works") == 0;
+        struct machine *m;
+        int r = parse_machine(l, l->words[0], &m);
+
+        if (r < 0)
+                return r;
+        while (failover_step_is_hook(step) && strcmp(l->words[1], failover_step_name(step)) != 0)
+                step++;
+        if (!failover_step_is_hook(step) || (!hangs && !works && strcmp(l->words[2], "fails") != 0))
+                return complain(l, "a hook such as before_promote works, fails or hangs");
+        m->hands.bad_hook = works ? FAILOVER_STEP_NONE : step;
+        m->hands.bad_hook_hangs = hangs;
+        return 0;
+}
+
 static int run_checks(struct line *l)
 {
         struct failover_checks checks = { .color = FAILOVER_GREEN };
@@ -633,6 +653,7 @@ static const struct command commands[] = {
         { "database",       2, 2, false, run_database },
         { "health",         2, 2, false, run_health },
         { "checks",         2, 3, false, run_checks },
+        { "hook",           3, 3, false, run_hook },
         { "replication",    2, 2, false, run_replication },
         { "write",          1, 1, false, run_write },
         { "errant",         2, 2, false, run_errant },

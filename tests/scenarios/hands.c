@@ -252,6 +252,8 @@ static const char *perform(struct world *w, struct machine *m, const struct hand
                 return "the lease ends too soon";
         if (s->run.step == FAILOVER_STEP_ADDRESS_ADD || s->run.step == FAILOVER_STEP_ADDRESS_REMOVE)
                 return address_step(w, m, s->run.step);
+        if (failover_step_is_hook(s->run.step))
+                return s->run.step == h->bad_hook ? "it did not succeed" : NULL;
         failure = database_step(w, m, &s->run);
         hands_report(w, m);
         return failure;
@@ -287,6 +289,10 @@ static usec_t length_of(struct world *w, const struct machine *m, const struct n
         if (run->step == FAILOVER_STEP_DEMOTE && run->mode == FAILOVER_MODE_FAST &&
             database_must_wait(w, m))
                 return STOP_WAITS;
+        if (run->step == m->hands.bad_hook && m->hands.bad_hook_hangs)
+                return instant_until(run->deadline, world_clock(w, m));
+        if (failover_step_is_hook(run->step))
+                return 10 * USEC_PER_MSEC;
         return lengths[run->step];
 }
 

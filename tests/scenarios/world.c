@@ -483,6 +483,8 @@ static void configure_service(struct world *w)
         w->service.chain = lease_chain_of(s->ttl, f->demote_soft, f->demote_hard);
         for (node_id id = 1; id <= f->n_members; id++)
                 f->members[id - 1] = id;
+        for (enum failover_step step = FAILOVER_STEP_BEFORE_PROMOTE; s->hooks && failover_step_is_hook(step); step++)
+                w->service.failover.hook_limits[step] = 20 * USEC_PER_SEC;
 }
 
 static void configure(struct world *w)

@@ -37,6 +37,7 @@ struct world_setup {
         bool no_vip;
         bool manual;
         bool crash_restart;
+        bool hooks; /* at all four points, and they must succeed */
         uint64_t max_loss;
         bool gtids; /* the databases name their transactions, of which max_loss is a number then */
         usec_t ttl;
@@ -93,6 +94,8 @@ struct hands {
         uint64_t serial;
         struct instant report_at;
         bool unhealthy; /* whoever looks at the service here says so */
+        enum failover_step bad_hook; /* it fails, */
+        bool bad_hook_hangs; /* when its time is over */
         struct database database;
 };
 

@@ -478,6 +478,10 @@ const char *database_step(struct sim *s, struct machine *m, size_t service,
         case FAILOVER_STEP_NONE:
         case FAILOVER_STEP_ADDRESS_ADD:
         case FAILOVER_STEP_ADDRESS_REMOVE:
+        case FAILOVER_STEP_BEFORE_PROMOTE:
+        case FAILOVER_STEP_AFTER_PROMOTE:
+        case FAILOVER_STEP_BEFORE_DEMOTE:
+        case FAILOVER_STEP_AFTER_DEMOTE:
         case FAILOVER_STEPS:
                 break;
         }

@@ -1,0 +1,87 @@
+/* The engine's part in hooks: how long the core waits for them, and their ends for journal and history. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "daemon/base/journal.h"
+#include "daemon/base/message-bytes.h"
+#include "daemon/engine/internal.h"
+#include "election/base/charset.h"
+#include "system/clock.h"
+#include "system/link.h"
+
+#define ENDING (2 * USEC_PER_SEC) /* of a hook whose time is over */
+
+void engine_hooks_configure(const struct conf_service *s, struct failover_config *ret)
+{
+        static const enum failover_step steps[] = {
+                [CONF_BEFORE_PROMOTE] = FAILOVER_STEP_BEFORE_PROMOTE,
+                [CONF_AFTER_PROMOTE] = FAILOVER_STEP_AFTER_PROMOTE,
+                [CONF_BEFORE_DEMOTE] = FAILOVER_STEP_BEFORE_DEMOTE,
+                [CONF_AFTER_DEMOTE] = FAILOVER_STEP_AFTER_DEMOTE,
+        };
+
+        for (size_t i = 0; i < s->n_hooks; i++)
+                ret->hook_limits[steps[s->hooks[i]->on]] += s->hooks[i]->timeout + ENDING;
+}
+
+/* As a string of UTF-8 lines without control characters. */
+static const char *read_output(const json_t *message, struct buffer *ret)
+{
+        struct buffer raw = { 0 };
+
+        (void)message_get_bytes(message, "output", &raw); /* or it is empty */
+        while (raw.n > 0 && raw.bytes[raw.n - 1] <= ' ')
+                raw.n--;
+        for (size_t i = 0; i < raw.n;) {
+                struct character c = character_read(raw.bytes + i, raw.n - i);
+                bool is_control = (c.code < ' ' && c.code != '\n') ||
+                                  (c.code >= 0x7f && c.code < 0xa0);
+
+                character_put(ret, is_control ? ' ' : c.code);
+                i += c.n;
+        }
+        buffer_put_u8(ret, 0);
+        buffer_done(&raw);
+        return (const char *)ret->bytes;
+}
+
+static void describe(const json_t *message, const char *output, char ret[static HISTORY_TEXT_SIZE])
+{
+        const char *hook = message_get_string(message, "hook"),
+                   *on = message_get_string(message, "on");
+        const char *reason = message_get_string(message, "reason"), *last = strrchr(output, '\n');
+        bool is_named = strcmp(hook, on) != 0;
+
+        (void)snprintf(ret, HISTORY_TEXT_SIZE, "%s%s%s %s%s%s%s", on, is_named ? " " : "",
+                       is_named ? hook : "", reason[0] ? "failed, " : "succeeded", reason,
+                       output[0] ? ": " : "", last ? last + 1 : output); /* may be cut */
+}
+
+void engine_hook_ended(struct engine *e, const json_t *message)
+{
+        char text[HISTORY_TEXT_SIZE];
+        struct buffer bytes = { 0 };
+        const char *output = read_output(message, &bytes);
+        json_t *status = json_object_get(message, "status");
+        json_t *facts = json_pack("{s:O, s:O, s:O, s:s}", "hook", json_object_get(message, "hook"),
+                                  "on", json_object_get(message, "on"), "status", status, "output",
+                                  output);
+        char *details = json_dumps(facts, JSON_COMPACT);
+        struct history_event event = { .service = message_get_string(message, "service"),
+                                       .kind = "hook",
+                                       .text = text,
+                                       .details = details };
+
+        (void)message_get_u64(message, "took_usec", &event.took); /* or it has no length */
+        event.wall = clock_wall() - event.took;
+        describe(message, output, text);
+        log_event(&(struct log_fields){ .priority = json_integer_value(status) == 0 ? LOG_INFO
+                                                                                    : LOG_WARNING,
+                                        .service = event.service,
+                                        .took = event.took },
+                  "hook %s", text);
+        engine_history_add(e, &event);
+        free(details);
+        json_decref(facts);
+        buffer_done(&bytes);
+}

@@ -1,0 +1,156 @@
+#!/usr/bin/env python3
+"""Hooks around the moves of an address: their order, and what they can and cannot hold up. Root.
+
+    hooks.py [--build DIR] [TEST...]"""
+
+import pathlib
+import signal
+import sys
+import time
+
+from expect import check, equal, kill_pids, wait_for
+from lab import SERVICE, VIP, main_of_cluster
+from scriptlab import AddressLab, AddressRecord, service_at, verdict, write
+
+POINTS = ("before_demote", "after_demote", "before_promote", "after_promote")
+
+# Does what the test has put into the file of its point, and then writes a line about itself.
+HOOK = """#!/bin/sh
+cd "$1"
+[ ! -e $FAILOVER_EVENT ] || . ./$FAILOVER_EVENT
+echo $FAILOVER_SELF $FAILOVER_EVENT $(ip -o addr | grep -c %s/) $FAILOVER_TARGET >>../record
+""" % VIP
+HANG = "trap '' TERM; echo $$ >pid; exec sleep 1000"
+
+
+def record(lab):
+    return pathlib.Path(lab.dir, "record").read_text().splitlines()
+
+
+def expect(lab, *lines):
+    wait_for("the hooks %s" % (lines,), lambda: len(record(lab)) >= len(lines), 60, 0.05)
+    equal(record(lab), list(lines), "the hooks")
+
+
+def prepare(lab, options="must_succeed = true  timeout = 5min", more=""):
+    for node in lab.databases():
+        for name in (*POINTS, "pid"):
+            pathlib.Path(node.dir, name).unlink(missing_ok=True)
+    write(lab.dir + "/hook", HOOK)
+    write(lab.dir + "/record", "")
+    lab.use("".join('hook "%s" { command = "%s/hook @HERE@"  user = root  %s }\n' % (point, lab.dir, options)
+                    for point in POINTS) + more)
+    old, new = lab.wait_whole()
+    wait_for("a candidate", lambda: verdict(old, new)["eligible"], 60, 0.1)
+    return old, new
+
+
+def change(old, new):
+    return ["%s before_demote 1 %s" % (old.name, new.name), "%s after_demote 0 %s" % (old.name, new.name),
+            new.name + " before_promote 0", new.name + " after_promote 1"]
+
+
+def hanging(node):
+    return int(wait_for("the hook to hang", pathlib.Path(node.dir, "pid").read_text, 60))
+
+
+def event(lab, words):
+    def found():
+        return [e for e in lab.witness.ctl_json("history", SERVICE).get("events", []) if words in e["text"]]
+
+    return wait_for("%r in the history" % words, found, 60, 0.1)[0]
+
+
+def each_point_waits_for_the_one_before(lab):
+    old, new = prepare(lab, more='hook "a" { on = after_demote  command = "echo a >>@HERE@/../record"  user = root }')
+    write(old.dir + "/before_demote", "sleep 0.3; %s/failoverctl -c %s who-is-master %s; printf 'f\\374r\\033you'" %
+          (lab.build, old.conf, SERVICE))
+    write(old.dir + "/after_demote", "sleep 0.3")
+    write(new.dir + "/before_promote", "sleep 0.3")
+    old.ctl("switchover", SERVICE)
+    expect(lab, *change(old, new)[:2], "a", *change(old, new)[2:])
+    found = event(lab, "before_demote succeeded: für you")
+    check(found["took_ms"] >= 300 and old.name in found["details"]["output"], "the history has %s" % found)
+    print(lab.witness.ctl("history", SERVICE))
+
+
+def failures_are_only_recorded_by_default(lab):
+    old, new = prepare(lab, "timeout = 1s")
+    write(old.dir + "/before_demote", "exec yes")
+    write(new.dir + "/before_promote", "exit 7")
+    write(new.dir + "/after_promote", "exit 8")
+    old.ctl("switchover", SERVICE)
+    equal(lab.master(), new.name)
+    for words in ("before_demote failed, it ran longer than 1 s", "exit status 7", "exit status 8"):
+        event(lab, words)
+
+
+def before_demote_calls_a_switchover_off(lab):
+    old, new = prepare(lab)
+    epoch = service_at(old)["epoch"]
+    write(old.dir + "/before_demote", "exit 1")
+    said = old.ctl("switchover", SERVICE, check=False)
+    check("undone: before_demote failed" in said, said)
+    expect(lab, old.name + " after_promote 1")
+    equal(service_at(old)["epoch"], epoch, "the epoch")
+
+
+def before_promote_gives_the_lease_back(lab):
+    old, new = prepare(lab)
+    write(new.dir + "/before_promote", "exit 1")
+    said = old.ctl("switchover", SERVICE, check=False)
+    check("undone: " in said, said)
+    equal(verdict(old, new)["reason"], "before_promote failed: hook before_promote: exit status 1")
+    check("before_promote failed" in old.ctl("status", check=False), "status does not say it")
+    wait_for("the way back", lambda: {old.name + " after_promote 1", new.name + " after_demote 0"} <= {*record(lab)})
+
+
+def after_promote_is_retried(lab):
+    old, new = prepare(lab)
+    write(new.dir + "/after_promote", "rm after_promote; exit 1")
+    old.ctl("switchover", SERVICE)
+    expect(lab, *change(old, new))
+
+
+def newest_state_wins(lab):
+    old, new = prepare(lab)
+    write(new.dir + "/after_promote", HANG)
+    write(new.dir + "/before_demote", "! grep -q '^State:.S' /proc/$(cat pid)/status || exit 1")
+    old.ctl("switchover", SERVICE)
+    hanging(new)
+    new.ctl("reload")
+    new.ctl("switchover", SERVICE)
+    expect(lab, *change(old, new)[:3], *change(new, old))
+    event(lab, "after_promote failed, it was cancelled")
+
+
+def restart_prepares_no_master_that_serves(lab):
+    master, _ = prepare(lab)
+    master.stop()
+    master.start()
+    expect(lab, master.name + " after_promote 1")
+
+
+def hanging_hook_delays_no_release(lab):
+    """Cut off and with an engine that stands still, the executor has only its deadline."""
+    old, new = prepare(lab)
+    addresses = AddressRecord(lab)
+    write(old.dir + "/before_demote", HANG)
+    write(new.dir + "/before_promote", "! grep -q '^State:.S' /proc/$(cat %s/pid)/status || echo late >>../record" %
+          old.dir)
+    lab.follow_program(old.namespace, lab.build + "/failoverctl", "-c", old.conf, "switchover", SERVICE)
+    hanging(old)
+    kill_pids(old.processes("engine"), signal.SIGSTOP)
+    old.isolate()
+    addresses.arrival(new, time.time())
+    wait_for("three hooks", lambda: len(record(lab)) >= 3, 60)
+    equal(set(record(lab)), {old.name + " after_demote 0", *change(old, new)[2:]}, "the hooks")
+    addresses.check_never_two()
+
+
+TESTS = [each_point_waits_for_the_one_before, failures_are_only_recorded_by_default,
+         before_demote_calls_a_switchover_off, before_promote_gives_the_lease_back, after_promote_is_retried,
+         newest_state_wins, restart_prepares_no_master_that_serves, hanging_hook_delays_no_release]
+
+if __name__ == "__main__":
+    sys.exit(main_of_cluster(__doc__, TESTS, AddressLab))
