@@ -227,6 +227,7 @@ static void compare_service(const struct conf *now, const struct conf *next,
         compare_titled(&p, "hook");
         compare_vips(&p, a, b, "was removed");
         compare_vips(&p, b, a, "was added");
+        compare_databases(&p, a->observer, b->observer);
         compare_databases(&p, a->database, b->database);
 }
 
@@ -297,6 +298,7 @@ static void compare_handlers(const struct conf *now, const struct conf *next,
 static void compare_member(const struct pair *p, bool is_self)
 {
         compare_option(p, conf_option_find("member", "address"), BY_RELOAD);
+        compare_option(p, conf_option_find("member", "site"), BY_RELOAD);
         compare_option(p, conf_option_find("member", "gossip_port"),
                        is_self ? BY_RESTART : BY_RELOAD);
 }
@@ -485,6 +487,8 @@ static void take_options(const char *section, void *now, void *next)
 static void take_service(struct conf_service *now, struct conf_service *next)
 {
         take_options("service", now, next);
+        if (same_kind(now->observer, next->observer))
+                take_options(now->observer->kind, now->observer, next->observer);
         if (same_kind(now->database, next->database))
                 take_options(now->database->kind, now->database, next->database);
         swap(now->checks, next->checks, sizeof(now->checks));

@@ -105,6 +105,7 @@ struct conf_member {
         uint16_t api_port;
         uint16_t raft_port;
         uint16_t gossip_port;
+        char site[NAME_SIZE]; /* or empty */
 };
 
 struct conf_cluster {
@@ -120,6 +121,7 @@ struct conf_cluster {
 struct conf_database {
         const char *kind; /* the name of its block, "postgres" */
         char *command; /* its agent, with arguments; "" or NULL: failoverd-KIND */
+        const char *observed_by; /* "failoverd-THIS observe" only looks at it; NULL: it is managed */
         char *data_dir;
         char *user; /* of the operating system, runs the agent and the database */
         uint16_t port;
@@ -131,6 +133,12 @@ static inline bool conf_database_is_ours(const struct conf_database *d)
 {
         return !d->command || !d->command[0];
 }
+
+struct conf_mysql_cluster {
+        struct conf_database database;
+        char *socket;
+        usec_t health_timeout;
+};
 
 struct conf_postgres {
         struct conf_database database;
@@ -222,6 +230,22 @@ struct conf_vip {
         char *label; /* "": none */
 };
 
+enum conf_replication {
+        CONF_ASYNC,
+        CONF_SYNC,
+        CONF_STRICT,
+};
+
+enum conf_sync_site {
+        CONF_ANY_SITE,
+        CONF_OTHER_SITE,
+};
+
+struct conf_standbys {
+        unsigned number;
+        bool any;
+};
+
 struct conf_service {
         char *name;
         usec_t ttl;
@@ -229,6 +253,9 @@ struct conf_service {
         enum conf_mode mode;
         uint64_t max_loss; /* bytes */
         unsigned max_lost_transactions; /* instead, where they have names */
+        enum conf_replication replication;
+        struct conf_standbys sync_standbys;
+        enum conf_sync_site sync_site;
         unsigned priority; /* of this node for this service, higher is preferred */
         usec_t demote_soft; /* A_soft: what a clean release may take */
         usec_t demote_hard; /* A_hard: what a forced release may take after that */
@@ -238,6 +265,7 @@ struct conf_service {
         node_id members[MEMBERS_MAX]; /* ascending; who may hold the service */
         size_t n_members;
         bool has_member_list; /* they were named; otherwise all that may hold a service */
+        struct conf_database *observer; /* instead of the next, of one that elects for itself; or NULL */
         struct conf_database *database; /* NULL if the service has none */
         struct conf_check *checks[CONF_CHECKS_MAX];
         size_t n_checks;

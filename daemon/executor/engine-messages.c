@@ -91,6 +91,13 @@ static void on_check(struct executor *x, struct service *s, json_t *message)
         plugins_take(s, message);
 }
 
+static void on_sync(struct executor *x, struct service *s, json_t *message)
+{
+        (void)x;
+        if (s->conf->database)
+                agent_pass_on(service_database(s), message);
+}
+
 static void on_release(struct executor *x, struct service *s, json_t *message)
 {
         uint64_t epoch;
@@ -159,6 +166,7 @@ static const struct {
         void (*take)(struct executor *x, struct service *s, json_t *message);
 } messages[] = {
         { "hold", true, on_hold },          { "run", true, on_run },
+        { "sync", true, on_sync },
         { "release", true, on_release },    { "cancel", true, on_cancel },
         { "state", true, on_state },        { "ready", false, on_ready },
         { "handler", false, on_handler },   { "alive", false, on_alive },

@@ -11,6 +11,7 @@
 
 #include "election/base/memory.h"
 #include "election/failover/failover-internal.h"
+#include "election/failover/observed.h"
 #include "election/failover/master.h"
 
 static void set_deadline(struct failover *f, const struct failover_view *v, usec_t limit)
@@ -50,6 +51,7 @@ static void campaign(struct failover *f, const struct failover_view *v)
         else
                 set_cause(f, "%s released the lease", last);
         f->began = v->freed_at.usec ? v->freed_at : v->now;
+        sync_campaign(f, v);
         failover_add(f, FAILOVER_CAMPAIGN);
         set_deadline(f, v, f->config.ttl / 2);
 }
@@ -268,6 +270,7 @@ static const struct master_rule rules[] = {
         { FAILOVER_MASTER,      MASTER_UNADDRESSED,    hand_over,      FAILOVER_SWITCHING,   "clients cannot reach this node, and another node can take over" },
         { FAILOVER_MASTER,      MASTER_UNHEALTHY,      hand_over,      FAILOVER_SWITCHING,   "the service is unhealthy here, and another node can take over" },
         { FAILOVER_MASTER,      MASTER_DATABASE_LOST,  demote,         FAILOVER_DEMOTING,    "the database failed and another node can take over" },
+        { FAILOVER_MASTER,      MASTER_NOT_PRIMARY,    demote,         FAILOVER_DEMOTING,    "this node no longer has a primary" },
         { FAILOVER_MASTER,      MASTER_RECOVERY_LONG,  close_by_force, FAILOVER_DEMOTING,    "the database is slow to recover, and another node can take over" },
         { FAILOVER_MASTER,      MASTER_DATABASE_RESTARTABLE, restart,  FAILOVER_RESTARTING,  "the database failed and is being restarted here" },
         { FAILOVER_MASTER,      MASTER_DATABASE_READ_ONLY, restart,    FAILOVER_RESTARTING,  "somebody else started the database, which accepts no writes: opening it" },
@@ -432,6 +435,21 @@ bool failover_is_closed(const struct failover *f)
                f->state == FAILOVER_CAMPAIGNING || f->state == FAILOVER_RELEASING;
 }
 
+static bool look_at_grant(struct failover *f, const struct failover_view *v)
+{
+        if (!master_rule_for(f->state, MASTER_LEASE_OURS))
+                return false;
+        switch (sync_claim(f, v)) {
+        case CLAIM_RECORDED:
+                return happen(f, v, MASTER_LEASE_OURS, "");
+        case CLAIM_VOID:
+                return happen(f, v, MASTER_LEASE_EARLIER, "another master may have acknowledged commits meanwhile");
+        case CLAIM_PENDING:
+                break;
+        }
+        return false;
+}
+
 static bool look_at_lease(struct failover *f, const struct failover_view *v)
 {
         bool ours = v->lease == FAILOVER_LEASE_OURS && !instant_reached(v->demote_at, v->now);
@@ -441,7 +459,7 @@ static bool look_at_lease(struct failover *f, const struct failover_view *v)
                 return !ours && happen(f, v, MASTER_LEASE_ENDED, "");
         }
         if (ours)
-                return happen(f, v, MASTER_LEASE_OURS, "");
+                return look_at_grant(f, v);
         switch (v->lease) {
         case FAILOVER_LEASE_FREE:
                 if (f->state == FAILOVER_STANDBY && !candidate_may_run(f, v))
@@ -555,6 +573,13 @@ static bool look_at_database(struct failover *f, const struct failover_view *v)
         if (f->config.crash_restart || !f->config.automatic || !rank_finds_other(f, v, &other))
                 return happen(f, v, MASTER_DATABASE_RESTARTABLE, trouble);
         return happen(f, v, MASTER_DATABASE_LOST, trouble);
+}
+
+static bool look_at_observed(struct failover *f, const struct failover_view *v)
+{
+        char why[FAILOVER_REASON_SIZE];
+
+        return observed_is_lost(f, v, why) && happen(f, v, MASTER_NOT_PRIMARY, why);
 }
 
 /* Whether the database of @node has all that was written here before the crash. */
@@ -873,7 +898,7 @@ static bool look_at_clock(struct failover *f, const struct failover_view *v)
 static void look(struct failover *f, const struct failover_view *v)
 {
         static bool (*const looks[])(struct failover *, const struct failover_view *) = {
-                look_at_lease,    look_at_steps, look_at_target,       look_at_drain,   look_at_database,
+                look_at_lease,    look_at_steps, look_at_target,       look_at_drain,   look_at_database, look_at_observed,
                 look_at_recovery, look_at_order, look_at_forced_order, look_at_addresses, look_at_health,
                 look_at_checks,   look_at_restart, look_at_upgrade,    look_at_clock,   look_at_choice,
         };
@@ -890,6 +915,7 @@ static void look(struct failover *f, const struct failover_view *v)
         }
         hooks_look(f, v);
         errant_look(f, v);
+        sync_look(f, v);
         if (f->state == FAILOVER_STANDBY || f->state == FAILOVER_CANDIDATE)
                 care_look(f, v);
 }
