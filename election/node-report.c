@@ -10,6 +10,7 @@ enum extension {
         EXTENSION_ESCAPE = 2,
         EXTENSION_CHECKS_COLOR = 3,
         EXTENSION_CHECKS_PROBLEM = 4,
+        EXTENSION_WALL = 7,
 };
 
 static void put_text(struct buffer *b, enum extension tag, const char *text)
@@ -20,27 +21,35 @@ static void put_text(struct buffer *b, enum extension tag, const char *text)
         buffer_put_string(b, text);
 }
 
-static void put_checks(struct buffer *b, const struct failover_checks *checks)
+static void put_number(struct buffer *b, enum extension tag, uint64_t number)
 {
-        if (checks->color == FAILOVER_UNCHECKED)
+        if (number == 0)
                 return;
-        buffer_put_u8(b, EXTENSION_CHECKS_COLOR);
-        buffer_put_blob(b, &(uint8_t){ (uint8_t)checks->color }, 1);
-        put_text(b, EXTENSION_CHECKS_PROBLEM, checks->problem);
+        buffer_put_u8(b, (uint8_t)tag);
+        buffer_put_u32(b, sizeof(number));
+        buffer_put_u64(b, number);
+}
+
+static uint64_t get_number(struct reader *r)
+{
+        if (reader_get_u32(r) != sizeof(uint64_t))
+                r->failed = true;
+        return reader_get_u64(r);
 }
 
 static enum failover_color get_color(struct reader *r)
 {
-        size_t n;
-        const uint8_t *color = reader_get_blob(r, &n);
+        uint64_t color = get_number(r);
 
-        return !r->failed && n == 1 && *color <= FAILOVER_RED ? *color : FAILOVER_UNDECIDED;
+        return color <= FAILOVER_RED ? (enum failover_color)color : FAILOVER_UNDECIDED;
 }
 
 static void put_extensions(struct buffer *b, const struct failover_report *r)
 {
         put_text(b, EXTENSION_SITE, r->site);
-        put_checks(b, &r->checks);
+        put_number(b, EXTENSION_CHECKS_COLOR, r->checks.color);
+        put_text(b, EXTENSION_CHECKS_PROBLEM, r->checks.problem);
+        put_number(b, EXTENSION_WALL, r->wall);
         put_text(b, EXTENSION_ESCAPE, r->escape);
 }
 
@@ -51,6 +60,9 @@ static void get_extension(struct reader *r, struct failover_report *ret)
         switch (reader_get_u8(r)) {
         case EXTENSION_SITE:
                 reader_get_string(r, ret->site, sizeof(ret->site));
+                break;
+        case EXTENSION_WALL:
+                ret->wall = get_number(r);
                 break;
         case EXTENSION_CHECKS_COLOR:
                 ret->checks.color = get_color(r);
