@@ -13,11 +13,13 @@
 #define NODE(field) offsetof(struct conf_node, field)
 #define CLUSTER(field) offsetof(struct conf_cluster, field)
 #define MEMBER(field) offsetof(struct conf_member, field)
+#define TLS(field) offsetof(struct conf_tls, field)
 #define SERVICE(field) offsetof(struct conf_service, field)
 #define POSTGRES(field) offsetof(struct conf_postgres, field)
 #define MYSQL(field) offsetof(struct conf_mysql, field)
 #define MYSQL_CLUSTER(field) offsetof(struct conf_mysql_cluster, field)
 #define AGENT(field) offsetof(struct conf_database, field)
+#define ELASTIC(field) offsetof(struct conf_elastic_ip, field)
 #define VIP(field) offsetof(struct conf_vip, field)
 #define GOSSIP(field) offsetof(struct conf_gossip, field)
 #define HANDLER(field) offsetof(struct conf_handler, field)
@@ -52,6 +54,8 @@ const struct conf_section conf_sections[] = {
         { "member", .parent = "cluster", .is_titled = true, LIST(conf_cluster, members, conf_member, "members in a cluster"),
           .check = check_member,
           .meaning = "One machine of the cluster; its title is the title of the node block there." },
+        { "tls", INSIDE(conf, tls), .complete = complete_tls, .check = check_tls,
+          .meaning = "Encryption and certificates, between members and for clients; see [security.md](security.md)." },
         { "service", .is_titled = true, LIST(conf, services, conf_service, "services"),
           .complete = complete_service, .check = check_service,
           .meaning = "What has one master at a time: a database, addresses, or both." },
@@ -65,6 +69,9 @@ const struct conf_section conf_sections[] = {
           .meaning = "This node's server of a Galera cluster or of Group Replication, which is only observed; see [mysql-clusters.md](mysql-clusters.md)." },
         { "agent", .parent = "service", DATABASE(conf_database), .check = check_agent,
           .meaning = "Any other server of this node that belongs to the service, by a program that looks after it; see [agents.md](agents.md)." },
+        { "elastic_ip", .parent = "service", LIST(conf_service, elastic_ips, conf_elastic_ip, "elastic_ip blocks in a service"),
+          .check = check_elastic_ip,
+          .meaning = "An address that a cloud has to lead to the master; a service may have several. See [cloud.md](cloud.md)." },
         { "vip", .parent = "service", LIST(conf_service, vips, conf_vip, "vip blocks in a service"), .check = check_vip,
           .meaning = "An address that moves with the master; a service may have several." },
         { "check", .parent = "service", .is_titled = true, LIST(conf_service, checks, conf_check, "checks in a service"),
@@ -123,6 +130,21 @@ const struct conf_option conf_options[] = {
           .meaning = "The port for the other members." },
         { "member", "gossip_port", &type_port, MEMBER(gossip_port), BY_RESTART, .defaults = { "7946" },
           .meaning = "The port for gossip, TCP and UDP." },
+
+        { "tls", "enabled", &type_bool, TLS(enabled), BY_RELOAD, .computed = "true if the block is written",
+          .meaning = "Whether this member uses TLS." },
+        { "tls", "peers", &type_need, TLS(peers), BY_RELOAD, .defaults = { "required" },
+          .meaning = "Whether the other members must use TLS; optional keeps nobody out, and is for the time in which a cluster goes over." },
+        { "tls", "clients", &type_need, TLS(clients), BY_RELOAD, .defaults = { "required" },
+          .meaning = "Whether clients on other machines must use TLS; health checks never have to." },
+        { "tls", "ca_file", &type_path, TLS(ca_file), BY_RELOAD, .defaults = { "" }, .computed = "DATA_DIR/tls/ca.crt",
+          .meaning = "The certificates of the CAs that are trusted, if you have your own. All files are in PEM format, and are read again when they change." },
+        { "tls", "cert_file", &type_path, TLS(cert_file), BY_RELOAD, .defaults = { "" }, .computed = "DATA_DIR/tls/member.crt",
+          .meaning = "The certificate of this member, with its name in it, followed by those of intermediate CAs." },
+        { "tls", "key_file", &type_path, TLS(key_file), BY_RELOAD, .defaults = { "" }, .computed = "DATA_DIR/tls/member.key",
+          .meaning = "Its key, without a passphrase, readable for the user of the engine." },
+        { "tls", "crl_file", &type_path, TLS(crl_file), BY_RELOAD, .defaults = { "" },
+          .meaning = "The revocation lists of your CAs; none if empty." },
 
         { "service", "ttl", &type_duration, SERVICE(ttl), BY_ALL, RANGE(MSEC(500), SEC(3600)),
           .defaults = { "1s", "3s", "10s" },
@@ -240,8 +262,8 @@ const struct conf_option conf_options[] = {
           .meaning = "How many good answers in a row make the database healthy." },
         { "mysql", "fall", &type_number, MYSQL(fall), BY_RELOAD, RANGE(1, 100), .defaults = { "3" },
           .meaning = "How many bad answers in a row make it unhealthy." },
-        { "mysql", "rejoin", &type_rejoin, MYSQL(rejoin), BY_RELOAD, .defaults = { "clone" },
-          .meaning = "Whether a former master whose last transactions the new one does not have gets a new copy by itself, or waits for an operator (manual)." },
+        { "mysql", "rejoin", &type_mysql_rejoin, MYSQL(rejoin), BY_RELOAD, .defaults = { "clone" },
+          .meaning = "Whether a former master whose last transactions the new one does not have gets a new copy by itself (clone), undoes them (flashback, MariaDB only), tries both (flashback,clone), or waits for an operator (manual)." },
         { "mysql", "keep_diverged", &type_bool, MYSQL(keep_diverged), BY_RELOAD, .defaults = { "true" },
           .meaning = "Whether a new copy leaves the old data directory under another name." },
 
@@ -267,6 +289,43 @@ const struct conf_option conf_options[] = {
         { "agent", "health_interval", &type_duration, AGENT(health_interval), BY_RELOAD, RANGE(MSEC(50), SEC(3600)),
           .defaults = { "500ms" },
           .meaning = "How often the program must report the state of the server; after too long a silence, it is replaced." },
+
+        { "elastic_ip", "provider", &type_provider, ELASTIC(provider), BY_RESTART,
+          .meaning = "How it is moved: aws, aws-private-ip, aws-route, hetzner, digitalocean, openstack, gcp-alias, gcp-route, azure-ip, azure-probe or command." },
+        { "elastic_ip", "address", &type_address_text, ELASTIC(address), BY_RESTART,
+          .meaning = "The address that clients use." },
+        { "elastic_ip", "instance", &type_text, ELASTIC(instance), BY_RESTART, .defaults = { "" },
+          .meaning = "This machine, or its network interface, as the cloud names it; by default its metadata are asked." },
+        { "elastic_ip", "credentials", &type_path, ELASTIC(credentials), BY_RESTART, .defaults = { "" },
+          .meaning = "A file with the token or key; by default failoverd's environment, then the role of the machine." },
+        { "elastic_ip", "region", &type_text, ELASTIC(region), BY_RESTART, .defaults = { "" },
+          .meaning = "AWS and OpenStack: the region; by default that of the credentials, or of the metadata." },
+        { "elastic_ip", "private_address", &type_address_text, ELASTIC(private_address), BY_RESTART, .defaults = { "" },
+          .meaning = "aws and openstack: the address of this machine that it leads to; by default the primary one." },
+        { "elastic_ip", "route_tables", &type_route_tables, ELASTIC(route_tables), BY_RESTART, .defaults = { "" },
+          .meaning = "aws-route: the tables that get the route." },
+        { "elastic_ip", "public_ip_id", &type_text, ELASTIC(public_ip_id), BY_RESTART, .defaults = { "" },
+          .meaning = "azure-ip: the resource id of a public address that moves with the private one." },
+        { "elastic_ip", "probe_port", &type_port, ELASTIC(port), BY_RESTART, .defaults = { "61000" },
+          .meaning = "azure-probe: the port that the load balancer probes." },
+        { "elastic_ip", "command", &type_command, ELASTIC(command), BY_RESTART, .defaults = { "" },
+          .meaning = "command: the executable, with its arguments." },
+        { "elastic_ip", "release", &type_bool, ELASTIC(release), BY_RESTART, .defaults = { "false" },
+          .meaning = "Whether a master that steps down detaches it; otherwise it stays until the next one takes it." },
+        { "elastic_ip", "interval", &type_duration, ELASTIC(interval), BY_RESTART, RANGE(MSEC(100), SEC(3600)), .defaults = { "20s" },
+          .meaning = "The longest time between two looks at where it is." },
+        { "elastic_ip", "timeout", &type_duration, ELASTIC(timeout), BY_RESTART, RANGE(MSEC(100), SEC(600)), .defaults = { "5s" },
+          .meaning = "How long one call may take; the end of the lease ends it sooner." },
+        { "elastic_ip", "budget", &type_duration, ELASTIC(budget), BY_RESTART, RANGE(SEC(1), SEC(3600)), .defaults = { "2min" },
+          .meaning = "How long a master tries to get it before it hands over to a node that reaches the cloud." },
+        { "elastic_ip", "endpoint", &type_url, ELASTIC(endpoint), BY_RESTART, .defaults = { "" },
+          .meaning = "The cloud's API; by default the public one." },
+        { "elastic_ip", "metadata_endpoint", &type_url, ELASTIC(metadata_endpoint), BY_RESTART, .defaults = { "http://169.254.169.254" },
+          .meaning = "The cloud's metadata service." },
+        { "elastic_ip", "ca_file", &type_path, ELASTIC(ca_file), BY_RESTART, .defaults = { "" },
+          .meaning = "The certificates that the API's must come from; by default those of the system." },
+        { "elastic_ip", "user", &type_name, ELASTIC(user), BY_RESTART, .defaults = { "failoverd-cloud" },
+          .meaning = "The user of the operating system who talks to the cloud, and must be able to read the credentials." },
 
         { "vip", "address", &type_prefix, 0, BY_RELOAD,
           .meaning = "The address with its prefix length, as in 10.0.0.100/24, which is the network whose machines reach it directly." },
@@ -336,7 +395,7 @@ const struct conf_option conf_options[] = {
           .meaning = "The token that serf's client must give as -rpc-auth; none if empty." },
 
         { "handler", "events", &type_events, HANDLER(events), BY_RELOAD, .computed = "its title",
-          .meaning = "The events that it is run for: member-join, member-leave, member-failed, member-update, member-reap, user, user:NAME, query, query:NAME, all of these by `*`; master-changed, promoted, demoted, fenced, failover-impossible, failover-possible, quorum-lost, quorum-back, split-suspected." },
+          .meaning = "The events that it is run for: member-join, member-leave, member-failed, member-update, member-reap, user, user:NAME, query, query:NAME, all of these by `*`; master-changed, promoted, demoted, fenced, certificate-expiring, failover-impossible, failover-possible, quorum-lost, quorum-back, split-suspected." },
         { "handler", "command", &type_text, HANDLER(command), BY_RELOAD,
           .meaning = "What /bin/sh runs." },
         { "handler", "user", &type_name, HANDLER(user), BY_RELOAD, .defaults = { "nobody" },

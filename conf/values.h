@@ -46,6 +46,10 @@ extern const struct conf_type type_interface; /* char *; of the network */
 extern const struct conf_type type_label; /* char *; of an address; may be empty */
 extern const struct conf_type type_address; /* struct address */
 extern const struct conf_type type_prefix; /* struct conf_vip: address and prefix */
+extern const struct conf_type type_provider; /* char *; of an elastic address */
+extern const struct conf_type type_address_text; /* char *; empty where that is the default */
+extern const struct conf_type type_url; /* char *; may be empty */
+extern const struct conf_type type_route_tables; /* a list of texts */
 extern const struct conf_type type_members; /* a list of names */
 extern const struct conf_type type_site; /* char[NAME_SIZE]; a name, or empty */
 extern const struct conf_type type_standbys; /* struct conf_standbys */
@@ -54,11 +58,13 @@ extern const struct conf_type type_profile;
 extern const struct conf_type type_role;
 extern const struct conf_type type_when;
 extern const struct conf_type type_hook_point;
+extern const struct conf_type type_need;
 extern const struct conf_type type_mode;
 extern const struct conf_type type_on_crash;
 extern const struct conf_type type_replication;
 extern const struct conf_type type_sync_site;
 extern const struct conf_type type_rejoin; /* unsigned: bits of enum conf_rejoin */
+extern const struct conf_type type_mysql_rejoin; /* unsigned: the place of the word in its list */
 extern const struct conf_type type_gossip_profile;
 
 extern const struct conf_type type_contacts; /* lists of texts: "ADDRESS" or "ADDRESS:PORT" */
@@ -72,6 +78,10 @@ extern const struct conf_type type_endpoint; /* char *; "ADDRESS:PORT"; may be e
 int text_set(const char *value, void *field);
 void text_print(const struct conf_option *option, const void *field, FILE *file);
 void text_release(void *field);
+
+/* The same for lists of texts. */
+int add_text(const char *value, void *field);
+void release_texts(void *field);
 
 enum {
         DURATION_SIZE = 32, /* bytes for a printed duration */

@@ -65,6 +65,7 @@ static void own_report(struct node *n, struct node_service *s)
                 .unhealthy = is_unhealthy(s),
                 .writable = d->writable,
                 .streaming = d->streaming,
+                .failover_slots = d->failover_slots,
                 .clean = d->clean,
                 .outdated = d->outdated,
                 .disk = d->disk,
@@ -74,6 +75,7 @@ static void own_report(struct node *n, struct node_service *s)
                 .round = d->streaming ? 0 : failover_frozen_round(s->failover, &s->view),
                 .epoch = s->view.epoch,
                 .position = d->position,
+                .elastic = s->elastic,
                 .upstream = d->upstream,
                 .priority = s->config.failover.priority
         };
@@ -395,6 +397,7 @@ static bool differs(const struct node_database_status *a, const struct node_data
 {
         return a->state != b->state || a->role != b->role || a->healthy != b->healthy ||
                a->writable != b->writable || a->streaming != b->streaming ||
+               a->failover_slots != b->failover_slots ||
                a->frozen != b->frozen || a->clean != b->clean || a->outdated != b->outdated ||
                a->disk != b->disk || a->unsure != b->unsure || a->upstream != b->upstream ||
                a->has_more != b->has_more || !position_is_on_line(&a->position, &b->position);
@@ -515,6 +518,12 @@ static void got_addresses(struct node *n, const struct node_event *event)
         char problem[FAILOVER_REASON_SIZE];
         bool changed;
 
+        if (event->elastic) {
+                s->elastic = *event->elastic;
+                s->looked_at = false;
+                send_report(n, event->service);
+                return;
+        }
         (void)snprintf(problem, sizeof(problem), "%s", event->text ? event->text : "");
         changed = strcmp(problem, s->address_problem) != 0;
         s->addresses = event->ok;

@@ -7,6 +7,7 @@
 #include "actions/agent/work.h"
 #include "actions/postgres/controldata.h"
 #include "actions/postgres/own-settings.h"
+#include "actions/postgres/work-logical.h"
 
 /* Why a job has failed, where that tells what can help. */
 enum work_cause {
@@ -42,6 +43,7 @@ struct findings {
         bool wal_waits; /* for the archive, or for a later look; nothing is wrong */
         bool limits_hidden; /* our file keeps the server from what others have set and restarted it for */
         char doubt[TEXT_SIZE]; /* what speaks against a takeover by this standby */
+        struct logical_findings logical;
         char unit[NAME_SIZE]; /* of Debian's service for it: VERSION-NAME, or empty */
         char dbname[DBNAME_SIZE]; /* that our connections are to use here, or empty */
         bool absent; /* there is no data directory */
@@ -77,6 +79,7 @@ work_job work_synchronize; /* sets whom commits wait for */
 work_job work_fitness; /* whether a running standby could take over */
 work_job work_limits; /* only whether its settings are enough */
 work_job work_hidden_limits; /* whether a primary that others have started has what the files say */
+work_job work_lost; /* tells which transactions the running standby has and order.primary has not */
 work_job work_rejoin; /* makes a stopped server a startable standby of order.primary */
 work_job work_check_clone; /* whether a copy can work; changes nothing */
 work_job work_clone; /* the same by a copy */

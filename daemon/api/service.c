@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "daemon/api/internal.h"
+#include "daemon/api/tls.h"
 #include "election/base/memory.h"
 #include "election/service-keys.h"
 #include "system/clock.h"
@@ -100,16 +101,9 @@ static void status(struct api *a, struct http_request *r, const struct form *for
 
 json_t *api_json_time(uint64_t wall)
 {
-        time_t seconds = (time_t)(wall / USEC_PER_SEC);
-        char date[40], text[64];
-        struct tm tm;
+        char text[WALL_TEXT_SIZE];
 
-        if (!gmtime_r(&seconds, &tm))
-                return json_null();
-        (void)strftime(date, sizeof(date), "%Y-%m-%dT%H:%M:%S", &tm);
-        (void)snprintf(text, sizeof(text), "%s.%03uZ", date,
-                       (unsigned)(wall % USEC_PER_SEC / USEC_PER_MSEC));
-        return json_string(text);
+        return json_string(clock_print_wall(wall, text));
 }
 
 /* NULL if the value is something else. */
@@ -333,11 +327,6 @@ static bool take_method(struct http_request *r, const char *method, struct engin
         return true;
 }
 
-bool api_may_order(const struct http_request *r)
-{
-        return r->is_local && !r->is_from_page;
-}
-
 static void take_order(struct api *a, struct http_request *r, const struct order_verb *verb,
                        const struct api_target *t, const struct form *form)
 {
@@ -345,8 +334,6 @@ static void take_order(struct api *a, struct http_request *r, const struct order
 
         if (r->method != HTTP_POST)
                 api_reply_not_allowed(r, "POST");
-        else if (!api_may_order(r))
-                api_reply_error(r, 403, "%s", API_ORDERS_ARE_LOCAL);
         else if (take_target(a, r, verb, t, form_value(form, "to"), &order) &&
                  take_method(r, form_value(form, "method"), &order))
                 begin_order(a, r, t, &order);
@@ -427,6 +414,10 @@ static void route(struct api *a, struct http_request *r, const char *path, const
                 route_service(a, r, path + strlen(services), form);
                 return;
         }
+        if (strncmp(path, "/tls", strlen("/tls")) == 0) {
+                api_tls(a, r, path + strlen("/tls"), form);
+                return;
+        }
         if (strcmp(path, "/drain") == 0) {
                 api_drain(a, r, form);
                 return;
@@ -434,8 +425,6 @@ static void route(struct api *a, struct http_request *r, const char *path, const
         if (strcmp(path, "/backup") == 0) {
                 if (r->method != HTTP_POST)
                         api_reply_not_allowed(r, "POST");
-                else if (!api_may_order(r))
-                        api_reply_error(r, 403, "%s", API_ORDERS_ARE_LOCAL);
                 else
                         api_backup(a, r);
                 return;

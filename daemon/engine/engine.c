@@ -18,8 +18,10 @@
 #include "daemon/engine/handlers.h"
 #include "daemon/engine/hands.h"
 #include "daemon/engine/internal.h"
+#include "daemon/engine/lost.h"
 #include "daemon/gossip/gossip.h"
 #include "daemon/peers/peers.h"
+#include "daemon/tls/tls.h"
 #include "election/base/memory.h"
 #include "election/describe.h"
 #include "system/clock.h"
@@ -511,6 +513,7 @@ static void on_alive(evutil_socket_t fd, short what, void *userdata)
         (void)what;
         (void)link_send(e->link, json_pack("{s:s}", "type", "alive")); /* or the link ends us */
         e->is_preferred = e->is_preferred || session_prefer();
+        engine_tls_refresh(e);
         engine_marks_second(e);
         engine_vitals_second(e);
         engine_handlers_second(e);
@@ -550,6 +553,7 @@ static int start_peers(struct engine *e)
                                                    .recognise = recognise,
                                                    .is_for_all = node_message_is_for_all };
 
+        config.tls = e->tls = tls_new(e->conf);
         config.n_members = engine_members_peers(e, config.members);
         name_ourselves(e, &config);
         return peers_new(e->base, &config, &callbacks, &e->peers);
@@ -606,6 +610,8 @@ static void on_message(struct link *l, const char *type, json_t *message, void *
                 engine_checks_answered(e, message);
         else if (strcmp(type, "hooked") == 0)
                 engine_hook_ended(e, message);
+        else if (strcmp(type, "lost") == 0)
+                lost_record(e, message);
         else if (strcmp(type, "reload") == 0)
                 engine_reload(e, message_get_string(message, "path"));
         else if (hands_read_event(e->conf, type, message, &hands)) {
@@ -698,6 +704,7 @@ static void done(struct engine *e)
         engine_gossip_done(e);
         engine_checks_done(e);
         peers_free(e->peers);
+        tls_free(e->tls);
         engine_handlers_done(e);
         engine_vitals_done(e);
         link_free(e->link);
@@ -733,6 +740,7 @@ int engine_main(struct conf *conf, const struct engine_api *api)
 
         /* What libevent does in the middle of things needs memory, too. Before anything else of it is used. */
         event_set_mem_functions(must_malloc, must_realloc, free);
+        json_set_alloc_funcs(must_malloc, free);
         r = start(&e);
         if (r == -ENOMEM)
                 memory_end(0); /* not every part of the start says so */

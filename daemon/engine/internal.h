@@ -64,6 +64,8 @@ struct engine {
         struct disk *disk;
         struct snapshots *snapshots;
         struct peers *peers;
+        struct tls *tls;
+        struct instant expiry_warning_due; /* of our certificate */
         struct marks marks; /* when our log was received */
         bool keeps_marks; /* the executor takes them */
         unsigned n_seconds; /* since they were given to it */
@@ -155,6 +157,9 @@ void engine_checks_done(struct engine *e);
 void engine_hooks_configure(const struct conf_service *s, struct failover_config *ret);
 /* A "hooked" message of the executor. */
 void engine_hook_ended(struct engine *e, const json_t *message);
+
+/* tls.c: each second, and after a reload. */
+void engine_tls_refresh(struct engine *e);
 
 /* reload.c */
 

@@ -130,6 +130,25 @@ static inline bool failover_stands_by(enum failover_state s)
         return s == FAILOVER_STANDBY || s == FAILOVER_CANDIDATE || s == FAILOVER_CAMPAIGNING;
 }
 
+/* Where the cloud has the elastic addresses, as a node sees it. The numbers are a format. */
+enum failover_elastic_state {
+        FAILOVER_ELASTIC_NONE, /* there are none */
+        FAILOVER_ELASTIC_HELD,
+        FAILOVER_ELASTIC_NOT_HELD,
+        FAILOVER_ELASTIC_UNKNOWN,
+};
+
+struct failover_elastic {
+        enum failover_elastic_state state;
+        bool is_stuck; /* as the master, now or lately, it has not got them within their budget */
+        char reason[FAILOVER_REASON_SIZE];
+};
+
+const char *failover_elastic_name(enum failover_elastic_state state);
+
+/* Whether that node has them, or can be expected to get them. */
+bool failover_elastic_works(const struct failover_elastic *e);
+
 /* What a node tells the others about its side of a service. */
 struct failover_report {
         bool known; /* ever heard */
@@ -143,6 +162,7 @@ struct failover_report {
         struct failover_checks checks;
         bool writable;
         bool streaming;
+        uint64_t failover_slots; /* of logical subscribers, that are ready on this standby */
         bool frozen; /* receives nothing any more, for the free lease of @round */
         bool clean; /* when down: shut down cleanly */
         bool outdated; /* runs programs that were replaced: a restart is due */
@@ -153,6 +173,7 @@ struct failover_report {
         uint64_t epoch; /* of the mastership that it acts for, or knows */
         struct failover_position position;
         uint64_t n_errant; /* transactions that its master never had */
+        struct failover_elastic elastic;
         node_id upstream; /* from whom it streams, or nobody */
         uint32_t priority; /* higher is preferred among equals */
         char site[NAME_SIZE]; /* where its machine stands, or empty */

@@ -3,13 +3,13 @@
 # also the packages that are named. With --demo, only what `make demo` needs.
 set -eu
 
-packages="gcc make pkg-config libevent-dev libmnl-dev libcurl4-openssl-dev libjansson-dev libconfuse-dev libpq-dev libmariadb-dev
+packages="gcc make pkg-config libevent-dev libmnl-dev libcurl4-openssl-dev libjansson-dev libexpat1-dev libconfuse-dev libpq-dev libmariadb-dev
 libsystemd-dev libpcre2-dev libssl-dev uthash-dev python3 iproute2 procps util-linux postgresql"
 if [ "${1:-}" = --demo ]; then
         shift
 else
         packages="$packages clang clang-format clang-tidy flake8 libclang-rt-14-dev valgrind libcmocka-dev patch nftables
-postgresql-client curl systemd debhelper lintian man-db bash-completion serf etcd-client python3-etcd patroni
+postgresql-client curl openssl haproxy systemd debhelper lintian man-db bash-completion serf etcd-client python3-etcd patroni
 prometheus nagios4-core libfaketime
 debootstrap systemd-container keepalived redis-server mypy mariadb-server mariadb-backup"
 fi
