@@ -26,6 +26,8 @@ enum {
         CONF_ELASTIC_IPS_MAX = 8, /* elastic_ip blocks in one service */
         CONF_VIPS_MAX = 16, /* vip blocks in one service */
         CONF_HANDLERS_MAX = 32, /* handler blocks */
+        CONF_CHECKS_MAX = 16, /* check blocks in one service */
+        CONF_HOOKS_MAX = 16, /* hook blocks in one service */
         CONF_TEXTS_MAX = 64, /* values in a list of texts */
         CONF_TAGS_BYTES_MAX = 512, /* of all tags together, as a member is told them */
         CONF_GOSSIP_LABEL_MAX = 255, /* bytes */
@@ -176,6 +178,52 @@ struct conf_mysql {
         bool keep_diverged; /* the data directory is renamed, not removed, before a clone */
 };
 
+enum conf_when {
+        CONF_WHEN_ALWAYS,
+        CONF_WHEN_MASTER,
+        CONF_WHEN_STANDBY,
+};
+
+struct conf_check {
+        char *name;
+        char *plugin, *tcp, *http, *file, *unit; /* what it looks at: all but one are "" */
+        usec_t max_age; /* of the file; 0: any */
+        char *user; /* who runs the plugin */
+        enum conf_when when;
+        usec_t interval;
+        usec_t timeout;
+        unsigned rise;
+        unsigned fall;
+        bool warning_is_bad;
+};
+
+enum conf_hook_point {
+        CONF_BEFORE_PROMOTE,
+        CONF_AFTER_PROMOTE,
+        CONF_BEFORE_DEMOTE,
+        CONF_AFTER_DEMOTE,
+};
+
+extern const char *const conf_hook_points[]; /* their names */
+
+struct conf_hook {
+        char *name;
+        enum conf_hook_point on;
+        char *command; /* for /bin/sh -c */
+        char *user;
+        usec_t timeout;
+        bool must_succeed;
+};
+
+struct conf_url {
+        char host[HOST_SIZE + 6]; /* as it was written, with its port */
+        struct contact server;
+        const char *path; /* lives as long as the text */
+};
+
+/* Reads "http://HOST[:PORT][/PATH]". Returns 0, or -EINVAL. */
+int conf_url_parse(const char *text, struct conf_url *ret);
+
 struct conf_elastic_ip {
         char *provider;
         char *address;
@@ -241,6 +289,10 @@ struct conf_service {
         bool has_member_list; /* they were named; otherwise all that may hold a service */
         struct conf_database *observer; /* instead of the next, of one that elects for itself; or NULL */
         struct conf_database *database; /* NULL if the service has none */
+        struct conf_check *checks[CONF_CHECKS_MAX];
+        size_t n_checks;
+        struct conf_hook *hooks[CONF_HOOKS_MAX]; /* in the order of the file */
+        size_t n_hooks;
         struct conf_elastic_ip *elastic_ips[CONF_ELASTIC_IPS_MAX];
         size_t n_elastic_ips;
         struct conf_vip *vips[CONF_VIPS_MAX];

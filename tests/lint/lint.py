@@ -30,8 +30,9 @@ ROOMS = {
     "pool": ("daemon/gossip", ["gossip.h", "rpc.h"], ["base", "system", "gossip", "conf", "ground"]),
     "peers": ("daemon/peers", ["peers.h"], ["base", "system", "ground", "tls"]),
     "executor": ("daemon/executor", ["executor.h", "agent-hello.h", "agent-program.h", "child-guard.h", "ownership.h", "privileges.h"], ["base", "system", "netlink", "conf", "ground"]),
+    "checks": ("daemon/checks", ["checks.h"], ["base", "system", "failover", "conf", "ground"]),
     "engine": ("daemon/engine", ["engine.h", "joining.h"],
-               ["base", "system", "gossip", "node", "conf", "ground", "tls", "disk", "peers", "pool"]),
+               ["base", "system", "gossip", "node", "conf", "ground", "tls", "checks", "disk", "peers", "pool"]),
     "access": ("daemon/access", ["edit.h", "logins.h", "peer.h", "policy.h"], ["base", "system", "ground"]),
     "api": ("daemon/api", ["api.h"],
             ["base", "system", "store", "node", "conf", "ground", "tls", "http", "pool", "access", "engine"]),
@@ -41,8 +42,8 @@ ROOMS = {
 
 # Libraries by the beginning of the header's name, and the rooms that may use them.
 LIBRARIES = {
-    "event2/": ["access", "cloud", "system", "agent", "postgres", "mysql", "ground", "disk", "http", "peers", "pool", "executor", "engine"],
-    "jansson.h": ["access", "cloud", "system", "agent", "ground", "tls", "pool", "executor", "engine", "api", "failoverctl"],
+    "event2/": ["checks", "access", "cloud", "system", "agent", "postgres", "mysql", "ground", "disk", "http", "peers", "pool", "executor", "engine"],
+    "jansson.h": ["checks", "access", "cloud", "system", "agent", "ground", "tls", "pool", "executor", "engine", "api", "failoverctl"],
     "curl/": ["cloud", "failoverctl"],
     "libpq-fe.h": ["postgres"],
     "mysql.h": ["mysql"],
@@ -51,8 +52,8 @@ LIBRARIES = {
     "libmnl/": ["netlink"],
     "linux/rtnetlink": ["netlink"],
     "confuse.h": ["conf"],
-    "systemd/": ["executor", "failoverctl"],
-    "pthread.h": ["disk", "access"],
+    "systemd/": ["checks", "executor", "failoverctl"],
+    "pthread.h": ["checks", "disk", "access"],
     "openssl/": ["access", "cloud", "ground", "tls", "pool"],
     "utlist.h": ["store", "gossip", "http", "pool", "api"],
     "pcre2.h": ["gossip"],
