@@ -70,6 +70,9 @@ static json_t *step_arguments(const struct conf *conf, const struct conf_service
         case FAILOVER_STEP_DEMOTE:
                 return json_pack("{s:s, s:s*}", "mode", failover_mode_name(run->mode), "target",
                                  name_of(conf, run->peer));
+        case FAILOVER_STEP_BEFORE_DEMOTE:
+        case FAILOVER_STEP_AFTER_DEMOTE:
+                return json_pack("{s:s*}", "target", name_of(conf, run->peer));
         case FAILOVER_STEP_CHECKPOINT:
                 return run->for_restart ? json_pack("{s:b}", "restart", 1)
                                         : json_pack("{s:s*}", "target", name_of(conf, run->peer));
@@ -291,6 +294,7 @@ static void read_status(const struct conf *conf, const json_t *message,
                 .disk = read_disk(message_get_string(message, "disk")),
                 .upstream = upstream ? conf_member_id(conf, upstream) : NODE_NOBODY,
         };
+        (void)message_get_u64(message, "failover_slots", &ret->failover_slots); /* 0 if it is not told */
         read_position(message, &ret->position, gtid_error);
         read_sync(json_object_get(message, "sync"), ret);
         if (reason && reason[0] != '\0')

@@ -94,6 +94,17 @@ static bool database_fit(const struct failover_view *v, const struct failover_re
         return true;
 }
 
+static bool is_red(const struct failover_report *r)
+{
+        return r->checks.color == FAILOVER_RED;
+}
+
+/* Red checks take the service from nobody but for a green node: not by way of a lease that ran out, either. */
+static bool may_be_red(const struct failover_view *v, node_id node)
+{
+        return node == v->holder || (v->lease == FAILOVER_LEASE_FREE && node == v->reserved_for) || is_forced(v, node);
+}
+
 static bool fit(const struct failover_config *c, const struct failover_view *v,
                 struct failover_verdict *ret)
 {
@@ -107,10 +118,14 @@ static bool fit(const struct failover_config *c, const struct failover_view *v,
                               (v->now.usec - r->heard.usec) / USEC_PER_MSEC);
         if (r->state == FAILOVER_FENCED)
                 return reject(ret, "fenced: it could not verify that it has released the service");
+        if (strncmp(r->reason, FAILOVER_BARRED, strlen(FAILOVER_BARRED)) == 0)
+                return reject(ret, "%s", r->reason);
         if (r->drained)
                 return reject(ret, "%s",
                               strncmp(r->reason, address, strlen(address)) == 0 ? r->reason
                                                                                 : "it is being drained");
+        if (is_red(r) && !may_be_red(v, ret->node))
+                return reject(ret, "%s", r->checks.problem);
         if (!c->has_database)
                 return !c->observes || observed_is_primary(r, ret->reason);
         return database_fit(v, r, ret) && data_fit(c, v, r, ret);
@@ -155,6 +170,10 @@ static bool goes_before(const struct failover_config *c, const struct failover_v
                 return rb->n_errant > 0;
         if (order != 0)
                 return order > 0;
+        if (is_red(ra) != is_red(rb))
+                return is_red(rb);
+        if (ra->failover_slots != rb->failover_slots)
+                return ra->failover_slots > rb->failover_slots;
         if (ra->priority != rb->priority)
                 return ra->priority > rb->priority;
         if (is_at_masters_site(v, a->node) != is_at_masters_site(v, b->node))
@@ -174,12 +193,15 @@ static void describe_place(const struct failover_config *c, const struct failove
         position_print_distance(there, distance, text);
         if (ret == best)
                 (void)reject(ret, "the best candidate");
-        else if (rank_is_unhealthy(c, v, ret->node) || v->reports[ret->node].n_errant > 0)
+        else if (rank_is_unhealthy(c, v, ret->node) || v->reports[ret->node].n_errant > 0 ||
+                 is_red(&v->reports[ret->node]))
                 (void)reject(ret, "fit");
         else if (relation == POSITION_DIVERGED)
                 (void)reject(ret, "fit, but on an older timeline than the best");
         else if (relation == POSITION_BEHIND)
                 (void)reject(ret, "fit, but %s behind the best", text);
+        else if (v->reports[ret->node].failover_slots < v->reports[best->node].failover_slots)
+                (void)reject(ret, "fit, with fewer failover slots than the best");
         else if (is_at_masters_site(v, best->node) && !is_at_masters_site(v, ret->node))
                 (void)reject(ret, "fit, but at another site than the master");
         else
@@ -192,12 +214,17 @@ static void add_doubt(const struct failover_config *c, const struct failover_vie
         const struct failover_report *r = &v->reports[ret->node];
         size_t n = strlen(ret->reason);
 
+        if (r->checks.problem[0] != '\0')
+                (void)snprintf(ret->reason + n, sizeof(ret->reason) - n, ", but %s", r->checks.problem);
         if (rank_is_unhealthy(c, v, ret->node))
                 (void)snprintf(ret->reason + n, sizeof(ret->reason) - n, ", but unhealthy%s%s",
                                r->reason[0] ? ": " : "", r->reason);
         if (r->database == FAILOVER_DATABASE_RUNNING && r->healthy && r->reason[0] != '\0' &&
             strcmp(r->reason, FAILOVER_REJOINING) != 0)
                 (void)snprintf(ret->reason + n, sizeof(ret->reason) - n, ", but %s", r->reason);
+        else if (r->failover_slots > 0)
+                (void)snprintf(ret->reason + n, sizeof(ret->reason) - n, "; %" PRIu64 " failover slot%s ready",
+                               r->failover_slots, r->failover_slots == 1 ? " is" : "s are");
 }
 
 static unsigned rank(const struct failover_config *c, const struct failover_view *view, bool is_planned,
