@@ -196,3 +196,10 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} keeps refusing connections: {{ $labels.reason }}"
+
+      - alert: FailoverdRequestsRefused
+        expr: increase(failoverd_access_refused_total[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps refusing requests; see failoverctl audit"
