@@ -104,6 +104,10 @@ void server_position(const struct agent *a, struct position *ret)
                 *ret = (struct position){ .timeline = a->server->view.timeline,
                                           .lsn = a->server->view.lsn,
                                           .gtids = a->server->view.gtids };
+        else if (a->server->is_flushed)
+                *ret = (struct position){ .timeline = a->server->last.timeline,
+                                          .lsn = gtid_count(&a->server->flushed),
+                                          .gtids = a->server->flushed };
         else if (a->watch.inspected && disk->is_clean)
                 *ret = (struct position){ .timeline = a->server->last.timeline,
                                           .lsn = gtid_count(&disk->gtids),

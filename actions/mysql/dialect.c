@@ -145,6 +145,8 @@ static const struct dialect dialects[] = {
                 .has_semi_sync_plugins = true,
                 .standby_count = "rpl_semi_sync_source_wait_for_replica_count",
                 .keep_acknowledged = "SET GLOBAL sync_relay_log = 1",
+                /* One statement, so that nothing can leave it off. */
+                .end_waits = "SET GLOBAL rpl_semi_sync_source_enabled = OFF, GLOBAL rpl_semi_sync_source_enabled = ON",
 
                 /* To recover a relay log is to throw it away, with what no other server may have. */
                 .start_args = { "--super-read-only=ON", "--skip-replica-start=ON", "--event-scheduler=OFF",

@@ -85,6 +85,7 @@ struct dialect {
         bool has_semi_sync_plugins;
         const char *standby_count; /* the option for how many a commit waits for; NULL: one */
         const char *keep_acknowledged; /* a statement: what a standby acknowledges is on its disk */
+        const char *end_waits; /* lets the commits through that wait now; NULL: KILL QUERY does */
         bool loses_acknowledgements; /* a standby that connects again does not repeat its last one */
 
         /* The program, and its option files. */

@@ -16,6 +16,9 @@ enum {
         ROOM = 24, /* connections; a copy of MySQL takes up to 16 */
         GROWTH_MAX = 4, /* times as many as the administrator allows */
         SQL_SIZE = 512,
+        BLIND_ROUNDS =
+                30, /* once in so many, a clone counts as held up: readers may drown its silence */
+        TRICKLE = 256 * 1024, /* bytes in an interval: answers to clients, and no copy */
 };
 
 #define INTERVAL USEC_PER_SEC
@@ -66,9 +69,10 @@ static int restore(struct work *w)
                                w->order.details->max_connections);
 }
 
-/* --- MariaDB's copies, which begin with a commit and end with a lock on commits */
+/* --- Copies */
 
-static int count_held_up(struct work *w, MYSQL *m, unsigned long *ret)
+/* MariaDB's begin with a commit, and end with a lock on commits. */
+static int count_held_backups(struct work *w, MYSQL *m, unsigned long *ret)
 {
         char sql[SQL_SIZE];
 
@@ -78,6 +82,27 @@ static int count_held_up(struct work *w, MYSQL *m, unsigned long *ret)
                  ")'",
                  w->settings->user, w->settings->replication_user);
         return get_number(w, m, sql, ret);
+}
+
+/* MySQL's wait for the commits under way before their end, which shows only in their silence. */
+static int count_held_clones(struct work *w, MYSQL *m, unsigned long *ret)
+{
+        static const char sent[] = "SELECT variable_value FROM performance_schema.global_status"
+                                   " WHERE variable_name = 'Bytes_sent'";
+        struct instant then = instant_after(clock_now(), INTERVAL);
+        unsigned long before = 0, after = 0;
+        int r = get_number(w, m, "SELECT count(*) FROM " PROCESSES " WHERE command = 'clone'", ret);
+
+        if (r < 0 || *ret == 0)
+                return r;
+        r = get_number(w, m, sent, &before);
+        while (r == 0 && !instant_reached(then, clock_now()) && work_wait(w))
+                ;
+        if (r == 0)
+                r = get_number(w, m, sent, &after);
+        if (after - before > TRICKLE && !w->order.details->is_overdue)
+                *ret = 0;
+        return r;
 }
 
 /* A lock on all tables holds new writes back from when it is asked for. */
@@ -102,6 +127,7 @@ static int hold_writes_back(struct work *w, MYSQL *m, MYSQL *gate)
 /* Until no killed one is left: it would lead its next group past the wait. */
 static int end_waits(struct work *w, MYSQL *m)
 {
+        const char *end_all = sql_dialect(m)->end_waits;
         unsigned long id;
         int r;
 
@@ -111,7 +137,10 @@ static int end_waits(struct work *w, MYSQL *m)
                                " ORDER BY command = 'Killed'",
                                &id)) == 0 &&
                id != 0 && work_wait(w))
-                (void)sql_run(w, m, "KILL QUERY %lu", id); /* it may have ended */
+                if (end_all)
+                        (void)sql_run(w, m, "%s", end_all); /* or in the next round */
+                else
+                        (void)sql_run(w, m, "KILL QUERY %lu", id); /* it may have ended */
         return r;
 }
 
@@ -122,7 +151,8 @@ static int make_way(struct work *w, MYSQL *m)
         MYSQL *gate = NULL;
         unsigned long n;
         char sql[SQL_SIZE];
-        int r = count_held_up(w, m, &n);
+        int r = sql_dialect(m)->copy_programs[0] ? count_held_backups(w, m, &n)
+                                                 : count_held_clones(w, m, &n);
 
         if (r < 0 || n == 0 || !semi_sync_is_stuck(w, m))
                 return r;
@@ -158,7 +188,7 @@ static int relieve(struct work *w)
         r = sql_connect_here(w, &m);
         if (r == 0)
                 r = make_room(w, m);
-        return r < 0 || !sql_dialect(m)->copy_programs[0] ? r : make_way(w, m);
+        return r < 0 ? r : make_way(w, m);
 }
 
 /* --- The agent's side */
@@ -168,6 +198,7 @@ static void on_done(struct agent *a, const struct work_result *result)
         struct jam *j = &a->server->jam;
 
         j->worker = NULL;
+        j->n_rounds++;
         j->again = instant_after(clock_now(), INTERVAL);
         if (result->ok || result->found->max_connections > 0)
                 j->max_connections = result->found->max_connections;
@@ -176,7 +207,8 @@ static void on_done(struct agent *a, const struct work_result *result)
 void jam_tend(struct agent *a)
 {
         struct jam *j = &a->server->jam;
-        const struct details details = { .max_connections = j->max_connections };
+        const struct details details = { .max_connections = j->max_connections,
+                                         .is_overdue = (j->n_rounds + 1) % BLIND_ROUNDS == 0 };
         const struct work_order order = { .epoch = a->epoch.highest,
                                           .deadline = instant_after(clock_now(), LIMIT),
                                           .details = &details };

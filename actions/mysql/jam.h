@@ -6,6 +6,7 @@
 struct jam {
         struct process *worker;
         struct instant again;
+        unsigned n_rounds;
         unsigned long max_connections; /* the administrator's, while it is raised; else 0 */
 };
 

@@ -18,6 +18,7 @@ struct details {
         bool may_clone; /* a server that has diverged may be replaced by one */
         bool is_for_promotion;
         unsigned long max_connections; /* see jam.h */
+        bool is_overdue; /* see jam.c */
         bool has_target;
         struct member target; /* of a switchover: who must have all before the server is closed */
 };

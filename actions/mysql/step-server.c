@@ -88,6 +88,9 @@ static enum progress demote_quiet(struct agent *a, struct step *s)
 
 static enum progress demote_close(struct agent *a, struct step *s)
 {
+        /* The next master need not wait for a look at files that tell nothing new. */
+        if (!s->fresh && a->watch.state == WATCH_NONE && (a->watch.crashed || a->server->is_flushed))
+                return STEP_DONE;
         return a->watch.stuck ? STEP_DONE : step_close(a, s, s->mode);
 }
 

@@ -3,6 +3,7 @@ import os
 import signal
 
 from agents import closed_at, wait_for
+from mariadbs import has_told
 from mysql_health import wait_reason
 from mysql_received import kill
 from mysqls import BIN
@@ -87,6 +88,7 @@ def copy_is_made_while_commits_take_all_connections(w):
         return last["id"] == number
 
     wait_for("the copy", is_copied, 240)
+    assert has_told(a1, "hold up its copy")
     one.sql("INSERT INTO test.t VALUES (100)")
     w.caught_up(one, two)
     assert one.sql("CHECKSUM TABLE test.t") == two.sql("CHECKSUM TABLE test.t")
