@@ -76,6 +76,8 @@ void care_step_ended(struct failover *f, const struct failover_view *v, bool ok,
         /* The status that shows what a rejoin achieved arrives behind the end of the step. */
         f->care_again = kind == FAILOVER_STEP_REJOIN ? instant_after(v->now, CARE_PAUSE)
                                                      : INSTANT_NEVER;
+        if (kind == FAILOVER_STEP_REJOIN)
+                f->errant.needs_rejoin = false;
         if (kind == FAILOVER_STEP_DEMOTE)
                 delay_rejoin(f, v);
         if (kind == FAILOVER_STEP_BOOTSTRAP)
@@ -224,7 +226,7 @@ static void follow_master(struct failover *f, const struct failover_view *v)
 
         if (v->holder == f->config.self || (!care_master_serves(f, v) && f->frozen_epoch != v->epoch))
                 return;
-        if (running && own->streaming && own->upstream == v->holder && !f->is_ahead && f->errant.n == 0) {
+        if (running && own->streaming && own->upstream == v->holder && !f->is_ahead && !f->errant.needs_rejoin) {
                 if (own->outdated && f->config.upgrade_restart && care_master_serves(f, v))
                         close_for_upgrade(f, v);
                 return;

@@ -80,6 +80,7 @@ static void compare(struct failover *f, const struct failover_view *v)
         if (n > 0 && !was_suspected)
                 return;
         e->n = n;
+        e->needs_rejoin = n > 0 && (e->needs_rejoin || !was_certain);
         describe(e, &surplus, n_strays);
         if (n > 0 && !was_certain)
                 failover_note(f, "the database here %s", e->text);

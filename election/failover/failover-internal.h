@@ -100,6 +100,7 @@ struct failover_errant {
         struct instant marked_at;
         bool is_suspected; /* the last comparison has found some, */
         uint64_t n; /* and so many were found twice, or more */
+        bool needs_rejoin; /* none has succeeded since they were found */
         struct gtid_set strays; /* of MariaDB, what came here from elsewhere than the master */
         char text[FAILOVER_REASON_SIZE];
 };
