@@ -94,7 +94,8 @@ static int begin(struct work *w, struct helper *h, MYSQL **ret)
                 if (!work_wait(w))
                         return -ETIMEDOUT;
         }
-        w->error[0] = '\0';
+        if (r == 0)
+                w->error[0] = '\0';
         return r;
 }
 

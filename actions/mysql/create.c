@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "actions/mysql/options.h"
 #include "actions/mysql/own-settings.h"
 #include "system/files.h"
 
@@ -27,11 +28,14 @@ int create_mariadb(struct work *w)
         return work_run(w, "mariadb-install-db", args + (has_file ? 0 : 1), NULL, NULL);
 }
 
-int create_mysql_in(struct work *w, const char *data_dir)
+enum { ARGS_MAX = 12 };
+
+static int initialize(struct work *w, const char *data_dir, const char *const *options)
 {
-        char file[PATH_SIZE + 20], dir[PATH_SIZE + 20], path[PATH_SIZE], init[PATH_SIZE + 20], accounts[1024];
-        const char *args[] = { file, "--initialize-insecure", dir, init, NULL };
+        char dir[PATH_SIZE + 20], path[PATH_SIZE], init[PATH_SIZE + 20], accounts[1024];
         const struct settings *s = w->settings;
+        const char *args[ARGS_MAX] = { 0 };
+        size_t n = 0;
         int r;
 
         work_state_path(w, "accounts.sql", path);
@@ -39,15 +43,36 @@ int create_mysql_in(struct work *w, const char *data_dir)
         r = file_write(path, accounts, 0600);
         if (r < 0)
                 return work_fail_errno(w, r, "cannot write %s", path);
-        snprintf(file, sizeof(file), "--defaults-file=%s", s->own->config_file);
         snprintf(dir, sizeof(dir), "--datadir=%s", data_dir);
         snprintf(init, sizeof(init), "--init-file=%s", path);
-        r = work_run_path(w, s->own->server, args + (s->own->config_file[0] != '\0' ? 0 : 1), NULL, NULL);
+        while (*options)
+                args[n++] = *options++;
+        args[n++] = "--initialize-insecure";
+        args[n++] = dir;
+        args[n] = init;
+        r = work_run_path(w, s->own->server, args, NULL, NULL);
         (void)unlink(path); /* the next one replaces it */
         return r;
 }
 
+/* Without the option files: no plugin is loaded for this, and the options of one would be refused as unknown. */
+int create_mysql_in(struct work *w, const char *data_dir)
+{
+        struct options o;
+        const char *const options[] = {
+                "--no-defaults", "--loose-innodb-redo-log-capacity=16M", o.layout[0], o.layout[1], o.layout[2], NULL
+        };
+        int r = options_read(w, &o);
+
+        return r < 0 ? r : initialize(w, data_dir, options);
+}
+
 int create_mysql(struct work *w)
 {
-        return create_mysql_in(w, w->settings->data_dir);
+        const char *config_file = w->settings->own->config_file;
+        char file[PATH_SIZE + 20];
+        const char *const options[] = { config_file[0] != '\0' ? file : NULL, NULL };
+
+        snprintf(file, sizeof(file), "--defaults-file=%s", config_file);
+        return initialize(w, w->settings->data_dir, options);
 }

@@ -7,5 +7,5 @@
 int create_mariadb(struct work *w);
 int create_mysql(struct work *w);
 
-/* The same in another directory than that of the settings. */
+/* One that is thrown away after use, in another directory than that of the settings. */
 int create_mysql_in(struct work *w, const char *data_dir);

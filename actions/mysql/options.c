@@ -64,6 +64,18 @@ static void take_advised(const char *output, struct options *o)
         }
 }
 
+static void take_layout(const char *output, struct options *o)
+{
+        static const char *const names[LAYOUT_OPTIONS] = { "innodb-page-size", "innodb-data-file-path",
+                                                           "lower-case-table-names" };
+        char value[VALUE_SIZE];
+
+        for (size_t i = 0; i < LAYOUT_OPTIONS; i++) {
+                find_value(output, names[i], value);
+                snprintf(o->layout[i], sizeof(o->layout[i]), "--%s=%s", names[i], value);
+        }
+}
+
 static void take_listen(const char *output, struct options *o)
 {
         char value[VALUE_SIZE];
@@ -190,6 +202,7 @@ int options_read(struct work *w, struct options *ret)
                                   is_on(output, "rpl-semi-sync-source-enabled");
         ret->has_server_id = strtoul(id, NULL, 10) > 1;
         take_advised(output, ret);
+        take_layout(output, ret);
         take_listen(output, ret);
         take_admin(w, output, ret);
         ret->missing = find_missing(ret->dialect, output);

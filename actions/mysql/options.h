@@ -3,6 +3,8 @@
 
 #include "actions/mysql/dialect.h"
 
+enum { LAYOUT_OPTIONS = 3 };
+
 struct options {
         const struct dialect *dialect;
         bool has_log; /* the binary log */
@@ -14,6 +16,7 @@ struct options {
         char listen[TEXT_SIZE]; /* addresses, separated by commas; empty: all */
         struct member admin; /* where a full server still lets somebody in; port 0: nowhere */
         char log_index[PATH_SIZE];
+        char layout[LAYOUT_OPTIONS][PATH_SIZE]; /* as arguments: what a data directory is made with, for good */
         unsigned version; /* of the program: 101119 */
         const char *elsewhere; /* an option that puts data out of the data directory, where no copy gets; or NULL */
 };

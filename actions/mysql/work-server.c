@@ -92,7 +92,7 @@ static bool lets_in(const struct work *w)
 static bool tells_of_others(const char *words)
 {
         static const char *const signs[] = { "lock aria control file", "Unable to lock ./", "another server running",
-                                             "Another process with pid", "Address already in use",
+                                             "Another process with pid", "socket lock file", "Address already in use",
                                              "unknown variable", "unknown option", "Error while setting value" };
 
         for (size_t i = 0; i < sizeof(signs) / sizeof(signs[0]); i++)
@@ -104,14 +104,20 @@ static bool tells_of_others(const char *words)
 /* The last complaint of the server that was started last, in what stands behind @from in the log. */
 static void find_reason(struct work *w, const char *path, off_t from, char ret[static TEXT_SIZE])
 {
-        _cleanup_(freep)
-        char *text = NULL;
+        _cleanup_(closep)
+        int fd = open(path, O_RDONLY | O_CLOEXEC);
+        _cleanup_(buffer_done)
+        struct buffer text = { 0 };
         char *line, *rest;
 
         snprintf(ret, TEXT_SIZE, "see %.200s", path);
-        if (file_read(path, &text) < 0 || (size_t)from > strlen(text))
+        if (fd < 0 || lseek(fd, from, SEEK_SET) < 0 || read_all(fd, LOG_SIZE_MAX, &text) < 0)
                 return;
-        rest = text + from;
+        for (size_t i = 0; i < text.n; i++) /* a power failure leaves zeros */
+                if (text.bytes[i] == '\0')
+                        text.bytes[i] = '\n';
+        buffer_put_u8(&text, '\0');
+        rest = (char *)text.bytes;
         while ((line = strsep(&rest, "\n"))) {
                 const char *words = strstr(line, "[ERROR] ");
 
