@@ -7,6 +7,7 @@ from expect import run, wait_for
 from lab import SERVICE, VIP, Writer
 
 PORT = 3306
+POLL = 0.3
 AS_MYSQL = ("setpriv", "--reuid", "mysql", "--regid", "mysql", "--clear-groups")
 OPTIONS = """[mariadb]
 log_bin = mysql-bin
@@ -93,13 +94,15 @@ class Lab(lab.Lab):
     def make_pair(self):
         """A primary from nothing on db1, a copy of it on db2, and a table to write to."""
         self.db1.ctl("bootstrap", SERVICE, "--initdb")
-        wait_for("a writable primary on db1", self.db1.is_primary, 60)
+        wait_for("a writable primary on db1", self.db1.is_primary, 60, POLL)
+        self.db2.ctl("clone", SERVICE, timeout=240)  # first: commits may wait for it
+        wait_for("db2 to stream", self.db2.streams, 60, POLL)
         self.db1.sql("CREATE DATABASE test; CREATE TABLE test.ledger"
                      " (n BIGINT PRIMARY KEY, at TIMESTAMP(6) DEFAULT current_timestamp(6));"
                      " CREATE USER app@'10.77.0.%'; CREATE USER app@localhost;"
                      " GRANT ALL ON test.* TO app@'10.77.0.%'; GRANT ALL ON test.* TO app@localhost")
-        self.db2.ctl("clone", SERVICE)
-        wait_for("db2 to stream", self.db2.streams, 60)
+        wait_for("the table on db2", lambda: "test" in self.db2.sql("SHOW GRANTS FOR app@localhost", check=False), 60,
+                 POLL)
 
     def write_by_address(self, first=1, patience_msec=150):
         return self._follow(Writer, self.client, "writer-mysql", "-f", str(first), "-t", str(patience_msec), VIP,

@@ -138,7 +138,7 @@ def replica_lagging(r):
                 wait_for("an estimate of all writes", lambda: r.read_estimate() or r.estimated_at > rested, LIMIT, POLL)
                 r.lab.cut_power(r.primary)
         else:
-            wait_for("a commit that waits", r.primary.waits_for_standby, LIMIT, 0.1)
+            wait_for("a commit that waits", r.primary.waits_for_standby, LIMIT, POLL)
             r.lab.cut_power(r.primary)
     wait_for("the end of the lease", lambda: r.lab.master() != r.primary.name, LIMIT, POLL)
     lock.stop()

@@ -3,13 +3,14 @@
 import bisect
 import contextlib
 import fcntl
+import glob
 import os
 import signal
 
 import marialab
 import mysqllab
 from expect import check, kill_pids, now, run, wait_for
-from lab import VIP, Lab, Writer
+from lab import SERVICE, VIP, Lab, Writer
 from loopdisk import LoopDisk
 from power import EXT4_IOC_SHUTDOWN, WITHOUT_LOG
 
@@ -57,10 +58,17 @@ class Machines(Lab):
         for disk in self.disks[node]:
             disk.lose_power()
         node.crash()
+        for path in glob.glob(node.socket + "*"):  # as in /run
+            os.unlink(path)
         # The kernel would go on sending what the dead have written.
         run(*node.inside("ss", "--kill", "--tcp", "state", "connected"), check=False)
         for disk in self.disks[node]:
             disk.mount_again()
+
+    def keep_logs(self, test=""):
+        super().keep_logs(test)
+        logs = [node.dir + "/lib/agents/%s/server.log" % SERVICE for node in self.databases()]
+        print(run("tail", "-n", "60", *logs, check=False, errors="replace"))
 
     def close(self):
         for disks in self.disks.values():

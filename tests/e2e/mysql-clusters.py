@@ -17,7 +17,7 @@ from lab import SERVICE, main_of_cluster
 from mysqls import BIN
 
 LIMIT = 180  # seconds, on a busy machine
-POLL = 0.2
+POLL = 0.3
 OBSERVER = "nobody"  # has no more rights than the manual names
 COMMON = """[mysqld]
 skip_name_resolve = ON
