@@ -7,6 +7,7 @@
 
 #include "daemon/failoverctl/ctl.h"
 #include "daemon/failoverctl/https.h"
+#include "daemon/failoverctl/login.h"
 
 #define TIMEOUT_DEFAULT (10 * USEC_PER_SEC)
 
@@ -42,6 +43,17 @@ static bool take_state(struct plugin *p, const char *text, enum plugin_state *re
         return false;
 }
 
+static bool take_credentials(struct ctl *c, struct plugin *p)
+{
+        if (!ctl_login_find(c))
+                plugin_find(p, PLUGIN_UNKNOWN, "cannot use --token-file or --user as given");
+        else if (!ctl_https_complete(&c->options))
+                plugin_find(p, PLUGIN_UNKNOWN, "cannot use --cacert, --cert or --key as given");
+        else
+                return true;
+        return false;
+}
+
 /*
  * A check is about one machine, so no other member answers in its place. The user of a monitoring
  * system may not read the configuration, and need not.
@@ -55,10 +67,6 @@ static bool find_member(struct ctl *c, struct plugin *p)
         bool is_ipv6 = strchr(host, ':') && host[0] != '[', is_found;
         char endpoint[2 * HOST_SIZE];
 
-        if (!ctl_https_complete(o)) {
-                plugin_find(p, PLUGIN_UNKNOWN, "cannot use --cacert, --cert or --key as given");
-                return false;
-        }
         (void)snprintf(endpoint, sizeof(endpoint), is_ipv6 ? "[%s]%s%s" : "%s%s%s", host,
                        o->port ? ":" : "", o->port ? o->port : "");
         if (!given && (o->host || o->port || !has_config))
@@ -119,7 +127,7 @@ enum ctl_exit ctl_plugin(struct ctl *c)
             take_range(&p, "-w", o->warning ? o->warning : p.mode->warning, &p.warning) &&
             take_range(&p, "-c", o->critical ? o->critical : p.mode->critical, &p.critical) &&
             take_state(&p, o->timeout_result ? o->timeout_result : "unknown", &when_late) &&
-            find_member(c, &p))
+            take_credentials(c, &p) && find_member(c, &p))
                 ask_and_judge(c, &p, when_late);
         return (enum ctl_exit)plugin_report(&p, o->json, stdout);
 }

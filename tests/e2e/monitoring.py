@@ -179,6 +179,19 @@ def a_witness_that_stands_still_forbids_a_failover(lab):
     lab.turns(standby, "can-failover", "OK")
 
 
+def with_access_control_the_plugin_needs_a_token(lab):
+    token = Path(lab.dir, "token")
+    token.write_text(subprocess.check_output(lab.db1.inside(lab.build + "/failoverctl", "-c", lab.db1.conf, "token",
+                                                            "add", "monitoring", "read"), text=True))
+    lab.prometheus.shows("count(failoverd_access_refused_total) == 3")
+    lab.db1.ctl("auth", "enable")
+    words = ("two-masters", "-H", lab.db1.address)
+    check("401" in lab.plugin(lab.db2, *words)[1], "served without a token")
+    equal(lab.plugin(lab.db2, *words, "--token-file", str(token))[0], "OK")
+    lab.db1.ctl("auth", "disable")
+    lab.prometheus.alerts("RequestsRefused")
+
+
 def a_stall_is_measured(lab):
     with stopped(lab.witness.processes("engine")):
         time.sleep(1.5)  # the fault
@@ -292,6 +305,7 @@ def the_master_dies_and_then_the_majority(lab):
 
 
 TESTS = (all_is_green_at_first, wrong_usage_is_unknown, metrics_are_well_formed_and_true, a_stall_is_measured,
+         with_access_control_the_plugin_needs_a_token,
          a_witness_that_stands_still_forbids_a_failover, a_standby_that_receives_nothing_lags, disks_fill,
          a_link_without_carrier_loses_the_address, a_clock_is_a_minute_ahead, a_standby_is_promoted_by_hand,
          synchronous_replication_is_undermined,
