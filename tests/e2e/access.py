@@ -69,7 +69,7 @@ class AccessLab(StoreLab):
                 "--endpoint", "127.0.0.1", "who-is-master")[0] == 0, limit, 0.2)
 
     def admin(self, *words, text=""):
-        status, output = self.first.attempt(*words, text=text)
+        status, output = self.first.attempt("--timeout", "30s", *words, text=text)
         equal(status, 0, output)
         return output.strip()
 
@@ -108,9 +108,9 @@ class AccessLab(StoreLab):
         wait_for("in the history: " + text, lambda: text in self.stores[1].ctl("history"), 20, 0.2)
 
 
-def outcome(command, text=""):
-    done = subprocess.run(command, input=text, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=60,
-                          env=dict(os.environ, ETCDCTL_API="2"), cwd="/", check=False)
+def outcome(command, text="", timeout=60):
+    done = subprocess.run(command, input=text, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                          timeout=timeout, env=dict(os.environ, ETCDCTL_API="2"), cwd="/", check=False)
     return done.returncode, done.stdout
 
 
@@ -120,6 +120,22 @@ def says(result, status, words):
 
 def basic(pair):
     return "Basic " + base64.b64encode(pair.encode()).decode()
+
+
+def an_older_member_is_upgraded_first(lab):
+    status, said = outcome([os.path.join(os.path.dirname(PAGE), "../tests/lib/commit.sh"), "0448447"], timeout=1200)
+    if status == 3:
+        print("SKIPPED " + said)
+        return
+    equal(status, 0, said)
+    old = lab.stores[2]
+    old.kill()
+    old.spawn(said.strip() + "/build/failoverd", "-c", old.conf)
+    wait_for("its start", old.answers, 30, 0.1)
+    for line in "auth enable", "user add early":
+        says(lab.first.attempt(*line.split(), text="x\n"), 4, "upgrade it first")
+    old.kill()
+    lab.restore()
 
 
 def local_orders_need_root_or_the_group(lab):
@@ -371,7 +387,7 @@ TESTS = [local_orders_need_root_or_the_group, a_closed_socket_is_not_roots, serf
          a_token_gives_orders_from_elsewhere, etcdctl_manages_users_and_roles, python_etcd_manages_users_and_roles,
          each_route_needs_what_the_page_says, keys_are_granted_by_their_paths, no_secret_can_be_read,
          a_watch_ends_with_its_right, bad_input_is_explained, changes_at_once_are_all_kept,
-         wrong_passwords_hold_up_nobody, a_member_that_starts_alone_stays_closed]
+         wrong_passwords_hold_up_nobody, a_member_that_starts_alone_stays_closed, an_older_member_is_upgraded_first]
 
 if __name__ == "__main__":
     sys.exit(main_of_lab(options_of(__doc__), TESTS, make=AccessLab))
