@@ -337,6 +337,7 @@ void hands_take(struct world *w, struct machine *m, const struct node_effect *e)
         case NODE_CANCEL:
                 take_cancel(w, m, e);
                 return;
+        case NODE_SYNC:
         case NODE_PERSIST:
         case NODE_SEND:
         case NODE_ANSWERED:
