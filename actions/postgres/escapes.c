@@ -6,11 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 
 #include "actions/postgres/work-local.h"
 #include "election/base/charset.h"
 #include "election/base/cleanup.h"
+#include "system/clock.h"
 #include "system/files.h"
 
 enum {
@@ -66,7 +66,8 @@ static void add_note(const struct work *w, char escape[static TEXT_SIZE])
         struct stat st;
 
         work_state_path(w, NOTE, path);
-        if (stat(path, &st) == 0 && time(NULL) < st.st_mtime + NOTE_SECONDS && file_read(path, &text) == 0)
+        if (stat(path, &st) == 0 && (time_t)(clock_wall() / USEC_PER_SEC) < st.st_mtime + NOTE_SECONDS &&
+            file_read(path, &text) == 0)
                 snprintf(escape + n, TEXT_SIZE - n, "%s%s", n > 0 ? "; " : "", text);
 }
 

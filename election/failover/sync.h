@@ -23,7 +23,11 @@ static inline bool node_set_has(node_set set, node_id node)
 
 static inline unsigned node_set_count(node_set set)
 {
-        return (unsigned)__builtin_popcount(set);
+        unsigned n = 0;
+
+        for (unsigned rest = set; rest != 0; rest &= rest - 1)
+                n++;
+        return n;
 }
 
 enum sync_mode {
