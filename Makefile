@@ -50,7 +50,9 @@ ROOM_http        := daemon/http
 ROOM_pool        := daemon/gossip
 ROOM_peers       := daemon/peers
 ROOM_executor    := daemon/executor
+ROOM_checks      := daemon/checks
 ROOM_engine      := daemon/engine
+ROOM_access      := daemon/access
 ROOM_api         := daemon/api
 ROOM_daemon      := daemon
 ROOM_failoverctl := daemon/failoverctl
@@ -58,7 +60,7 @@ ROOM_manual      := packaging/manual
 ROOM_sim         := tests/sim
 ROOM_testlib     := tests/lib
 ROOMS := base raft store gossip failover node system netlink conf agent $(DATABASES) cloud ground tls disk http peers pool \
-         executor engine api daemon failoverctl manual sim testlib
+         executor checks engine access api daemon failoverctl manual sim testlib
 
 NEEDS_base        := base
 NEEDS_raft        := raft base
@@ -71,7 +73,7 @@ NEEDS_netlink     := netlink base
 NEEDS_conf        := conf system base
 NEEDS_cloud       := cloud system base
 NEEDS_agent       := agent system base
-NEEDS_daemon      := daemon api engine executor peers pool http disk tls ground conf netlink system gossip \
+NEEDS_daemon      := daemon api access engine checks executor peers pool http disk tls ground conf netlink system gossip \
                      $(NEEDS_node)
 NEEDS_failoverctl := failoverctl executor conf system base
 NEEDS_manual      := manual daemon $(NEEDS_failoverctl)
@@ -179,7 +181,7 @@ install: all
 	install -D -m 640 conf/failoverd.conf $(DESTDIR)/usr/share/doc/failoverd/failoverd.conf.sample
 	install -m 644 docs/*.md $(DESTDIR)/usr/share/doc/failoverd/
 	install -D -m 644 -t $(DESTDIR)/usr/share/doc/failoverd/examples docs/examples/*.conf docs/examples/*.cnf docs/examples/agent.py
-	install -m 755 docs/examples/cloud-command.sh docs/examples/redis-guard.py $(DESTDIR)/usr/share/doc/failoverd/examples/
+	install -m 755 docs/examples/cloud-command.sh docs/examples/redis-guard.py docs/examples/pgbouncer-hook $(DESTDIR)/usr/share/doc/failoverd/examples/
 
 help:
 	@echo 'make demo         install what is missing, and show the main job live (root)'

@@ -60,6 +60,7 @@ struct node_service {
         struct node_holder holder;
         struct node_database_status status;
         struct instant status_at; /* it came */
+        struct failover_findings findings;
         struct instant sync_order_at; /* the database is told again then, unless it has answered */
         bool has_campaigned; /* since the last grant to anybody */
         bool addresses;

@@ -8,6 +8,7 @@
 #include <stdint.h>
 
 #include "conf/conf.h"
+#include "daemon/gossip/rpc.h"
 #include "election/node.h"
 
 /* A key for each certificate that is revoked, by its serial number. */
@@ -37,6 +38,7 @@ struct engine_api {
         void (*said)(struct api *a, const json_t *message);
         /* Another second has passed. */
         void (*second)(struct api *a);
+        gossip_rpc_guard *judge_rpc; /* its userdata is the API */
 };
 
 /*
@@ -52,6 +54,9 @@ const struct conf *engine_conf(const struct engine *e);
 struct event_base *engine_base(const struct engine *e);
 /* NULL until the executor has said hello. For looking only; changes go through the calls below. */
 struct node *engine_node(const struct engine *e);
+
+/* The checks of a service on this node, each with its last result. */
+json_t *engine_checks_json(const struct engine *e, size_t service);
 /* NULL: it is off. */
 struct gossiper *engine_gossiper(const struct engine *e);
 /* Of this process, as node_config. */

@@ -120,6 +120,7 @@ static void configure_service(const struct conf *conf, const struct conf_service
                 .demote_hard = s->demote_hard,
         };
         memcpy(f->members, s->members, sizeof(f->members));
+        engine_hooks_configure(s, f);
         if (self)
                 memcpy(f->site, self->site, sizeof(f->site));
 }

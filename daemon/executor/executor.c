@@ -22,6 +22,7 @@
 #include "daemon/executor/files.h"
 #include "daemon/executor/grip.h"
 #include "daemon/executor/handler.h"
+#include "daemon/executor/hooks.h"
 #include "daemon/executor/internal.h"
 #include "daemon/executor/privileges.h"
 #include "daemon/executor/reload.h"
@@ -211,6 +212,8 @@ static int service_init(struct service *s, struct executor *x, const struct conf
         s->timer_fd = -1;
         r = grip_new(s);
         if (r == 0)
+                r = hooks_configure(s);
+        if (r == 0)
                 r = addresses_new(s);
         if (r == 0)
                 r = elastic_new(s);
@@ -339,6 +342,7 @@ static void tear_down(struct executor *x)
 {
         engine_child_done(x);
         runner_free(x->runner);
+        plugins_done(&x->plugins);
         control_free(x->control);
         reload_done(x);
         json_decref(x->members);
@@ -352,6 +356,7 @@ static void tear_down(struct executor *x)
                 addresses_done(s);
                 elastic_done(s);
                 grip_done(s);
+                hooks_done(s);
         }
         free(x->services);
         free_event(x->on_sigterm);

@@ -9,6 +9,7 @@
 
 #include "daemon/failoverctl/ctl.h"
 #include "daemon/failoverctl/https.h"
+#include "daemon/failoverctl/login.h"
 #include "election/base/memory.h"
 
 #define CONNECT_TIMEOUT USEC_PER_SEC
@@ -264,6 +265,7 @@ void ctl_ask_one(struct ctl *c, size_t i, const struct ctl_question *q, struct c
         *ret = (struct ctl_answer){ .endpoint = i };
         (void)snprintf(url, sizeof(url), "http://%s%s", e->host_port, q->path);
         if (curl && c->transfers) {
+                ctl_login_show(c, i, curl);
                 prepare(curl, url, &t, &headers);
                 if (e->has_tls || c->options.cacert || c->options.cert) {
                         places = ctl_https_prepare(c, e, q->path, curl);
@@ -275,6 +277,7 @@ void ctl_ask_one(struct ctl *c, size_t i, const struct ctl_question *q, struct c
                 memory_end(0);
         if (code == CURLE_OK) {
                 take_answer(curl, &t, ret);
+                ctl_login_pass_over(c, ret);
         } else {
                 ret->is_woken = t.is_woken;
                 ret->is_late = code == CURLE_OPERATION_TIMEDOUT;
@@ -474,6 +477,7 @@ enum ctl_exit ctl_complain(struct ctl *c, const struct ctl_answer *a)
         case 400:
         case 404:
                 return CTL_USAGE;
+        case 401:
         case 403:
         case 409:
                 return CTL_REFUSED;

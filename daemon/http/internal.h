@@ -38,6 +38,7 @@ struct connection {
         struct buffer out; /* to be sent */
         size_t n_out; /* bytes of it that were sent */
         struct instant since; /* of what it does now: silence, a request, an answer */
+        struct address from;
         bool is_local;
         bool has_spoken; /* its first byte has come */
         bool is_shaking; /* its handshake is under way */

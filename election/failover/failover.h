@@ -58,8 +58,17 @@ enum failover_step {
         FAILOVER_STEP_POSITION, /* report the position now */
         FAILOVER_STEP_ADDRESS_ADD,
         FAILOVER_STEP_ADDRESS_REMOVE,
+        FAILOVER_STEP_BEFORE_PROMOTE, /* the operator's hooks: all of that point */
+        FAILOVER_STEP_AFTER_PROMOTE,
+        FAILOVER_STEP_BEFORE_DEMOTE,
+        FAILOVER_STEP_AFTER_DEMOTE,
         FAILOVER_STEPS,
 };
+
+static inline bool failover_step_is_hook(enum failover_step s)
+{
+        return s >= FAILOVER_STEP_BEFORE_PROMOTE && s <= FAILOVER_STEP_AFTER_DEMOTE;
+}
 
 enum failover_mode {
         FAILOVER_MODE_FAST,
@@ -98,6 +107,29 @@ enum failover_database_role {
         FAILOVER_ROLE_STANDBY,
 };
 
+/* What the checks of a service say of a node, from good to bad. Members tell each other these numbers. */
+enum failover_color {
+        FAILOVER_UNCHECKED, /* it has none in its role */
+        FAILOVER_GREEN,
+        FAILOVER_UNDECIDED, /* they have not voted, or one has begun to fail */
+        FAILOVER_RED,
+};
+
+struct failover_checks {
+        enum failover_color color;
+        char problem[FAILOVER_REASON_SIZE]; /* the first check that is red, or else does not vote; or empty */
+};
+
+/* For both roles, so that a node is never judged by the checks of the one that it has just left. */
+struct failover_findings {
+        struct failover_checks as_master, as_standby;
+};
+
+static inline bool failover_stands_by(enum failover_state s)
+{
+        return s == FAILOVER_STANDBY || s == FAILOVER_CANDIDATE || s == FAILOVER_CAMPAIGNING;
+}
+
 /* Where the cloud has the elastic addresses, as a node sees it. The numbers are a format. */
 enum failover_elastic_state {
         FAILOVER_ELASTIC_NONE, /* there are none */
@@ -127,6 +159,7 @@ struct failover_report {
         enum failover_database_role role;
         bool healthy;
         bool unhealthy; /* of this node only; neither this nor healthy: nobody has looked at it, or not often enough */
+        struct failover_checks checks;
         bool writable;
         bool streaming;
         uint64_t failover_slots; /* of logical subscribers, that are ready on this standby */
@@ -153,6 +186,9 @@ struct failover_report {
 
 /* The reason of a node whose database is on its way to follow the master, and has had little time for it. */
 #define FAILOVER_REJOINING "rejoining"
+
+/* Begins the reason of a node that is no candidate for a while. */
+#define FAILOVER_BARRED "before_promote failed: "
 
 enum failover_lease_state {
         FAILOVER_LEASE_UNUSED, /* never granted: the service was not set up yet */
@@ -192,6 +228,7 @@ struct failover_view {
         struct instant closed_by; /* THEIRS: unless it renews, the holder has closed by then */
         struct instant valid_until; /* OURS: act only before */
         struct instant demote_at; /* OURS: closing begins here at the latest */
+        bool has_addresses; /* they are here */
         bool has_address_problem; /* the hands know what is wrong with the addresses here, and try again; perhaps: */
         bool unaddressed; /* clients do not reach this node at them */
         bool is_in_turn; /* OURS: nobody has had the lease since this process asked for it */
@@ -283,6 +320,7 @@ struct failover_config {
         usec_t report_interval;
         usec_t demote_soft;
         usec_t demote_hard;
+        usec_t hook_limits[FAILOVER_STEPS]; /* how long the hooks of a step may take together; 0: it has none */
 };
 
 /* What is known of a node whose database accepts writes without the lease. All zero at first. */
@@ -335,6 +373,8 @@ bool failover_hands_over(const struct failover *f);
 const char *failover_stays(const struct failover *f);
 /* For whom a candidate waits that could take the lease, and why; empty if it does not. */
 const char *failover_waits(const struct failover *f);
+/* FAILOVER_BARRED with its cause, or empty. */
+const char *failover_bar(const struct failover *f);
 /* Whether the database here has what its master lacks: the one or the other is of no use. */
 bool failover_is_ahead(const struct failover *f);
 /* How many transactions the database here has that its master never had; @ret_text names them, or is empty. */
@@ -374,6 +414,7 @@ void failover_foresee(const struct failover_config *c, const struct failover_vie
 const char *failover_state_name(enum failover_state s);
 const char *failover_state_phrase(enum failover_state s);
 const char *failover_step_name(enum failover_step s);
+const char *failover_color_name(enum failover_color c);
 const char *failover_database_state_name(enum failover_database_state s);
 const char *failover_database_role_name(enum failover_database_role r);
 const char *failover_mode_name(enum failover_mode m);
