@@ -8,6 +8,8 @@
 enum extension {
         EXTENSION_SITE = 1,
         EXTENSION_ESCAPE = 2,
+        EXTENSION_CHECKS_COLOR = 3,
+        EXTENSION_CHECKS_PROBLEM = 4,
         EXTENSION_ELASTIC = 5,
         EXTENSION_FAILOVER_SLOTS = 6,
         EXTENSION_WALL = 7,
@@ -62,10 +64,19 @@ static uint64_t get_number(struct reader *r)
         return reader_get_u64(r);
 }
 
+static enum failover_color get_color(struct reader *r)
+{
+        uint64_t color = get_number(r);
+
+        return color <= FAILOVER_RED ? (enum failover_color)color : FAILOVER_UNDECIDED;
+}
+
 static void put_extensions(struct buffer *b, const struct failover_report *r)
 {
         put_elastic(b, &r->elastic);
         put_text(b, EXTENSION_SITE, r->site);
+        put_number(b, EXTENSION_CHECKS_COLOR, r->checks.color);
+        put_text(b, EXTENSION_CHECKS_PROBLEM, r->checks.problem);
         put_number(b, EXTENSION_WALL, r->wall);
         put_text(b, EXTENSION_ESCAPE, r->escape);
         put_number(b, EXTENSION_FAILOVER_SLOTS, r->failover_slots);
@@ -84,6 +95,12 @@ static void get_extension(struct reader *r, struct failover_report *ret)
                 break;
         case EXTENSION_WALL:
                 ret->wall = get_number(r);
+                break;
+        case EXTENSION_CHECKS_COLOR:
+                ret->checks.color = get_color(r);
+                break;
+        case EXTENSION_CHECKS_PROBLEM:
+                reader_get_string(r, ret->checks.problem, sizeof(ret->checks.problem));
                 break;
         case EXTENSION_ESCAPE:
                 reader_get_string(r, ret->escape, sizeof(ret->escape));

@@ -79,6 +79,7 @@ static void own_report(struct node *n, struct node_service *s)
                 .upstream = d->upstream,
                 .priority = s->config.failover.priority
         };
+        r->checks = failover_stands_by(r->state) ? s->findings.as_standby : s->findings.as_master;
         r->n_errant = failover_errant(s->failover, &errant);
         r->frozen = r->round != 0 && r->round == s->view.freed && !(d->has_more && sync_exists(&s->view.sync));
         memcpy(r->site, s->config.failover.site, sizeof(r->site));
@@ -92,6 +93,8 @@ static void own_report(struct node *n, struct node_service *s)
                 r->writable = r->state == FAILOVER_MASTER;
         if (s->address_problem[0] != '\0')
                 memcpy(r->reason, s->address_problem, sizeof(r->reason));
+        else if (failover_bar(s->failover)[0] != '\0')
+                memcpy(r->reason, failover_bar(s->failover), sizeof(r->reason));
         else if (failover_waits(s->failover)[0] != '\0')
                 memcpy(r->reason, failover_waits(s->failover), sizeof(r->reason));
         else if (failover_is_ahead(s->failover))
@@ -132,6 +135,7 @@ void node_service_refresh(struct node *n, size_t service)
         v->lease = node_lease_state(n, service);
         v->valid_until = s->holder.valid_until;
         v->demote_at = s->holder.demote_at;
+        v->has_addresses = s->addresses;
         v->sync_answer = s->status.sync;
         v->has_address_problem = s->address_problem[0] != '\0';
         v->unaddressed = v->has_address_problem && !s->addresses;
@@ -541,6 +545,11 @@ void node_service_hands(struct node *n, const struct node_event *event)
         case NODE_HANDS_STATUS:
                 got_status(n, event->service, event->status);
                 break;
+        case NODE_CHECKED:
+                s->findings = *event->findings;
+                s->looked_at = false;
+                send_report(n, event->service);
+                break;
         case NODE_HANDS_ACK:
                 if (event->epoch == s->holder.epoch)
                         s->holder.hands_asked = INSTANT_NEVER;
@@ -634,6 +643,7 @@ void node_service_configure(struct node *n, const struct node_service_config *se
                 c->crash_restart = next->crash_restart;
                 c->health_failover = next->health_failover;
                 c->health_interval = next->health_interval;
+                memcpy(c->hook_limits, next->hook_limits, sizeof(c->hook_limits));
                 c->upgrade_restart = next->upgrade_restart;
                 c->max_loss = next->max_loss;
                 c->max_lost_transactions = next->max_lost_transactions;
