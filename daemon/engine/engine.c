@@ -206,6 +206,7 @@ static void carry_out(struct engine *e, const struct node_effect *effect)
                 break;
         case NODE_NOTE:
                 journal(e, &effect->note);
+                engine_checks_noted(e, &effect->note);
                 e->calls->noted(e->api, &effect->note);
                 engine_handlers_noted(e, &effect->note);
                 break;
@@ -605,6 +606,10 @@ static void on_message(struct link *l, const char *type, json_t *message, void *
                 handlers_done(e->handlers, message);
         else if (strcmp(type, "said") == 0)
                 e->calls->said(e->api, message);
+        else if (strcmp(type, "checked") == 0)
+                engine_checks_answered(e, message);
+        else if (strcmp(type, "hooked") == 0)
+                engine_hook_ended(e, message);
         else if (strcmp(type, "lost") == 0)
                 lost_record(e, message);
         else if (strcmp(type, "reload") == 0)
@@ -697,6 +702,7 @@ static void done(struct engine *e)
         engine_requests_done(e);
         e->calls->close(e->api);
         engine_gossip_done(e);
+        engine_checks_done(e);
         peers_free(e->peers);
         tls_free(e->tls);
         engine_handlers_done(e);
@@ -734,6 +740,7 @@ int engine_main(struct conf *conf, const struct engine_api *api)
 
         /* What libevent does in the middle of things needs memory, too. Before anything else of it is used. */
         event_set_mem_functions(must_malloc, must_realloc, free);
+        json_set_alloc_funcs(must_malloc, free);
         r = start(&e);
         if (r == -ENOMEM)
                 memory_end(0); /* not every part of the start says so */

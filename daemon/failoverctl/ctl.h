@@ -33,6 +33,7 @@ enum {
         CTL_ANSWER_MAX = 64 * 1024 * 1024, /* bytes of one answer */
         CTL_ARGUMENTS_MAX = 8,
         CTL_ENDPOINTS_MAX = 16,
+        CTL_SECRET_SIZE = 256, /* bytes of a password or a token, with the final NUL */
         CTL_WAKES_MAX = 2,
         CTL_STRINGS_MAX = 16,
 };
@@ -118,6 +119,7 @@ struct ctl_options {
         struct ctl_strings nodes;
         uint64_t relays;
         const char *warning, *critical, *host, *port, *timeout_result; /* of the monitoring plugin */
+        const char *user, *token_file;
         const char *to;
         const char *value_before; /* --swap-with-value, --with-value */
         uint64_t index_before; /* --swap-with-index, --with-index; 0: none */
@@ -137,6 +139,13 @@ struct ctl_endpoint {
         bool has_tls;
 };
 
+struct ctl_login {
+        char user[NAME_SIZE]; /* "": the secret is a token */
+        char secret[CTL_SECRET_SIZE]; /* "": there is none */
+        bool was_missed; /* by another member, and the user has been told */
+        bool is_for_others; /* not for the member on this machine */
+};
+
 struct ctl {
         struct ctl_options options;
         struct conf *conf; /* NULL with --endpoint */
@@ -147,6 +156,7 @@ struct ctl {
         void *transfers; /* libcurl's; made by the first question */
         int wakes[CTL_WAKES_MAX]; /* descriptors: one that is readable ends a question at once */
         size_t n_wakes;
+        struct ctl_login login;
         bool color;
 };
 
@@ -374,6 +384,11 @@ enum ctl_exit ctl_plugin(struct ctl *c);
 enum ctl_exit ctl_plugin_misused(void);
 enum ctl_exit ctl_config(struct ctl *c);
 enum ctl_exit ctl_reload(struct ctl *c);
+enum ctl_exit ctl_auth(struct ctl *c);
+enum ctl_exit ctl_user(struct ctl *c);
+enum ctl_exit ctl_role(struct ctl *c);
+enum ctl_exit ctl_token(struct ctl *c);
+enum ctl_exit ctl_client_cert(struct ctl *c);
 enum ctl_exit ctl_get(struct ctl *c);
 enum ctl_exit ctl_set(struct ctl *c);
 enum ctl_exit ctl_mk(struct ctl *c);

@@ -6,6 +6,8 @@
 #include <unistd.h>
 
 #include "daemon/failoverctl/ctl.h"
+#include "daemon/failoverctl/https.h"
+#include "daemon/failoverctl/login.h"
 
 #define TIMEOUT_DEFAULT (10 * USEC_PER_SEC)
 
@@ -38,6 +40,17 @@ static bool take_state(struct plugin *p, const char *text, enum plugin_state *re
                         return true;
         plugin_find(p, PLUGIN_UNKNOWN,
                     "--timeout-result takes ok, warning, critical or unknown, not \"%s\"", text);
+        return false;
+}
+
+static bool take_credentials(struct ctl *c, struct plugin *p)
+{
+        if (!ctl_login_find(c))
+                plugin_find(p, PLUGIN_UNKNOWN, "cannot use --token-file or --user as given");
+        else if (!ctl_https_complete(&c->options))
+                plugin_find(p, PLUGIN_UNKNOWN, "cannot use --cacert, --cert or --key as given");
+        else
+                return true;
         return false;
 }
 
@@ -114,7 +127,7 @@ enum ctl_exit ctl_plugin(struct ctl *c)
             take_range(&p, "-w", o->warning ? o->warning : p.mode->warning, &p.warning) &&
             take_range(&p, "-c", o->critical ? o->critical : p.mode->critical, &p.critical) &&
             take_state(&p, o->timeout_result ? o->timeout_result : "unknown", &when_late) &&
-            find_member(c, &p))
+            take_credentials(c, &p) && find_member(c, &p))
                 ask_and_judge(c, &p, when_late);
         return (enum ctl_exit)plugin_report(&p, o->json, stdout);
 }
