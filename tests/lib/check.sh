@@ -11,9 +11,10 @@ build() { # build FOLDER VARIABLES...: all programs and tests, warnings are erro
         make --no-print-directory -j "$jobs" BUILD="$folder" WERROR=1 "$@" everything
 }
 
-# Builds that fail are said at once: nothing that follows would mean anything.
+# Builds that fail are said at once: nothing that follows would mean anything. Of clang only the warnings are
+# wanted, which do not depend on optimisation.
 mkdir -p build/check
-for kind in "build" "build/clang CC=clang" "build/sanitized SAN=1"; do
+for kind in "build" "build/clang CC=clang CFLAGS=-O0" "build/sanitized SAN=1"; do
         # shellcheck disable=SC2086 # a folder and variables
         build $kind >build/check/build.log 2>&1 || {
                 cat build/check/build.log
