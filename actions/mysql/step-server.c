@@ -3,6 +3,7 @@
 #include "actions/mysql/stages.h"
 
 #define START_LIMIT (60 * USEC_PER_SEC)
+#define REPLACED_LIMIT (5 * USEC_PER_SEC) /* for the shutdown before a copy is taken: commits may wait for that */
 
 enum progress stage_start(struct agent *a, struct step *s)
 {
@@ -34,6 +35,11 @@ enum progress stage_close(struct agent *a, struct step *s)
 {
         if (s->fresh && a->watch.state == WATCH_ALIVE && a->may_write && a->server->view.known)
                 return step_fail(s, "a server runs here that may be the primary; demote it first");
+        if (s->fresh && a->watch.state == WATCH_ALIVE) {
+                struct instant late = instant_after(clock_now(), REPLACED_LIMIT);
+
+                closing_begin(a, CLOSE_FAST, late, late, s->name);
+        }
         return step_close(a, s, CLOSE_FAST);
 }
 
