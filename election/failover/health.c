@@ -68,7 +68,7 @@ void health_moves(struct failover *f, const struct failover_view *v)
 static bool find_green(const struct failover *f, const struct failover_view *v, node_id *ret)
 {
         struct failover_verdict verdicts[MEMBERS_MAX];
-        unsigned n = failover_rank(&f->config, v, verdicts);
+        unsigned n = rank_targets(&f->config, v, verdicts);
         char why_not[FAILOVER_REASON_SIZE];
 
         for (unsigned i = 0; i < n; i++) {
