@@ -256,6 +256,13 @@ static void put_request(struct buffer *b, const char *command, unsigned sequence
         msgpack_put_string(b, key);
 }
 
+static enum gossip_rpc_verdict allow_all(void *userdata, const struct gossip_rpc_attempt *attempt)
+{
+        (void)userdata;
+        (void)attempt;
+        return GOSSIP_RPC_ALLOWED;
+}
+
 static void a_client_of_serf_has_a_limit_of_streams(void **state)
 {
         struct endpoint at = { .port = PORT + 10 };
@@ -270,7 +277,7 @@ static void a_client_of_serf_has_a_limit_of_streams(void **state)
         prepare(&w.sides[0], 0, "127.0.0.1", "");
         start(&w, 0);
         at.address = w.sides[0].members[0].address;
-        rpc = gossip_rpc_new(w.base, &at, "", w.sides[0].gossiper);
+        rpc = gossip_rpc_new(w.base, &at, "", w.sides[0].gossiper, allow_all, NULL);
         put_request(&b, "handshake", 0, "Version");
         msgpack_put_uint(&b, 1);
         for (unsigned i = 1; i <= 100; i++) {
