@@ -101,15 +101,15 @@ int founding_join(const struct conf *conf, const char *token)
         const char *name;
 
         if (joining_parse(token, &j, complaint) < 0) {
-                (void)log_error(-EINVAL, "%s", complaint);
+                (void)log_error(0, "%s", complaint);
                 return EX_USAGE;
         }
         name = j.node == NODE_NOBODY ? j.invitation.name : members_by_id(&j.members, j.node)->name;
         if (strcmp(name, conf->node.name) != 0) {
-                (void)log_error(-EINVAL,
-                                "the token is for member \"%s\", but this node is \"%s\"; write "
-                                "node \"%s\" { … }, or add \"%s\" to the cluster",
-                                name, conf->node.name, name, conf->node.name);
+                (void)log_error(0,
+                                "the token is for member \"%s\", but this node is \"%s\"; use it "
+                                "on %s or, if that is this machine, write node \"%s\" { … }",
+                                name, conf->node.name, name, name);
                 return EX_CONFIG;
         }
         if (enter(conf, dir) < 0)

@@ -17,6 +17,7 @@
 #define LIFETIME (USEC_PER_SEC * 3600 * TLS_INVITATION_HOURS)
 
 struct record {
+        uint64_t made; /* by the wall clock */
         struct instant end;
         uint8_t digest[SHA256_DIGEST_LENGTH];
 };
@@ -28,26 +29,31 @@ static const char *path_of(const struct conf *conf, const char *name, char ret[s
         return ret;
 }
 
-static int digest_of(const char *secret, uint8_t ret[static SHA256_DIGEST_LENGTH])
+static void digest_of(const char *secret, uint8_t ret[static SHA256_DIGEST_LENGTH])
 {
-        char boot[BOOT_ID_SIZE], text[BOOT_ID_SIZE + TLS_SECRET_SIZE];
-        int r = clock_boot_id(boot);
+        must_succeed(SHA256((const uint8_t *)secret, strlen(secret), ret));
+}
 
-        if (r < 0)
-                return r;
-        (void)snprintf(text, sizeof(text), "%s %s", boot, secret); /* fits */
-        must_succeed(SHA256((const uint8_t *)text, strlen(text), ret));
-        return 0;
+/*
+ * The boot id cannot tell: in a container, the shell that invites and the sandboxed unit that
+ * redeems read different ones.
+ */
+static bool is_of_this_boot(const struct record *record)
+{
+        return record->made >= clock_wall_at_boot();
 }
 
 static int record_write(const char *path, const struct tls_invitation *i)
 {
-        struct record record = { .end = instant_after(clock_now(), LIFETIME) };
+        struct record record = { .made = clock_wall(),
+                                 .end = instant_after(clock_now(), LIFETIME) };
         _cleanup_(closep)
         int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-        int r = fd < 0 ? -errno : digest_of(i->secret, record.digest);
 
-        return r < 0 ? r : write_all(fd, &record, sizeof(record));
+        if (fd < 0)
+                return -errno;
+        digest_of(i->secret, record.digest);
+        return write_all(fd, &record, sizeof(record));
 }
 
 int tls_invite(const struct conf *conf, const char *name, struct tls_invitation *ret,
@@ -84,11 +90,12 @@ bool tls_invitation_redeem(const struct conf *conf, const struct tls_invitation 
         struct record record;
         char path[PATH_MAX];
 
-        if (!name_is_valid(i->name) || digest_of(i->secret, digest) < 0)
+        if (!name_is_valid(i->name))
                 return false;
         fd = open(path_of(conf, i->name, path), O_RDONLY | O_CLOEXEC);
         if (fd < 0 || read(fd, &record, sizeof(record)) != (ssize_t)sizeof(record))
                 return false;
+        digest_of(i->secret, digest);
         return CRYPTO_memcmp(digest, record.digest, sizeof(digest)) == 0 && unlink(path) == 0 &&
-               !instant_reached(record.end, clock_now());
+               is_of_this_boot(&record) && !instant_reached(record.end, clock_now());
 }

@@ -138,6 +138,26 @@ def a_token_works_once(lab):
         lab.wait_certificates()
 
 
+def a_token_works_in_a_container(lab):
+    """There the administrator's shell has another boot id than the unit."""
+    n1, n2, _ = lab.stores
+    replace(n1.dir + "/boot_id", "00000000-0000-4000-8000-000000000000\n")
+    said = run("unshare", "-m", "sh", "-ec", 'mount --bind "$0" /proc/sys/kernel/random/boot_id; exec "$@"',
+               n1.dir + "/boot_id", lab.build + "/failoverd", "-c", n1.conf, "--init-ca")
+    lab.wait_certificates()
+    n2.failoverd("--join", token_in(said))
+    lab.wait_certificates()
+
+
+def a_token_of_an_earlier_boot_is_refused(lab):
+    n1, n2, _ = lab.stores
+    token = token_in(n1.ctl("tls", "token", "n2"))
+    before_boot = time.time() - time.clock_gettime(time.CLOCK_BOOTTIME) - 10
+    with open(n1.tls_dir + "/invited-n2", "r+b") as record:
+        record.write(struct.pack("Q", int(before_boot * 1e6)))
+    check("has expired" in n2.failoverd("--join", token, status=1), "it is not said why")
+
+
 def a_new_member_gets_its_certificate(lab):
     n2 = lab.stores[1]
     n4 = lab.add(Member, "n4", 14)
@@ -355,7 +375,8 @@ def no_mastership_is_lost_to_a_date(lab):
         lab.wait_certificates()
 
 
-TESTS = [clients_need_tls_but_for_health, failoverctl_uses_tls, a_token_works_once, a_new_member_gets_its_certificate,
+TESTS = [clients_need_tls_but_for_health, failoverctl_uses_tls, a_token_works_once, a_token_works_in_a_container,
+         a_token_of_an_earlier_boot_is_refused, a_new_member_gets_its_certificate,
          a_revoked_client_is_cut_off, the_ca_is_replaced, certificates_change_without_a_restart,
          bad_files_replace_nothing, bad_certificates_are_refused, a_replayed_greeting_is_refused,
          handshakes_have_limits, many_handshakes_cost_no_lease, expiry_is_told_30_days_before,
