@@ -24,6 +24,9 @@ enum { REASON_SIZE = 160 };
 /* From SIGTERM to SIGKILL; less than any lease keeps in reserve by default. */
 #define CANCEL_WAIT (50 * USEC_PER_MSEC)
 
+/* Not a name that is_ours(): the engine must not choose what is run. */
+#define COMMAND_VARIABLE "FAILOVERD_COMMAND"
+
 enum stage {
         STAGE_IDLE,
         STAGE_RUNNING,
@@ -173,23 +176,36 @@ static bool is_ours(const char *name)
                name[strspn(name, letters)] == '\0';
 }
 
+/* Among the arguments of shell and guard, "pgrep -f haproxy" would always find itself. */
+static bool hides_command(const struct run *run)
+{
+        return run->kind != RUN_HANDLER;
+}
+
+static char *assignment(const char *name, const char *value)
+{
+        size_t size = strlen(name) + strlen(value) + 2;
+        char *text = must_alloc(size, 1);
+
+        (void)snprintf(text, size, "%s=%s", name, value); /* fits */
+        return text;
+}
+
 /* The variables that a handler may get, as NAME=VALUE; the list ends with NULL. */
-static char **environment_of(const json_t *message)
+static char **environment_of(const struct run *run, const json_t *message)
 {
         json_t *variables = json_object_get(message, "environment");
-        char **list = must_alloc(json_object_size(variables) + 1, sizeof(*list));
+        char **list = must_alloc(json_object_size(variables) + 2, sizeof(*list));
         const char *name;
         json_t *value;
         size_t n = 0;
 
         json_object_foreach(variables, name, value) {
-                size_t size = strlen(name) + json_string_length(value) + 2;
-
-                if (!is_ours(name) || !json_is_string(value))
-                        continue;
-                list[n] = must_alloc(size, 1);
-                (void)snprintf(list[n++], size, "%s=%s", name, json_string_value(value)); /* fits */
+                if (is_ours(name) && json_is_string(value))
+                        list[n++] = assignment(name, json_string_value(value));
         }
+        if (hides_command(run))
+                list[n] = assignment(COMMAND_VARIABLE, run->command);
         return list;
 }
 
@@ -232,9 +248,9 @@ static int start_child(struct run *run, const json_t *message, int input, const 
                                      grace,
                                      "/bin/sh",
                                      "-c",
-                                     run->command,
+                                     hides_command(run) ? "eval \"$" COMMAND_VARIABLE "\"" : run->command,
                                      NULL };
-        char **environment = environment_of(message);
+        char **environment = environment_of(run, message);
         const struct child_script script = { .input = input,
                                              .output = outputs[0],
                                              .errors = outputs[run->kind == RUN_PLUGIN],

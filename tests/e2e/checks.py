@@ -120,6 +120,19 @@ def checks_run_in_their_role(lab):
     lab.use("")
 
 
+def search_for_a_process_does_not_find_itself(lab):
+    name = lab.dir + "/server"
+    write(name, "")
+    for search in ("pgrep -f %s || exit 2", PLUGINS + "check_procs -c 1: -a %s"):
+        server = lab.follow_program(lab.client, "tail", "-f", name)
+        # On one node alone, because all share the list of processes.
+        lab.use(blocks(runs='plugin = "[ $FAILOVER_SELF = db1 ] || exit 3; %s"' % (search % name)))
+        expect(lab.db1, "state", runs="green")
+        server.stop()
+        expect(lab.db1, "state", runs="red")
+    lab.use("")
+
+
 def servers_are_judged(lab):
     proxy = start_haproxy(lab.db1)
     lab.use(blocks(name='tcp = "localhost:80"', closed='tcp = "127.0.0.1:81"',
@@ -175,6 +188,7 @@ def engine_was_never_replaced(lab):
 
 
 TESTS = [address_follows_haproxy, red_master_waits_for_a_green_standby, checks_run_in_their_role, servers_are_judged,
+         search_for_a_process_does_not_find_itself,
          files_are_judged, units_are_judged, mistakes_are_named, engine_was_never_replaced]
 
 if __name__ == "__main__" and have("monitoring-plugins-basic", "haproxy", "dbus-daemon", "python3-jeepney"):
