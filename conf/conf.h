@@ -195,6 +195,7 @@ struct conf_check {
         unsigned rise;
         unsigned fall;
         bool warning_is_bad;
+        bool unknown_is_bad;
 };
 
 enum conf_hook_point {

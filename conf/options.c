@@ -359,6 +359,8 @@ const struct conf_option conf_options[] = {
           .meaning = "How many bad results in a row make it red." },
         { "check", "warning_is_bad", &type_bool, CHECK(warning_is_bad), BY_RELOAD, .defaults = { "false" },
           .meaning = "Whether WARNING, exit status 1, counts like CRITICAL." },
+        { "check", "unknown_is_bad", &type_bool, CHECK(unknown_is_bad), BY_RELOAD, .defaults = { "false" },
+          .meaning = "Whether UNKNOWN, a time-out and a broken plugin count like CRITICAL." },
         { "check", "user", &type_name, CHECK(user), BY_RELOAD, .defaults = { "nobody" },
           .meaning = "The user of the operating system that runs the plugin." },
 

@@ -115,6 +115,8 @@ static void count(struct check *c, struct result result)
 
         if (c->is_void)
                 return;
+        if (result.status == RESULT_UNKNOWN && c->tally.conf->unknown_is_bad)
+                result.status = RESULT_CRITICAL;
         tally_add(&c->tally, &result, is_excused(c));
         if (tally_color(&c->tally) != before)
                 tell(c, c->tally.is_red ? LOG_WARNING : LOG_INFO,
@@ -228,10 +230,12 @@ static void on_timer(evutil_socket_t fd, short what, void *userdata)
 
         (void)fd;
         (void)what;
-        if (c->look != 0)
+        if (c->look != 0) {
                 count(c, result_of(RESULT_UNKNOWN, "it hangs, and cannot be ended"));
-        else if (applies(c, c->all->state))
+                arm(c->timer, c->tally.conf->interval);
+        } else if (applies(c, c->all->state)) {
                 begin_look(c);
+        }
 }
 
 void checks_moved(struct checks *all, enum failover_state state)

@@ -133,6 +133,15 @@ def search_for_a_process_does_not_find_itself(lab):
     lab.use("")
 
 
+def scripts_of_keepalived_vote_on_request(lab):
+    for failure in ("echo refused >&2; exit 1", "exit 7", "sleep 1000"):
+        master, standby = lab.wait_whole()
+        lab.use(blocks(script='plugin = "[ $FAILOVER_SELF = %s ] && exit; %s"  timeout = 500ms  unknown_is_bad = true' %
+                       (standby.name, failure)))
+        lab.wait_master(standby)
+    lab.use("")
+
+
 def servers_are_judged(lab):
     proxy = start_haproxy(lab.db1)
     lab.use(blocks(name='tcp = "localhost:80"', closed='tcp = "127.0.0.1:81"',
@@ -188,7 +197,7 @@ def engine_was_never_replaced(lab):
 
 
 TESTS = [address_follows_haproxy, red_master_waits_for_a_green_standby, checks_run_in_their_role, servers_are_judged,
-         search_for_a_process_does_not_find_itself,
+         search_for_a_process_does_not_find_itself, scripts_of_keepalived_vote_on_request,
          files_are_judged, units_are_judged, mistakes_are_named, engine_was_never_replaced]
 
 if __name__ == "__main__" and have("monitoring-plugins-basic", "haproxy", "dbus-daemon", "python3-jeepney"):
