@@ -21,23 +21,36 @@ static const char *listed_as(struct cloud *c)
         return cloud_text(c, "%s/64", text);
 }
 
+/* Sets `seen` if the address is on that page. Returns whether more pages follow, or an error. */
+static int read_page(struct cloud *c, uint64_t page)
+{
+        const char *number = cloud_text(c, "%" PRIu64, page);
+        struct call call = { .url = cloud_text(c, "/floating_ips?page=%s&per_page=50", number) };
+        int r = call_api(c, &call);
+
+        if (r < 0)
+                return r;
+        if (!at(call.answer, "floating_ips"))
+                return provider_misses(c, "floating_ips");
+        c->seen = find_by(at(call.answer, "floating_ips"), "ip", listed_as(c));
+        cloud_learn(c, "page", c->seen ? number : "");
+        return number_at(call.answer, "meta.pagination.next_page") > page;
+}
+
+/* First where it was the last time: all nodes of a project share 3600 requests an hour. */
 static int look(struct cloud *c)
 {
-        for (unsigned page = 1;; page++) {
-                struct call call = { .url = cloud_text(c, "/floating_ips?page=%u&per_page=50",
-                                                       page) };
-                int r = call_api(c, &call);
+        uint64_t known = number_at(c->facts, "page");
+        int r;
 
-                if (r < 0)
-                        return r;
-                if (!at(call.answer, "floating_ips"))
-                        return provider_misses(c, "floating_ips");
-                c->seen = find_by(at(call.answer, "floating_ips"), "ip", listed_as(c));
-                if (c->seen)
-                        return provider_found_at_number(c, at(c->seen, "server"));
-                if (number_at(call.answer, "meta.pagination.next_page") <= page)
+        c->seen = NULL;
+        r = known > 1 ? read_page(c, known) : 0;
+        for (uint64_t page = 1; r >= 0 && !c->seen; page++) {
+                r = read_page(c, page);
+                if (r == 0 && !c->seen)
                         return cloud_say(c, -EACCES, "the token's project has no such floating IP");
         }
+        return r < 0 ? r : provider_found_at_number(c, at(c->seen, "server"));
 }
 
 static const char *path(struct cloud *c, const char *rest)

@@ -190,6 +190,15 @@ def the_file_is_read_anew_and_never_quoted(b, cloud):
 
 
 @test("hetzner")
+def the_listing_is_searched_only_when_it_has_changed(b, cloud):
+    agent = b.agent()
+    agent.take(1)
+    equal(sum(request.query.get("page") == "1" for request in cloud.requests), 1, "requests for the first page")
+    cloud.page, cloud.owner = 1, None
+    wait_for("it to be back", lambda: cloud.is_at(0), PATIENCE)
+
+
+@test("hetzner")
 def an_ipv6_address_moves_its_network(b, cloud):
     cloud.address = "2001:db8:0:7::/64"
     b.agent(address="2001:db8:0:7::1").take(1)

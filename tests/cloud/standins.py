@@ -16,6 +16,7 @@ IDS = [4200000000 + node for node in NODES]  # more than 31 bits
 
 class Hetzner(Counterpart):
     provider, prefix = "hetzner", "/v1"
+    page = 2  # of the two in the listing, the one with our address
 
     def error(self, status):
         code = {401: "unauthorized", 403: "token_readonly", 429: "rate_limit_exceeded", 500: "server_error"}[status]
@@ -35,10 +36,11 @@ class Hetzner(Counterpart):
 
     @route("GET", "/v1/floating_ips")
     def listing(self, request):
-        """The first page has an address that begins like ours, and is at whoever asks."""
+        """The other page has an address that begins like ours, and is at whoever asks."""
         assert set(request.query) == {"page", "per_page"} and int(request.query["per_page"]) <= 50
         page = int(request.query["page"])
-        found = {1: (6, self.address + "0", request.node), 2: (7, self.address, self.owner)}[page]
+        assert page in (1, 2)
+        found = (7, self.address, self.owner) if page == self.page else (6, self.address + "0", request.node)
         return 200, {"floating_ips": [self.floating_ip(*found)],
                      "meta": {"pagination": {"page": page, "per_page": 1, "next_page": 2 if page == 1 else None}}}
 
