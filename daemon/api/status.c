@@ -66,7 +66,7 @@ static json_t *node_json(const struct api *a, const struct api_target *t,
                              failover_state_name(r->state), "closed", r->closed, "epoch",
                              api_json_u64(r->epoch), "priority", api_json_u64(r->priority),
                              "reason", r->reason[0] ? api_json_string(r->reason) : json_null()));
-        if (r->checks.color != FAILOVER_UNCHECKED)
+        if (r->checks.color != FAILOVER_UNCHECKED || r->checks.problem[0])
                 (void)json_object_set_new(
                         o, "checks", json_pack("{s:s, s:o}", "state", failover_color_name(r->checks.color), "problem",
                                                api_json_string(r->checks.problem[0] ? r->checks.problem : NULL)));

@@ -1,6 +1,7 @@
 /* Each check has one look under way at most, and one timer: for its limit, then for the next one. */
 #include "daemon/checks/checks.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -37,6 +38,7 @@ struct checks {
         uint64_t last_look;
         struct event *sum; /* comes when a tally has changed */
         struct failover_findings told;
+        char hook_problem[FAILOVER_REASON_SIZE];
 };
 
 static bool applies(const struct check *c, enum failover_state state)
@@ -72,12 +74,16 @@ static void arm(struct event *timer, usec_t wait)
 static struct failover_checks sum_in(const struct checks *all, enum failover_state state)
 {
         const struct tally *list[CONF_CHECKS_MAX] = { 0 };
+        struct failover_checks sum;
         size_t n = 0;
 
         for (size_t i = 0; i < all->n; i++)
                 if (applies(all->list[i], state))
                         list[n++] = &all->list[i]->tally;
-        return tally_sum(list, n);
+        sum = tally_sum(list, n);
+        if (sum.color != FAILOVER_RED && all->hook_problem[0])
+                memcpy(sum.problem, all->hook_problem, sizeof(sum.problem));
+        return sum;
 }
 
 static bool same_sum(const struct failover_checks *a, const struct failover_checks *b)
@@ -208,6 +214,18 @@ void checks_answered(struct checks *all, const json_t *message)
         for (size_t i = 0; i < all->n; i++)
                 if (all->list[i]->look == id)
                         end_plugin(all->list[i], message);
+}
+
+void checks_retrying(struct checks *all, const json_t *message)
+{
+        const char *service = message_get_string(message, "service");
+        const char *reason = message_get_string(message, "reason");
+
+        if (!service || !reason || strcmp(service, all->service->name) != 0)
+                return;
+        (void)snprintf(all->hook_problem, sizeof(all->hook_problem), "%s%s", reason,
+                       reason[0] ? "; it is being retried" : ""); /* may be cut */
+        event_active(all->sum, EV_TIMEOUT, 0);
 }
 
 static void begin_look(struct check *c)

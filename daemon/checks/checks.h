@@ -39,5 +39,8 @@ void checks_moved(struct checks *all, enum failover_state state);
 /* A "checked" message of the executor; ignored if it is about another service. */
 void checks_answered(struct checks *all, const json_t *message);
 
+/* The same for "retrying": a hook that keeps failing is a problem of the node, without a vote. */
+void checks_retrying(struct checks *all, const json_t *message);
+
 /* Each check with its colour and last result, for the status. */
 json_t *checks_json(const struct checks *all);

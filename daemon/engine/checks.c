@@ -34,6 +34,12 @@ void engine_checks_answered(struct engine *e, const json_t *message)
                 checks_answered(e->checks[i], message);
 }
 
+void engine_checks_retrying(struct engine *e, const json_t *message)
+{
+        for (size_t i = 0; i < e->conf->n_services; i++)
+                checks_retrying(e->checks[i], message);
+}
+
 json_t *engine_checks_json(const struct engine *e, size_t service)
 {
         return checks_json(e->checks[service]);

@@ -610,6 +610,8 @@ static void on_message(struct link *l, const char *type, json_t *message, void *
                 engine_checks_answered(e, message);
         else if (strcmp(type, "hooked") == 0)
                 engine_hook_ended(e, message);
+        else if (strcmp(type, "retrying") == 0)
+                engine_checks_retrying(e, message);
         else if (strcmp(type, "lost") == 0)
                 lost_record(e, message);
         else if (strcmp(type, "reload") == 0)

@@ -150,6 +150,7 @@ void engine_node_configure(struct engine *e);
 void engine_checks_configure(struct engine *e);
 void engine_checks_noted(struct engine *e, const struct node_note *note);
 void engine_checks_answered(struct engine *e, const json_t *message);
+void engine_checks_retrying(struct engine *e, const json_t *message);
 void engine_checks_done(struct engine *e);
 
 /* hooks.c */

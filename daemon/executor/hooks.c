@@ -27,6 +27,7 @@ struct round {
         size_t n_passed;
         struct instant retry_at;
         usec_t retry_pause;
+        bool has_failed; /* and the engine was told */
 };
 
 /* The hook that runs. It may outlast its round and its block of the configuration. */
@@ -64,9 +65,20 @@ static void answer(struct hooks *h, const char *error)
         h->round.step.id = 0;
 }
 
+/* An empty @error: no hook is being retried any more. */
+static void tell_retrying(struct hooks *h, const char *error)
+{
+        h->round.has_failed = error[0] != '\0';
+        executor_tell_engine(h->service->executor,
+                             json_pack("{s:s, s:s, s:s}", "type", "retrying", "service",
+                                       h->service->conf->name, "reason", error));
+}
+
 static void end_round(struct hooks *h, const char *error)
 {
         answer(h, error);
+        if (h->round.has_failed)
+                tell_retrying(h, "");
         h->round.is_active = false;
         h->attempt.counts = false;
         if (h->attempt.run)
@@ -124,6 +136,8 @@ static void fail(struct hooks *h, const char *reason)
         (void)snprintf(error, sizeof(error), "hook %s: %s", h->attempt.name,
                        reason); /* may be cut */
         stop_waiting(h, error);
+        if (r->is_active)
+                tell_retrying(h, error);
         r->retry_at = instant_after(clock_now(), r->retry_pause);
         if (r->retry_pause < RETRY_MAX)
                 r->retry_pause *= 2;

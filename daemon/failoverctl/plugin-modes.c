@@ -114,10 +114,14 @@ static void judge_service(struct plugin *p, const json_t *service)
         judge_replication(p, json_object_get(service, "replication"));
         json_array_foreach(json_object_get(service, "nodes"), i, node) {
                 const char *fault = fault_of(service, node);
+                const char *problem = ctl_string(json_object_get(node, "checks"), "problem");
 
                 if (fault)
                         blame(p, is_master(service, node) ? PLUGIN_CRITICAL : PLUGIN_WARNING, node,
                               fault);
+                if (problem[0])
+                        plugin_find(p, PLUGIN_WARNING, "on %s, %s", ctl_string(node, "node"),
+                                    problem);
         }
 }
 

@@ -107,9 +107,15 @@ def before_promote_gives_the_lease_back(lab):
 
 def after_promote_is_retried(lab):
     old, new = prepare(lab)
-    write(new.dir + "/after_promote", "rm after_promote; exit 1")
+    write(new.dir + "/after_promote", "exit 1")
     old.ctl("switchover", SERVICE)
+    words = "hook after_promote: exit status 1; it is being retried"
+    wait_for("the witness to name it", lambda: words in lab.witness.ctl("status", check=False), 60, 0.1)
+    said = lab.witness.ctl("check", "service", check=False)
+    check("WARNING" in said and words in said, said)
+    write(new.dir + "/after_promote", "")
     expect(lab, *change(old, new))
+    wait_for("all to be well", lambda: "All is well" in lab.witness.ctl("status", check=False), 60, 0.1)
 
 
 def newest_state_wins(lab):
