@@ -85,6 +85,7 @@ static void store_order(struct node *n, const struct node_event *event, enum fai
 {
         const struct node_service *s = &n->services[event->service];
         const struct failover_order order = { .type = type, .epoch = s->view.epoch, .target = event->target };
+        usec_t ttl = NODE_ORDER_TTL_SEC * USEC_PER_SEC + failover_hooks_limit(&s->config.failover);
         char path[SERVICE_KEY_PATH_SIZE], value[SERVICE_KEY_VALUE_SIZE];
 
         service_key_path(SERVICE_KEY_ORDER, s->config.name, path);
@@ -97,7 +98,7 @@ static void store_order(struct node *n, const struct node_event *event, enum fai
                                                         .condition = STORE_MUST_NOT_EXIST,
                                                         .system = true,
                                                         .has_ttl = true,
-                                                        .ttl = NODE_ORDER_TTL_SEC * USEC_PER_SEC });
+                                                        .ttl = ttl });
 }
 
 static void set_key(struct node *n, const struct node_event *event, enum service_key key, enum store_key_action action)

@@ -693,6 +693,7 @@ void node_service_view(const struct node *n, size_t service, struct instant now,
                 .paused = s->view.paused,
                 .addresses = s->addresses,
                 .order = s->view.order,
+                .hooks_limit = failover_hooks_limit(&s->config.failover),
                 .sync = s->view.sync,
         };
         ret->holds = ret->lease == FAILOVER_LEASE_OURS && !instant_reached(ret->valid_until, now);
@@ -719,7 +720,7 @@ unsigned node_why_not(const struct node *n, size_t service, struct instant now,
         struct failover_config config = judge_of(n, service);
 
         view.now = now;
-        return failover_rank(&config, &view, ret);
+        return failover_why_not(&config, &view, ret);
 }
 
 void node_foresee(const struct node *n, size_t service, struct instant now,

@@ -389,6 +389,7 @@ struct node_service_view {
         bool addresses; /* in place here, and reached by clients */
         char stays[FAILOVER_REASON_SIZE]; /* why the last drain has left it here, or empty */
         struct failover_order order;
+        usec_t hooks_limit; /* by so much an order lives longer */
         struct sync_record sync;
         struct failover_report reports[MEMBERS_MAX + 1];
         bool intruders[MEMBERS_MAX + 1]; /* whose databases accept writes without the lease */

@@ -249,7 +249,8 @@ static void reply_ordered(struct call *c)
 
         node_service_view(engine_node(c->api->engine), c->target.service, clock_now(), &v);
         api_reply_json(c->request, 202,
-                       json_pack("{s:b, s:o}", "ok", 1, "epoch", api_json_u64(v.epoch)));
+                       json_pack("{s:b, s:o, s:o*}", "ok", 1, "epoch", api_json_u64(v.epoch), "hooks_ms",
+                                 v.hooks_limit > 0 ? api_json_msec(v.hooks_limit) : NULL));
 }
 
 /* What the store says of an order that is a key: another one stands there, or there is none. */

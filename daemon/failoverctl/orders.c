@@ -332,6 +332,8 @@ static enum ctl_exit move(struct ctl *c, const char *verb)
                 return exit_status;
         }
         w.epoch = ctl_number(a.body, "epoch");
+        if (!c->options.timeout && ctl_has(a.body, "hooks_ms"))
+                w.timeout += (usec_t)ctl_number(a.body, "hooks_ms") * USEC_PER_MSEC;
         ctl_answer_done(&a);
         return follow_move(&w);
 }

@@ -391,10 +391,17 @@ uint64_t failover_frozen_round(const struct failover *f, const struct failover_v
 
 /*
  * The verdict about each member by what is known at this moment, best first; @ret holds
- * MEMBERS_MAX. Returns how many. Pure: also used to answer "why not?" in advance.
+ * MEMBERS_MAX. Returns how many. Pure.
  */
 unsigned failover_rank(const struct failover_config *c, const struct failover_view *view,
                        struct failover_verdict *ret);
+
+/* The same for people, to whom the master is no candidate, with a database or without. */
+unsigned failover_why_not(const struct failover_config *c, const struct failover_view *view,
+                          struct failover_verdict *ret);
+
+/* How much longer hooks may make a change of master, with the way back. */
+usec_t failover_hooks_limit(const struct failover_config *c);
 
 struct failover_voters {
         bool is_up[MEMBERS_MAX + 1]; /* by node */

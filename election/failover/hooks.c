@@ -38,6 +38,13 @@ bool hooks_are_due(const struct failover *f, enum failover_step step)
                (step != FAILOVER_STEP_BEFORE_PROMOTE || f->hooks.owes_before_promote);
 }
 
+usec_t failover_hooks_limit(const struct failover_config *c)
+{
+        return c->hook_limits[FAILOVER_STEP_BEFORE_DEMOTE] +
+               c->hook_limits[FAILOVER_STEP_AFTER_DEMOTE] +
+               2 * c->hook_limits[FAILOVER_STEP_BEFORE_PROMOTE];
+}
+
 /* Otherwise the best candidate would take the lease again at once, and fail again. */
 void hooks_bar(struct failover *f, const struct failover_view *v, const char *why)
 {

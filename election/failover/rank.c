@@ -227,7 +227,23 @@ static void add_doubt(const struct failover_config *c, const struct failover_vie
                                r->failover_slots, r->failover_slots == 1 ? " is" : "s are");
 }
 
-static unsigned rank(const struct failover_config *c, const struct failover_view *view, bool is_planned,
+enum purpose { FOR_FAILOVER, FOR_SWITCHOVER, FOR_PEOPLE };
+
+static bool is_eligible_for(const struct failover_config *c, const struct failover_view *v, enum purpose purpose,
+                            struct failover_verdict *ret)
+{
+        if (!fit(c, v, ret))
+                return false;
+        if (purpose == FOR_PEOPLE && !c->has_database && !c->observes && ret->node == v->holder &&
+            v->lease != FAILOVER_LEASE_FREE) {
+                (void)reject(ret, "it is the master");
+                add_doubt(c, v, ret);
+                return false;
+        }
+        return purpose == FOR_SWITCHOVER || has_all_commits(c, v, ret);
+}
+
+static unsigned rank(const struct failover_config *c, const struct failover_view *view, enum purpose purpose,
                      struct failover_verdict *ret)
 {
         unsigned n = 0;
@@ -236,7 +252,7 @@ static unsigned rank(const struct failover_config *c, const struct failover_view
                 struct failover_verdict verdict = { .node = c->members[i] };
                 unsigned at = n;
 
-                verdict.eligible = fit(c, view, &verdict) && (is_planned || has_all_commits(c, view, &verdict));
+                verdict.eligible = is_eligible_for(c, view, purpose, &verdict);
                 for (; at > 0 && goes_before(c, view, &verdict, &ret[at - 1]); at--)
                         ret[at] = ret[at - 1];
                 ret[at] = verdict;
@@ -253,12 +269,18 @@ static unsigned rank(const struct failover_config *c, const struct failover_view
 unsigned failover_rank(const struct failover_config *c, const struct failover_view *view,
                        struct failover_verdict *ret)
 {
-        return rank(c, view, false, ret);
+        return rank(c, view, FOR_FAILOVER, ret);
+}
+
+unsigned failover_why_not(const struct failover_config *c, const struct failover_view *view,
+                          struct failover_verdict *ret)
+{
+        return rank(c, view, FOR_PEOPLE, ret);
 }
 
 unsigned rank_targets(const struct failover_config *c, const struct failover_view *v, struct failover_verdict *ret)
 {
-        return rank(c, v, true, ret);
+        return rank(c, v, FOR_SWITCHOVER, ret);
 }
 
 bool rank_finds_other(const struct failover *f, const struct failover_view *v, node_id *ret)

@@ -231,7 +231,7 @@ def address_that_nobody_can_have_stays_with_its_master(lab):
 def address_that_is_removed_for_ever_is_served_by_another(lab):
     """A script that removes it on one machine, more often than it is worth to put it back."""
     node = lab.holder()
-    wait_for("another one that could", lambda: node.ctl("why-not", "front", check_status=False).count("  could") > 1)
+    wait_for("another one that could", lambda: "  could," in node.ctl("why-not", "front", check_status=False))
     begun = now()
     while node.is_primary()[0] == 200 or now() < begun + 1:
         node.ip("addr", "del", FRONT + "/32", "dev", "eth1", check_status=False)
