@@ -102,6 +102,18 @@ def long_transaction_calls_the_switchover_off(lab):
     client.stop()
 
 
+def dead_pgbouncer_keeps_no_other_paused(lab):
+    hooks = lab.extra
+    before, _, behind = hooks.rpartition(" shop ")
+    lab.use("%s shop 'host=%s port=6433' %s" % (before, BOUNCER, behind))
+    master, standby = lab.wait_fit()
+    master.ctl("switchover", SERVICE)
+    lab.wait_served()
+    wait_for("the complaint", lambda: "hook resume: exit status 2" in standby.ctl("status", check=False), 60, 0.2)
+    lab.use(hooks)
+    wait_for("the retry", lambda: "hook resume" not in standby.ctl("status", check=False), 90, 0.2)
+
+
 def failover_needs_no_pause(lab):
     master, standby = lab.wait_fit()
     known = len(standby.log())
@@ -110,7 +122,8 @@ def failover_needs_no_pause(lab):
     lab.wait_served()
 
 
-TESTS = [switchovers_are_pauses, long_transaction_calls_the_switchover_off, failover_needs_no_pause]
+TESTS = [switchovers_are_pauses, dead_pgbouncer_keeps_no_other_paused, long_transaction_calls_the_switchover_off,
+         failover_needs_no_pause]
 
 if __name__ == "__main__" and have("pgbouncer"):
     sys.exit(main_of_cluster(__doc__, TESTS, BouncerLab))
