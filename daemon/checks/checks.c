@@ -1,6 +1,7 @@
 /* Each check has one look under way at most, and one timer: for its limit, then for the next one. */
 #include "daemon/checks/checks.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -37,6 +38,7 @@ struct checks {
         uint64_t last_look;
         struct event *sum; /* comes when a tally has changed */
         struct failover_findings told;
+        char hook_problem[FAILOVER_REASON_SIZE];
 };
 
 static bool applies(const struct check *c, enum failover_state state)
@@ -72,12 +74,16 @@ static void arm(struct event *timer, usec_t wait)
 static struct failover_checks sum_in(const struct checks *all, enum failover_state state)
 {
         const struct tally *list[CONF_CHECKS_MAX] = { 0 };
+        struct failover_checks sum;
         size_t n = 0;
 
         for (size_t i = 0; i < all->n; i++)
                 if (applies(all->list[i], state))
                         list[n++] = &all->list[i]->tally;
-        return tally_sum(list, n);
+        sum = tally_sum(list, n);
+        if (sum.color != FAILOVER_RED && all->hook_problem[0])
+                memcpy(sum.problem, all->hook_problem, sizeof(sum.problem));
+        return sum;
 }
 
 static bool same_sum(const struct failover_checks *a, const struct failover_checks *b)
@@ -115,6 +121,8 @@ static void count(struct check *c, struct result result)
 
         if (c->is_void)
                 return;
+        if (result.status == RESULT_UNKNOWN && c->tally.conf->unknown_is_bad)
+                result.status = RESULT_CRITICAL;
         tally_add(&c->tally, &result, is_excused(c));
         if (tally_color(&c->tally) != before)
                 tell(c, c->tally.is_red ? LOG_WARNING : LOG_INFO,
@@ -208,6 +216,18 @@ void checks_answered(struct checks *all, const json_t *message)
                         end_plugin(all->list[i], message);
 }
 
+void checks_retrying(struct checks *all, const json_t *message)
+{
+        const char *service = message_get_string(message, "service");
+        const char *reason = message_get_string(message, "reason");
+
+        if (!service || !reason || strcmp(service, all->service->name) != 0)
+                return;
+        (void)snprintf(all->hook_problem, sizeof(all->hook_problem), "%s%s", reason,
+                       reason[0] ? "; it is being retried" : ""); /* may be cut */
+        event_active(all->sum, EV_TIMEOUT, 0);
+}
+
 static void begin_look(struct check *c)
 {
         int r;
@@ -228,10 +248,12 @@ static void on_timer(evutil_socket_t fd, short what, void *userdata)
 
         (void)fd;
         (void)what;
-        if (c->look != 0)
+        if (c->look != 0) {
                 count(c, result_of(RESULT_UNKNOWN, "it hangs, and cannot be ended"));
-        else if (applies(c, c->all->state))
+                arm(c->timer, c->tally.conf->interval);
+        } else if (applies(c, c->all->state)) {
                 begin_look(c);
+        }
 }
 
 void checks_moved(struct checks *all, enum failover_state state)
