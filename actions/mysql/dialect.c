@@ -48,8 +48,8 @@ static const struct dialect dialects[] = {
                 .take_position = "SET GLOBAL gtid_slave_pos ="
                                  " if(@@global.gtid_binlog_pos = '', @@global.gtid_slave_pos, @@global.gtid_binlog_pos)",
                 /* Replicating by GTIDs, a server throws its relay log away when both of its threads were stopped. */
-                .keep_received = "CHANGE MASTER TO master_use_gtid = no, relay_log_file = %s, relay_log_pos = %s",
-                .end_delay = "CHANGE MASTER TO master_use_gtid = no, relay_log_file = %s, relay_log_pos = %s,"
+                .keep_received = "CHANGE MASTER TO master_use_gtid = no, relay_log_file = %s, relay_log_pos = %llu",
+                .end_delay = "CHANGE MASTER TO master_use_gtid = no, relay_log_file = %s, relay_log_pos = %llu,"
                              " master_delay = 0",
                 .wait = "MASTER_GTID_WAIT",
                 .change_source = "CHANGE MASTER",
@@ -133,7 +133,7 @@ static const struct dialect dialects[] = {
                 /* Its shutdown waits two seconds for an idle client, and eight for a standby. */
                 .turn_away = "SET GLOBAL offline_mode = ON",
                 .end_delay = "CHANGE REPLICATION SOURCE TO source_auto_position = 0, relay_log_file = %s,"
-                             " relay_log_pos = %s, source_delay = 0",
+                             " relay_log_pos = %llu, source_delay = 0",
                 .wait = "WAIT_FOR_EXECUTED_GTID_SET",
                 .change_source = "CHANGE REPLICATION SOURCE",
                 .source = "source",

@@ -40,8 +40,8 @@ static void take(const struct dialect *d, MYSQL_RES *result, MYSQL_ROW row, stru
                 strncmp(rows_text(result, row, d->applier_state), d->all_applied, strlen(d->all_applied)) == 0;
         snprintf(ret->source_file, sizeof(ret->source_file), "%s", rows_text(result, row, "Master_Log_File"));
         ret->source_place = strtoul(rows_text(result, row, "Read_Master_Log_Pos"), NULL, 10);
-        snprintf(ret->relay_file, sizeof(ret->relay_file), "%s", rows_text(result, row, d->relay_file));
-        snprintf(ret->relay_place, sizeof(ret->relay_place), "%s", rows_text(result, row, d->relay_place));
+        snprintf(ret->relay.file, sizeof(ret->relay.file), "%s", rows_text(result, row, d->relay_file));
+        ret->relay.offset = strtoull(rows_text(result, row, d->relay_place), NULL, 10);
 }
 
 int replica_read(struct work *w, MYSQL *m, struct replica *ret)
@@ -135,11 +135,20 @@ int replica_start_from(struct work *w, MYSQL *m, const struct member *source)
 static int change_in_place(struct work *w, MYSQL *m, const struct replica *here, const char *format)
 {
         char file[2 * TEXT_SIZE + 3], sql[3 * TEXT_SIZE];
+        struct relay_place place = here->relay;
 
-        if (!format || !here->has_source || here->relay_file[0] == '\0')
+        if (!format || !here->has_source || place.file[0] == '\0')
                 return 0;
-        sql_quote(m, here->relay_file, file, sizeof(file));
-        snprintf(sql, sizeof(sql), format, file, here->relay_place);
+        if (sql_dialect(m)->keep_received) {
+                struct gtid_set applied;
+                int r = replica_get_written(w, m, "the server here", &applied);
+
+                if (r < 0)
+                        return r;
+                relay_log_skip_applied(m, &applied, &place);
+        }
+        sql_quote(m, place.file, file, sizeof(file));
+        snprintf(sql, sizeof(sql), format, file, place.offset);
         return replica_run(w, m, sql);
 }
 

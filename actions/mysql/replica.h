@@ -3,6 +3,7 @@
 
 #include <stdbool.h>
 
+#include "actions/mysql/relay-log.h"
 #include "actions/mysql/sql.h"
 #include "election/base/gtid.h"
 
@@ -18,7 +19,7 @@ struct replica {
         char user[NAME_SIZE];
         char received[GTID_TEXT_SIZE]; /* the last of each domain; empty: not known since the server's start */
         bool is_all_applied; /* while it applies: it has read all that is here */
-        char relay_file[TEXT_SIZE], relay_place[24]; /* of the applier */
+        struct relay_place relay; /* of the applier */
         char source_file[TEXT_SIZE]; /* MariaDB: the receiver has all of its source's log up to */
         unsigned long source_place;
         char error[TEXT_SIZE]; /* why nothing is applied */

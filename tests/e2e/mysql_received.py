@@ -94,6 +94,30 @@ def killed_standby_has_it_all(w):
     assert two.sql("SELECT count(*) FROM test.t") == str(ROWS)
 
 
+def crash_both_and_promote(w, applied, only_received):
+    """MariaDB's own note of its applier's place is older than all of these rows."""
+    one, _, two, agent = w.pair()
+    one.sql("; ".join("INSERT INTO test.t VALUES (%d)" % number for number in range(applied)))
+    w.caught_up(one, two)
+    two.lock("LOCK TABLES test.t READ")
+    for number in range(only_received):
+        one.sql("INSERT INTO test.t VALUES (%d)" % (applied + number))
+    wait_received(one, two)
+    kill(one)
+    os.kill(two.server(), signal.SIGKILL)
+    agent.wait_status(state="crashed")
+    agent.run("start", 2)
+    assert promote(two) == applied + only_received
+
+
+def killed_standby_repeats_nothing(w):
+    crash_both_and_promote(w, ROWS, 0)
+
+
+def killed_standby_goes_on_behind_what_it_has_applied(w):
+    crash_both_and_promote(w, 300, ROWS)  # more events than are listed at a time
+
+
 def delayed_standby_applies_all_for_its_promotion(w):
     one, _, two, _ = w.pair()
     change = "CHANGE REPLICATION SOURCE TO source_delay" if BIN else "CHANGE MASTER TO master_delay"
@@ -168,6 +192,8 @@ TESTS = [
     reader_with_a_lock_does_not_hold_up_a_promotion,
     repaired_applier_has_it_all,
     killed_standby_has_it_all,
+    killed_standby_repeats_nothing,
+    killed_standby_goes_on_behind_what_it_has_applied,
     delayed_standby_applies_all_for_its_promotion,
     half_a_transaction_does_not_hold_up_a_promotion,
     promotion_fetches_what_another_standby_has_more,
