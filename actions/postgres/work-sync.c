@@ -122,6 +122,17 @@ static int read_position(struct work *w, PGconn *conn)
         return r;
 }
 
+/*
+ * Commits that wait are released only by a standby's next reply, and one that has them already replies every 10 s. An
+ * empty transaction, which waits for nobody, gives it something to reply to.
+ */
+static int prompt_standbys(struct work *w, PGconn *conn)
+{
+        char answer[TEXT_SIZE];
+
+        return work_ask(w, conn, "SELECT set_config('synchronous_commit', 'off', true) || txid_current()", answer);
+}
+
 /* What the administrator's files say counts again. */
 static int hand_back(struct work *w)
 {
@@ -163,6 +174,8 @@ int work_synchronize(struct work *w)
                 r = await_checkpointer(w, conn);
         if (r == 0)
                 r = read_position(w, conn);
+        if (r == 0 && is_changed && w->sync->number > 0 && w->sync_found.lsn != 0)
+                r = prompt_standbys(w, conn);
         w->sync_found.number = w->sync->number;
         /* Clients may wait for the answer to a new order. */
         return r < 0 || w->sync_found.id != w->sync->id ? r : escapes_find(w, conn);

@@ -74,6 +74,34 @@ def a_reload_chooses_one_standby_and_a_stalled_one_is_replaced(lab):
     nothing_is_missing(lab, writer)
 
 
+def set_reply_intervals(lab, value):
+    for node in lab.databases():
+        for name in ("wal_sender_timeout", "wal_receiver_timeout", "wal_receiver_status_interval"):
+            node.sql("ALTER SYSTEM SET %s = %s" % (name, value))
+        node.sql("SELECT pg_reload_conf()")
+
+
+def a_waiting_commit_goes_on_with_the_next_standby(lab):
+    """That one has the commit already, and by itself does not say so again."""
+    primary, *standbys = lab.wait_whole()
+    set_reply_intervals(lab, "'10min'")
+    configure(lab, ["replication = sync"])
+    chosen, = [lab.nodes[name] for name in wait_protected(primary)["standbys"]]
+    bgwriter = [int(primary.sql("SELECT pid FROM pg_stat_activity WHERE backend_type = 'background writer'"))]
+    kill_pids(bgwriter, signal.SIGSTOP)  # it writes WAL every 15 s
+    firewall(chosen, NO_WAL)
+    client = lab.follow_program(lab.client, "psql", "-h", VIP, "-U", "app", "postgres", "-c",
+                                "INSERT INTO ledger VALUES (-1)")
+    try:
+        wait_protected(primary, set(standbys) - {chosen})
+        wait_for("the commit", lambda: primary.sql("SELECT count(*) FROM ledger WHERE n = -1") == "1", 15, POLL)
+    finally:
+        kill_pids(bgwriter, signal.SIGCONT)
+        client.stop()
+        firewall(chosen)
+        set_reply_intervals(lab, "DEFAULT")
+
+
 def a_master_that_went_on_alone_has_no_successor(lab):
     primary, *standbys = lab.wait_whole()
     configure(lab, ["replication = sync"])
@@ -168,6 +196,7 @@ def async_leaves_nothing_behind(lab):
 
 
 TESTS = [the_possible_loss_is_told_in_bytes_and_seconds, a_reload_chooses_one_standby_and_a_stalled_one_is_replaced,
+         a_waiting_commit_goes_on_with_the_next_standby,
          a_master_that_went_on_alone_has_no_successor, a_quorum_waits_for_the_standby_that_may_have_more,
          escapes_are_told, strict_waits_for_the_other_site, async_leaves_nothing_behind]
 
