@@ -34,6 +34,9 @@ static bool is_fit(const struct failover *f, const struct failover_view *v,
         if (rank_is_unhealthy(&f->config, v, verdict->node))
                 return object(ret_why_not, "the service is unhealthy on %s%s%s", name, r->reason[0] ? ": " : "",
                               r->reason);
+        if (order_is_current(v, FAILOVER_ORDER_SWITCHOVER) && own->elastic.state != FAILOVER_ELASTIC_NOT_HELD &&
+            r->elastic.state == FAILOVER_ELASTIC_UNKNOWN)
+                return object(ret_why_not, "%s could not move the elastic IP: %s", name, r->elastic.reason);
         if (!f->config.has_database)
                 return true;
         if (!r->streaming || r->upstream != f->config.self)

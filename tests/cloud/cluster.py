@@ -108,6 +108,16 @@ def a_switchover_waits_for_a_change_that_is_under_way(lab):
     check(all(call.given_up.wait(LIMIT) and call.given_up_at < new.arrived for call in old), "calls of two overlap")
 
 
+def no_switchover_goes_to_one_whose_token_is_revoked(lab):
+    master, other = lab.at_rest()
+    lab.fail("revoked", lambda request: request.node == other.number)
+    master.says("%s cannot tell where" % other.name, "status")
+    said = master.ctl("switchover", "front", "--to", other.name, check_status=False)
+    check("refused: %s could not move the elastic IP" % other.name in said and "401" in said, said)
+    lab.fail("")
+    equal(lab.at_rest()[0].name, master.name)
+
+
 def agents_that_hang_or_die_are_replaced(lab):
     master, other = lab.at_rest()
     stopped = master.agents()
@@ -167,7 +177,7 @@ TESTS = [every_member_tells_where_it_is, preflight_finds_a_missing_right,
          a_silent_cloud_moves_nothing_and_a_stranger_is_overruled, agents_that_hang_or_die_are_replaced,
          a_restart_of_failoverd_moves_nothing, a_master_that_reaches_only_the_cloud_leaves_it_alone,
          who_cannot_get_it_hands_over_but_only_to_one_who_can, a_switchover_waits_for_a_change_that_is_under_way,
-         no_secret_is_shown]
+         no_switchover_goes_to_one_whose_token_is_revoked, no_secret_is_shown]
 
 if __name__ == "__main__":
     sys.exit(main_of_lab(options_of(__doc__), TESTS, dependent=True, make=CloudLab))
