@@ -115,6 +115,16 @@ static void tell(const struct check *c, int priority, const char *what)
                   t->last.text);
 }
 
+static void record_turn(const struct check *c)
+{
+        const struct tally *t = &c->tally;
+        const struct result words = result_of(t->last.status, "%s is %s%s%s", t->conf->name,
+                                              failover_color_name(tally_color(t)),
+                                              t->last.text[0] ? ": " : "", t->last.text);
+
+        c->all->config.turned(c->all->service->name, words.text, c->all->config.userdata);
+}
+
 static void count(struct check *c, struct result result)
 {
         enum failover_color before = tally_color(&c->tally);
@@ -127,6 +137,8 @@ static void count(struct check *c, struct result result)
         if (tally_color(&c->tally) != before)
                 tell(c, c->tally.is_red ? LOG_WARNING : LOG_INFO,
                      c->tally.is_red ? "is red" : "is green");
+        if (c->tally.is_red != (before == FAILOVER_RED))
+                record_turn(c);
         if (result.status == RESULT_UNKNOWN && instant_reached(c->quiet_until, c->began)) {
                 tell(c, LOG_WARNING, "does not vote");
                 c->quiet_until = instant_after(c->began, UNKNOWN_TOLD_EVERY);

@@ -21,6 +21,8 @@ struct checks_config {
         size_t service;
         /* Called from the loop, never from inside a function of this room. */
         void (*changed)(size_t service, const struct failover_findings *findings, void *userdata);
+        /* Likewise: a check has turned red, or green after red. */
+        void (*turned)(const char *service, const char *text, void *userdata);
         void *userdata;
 };
 

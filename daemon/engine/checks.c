@@ -10,10 +10,19 @@ static void on_changed(size_t service, const struct failover_findings *findings,
                                                     .findings = findings });
 }
 
+static void on_turned(const char *service, const char *text, void *userdata)
+{
+        const struct history_event event = { .service = service, .kind = "check", .text = text };
+
+        engine_history_add(userdata, &event);
+}
+
 void engine_checks_configure(struct engine *e)
 {
         for (size_t i = 0; i < e->conf->n_services; i++) {
-                const struct checks_config config = { e->base, e->link, e->conf, i, on_changed, e };
+                const struct checks_config config = {
+                        e->base, e->link, e->conf, i, on_changed, on_turned, e,
+                };
 
                 if (e->checks[i])
                         checks_configure(e->checks[i]);

@@ -9,6 +9,7 @@
 #include "daemon/base/message-bytes.h"
 #include "daemon/executor/handler-run.h"
 #include "daemon/executor/internal.h"
+#include "election/base/charset.h"
 #include "election/base/memory.h"
 #include "system/timer.h"
 
@@ -128,13 +129,28 @@ static void tell_end(const struct hooks *h, const struct run_end *end)
         executor_tell_engine(h->service->executor, message);
 }
 
-static void fail(struct hooks *h, const char *reason)
+/* With the last line of its output. */
+static void describe_failure(const char *name, const struct run_end *end,
+                             char ret[static REASON_SIZE])
+{
+        size_t to = end->n_output, from;
+
+        while (to > 0 && (unsigned char)end->output[to - 1] <= ' ')
+                to--;
+        from = to;
+        while (from > 0 && (unsigned char)end->output[from - 1] >= ' ')
+                from--;
+        (void)snprintf(ret, REASON_SIZE, "hook %s: %s%s%.*s", name, end->reason, to > 0 ? ": " : "",
+                       (int)(to - from), end->output + from); /* may be cut */
+        charset_make_plain(ret);
+}
+
+static void fail(struct hooks *h, const struct run_end *end)
 {
         struct round *r = &h->round;
         char error[REASON_SIZE];
 
-        (void)snprintf(error, sizeof(error), "hook %s: %s", h->attempt.name,
-                       reason); /* may be cut */
+        describe_failure(h->attempt.name, end, error);
         stop_waiting(h, error);
         if (r->is_active)
                 tell_retrying(h, error);
@@ -151,7 +167,7 @@ static void on_ended(const struct run_end *end, void *userdata)
         a->run = NULL;
         tell_end(h, end);
         if (a->counts && a->must_succeed && end->status != 0)
-                fail(h, end->reason);
+                fail(h, end);
         else if (a->counts)
                 memcpy(h->round.passed[h->round.n_passed++], a->name, NAME_SIZE);
         timer_arm(h->timer, clock_now());

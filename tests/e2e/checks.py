@@ -104,6 +104,7 @@ def red_master_waits_for_a_green_standby(lab):
     equal(service_at(master)["epoch"], epoch, "the epoch")
     say(standby, 0)
     lab.wait_master(standby)
+    wait_for("the cause in the history", lambda: "app is red: WARNING" in lab.witness.ctl("history", SERVICE), 60, 0.1)
     lab.use("")
 
 

@@ -88,9 +88,9 @@ def failures_are_only_recorded_by_default(lab):
 def before_demote_calls_a_switchover_off(lab):
     old, new = prepare(lab)
     epoch = service_at(old)["epoch"]
-    write(old.dir + "/before_demote", "exit 1")
+    write(old.dir + "/before_demote", "echo asking; echo a backup runs; exit 1")
     said = old.ctl("switchover", SERVICE, check=False)
-    check("undone: before_demote failed" in said, said)
+    check("undone: before_demote failed" in said and "exit status 1: a backup runs" in said, said)
     expect(lab, old.name + " after_promote 1")
     equal(service_at(old)["epoch"], epoch, "the epoch")
 
