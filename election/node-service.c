@@ -187,6 +187,7 @@ static void look_for_intruder(struct node *n, size_t service, node_id id)
         note->epoch = s->view.epoch;
         note->member = id;
         note->ok = !i->certain;
+        note->is_unrelated = i->is_unrelated;
         note->took = i->certain ? 0 : instant_until(n->now, i->since);
 }
 

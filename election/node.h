@@ -288,6 +288,7 @@ struct node_note {
         enum failover_state state_from;
         enum failover_state state_to;
         bool ok;
+        bool is_unrelated; /* INTRUDER: its database never had the data of the service */
         usec_t took;
         char text[FAILOVER_REASON_SIZE];
 };

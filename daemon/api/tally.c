@@ -30,7 +30,8 @@ void tally_note(struct tally *t, const struct node_note *note, struct instant no
         if (note->type == NODE_NOTE_STEP_ENDED) {
                 histogram_observe(&t->steps[note->step], note->took);
                 t->n_steps_failed[note->step] += !note->ok;
-        } else if (note->type == NODE_NOTE_EXPIRY_EARLY || note->type == NODE_NOTE_INTRUDER) {
+        } else if (note->type == NODE_NOTE_EXPIRY_EARLY ||
+                   (note->type == NODE_NOTE_INTRUDER && !note->is_unrelated)) {
                 t->n_splits += !note->ok;
                 t->split_at = now;
         }

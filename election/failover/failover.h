@@ -325,6 +325,7 @@ struct failover_config {
 
 /* What is known of a node whose database accepts writes without the lease. All zero at first. */
 struct failover_intruder {
+        bool is_unrelated; /* its database never had the data of the service */
         bool suspected;
         bool certain;
         struct instant since; /* it was first said */

@@ -43,6 +43,15 @@ static bool may_be_old(const struct failover_report *r)
                r->state == FAILOVER_RESTARTING;
 }
 
+/* Such as the empty one that a package has made, and that waits for its clone. */
+static bool is_unrelated(const struct failover_view *v, const struct failover_report *r)
+{
+        uint64_t id = r->position.system_id;
+
+        return id != 0 && id != v->reports[v->holder].position.system_id &&
+               !(v->has_recorded && id == v->recorded.system_id);
+}
+
 bool failover_intruder_look(struct failover_intruder *i, const struct failover_view *v,
                             node_id node, bool is_self)
 {
@@ -59,6 +68,7 @@ bool failover_intruder_look(struct failover_intruder *i, const struct failover_v
                 i->confirmed_at = r->heard;
                 i->confirmations++;
         }
+        i->is_unrelated = is_unrelated(v, r);
         i->certain |= is_self || i->confirmations >= (may_be_old(r) ? CONFIRMATIONS_OF_OLD : 1);
         return i->certain != was_certain;
 }

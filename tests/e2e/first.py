@@ -17,11 +17,15 @@ def as_postgres(node, *words):
     return run(*node.inside(*command), cwd="/", timeout=60)
 
 
-def make_used_database(lab, node):
+def make_database(lab, node):
     """As it is before anybody has heard of failoverd."""
     as_postgres(node, lab.bin + "/initdb", "-D", node.data_dir, "-A", "trust")
     as_postgres(node, lab.bin + "/pg_ctl", "-w", "-D", node.data_dir, "-l", node.data_dir + "/by-hand.log", "-o",
                 "-p %d -k %s -c wal_log_hints=on" % (PORT, node.socket_dir), "start")
+
+
+def make_used_database(lab, node):
+    make_database(lab, node)
     node.sql("CREATE TABLE years AS SELECT generate_series(1, 500000) AS n")
 
 
@@ -64,9 +68,13 @@ def main():
         equal(status, 4, "the status of the wrong bootstrap:\n" + said)
         check("the database on db1 was used more" in said, said)
         equal(lab.db1.sql("SELECT count(*) FROM years"), "500000", "rows on db1")
+        make_database(lab, lab.db2)
+        wait_for("both to run", lambda: lab.db2.ctl("status", check=False).count("running") > 1, 20, 0.2)
         status, said = ctl(lab.db1, "bootstrap", "--adopt", "--restart")
         equal(status, 0, "the status of the right one:\n" + said)
         equal(lab.db1.sql("SELECT count(*) FROM years"), "500000", "rows on db1")
+        wait_for("the empty one to be closed", lambda: "no longer accepts writes" in lab.db2.log(), 60)
+        equal(lab.db2.ctl_json("status")["services"][0]["two_masters"]["count"], 0, "second masters")
         look_behind(lab)
     print("1 passed, 0 failed")
     return 0
