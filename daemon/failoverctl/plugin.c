@@ -1,6 +1,7 @@
 /* check, and check_failoverd: from the command line to one question and a plugin's answer. */
 #include "daemon/failoverctl/plugin.h"
 
+#include <math.h>
 #include <string.h>
 #include <strings.h>
 #include <unistd.h>
@@ -23,10 +24,19 @@ static bool take_mode(struct plugin *p, const char *name)
         return false;
 }
 
+/* As for check_disk, "10%" is the least that must be free. As a range it would pass a full disk. */
+static bool is_least_free(const char *text)
+{
+        return strchr(text, '%') && !strpbrk(text, "@:");
+}
+
 static bool take_range(struct plugin *p, const char *option, const char *text, struct range *ret)
 {
-        if (range_parse(text, p->mode->unit, ret) == 0)
+        if (range_parse(text, p->mode->unit, ret) == 0) {
+                if (is_least_free(text))
+                        *ret = (struct range){ .is_set = true, .start = ret->end, .end = INFINITY };
                 return true;
+        }
         plugin_find(p, PLUGIN_UNKNOWN,
                     "%s takes a range such as 10, 10:, ~:10, 10:20 or @10:20, not \"%s\"", option,
                     text);

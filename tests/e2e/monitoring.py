@@ -150,6 +150,12 @@ def wrong_usage_is_unknown(lab):
         check(state == "UNKNOWN" and said in line, "%s: %s" % (words, line))
 
 
+def percentages_mean_what_they_do_for_check_disk(lab):
+    for warning, expected in (("100%", "WARNING"), ("0%", "OK"), ("0:100%", "OK"), ("@100%", "WARNING"), ("100", "OK")):
+        state, line = lab.plugin(lab.db1, "-H", "127.0.0.1", "disk", "-w", warning, "-c", "0%")
+        check(state == expected, "-w %s: %s" % (warning, line))
+
+
 def metrics_are_well_formed_and_true(lab):
     for node in lab.nodes.values():
         text = run(*node.inside("curl", "-sf", "--noproxy", "*", "http://127.0.0.1:4001/metrics"))
@@ -305,7 +311,7 @@ def the_master_dies_and_then_the_majority(lab):
 
 
 TESTS = (all_is_green_at_first, wrong_usage_is_unknown, metrics_are_well_formed_and_true, a_stall_is_measured,
-         with_access_control_the_plugin_needs_a_token,
+         with_access_control_the_plugin_needs_a_token, percentages_mean_what_they_do_for_check_disk,
          a_witness_that_stands_still_forbids_a_failover, a_standby_that_receives_nothing_lags, disks_fill,
          a_link_without_carrier_loses_the_address, a_clock_is_a_minute_ahead, a_standby_is_promoted_by_hand,
          synchronous_replication_is_undermined,
