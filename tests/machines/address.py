@@ -14,6 +14,12 @@ import traceback
 
 from pair import ADDRESS, ROOT, Pair, check, run, wait_for
 
+# Notes which addresses its machine has when it is told to stop.
+PROXY = """[Service]
+RemainAfterExit=yes
+ExecStop=/bin/sh -c 'ip address >/root/addresses'
+"""
+
 
 def example():
     with open(ROOT + "/README.md", encoding="utf-8") as file:
@@ -39,6 +45,16 @@ def address_is_there_and_moves(pair):
     check(len(after) == 1 and after != before, said)
 
 
+def address_leaves_before_its_proxy_stops(pair):
+    master, = holders(pair)
+    master.write("/etc/systemd/system/nginx.service", PROXY)
+    master.run("systemctl", "start", "nginx")
+    master.off()
+    with open(master.root + "/root/addresses", encoding="utf-8") as file:
+        addresses = file.read()
+    check(master.address in addresses and ADDRESS not in addresses, "the proxy was stopped with\n" + addresses)
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--build", default="build")
@@ -46,6 +62,7 @@ def main():
         pair.boot()
         try:
             address_is_there_and_moves(pair)
+            address_leaves_before_its_proxy_stops(pair)
         except (AssertionError, subprocess.TimeoutExpired):
             traceback.print_exc(file=sys.stdout)
             pair.show()
