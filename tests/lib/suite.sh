@@ -23,7 +23,7 @@ make_root()
         export DEBIAN_FRONTEND=noninteractive LC_ALL=C
         inside "$root.part" sh -c 'apt-get update && apt-get install -y --no-install-recommends "$@"' sh \
                 libevent-dev libmnl-dev libcurl4-openssl-dev libjansson-dev libconfuse-dev libpq-dev libmariadb-dev \
-                libsystemd-dev libpcre2-dev libssl-dev python3 iproute2 nftables procps e2fsprogs "$@" || return
+                libsystemd-dev libpcre2-dev libssl-dev libexpat1-dev python3 iproute2 nftables procps e2fsprogs "$@" || return
         mv "$root.part" "$root"
 }
 
