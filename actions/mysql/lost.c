@@ -141,7 +141,7 @@ static int read_state(const struct file *f, struct gtid_set *ret)
         struct log_event e;
 
         *ret = (struct gtid_set){ 0 };
-        if (f->n > 0 && f->bytes[0] != MAGIC)
+        if (f->bytes && f->n > 0 && f->bytes[0] != MAGIC)
                 return -EACCES;
         while (next_event(f, &at, &e)) {
                 switch (log_event_kind(&e)) {

@@ -164,7 +164,7 @@ int replica_end_delay(struct work *w, MYSQL *m)
 
         if (r == 0)
                 r = replica_read(w, m, &here);
-        return r < 0 ? r : change_in_place(w, m, &here, sql_dialect(m)->end_delay);
+        return r != 0 ? r : change_in_place(w, m, &here, sql_dialect(m)->end_delay);
 }
 
 int replica_get_written(struct work *w, MYSQL *m, const char *whom, struct gtid_set *ret)

@@ -43,7 +43,7 @@ static void keep_last_line(char *output)
                 *end = '\0';
         before = strrchr(output, '\n');
         if (before)
-                memmove(output, before + 1, strlen(before));
+                memmove(output, before + 1, strlen(before + 1) + 1);
 }
 
 int work_ask(struct work *w, PGconn *conn, const char *sql, char ret[static TEXT_SIZE])

@@ -7,7 +7,7 @@ static json_t *names_json(const struct api *a, node_set set)
 {
         json_t *list = json_array();
 
-        for (node_id id = 1; id <= MEMBERS_MAX; id++)
+        for (node_id id = 1; id <= (node_id)MEMBERS_MAX; id++)
                 if (node_set_has(set, id) && api_member_name(a, id))
                         (void)json_array_append_new(list, json_string(api_member_name(a, id)));
         return list;
@@ -37,7 +37,7 @@ static bool lacks_standbys(const struct api_target *t, const struct node_service
 {
         unsigned n = 0;
 
-        for (node_id id = 1; id <= MEMBERS_MAX; id++)
+        for (node_id id = 1; id <= (node_id)MEMBERS_MAX; id++)
                 n += node_set_has(v->sync.order.standbys, id) && is_heard(t, &v->reports[id]) &&
                      v->reports[id].streaming && v->reports[id].upstream == v->sync.master;
         return v->lease != FAILOVER_LEASE_FREE && n < v->sync.order.number;

@@ -28,7 +28,7 @@ static void name_doubtful(const struct failover_config *c, node_set doubtful, ch
         const char *separator = "acknowledged commits may be only on ";
 
         ret[0] = '\0';
-        for (node_id node = 1; node <= MEMBERS_MAX; node++) {
+        for (node_id node = 1; node <= (node_id)MEMBERS_MAX; node++) {
                 size_t n = strlen(ret);
 
                 if (!node_set_has(doubtful, node))
@@ -54,7 +54,7 @@ bool quorum_admits(const struct failover_config *c, const struct failover_view *
                 (void)snprintf(ret_why_not, FAILOVER_REASON_SIZE, "it lacks commits that may have been acknowledged");
                 return false;
         }
-        for (node_id other = 1; other <= MEMBERS_MAX; other++)
+        for (node_id other = 1; other <= (node_id)MEMBERS_MAX; other++)
                 if (node_set_has(r->members, other) && !vouches(c, v, other, node))
                         doubtful |= node_set_of(other);
         if (!node_set_has(doubtful, r->master) || node_set_count(doubtful) <= r->copies)

@@ -35,7 +35,7 @@ unsigned standbys_count_at(const struct failover *f, const struct failover_view 
 {
         unsigned n = 0;
 
-        for (node_id node = 1; node <= MEMBERS_MAX; node++)
+        for (node_id node = 1; node <= (node_id)MEMBERS_MAX; node++)
                 n += node_set_has(among, node) && follows(f, v, node) &&
                      v->reports[node].position.lsn >= lsn + v->reports[node].n_errant;
         return n;
@@ -53,7 +53,7 @@ static struct instant patience_ends(const struct failover *f, const struct failo
 /* Those that run get the time to find their master; so do those of which a new process has not heard yet. */
 static void begin_watching(struct failover *f, const struct failover_view *v)
 {
-        for (node_id node = 1; node <= MEMBERS_MAX; node++) {
+        for (node_id node = 1; node <= (node_id)MEMBERS_MAX; node++) {
                 bool is_awaited = is_standby(f, v, node) ||
                                   (f->sync.new_epoch != v->epoch && node_set_has(v->sync.order.standbys, node));
 
@@ -110,7 +110,7 @@ static node_set at_other_sites(const struct failover *f, const struct failover_v
 {
         node_set set = 0;
 
-        for (node_id node = 1; node <= MEMBERS_MAX; node++)
+        for (node_id node = 1; node <= (node_id)MEMBERS_MAX; node++)
                 if (v->reports[node].site[0] != '\0' && strcmp(v->reports[node].site, f->config.site) != 0)
                         set |= node_set_of(node);
         return set & among;
@@ -133,7 +133,7 @@ static node_set best_of(const struct failover *f, const struct failover_view *v,
         while (node_set_count(among) > n) {
                 node_id worst = NODE_NOBODY;
 
-                for (node_id node = 1; node <= MEMBERS_MAX; node++)
+                for (node_id node = 1; node <= (node_id)MEMBERS_MAX; node++)
                         if (node_set_has(among, node) &&
                             (worst == NODE_NOBODY || merit_of(f, v, node) <= merit_of(f, v, worst)))
                                 worst = node;
@@ -157,7 +157,7 @@ static node_set find_usable(const struct failover *f, const struct failover_view
         node_set usable = 0;
 
         *ret_awaits = false;
-        for (node_id node = 1; node <= MEMBERS_MAX; node++) {
+        for (node_id node = 1; node <= (node_id)MEMBERS_MAX; node++) {
                 const struct failover_standby *s = &f->sync.standbys[node];
 
                 if (!node_set_has(standbys_all(f), node) || instant_reached(s->until, v->now))

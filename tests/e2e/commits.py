@@ -90,7 +90,8 @@ def strike(lab, dice, primary, standby):
             stack.enter_context(contextlib.contextmanager(fault)(lab, node))
             end = now() + length
             wait_for("the end of the fault", lambda: now() > end or service(lab.witness)["epoch"] != epoch, LIMIT, POLL)
-    return ", ".join("%s %s" % ("master" if node is primary else "standby", fault.__name__) for fault, node, _ in faults)
+    return ", ".join("%s %s" % ("master" if node is primary else "standby", fault.__name__)
+                     for fault, node, _ in faults)
 
 
 def judge(lab, writer):

@@ -113,7 +113,8 @@ def a_master_that_went_on_alone_has_no_successor(lab):
     wait_for_writes(writer, 0.2)
     equal(len(events(primary, "unprotected")), spans + 1, "spans without the promise")
     primary.die()
-    wait_for("frozen standbys", lambda: sum(n.get("frozen", 0) for n in service(standbys[0])["nodes"]) == 2, LIMIT, POLL)
+    wait_for("frozen standbys", lambda: sum(n.get("frozen", 0) for n in service(standbys[0])["nodes"]) == 2,
+             LIMIT, POLL)
     equal(standbys[0].ctl("why-not", SERVICE, check=False).count("it may lack commits that " + primary.name), 2)
     for node in standbys:
         firewall(node)

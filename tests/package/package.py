@@ -20,7 +20,8 @@ sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "e2e"))
 from expect import check, equal, run  # noqa: E402 # after the path to it
 
 # By PREFIX; the others are in places that systemd and people know.
-PROGRAMS = ["sbin/failoverd", "bin/failoverctl", "libexec/failoverd/failoverd-postgres", "libexec/failoverd/failoverd-cloud"]
+PROGRAMS = ["sbin/failoverd", "bin/failoverctl", "libexec/failoverd/failoverd-postgres",
+            "libexec/failoverd/failoverd-cloud"]
 SHARED = ["share/man/man8/failoverd.8", "share/man/man1/failoverctl.1",
           "share/man/man5/failoverd.conf.5", "share/bash-completion/completions/failoverctl",
           "share/bash-completion/completions/failoverd", "lib/nagios/plugins/check_failoverd",

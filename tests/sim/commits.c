@@ -59,7 +59,7 @@ static unsigned count_copies(const struct sim *s, const struct machine *m, size_
         const struct database *master = &m->hands[service].database;
         unsigned n = 0;
 
-        for (node_id id = 1; id <= s->plan.n_candidates; id++) {
+        for (node_id id = 1; id <= (node_id)s->plan.n_candidates; id++) {
                 const struct database *d = &s->machines[id].hands[service].database;
                 const struct sync_order *order = s->plan.sync.is_nameless ? &d->in_force : &master->in_force;
 
@@ -78,7 +78,7 @@ void commits_acknowledge(struct sim *s, size_t service)
 
         if (s->plan.sync.mode == SYNC_ASYNC || s->accepting[service] == NODE_NOBODY)
                 return;
-        for (node_id id = 1; id <= s->plan.n_candidates; id++) {
+        for (node_id id = 1; id <= (node_id)s->plan.n_candidates; id++) {
                 uint64_t lsn = s->machines[id].hands[service].database.lsn;
 
                 if (lsn > d->lsn || lsn <= acknowledged->lsn || lsn <= s->timeline_fork[service][d->timeline] ||
