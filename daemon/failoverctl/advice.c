@@ -2,6 +2,7 @@
  * grants and preflight: what the program of the database's agent has to say on this machine (actions/agent/advice.h).
  * It is asked directly, as the database's user, so that the answer comes before failoverd has ever run, too.
  */
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -177,6 +178,7 @@ static enum ctl_exit ask(const struct question *q)
         struct user user;
         int r;
 
+        assert(q->elastic || database);
         r = user_lookup(q->elastic ? q->elastic->user : database->user, &user);
         if (r < 0 && q->elastic) {
                 fprintf(stderr, "failoverctl: the user \"%s\" of elastic IP %s does not exist here: run systemd-sysusers\n",

@@ -86,7 +86,7 @@ static json_t *post(SSL *ssl, const json_t *question)
                                       "Content-Type: application/json\r\n"
                                       "Content-Length: %zu\r\n\r\n%s",
                                       strlen(body), body) > 0);
-        if (SSL_write_ex(ssl, request, strlen(request), &n_more) != 1)
+        if (!request || SSL_write_ex(ssl, request, strlen(request), &n_more) != 1)
                 return NULL;
         while (n < ANSWER_MAX && SSL_read_ex(ssl, answer + n, ANSWER_MAX - n, &n_more) == 1)
                 n += n_more;
