@@ -286,6 +286,8 @@ static const char *rejoin(struct world *w, struct machine *m, node_id peer)
 
         if (!can_reach(w, m, peer))
                 return "the master cannot be reached";
+        if (d->errant[m->id] > machine_at(w, peer)->hands.database.errant[m->id])
+                return "it needs a copy, and rejoin is manual";
         run_as(d, false);
         d->upstream = peer;
         d->timeline = machine_at(w, peer)->hands.database.timeline;
