@@ -329,8 +329,6 @@ struct failover_intruder {
         bool suspected;
         bool certain;
         struct instant since; /* it was first said */
-        struct instant confirmed_at; /* and last said again, */
-        unsigned confirmations; /* so often */
 };
 
 /*

@@ -6,7 +6,6 @@
 #include "election/failover/failover-internal.h"
 
 #define CONFIRMED_AFTER USEC_PER_SEC
-#define CONFIRMATIONS_OF_OLD 3 /* what a master said while it was one may be held up more than once */
 
 bool intruder_is_own(const struct failover_view *v, const struct failover_report *own)
 {
@@ -37,12 +36,6 @@ static bool is_other(const struct failover_view *v, const struct failover_report
                r->role == FAILOVER_ROLE_PRIMARY && r->writable;
 }
 
-static bool may_be_old(const struct failover_report *r)
-{
-        return r->state == FAILOVER_PROMOTING || r->state == FAILOVER_MASTER || r->state == FAILOVER_SWITCHING ||
-               r->state == FAILOVER_RESTARTING;
-}
-
 /* Such as the empty one that a package has made, and that waits for its clone. */
 static bool is_unrelated(const struct failover_view *v, const struct failover_report *r)
 {
@@ -62,13 +55,11 @@ bool failover_intruder_look(struct failover_intruder *i, const struct failover_v
                 i->certain = i->suspected = false;
                 return was_certain;
         }
-        if (!i->suspected) {
-                *i = (struct failover_intruder){ .suspected = true, .since = r->heard, .confirmed_at = r->heard };
-        } else if (instant_reached(instant_after(i->confirmed_at, CONFIRMED_AFTER), r->heard)) {
-                i->confirmed_at = r->heard;
-                i->confirmations++;
-        }
+        if (!i->suspected)
+                i->since = r->heard;
+        i->suspected = true;
         i->is_unrelated = is_unrelated(v, r);
-        i->certain |= is_self || i->confirmations >= (may_be_old(r) ? CONFIRMATIONS_OF_OLD : 1);
+        i->certain |= is_self ||
+                      instant_reached(instant_after(i->since, CONFIRMED_AFTER), r->heard);
         return i->certain != was_certain;
 }

@@ -1312,7 +1312,6 @@ static void second_writable_database_is_certain_when_it_is_said_again(void **sta
         w.view.epoch = 7;
         w.view.reports[3] = primary(0, 5000);
         w.view.reports[3].writable = true;
-        w.view.reports[3].state = FAILOVER_STANDBY;
         assert_false(alarm_changes(&i, &w, 3, 0));
         assert_false(alarm_changes(&i, &w, 3, 500 * USEC_PER_MSEC));
         assert_true(alarm_changes(&i, &w, 3, 500 * USEC_PER_MSEC));
@@ -1322,11 +1321,6 @@ static void second_writable_database_is_certain_when_it_is_said_again(void **sta
         w.view.reports[3].writable = false;
         assert_true(alarm_changes(&i, &w, 3, USEC_PER_SEC));
         assert_false(i.certain);
-        /* What it said as the master may come late, and late again. */
-        w.view.reports[3] = primary(6, 5000);
-        for (unsigned k = 0; k < 3; k++)
-                assert_false(alarm_changes(&i, &w, 3, USEC_PER_SEC));
-        assert_true(alarm_changes(&i, &w, 3, USEC_PER_SEC));
         failover_free(w.f);
 }
 
