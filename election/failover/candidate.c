@@ -79,6 +79,17 @@ static bool has_all(const struct failover *f, const struct failover_view *v)
         return v->holder == f->config.self && v->has_recorded && !had_more(f, v);
 }
 
+/* A server runs for some looks before it counts as healthy; that matters if it has more than @own. */
+static bool is_coming_up(const struct failover_report *r, const struct failover_report *own)
+{
+        enum failover_database_state d = r->database;
+
+        if (d == FAILOVER_DATABASE_RUNNING)
+                return !r->healthy && position_order(&r->position, &own->position) > 0;
+        return d == FAILOVER_DATABASE_DOWN || d == FAILOVER_DATABASE_CRASHED || d == FAILOVER_DATABASE_STARTING ||
+               d == FAILOVER_DATABASE_UNKNOWN;
+}
+
 /*
  * After a power failure of all, the first database that runs is not the best one: whoever had to start
  * its own for this lease gives the others that are there the time to start theirs.
@@ -91,12 +102,10 @@ static bool others_may_still_start(struct failover *f, const struct failover_vie
                 return false;
         for (unsigned i = 0; i < f->config.n_members; i++) {
                 node_id node = f->config.members[i];
-                enum failover_database_state d = v->reports[node].database;
 
                 if (node == f->config.self || !rank_is_fresh(&f->config, v, node))
                         continue;
-                if (d == FAILOVER_DATABASE_DOWN || d == FAILOVER_DATABASE_CRASHED ||
-                    d == FAILOVER_DATABASE_STARTING || d == FAILOVER_DATABASE_UNKNOWN) {
+                if (is_coming_up(&v->reports[node], own_report(f, v))) {
                         set_waits(f, "until", node, " has started its database");
                         f->wake = instant_earlier(f->wake, limit);
                         return true;

@@ -90,6 +90,26 @@ static void third_best_leaves_a_turn_to_each_better_one(void **state)
         failover_free(w.f);
 }
 
+/* A server runs for some looks before it counts as healthy. */
+static void after_a_cold_start_one_with_more_gets_the_time_to_become_healthy(void **state)
+{
+        struct world w;
+
+        (void)state;
+        compare(&w, 4999);
+        w.view.reports[SELF].database = FAILOVER_DATABASE_DOWN;
+        w.view.reports[OTHER].healthy = w.view.reports[THIRD].healthy = false;
+        look(&w);
+        w.view.reports[SELF].database = FAILOVER_DATABASE_RUNNING;
+        end_step(&w, FAILOVER_STEP_START, true, 4999);
+        assert_int_equal(failover_state(w.f), FAILOVER_CANDIDATE);
+        pass(&w, 19 * USEC_PER_SEC);
+        assert_int_equal(failover_state(w.f), FAILOVER_CANDIDATE);
+        pass(&w, USEC_PER_SEC);
+        assert_int_equal(failover_state(w.f), FAILOVER_CAMPAIGNING);
+        failover_free(w.f);
+}
+
 /* Node 2 is master. */
 static void follow(struct world *w, node_id upstream)
 {
@@ -198,6 +218,7 @@ int main(void)
                 cmocka_unit_test(best_one_goes_first),
                 cmocka_unit_test(position_for_an_earlier_lease_is_not_final),
                 cmocka_unit_test(third_best_leaves_a_turn_to_each_better_one),
+                cmocka_unit_test(after_a_cold_start_one_with_more_gets_the_time_to_become_healthy),
                 cmocka_unit_test(standby_of_a_former_master_follows_the_new_one),
                 cmocka_unit_test(pause_grows_with_failures_and_begins_anew_behind_a_success),
                 cmocka_unit_test(standby_that_is_closed_each_time_starts_later_each_time),
