@@ -145,6 +145,7 @@ struct failover {
         usec_t health_patience; /* the next wait of that kind, */
         struct instant health_calm_at; /* which is the first one again from here on */
         usec_t red_patience; /* how long it is master before red checks move the service */
+        struct instant tried_at[MEMBERS_MAX + 1]; /* as the master; NEVER: not since the last one that was green */
         bool is_told_ill; /* the journal has it, */
         struct instant ill_told_at; /* for the last time since then */
         struct instant upgrade_at; /* a hand-over for new programs is not tried before; NEVER: no need */

@@ -3,6 +3,8 @@
  * it says that something is wrong. To move the service costs clients their connections, so that has to last; and where
  * the cause is the same on all nodes the service would wander for ever, so each move makes the next one wait longer.
  */
+#include <string.h>
+
 #include "election/failover/failover-internal.h"
 
 #define DATABASE_PATIENCE (10 * USEC_PER_SEC)
@@ -65,45 +67,64 @@ void health_moves(struct failover *f, const struct failover_view *v)
         f->health_calm_at = instant_after(v->now, CALM);
 }
 
-static bool find_green(const struct failover *f, const struct failover_view *v, node_id *ret)
+/* The one that was tried longest ago; of those that were not, the best. */
+static node_id find_green(const struct failover *f, const struct failover_view *v)
 {
         struct failover_verdict verdicts[MEMBERS_MAX];
         unsigned n = rank_targets(&f->config, v, verdicts);
         char why_not[FAILOVER_REASON_SIZE];
+        node_id found = NODE_NOBODY;
 
         for (unsigned i = 0; i < n; i++) {
                 node_id node = verdicts[i].node;
 
-                if (v->reports[node].checks.color <= FAILOVER_GREEN && target_is_fit(f, v, node, why_not)) {
-                        *ret = node;
-                        return true;
-                }
+                if (found != NODE_NOBODY && f->tried_at[node].usec >= f->tried_at[found].usec)
+                        continue;
+                if (v->reports[node].checks.color <= FAILOVER_GREEN && target_is_fit(f, v, node, why_not))
+                        found = node;
         }
-        return false;
+        return found;
+}
+
+/* A green master, on whichever node, shows that the service is not red everywhere. */
+static void watch_master(struct failover *f, const struct failover_view *v)
+{
+        const struct failover_report *r = &v->reports[v->holder];
+
+        if (v->lease == FAILOVER_LEASE_UNUSED || v->lease == FAILOVER_LEASE_FREE)
+                return;
+        if (r->state == FAILOVER_MASTER && r->checks.color <= FAILOVER_GREEN) {
+                f->red_patience = 0;
+                memset(f->tried_at, 0, sizeof(f->tried_at));
+        }
+        f->tried_at[v->holder] = v->now;
 }
 
 /*
  * Checks have counted to "fall", so there is no more to wait for. But one that is red wherever the master is would send
- * the service round and round: a node that has not been a green master since its last try waits longer each time.
+ * the service round and round: once all have been tried, and none was a green master, each further move waits longer.
  */
 bool health_yields(struct failover *f, const struct failover_view *v, node_id *ret_target)
 {
-        enum failover_color color = own_report(f, v)->checks.color;
+        const struct failover_report *own = own_report(f, v);
         struct instant next = instant_after(f->since, f->red_patience);
+        node_id target;
 
+        watch_master(f, v);
         /* The report is of the state in which this event found us, and so are its checks. */
-        if (f->state != FAILOVER_MASTER || own_report(f, v)->state != FAILOVER_MASTER)
+        if (f->state != FAILOVER_MASTER || own->state != FAILOVER_MASTER)
                 return false;
-        if (color <= FAILOVER_GREEN)
-                f->red_patience = 0;
-        if (color != FAILOVER_RED || v->paused || !f->config.automatic || !f->config.health_failover)
+        if (own->checks.color != FAILOVER_RED || v->paused || !f->config.automatic || !f->config.health_failover)
                 return false;
-        if (!instant_reached(next, v->now)) {
+        target = find_green(f, v);
+        if (target == NODE_NOBODY)
+                return false;
+        if (f->tried_at[target].usec != INSTANT_NEVER.usec && !instant_reached(next, v->now)) {
                 f->wake = instant_earlier(f->wake, next);
                 return false;
         }
-        if (!find_green(f, v, ret_target))
-                return false;
         f->red_patience = f->red_patience ? health_longer(f->red_patience) : RED_PATIENCE;
+        f->tried_at[target] = v->now; /* also if it never gets the lease */
+        *ret_target = target;
         return true;
 }
