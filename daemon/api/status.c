@@ -291,14 +291,16 @@ json_t *api_why_not(struct api *a, const struct api_target *t)
         json_t *list = json_array(), *answer;
 
         node_service_view(engine_node(a->engine), t->service, clock_now(), &view);
-        for (unsigned i = 0; i < n; i++) {
+        for (unsigned i = 0, rank = 0; i < n; i++) {
                 const struct failover_verdict *v = &verdicts[i];
+                /* It may get the lease all the same, but no client would reach it. */
+                bool could = v->eligible && !failover_elastic_fails(&view.reports[v->node].elastic);
 
                 (void)json_array_append_new(
                         list, json_pack("{s:o, s:b, s:o, s:o}", "node",
                                         api_json_string(api_member_name(a, v->node)), "eligible",
-                                        v->eligible, "rank",
-                                        v->eligible ? api_json_u64(v->rank) : json_null(), "reason",
+                                        could, "rank",
+                                        could ? api_json_u64(rank++) : json_null(), "reason",
                                         api_json_string(v->reason)));
                 api_put_elastic(json_array_get(list, i), &view.reports[v->node], t->conf);
         }

@@ -18,3 +18,8 @@ bool failover_elastic_works(const struct failover_elastic *e)
         return e->state == FAILOVER_ELASTIC_HELD ||
                (e->state == FAILOVER_ELASTIC_NOT_HELD && !e->is_stuck);
 }
+
+bool failover_elastic_fails(const struct failover_elastic *e)
+{
+        return e->state != FAILOVER_ELASTIC_NONE && !failover_elastic_works(e);
+}

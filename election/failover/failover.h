@@ -148,6 +148,8 @@ const char *failover_elastic_name(enum failover_elastic_state state);
 
 /* Whether that node has them, or can be expected to get them. */
 bool failover_elastic_works(const struct failover_elastic *e);
+/* There are some, and the node would not get them. */
+bool failover_elastic_fails(const struct failover_elastic *e);
 
 /* What a node tells the others about its side of a service. */
 struct failover_report {

@@ -34,35 +34,17 @@ static unsigned rank_standbys(const struct failover_config *c, const struct fail
         return n;
 }
 
-static bool is_out_of_reach(const struct failover_elastic *e)
-{
-        return e->state != FAILOVER_ELASTIC_NONE && !failover_elastic_works(e);
-}
-
 static bool is_ready(const struct failover_config *c, const struct failover_view *v,
                      const struct failover_verdict *standby)
 {
         const struct failover_report *r = &v->reports[standby->node];
 
-        if (is_out_of_reach(&r->elastic))
+        if (failover_elastic_fails(&r->elastic))
                 return false;
         /* It is no primary now, but its own cluster would make it one. */
         if (c->observes && r->role == FAILOVER_ROLE_STANDBY)
                 return r->healthy && !r->drained && rank_is_fresh(c, v, standby->node);
         return standby->eligible && !rank_is_unhealthy(c, v, standby->node);
-}
-
-static void explain_standby(struct failover_prospect *p, const struct failover_config *c,
-                            const struct failover_view *v, const struct failover_verdict *standby)
-{
-        const struct failover_elastic *elastic = &v->reports[standby->node].elastic;
-
-        explain(p, "; %s: ", failover_member(c, standby->node));
-        if (standby->eligible && is_out_of_reach(elastic))
-                explain(p, "it would not get the elastic addresses%s%s",
-                        elastic->reason[0] ? ": " : "", elastic->reason);
-        else
-                explain(p, "%s", standby->reason);
 }
 
 static unsigned count_survivors(const struct failover_voters *voters, node_id master)
@@ -111,5 +93,5 @@ void failover_foresee(const struct failover_config *c, const struct failover_vie
         }
         explain(ret, n > 0 ? "no standby is ready" : "the service has no other node");
         for (unsigned i = 0; i < n; i++)
-                explain_standby(ret, c, view, &standbys[i]);
+                explain(ret, "; %s: %s", failover_member(c, standbys[i].node), standbys[i].reason);
 }

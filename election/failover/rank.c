@@ -172,6 +172,8 @@ static bool goes_before(const struct failover_config *c, const struct failover_v
                 return order > 0;
         if (is_red(ra) != is_red(rb))
                 return is_red(rb);
+        if (failover_elastic_fails(&ra->elastic) != failover_elastic_fails(&rb->elastic))
+                return failover_elastic_fails(&rb->elastic);
         if (ra->failover_slots != rb->failover_slots)
                 return ra->failover_slots > rb->failover_slots;
         if (ra->priority != rb->priority)
@@ -185,15 +187,16 @@ static void describe_place(const struct failover_config *c, const struct failove
                            const struct failover_verdict *best, struct failover_verdict *ret)
 {
         const struct failover_position *there = &v->reports[best->node].position;
+        bool lacks_cloud = failover_elastic_fails(&v->reports[ret->node].elastic);
         char text[POSITION_TEXT_SIZE];
         uint64_t distance;
         enum position_relation relation =
                 position_compare(&v->reports[ret->node].position, there, &distance);
 
         position_print_distance(there, distance, text);
-        if (ret == best)
+        if (ret == best && !lacks_cloud)
                 (void)reject(ret, "the best candidate");
-        else if (rank_is_unhealthy(c, v, ret->node) || v->reports[ret->node].n_errant > 0 ||
+        else if (lacks_cloud || rank_is_unhealthy(c, v, ret->node) || v->reports[ret->node].n_errant > 0 ||
                  is_red(&v->reports[ret->node]))
                 (void)reject(ret, "fit");
         else if (relation == POSITION_DIVERGED)
@@ -225,6 +228,10 @@ static void add_doubt(const struct failover_config *c, const struct failover_vie
         else if (r->failover_slots > 0)
                 (void)snprintf(ret->reason + n, sizeof(ret->reason) - n, "; %" PRIu64 " failover slot%s ready",
                                r->failover_slots, r->failover_slots == 1 ? " is" : "s are");
+        if (ret->eligible && failover_elastic_fails(&r->elastic))
+                (void)snprintf(ret->reason + n, sizeof(ret->reason) - n,
+                               ", but it would not get the elastic addresses%s%s", r->elastic.reason[0] ? ": " : "",
+                               r->elastic.reason);
 }
 
 enum purpose { FOR_FAILOVER, FOR_SWITCHOVER, FOR_PEOPLE };

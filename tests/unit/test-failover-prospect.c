@@ -59,7 +59,7 @@ static void each_obstacle_is_named(void **state)
         w = whole;
         w.view.reports[2].elastic.state = FAILOVER_ELASTIC_UNKNOWN;
         assert_prospect(&w, NODE_NOBODY,
-                        "no standby is ready; b: it would not get the elastic addresses");
+                        "no standby is ready; b: fit, but it would not get the elastic addresses");
         w = whole;
         w.voters.is_up[3] = false;
         assert_prospect(&w, NODE_NOBODY, "no quorum without a: it takes 2, and 1 would be left");
@@ -69,6 +69,24 @@ static void each_obstacle_is_named(void **state)
         assert_prospect(&w, NODE_NOBODY, "the service is paused");
         w.view.lease = FAILOVER_LEASE_FREE;
         assert_prospect(&w, NODE_NOBODY, "the service has no master");
+}
+
+static void who_reaches_the_cloud_is_chosen_as_foreseen(void **state)
+{
+        struct failover_verdict verdicts[MEMBERS_MAX];
+        struct world w = whole;
+
+        (void)state;
+        w.config.members[w.config.n_members++] = 3;
+        w.config.names[3] = "c";
+        w.view.reports[3].known = true;
+        w.view.reports[3].elastic.state = FAILOVER_ELASTIC_NOT_HELD;
+        w.view.reports[2].elastic.state = FAILOVER_ELASTIC_UNKNOWN;
+        assert_prospect(&w, 3, "c would take over");
+        w.view.reports[1].known = false;
+        assert_int_equal(failover_rank(&w.config, &w.view, verdicts), 3);
+        assert_int_equal(verdicts[0].node, 3);
+        assert_true(verdicts[1].eligible); /* better than no master */
 }
 
 static void a_reader_of_a_cluster_that_elects_by_itself_counts(void **state)
@@ -89,6 +107,7 @@ int main(void)
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(the_master_is_not_its_own_successor),
                 cmocka_unit_test(each_obstacle_is_named),
+                cmocka_unit_test(who_reaches_the_cloud_is_chosen_as_foreseen),
                 cmocka_unit_test(a_reader_of_a_cluster_that_elects_by_itself_counts),
         };
 
