@@ -77,8 +77,13 @@ static void record_add(struct record *record, const char *format, ...)
 
 static int write_to_journal(const struct log_fields *f, const char *text)
 {
-        struct record record = { .message_length = htole64(strlen(text)) };
+        struct record record = { 0 };
+        char named[LOG_LINE_MAX];
 
+        /* journalctl shows fields only on request. */
+        if (f->service && snprintf(named, sizeof(named), "service %s: %s", f->service, text) > 0)
+                text = named;
+        record.message_length = htole64(strlen(text));
         record.parts[record.n++] = (struct iovec){ "MESSAGE\n", strlen("MESSAGE\n") };
         record.parts[record.n++] = (struct iovec){ &record.message_length, sizeof(uint64_t) };
         record.parts[record.n++] = (struct iovec){ (char *)text, strlen(text) };

@@ -183,8 +183,10 @@ static void on_timer(void *userdata)
         int r = 0;
 
         if (child_is_running(&a->child)) {
-                (void)log_warning(0, "replacing the agent of elastic IP %s: it does not answer",
-                                  a->conf->address);
+                log_event(&(struct log_fields){ .priority = LOG_WARNING,
+                                                .service = a->service->conf->name },
+                          "replacing the agent of elastic IP %s: it does not answer",
+                          a->conf->address);
                 child_signal(&a->child, SIGKILL);
         } else if (!a->service->executor->is_stopping) {
                 r = start(a);

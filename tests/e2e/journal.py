@@ -19,6 +19,10 @@ from expect import run, wait_for
 JOURNALD = "/lib/systemd/systemd-journald"
 SOCKET = "/run/systemd/journal/socket"
 RECORDS = 50  # more than its socket has room for, by the kernel's default
+CONFIGURATION = """node "a" { data_dir = "/run/data"  run_dir = "/run/own"  user = "nobody" }
+cluster "c" { member "a" { address = "127.0.0.1" } }
+service "front" { vip { address = "192.0.2.1/32"  interface = "lo" }  check "root" { file = "/run" } }
+"""
 
 
 def log_one(build, directory, name):
@@ -32,8 +36,8 @@ def log_one(build, directory, name):
         return stderr.read()
 
 
-def records():
-    lines = run("journalctl", "-D", "/run/log/journal", "-t", "failoverd", "-o", "json", check=False).splitlines()
+def records(match="SYSLOG_IDENTIFIER=failoverd"):
+    lines = run("journalctl", "-D", "/run/log/journal", match, "-o", "json", check=False).splitlines()
     return [json.loads(line) for line in lines if line.startswith("{")]
 
 
@@ -56,6 +60,24 @@ def journal_that_hangs_stops_nothing(build, directory, journald):
     wait_for("the journal to go on", lambda: "/nowhere/last" in records()[-1]["MESSAGE"], 10)
 
 
+def text_names_the_service(build, directory, journald):
+    del journald
+    with open("/run/failoverd.conf", "w", encoding="ascii") as file:
+        file.write(CONFIGURATION)
+    run("ip", "link", "set", "lo", "up")
+    with open(os.path.join(directory, "stderr"), "w", encoding="ascii") as stderr:
+        stat = os.fstat(stderr.fileno())
+        daemon = subprocess.Popen(["unshare", "--pid", "--fork", "--mount-proc", "--kill-child",
+                                   os.path.join(build, "failoverd"), "-c", file.name], stderr=stderr,
+                                  env=dict(os.environ, JOURNAL_STREAM="%d:%d" % (stat.st_dev, stat.st_ino)))
+    try:
+        wait_for("the check", lambda: any("service front: check root is" in r["MESSAGE"]
+                                          for r in records("FAILOVERD_SERVICE=front")), 30, 0.1)
+    finally:
+        daemon.kill()
+        daemon.wait()
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--build", default="build")
@@ -64,7 +86,7 @@ def main():
     if not options.inside:
         directory = tempfile.mkdtemp(prefix="failoverd-journal-")
         try:
-            return subprocess.call(["unshare", "-m", "--", sys.executable, *sys.argv, "--inside", directory])
+            return subprocess.call(["unshare", "-m", "-n", "--", sys.executable, *sys.argv, "--inside", directory])
         finally:
             shutil.rmtree(directory)
     run("mount", "-t", "tmpfs", "tmpfs", "/run")
@@ -73,12 +95,12 @@ def main():
     with subprocess.Popen([JOURNALD], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as journald:
         try:
             wait_for("the journal", lambda: os.path.exists(SOCKET), 10)
-            for test in (record_has_text_and_priority, journal_that_hangs_stops_nothing):
+            for test in (record_has_text_and_priority, journal_that_hangs_stops_nothing, text_names_the_service):
                 test(options.build, options.inside, journald)
                 print("passed  " + test.__name__, flush=True)
         finally:
             journald.terminate()
-    print("2 passed, 0 failed")
+    print("3 passed, 0 failed")
     return 0
 
 
