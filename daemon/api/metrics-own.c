@@ -146,6 +146,31 @@ static void put_broken_checks(const struct series *s)
         }
 }
 
+static struct label label_from(const struct label *before, const json_t *object, const char *key)
+{
+        const char *value = json_string_value(json_object_get(object, key));
+
+        return (struct label){ before, key, value ? value : "" };
+}
+
+static void put_check_values(const struct series *s)
+{
+        const json_t *check, *value;
+        size_t i, j;
+
+        json_array_foreach(json_object_get(s->service, "checks_here"), i, check) {
+                struct label name = label_from(s->labels, check, "name");
+
+                name.name = "check";
+                json_array_foreach(json_object_get(check, "values"), j, value) {
+                        const struct label label = label_from(&name, value, "label");
+                        const struct label unit = label_from(&label, value, "unit");
+
+                        exposition_put(s->out, &unit, series_read(value, "value"));
+                }
+        }
+}
+
 static void put_elastic_match(const struct series *s)
 {
         if (series_read(s->service, "held_here") == 1)
@@ -292,6 +317,8 @@ const struct metric metrics_own[] = {
           "1 for the state of each check on this node: green, red, undecided, unchecked." },
         { "failoverd_check_broken", OF_SELF, NULL, put_broken_checks,
           "1 if the check's last result was UNKNOWN, which does not vote." },
+        { "failoverd_check_value", OF_SELF, NULL, put_check_values,
+          "The performance data of a plugin's last result, by check, label and unit." },
         { "failoverd_database_healthy", OF_SELF, "healthy", NULL,
           "1 if this node's database runs and is healthy." },
         { "failoverd_database_writable", OF_SELF, "writable", NULL,

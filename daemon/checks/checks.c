@@ -9,6 +9,7 @@
 #include "daemon/base/entropy.h"
 #include "daemon/base/journal.h"
 #include "daemon/base/message-bytes.h"
+#include "daemon/checks/perfdata.h"
 #include "daemon/checks/probe.h"
 #include "daemon/checks/tally.h"
 #include "election/base/memory.h"
@@ -21,6 +22,7 @@
 struct check {
         struct checks *all;
         struct tally tally;
+        struct perfdata perfdata; /* of the last result */
         struct event *timer;
         uint64_t look; /* the id of the one under way; 0: none */
         struct instant began;
@@ -131,6 +133,7 @@ static void count(struct check *c, struct result result)
 
         if (c->is_void)
                 return;
+        c->perfdata.n = 0;
         if (result.status == RESULT_UNKNOWN && c->tally.conf->unknown_is_bad)
                 result.status = RESULT_CRITICAL;
         tally_add(&c->tally, &result, is_excused(c));
@@ -214,6 +217,9 @@ static void end_plugin(struct check *c, const json_t *message)
         end.output = (const char *)output.bytes;
         end.n_output = output.n;
         end_look(c, result_of_plugin(&end));
+        buffer_put_u8(&output, '\0');
+        if (!c->is_void && end.status >= 0 && !end.has_only_errors)
+                perfdata_parse((const char *)output.bytes, &c->perfdata);
         buffer_done(&output);
 }
 
@@ -276,12 +282,24 @@ void checks_moved(struct checks *all, enum failover_state state)
                 if (applies(c, state) == applies(c, all->state))
                         continue;
                 c->tally = (struct tally){ .conf = c->tally.conf };
+                c->perfdata.n = 0;
                 c->is_void = true;
                 if (c->look == 0)
                         arm(c->timer, 0);
                 event_active(all->sum, EV_TIMEOUT, 0);
         }
         all->state = state;
+}
+
+/* NULL if there are none. */
+static json_t *values_json(const struct perfdata *p)
+{
+        json_t *list = p->n > 0 ? json_array() : NULL;
+
+        for (const struct perfdata_value *v = p->values; v < p->values + p->n; v++)
+                (void)json_array_append_new(list, json_pack("{s:s, s:f, s:s}", "label", v->label,
+                                                            "value", v->number, "unit", v->unit));
+        return list;
 }
 
 json_t *checks_json(const struct checks *all)
@@ -294,10 +312,11 @@ json_t *checks_json(const struct checks *all)
                                                                               : FAILOVER_UNCHECKED;
                 const char *result = t->has_result ? result_status_name(t->last.status) : NULL;
 
-                (void)json_array_append_new(list, json_pack("{s:s, s:s, s:s?, s:s}", "name",
+                (void)json_array_append_new(list, json_pack("{s:s, s:s, s:s?, s:s, s:o*}", "name",
                                                             t->conf->name, "state",
                                                             failover_color_name(color), "result",
-                                                            result, "text", t->last.text));
+                                                            result, "text", t->last.text, "values",
+                                                            values_json(&all->list[i]->perfdata)));
         }
         return list;
 }

@@ -10,7 +10,10 @@
 #include "election/base/memory.h"
 #include "system/link.h"
 
-enum { TOLD_MAX = 512 }; /* bytes of output: the engine wants the first line */
+enum {
+        TOLD_MIN = 512, /* bytes of output: the engine wants the first words, */
+        TOLD_MAX = 4096, /* and the performance data */
+};
 
 struct plugin {
         struct service *service;
@@ -19,6 +22,18 @@ struct plugin {
         bool is_retired;
 };
 
+/* Long output is cut between words: half a number would be a wrong one. */
+static size_t told_length(const struct run_end *end)
+{
+        size_t n = TOLD_MAX;
+
+        if (end->n_output <= n)
+                return end->n_output;
+        while (n > TOLD_MIN && !strchr(" \n", end->output[n]))
+                n--;
+        return n;
+}
+
 static void answer(struct executor *x, const json_t *request, const struct run_end *end)
 {
         json_t *message = json_pack("{s:s, s:O?, s:i, s:s, s:b}", "type", "checked", "id",
@@ -26,8 +41,7 @@ static void answer(struct executor *x, const json_t *request, const struct run_e
                                     end->reason, "only_errors", (int)end->has_only_errors);
 
         /* Without memory the status has to do. */
-        (void)message_set_bytes(message, "output", end->output,
-                                end->n_output < TOLD_MAX ? end->n_output : TOLD_MAX);
+        (void)message_set_bytes(message, "output", end->output, told_length(end));
         executor_tell_engine(x, message);
 }
 

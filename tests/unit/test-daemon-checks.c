@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "daemon/checks/perfdata.h"
 #include "daemon/checks/tally.h"
 
 static const struct conf_check web = { .name = "web", .rise = 2, .fall = 3 };
@@ -116,6 +117,42 @@ static void damaged_input_gives_one_plain_line(void **state)
         }
 }
 
+static void assert_values(const char *output, const char *expected)
+{
+        struct perfdata p;
+        char text[256] = "";
+
+        perfdata_parse(output, &p);
+        for (size_t i = 0; i < p.n; i++)
+                (void)snprintf(text + strlen(text), sizeof(text) - strlen(text), "[%s %g%s]",
+                               p.values[i].label, p.values[i].number, p.values[i].unit);
+        assert_string_equal(text, expected);
+}
+
+static void performance_data_are_read(void **state)
+{
+        (void)state;
+        assert_values("OK a=1", "");
+        assert_values("OK|time=0.002s;;;0 /=5MB;1:;2\r\n", "[time 0.002s][/ 5MB]");
+        assert_values("OK | 'it''s hot'=-3.5 a=1% a=2", "[it's hot -3.5][a 1%]");
+        assert_values("OK | a=1\nb=2\nmore | c=3\nd=4c", "[a 1][c 3][d 4c]");
+        assert_values("|a=U b= 1 =2 c=nan d=1e999 e=0,5 f=- g=1toolongaunit h=1 'i=2", "[h 1]");
+}
+
+static void performance_data_are_bounded(void **state)
+{
+        char text[1024];
+        struct perfdata p;
+        int n = snprintf(text, sizeof(text), "|%0*d=1", PERFDATA_LABEL_SIZE, 0);
+
+        (void)state;
+        assert_values(text, "");
+        for (int i = 0; i < 2 * PERFDATA_MAX; i++)
+                n += snprintf(text + n, sizeof(text) - (size_t)n, " a%d=1", i);
+        perfdata_parse(text, &p);
+        assert_int_equal(p.n, PERFDATA_MAX);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -124,6 +161,8 @@ int main(void)
                 cmocka_unit_test(a_plugin_votes_on_standard_output_or_silently),
                 cmocka_unit_test(only_a_good_status_line_is_ok),
                 cmocka_unit_test(damaged_input_gives_one_plain_line),
+                cmocka_unit_test(performance_data_are_read),
+                cmocka_unit_test(performance_data_are_bounded),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
