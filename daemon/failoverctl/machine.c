@@ -7,6 +7,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 
 #include "election/base/memory.h"
@@ -133,6 +134,42 @@ static void look_at_setting(const struct conf_setting *setting, void *userdata)
                                                       search->service->database->user });
 }
 
+/* The advice opens a secret to its reader, not to all. */
+static void look_at_cloud_file(struct machine *m, const struct conf_elastic_ip *e, const char *path)
+{
+        char closed[CONF_PATH_SIZE];
+        struct stat st;
+
+        if (path[0] == '\0')
+                return;
+        if (stat(path, &st) < 0)
+                machine_find(m, errno == EACCES ? MACHINE_UNKNOWN : MACHINE_WRONG, "elastic IP %s: %s: %s", e->address,
+                             path, strerror(errno));
+        else if (!S_ISREG(st.st_mode))
+                machine_find(m, MACHINE_WRONG, "elastic IP %s: %s is not a file", e->address, path);
+        else if (!conf_file_is_closed(path, S_IROTH, e->user, closed))
+                machine_find(m, MACHINE_GOOD, "elastic IP %s: user %s can read %s", e->address, e->user, path);
+        else if (strcmp(closed, path) != 0)
+                machine_find(m, MACHINE_WRONG, "elastic IP %s: user %s cannot read %s; run: chmod o+x %s", e->address,
+                             e->user, path, closed);
+        else
+                machine_find(m, MACHINE_WRONG,
+                             "elastic IP %s: user %s cannot read %s; run: chgrp $(id -g %s) %s && chmod ug+r %s",
+                             e->address, e->user, path, e->user, path, path);
+}
+
+static void look_at_elastic_ip(struct machine *m, const struct conf_elastic_ip *e)
+{
+        if (!getpwnam(e->user)) {
+                machine_find(m, MACHINE_WRONG, "elastic IP %s: user \"%s\" does not exist; run: useradd --system %s",
+                             e->address, e->user, e->user);
+                return;
+        }
+        look_at_cloud_file(m, e, e->credentials);
+        look_at_cloud_file(m, e, e->ca_file);
+        look_at_command(m, &(struct command){ "elastic IP ", e->address, e->command, e->user });
+}
+
 static void look_at_scripts(struct machine *m, const struct conf_service *s)
 {
         for (size_t i = 0; i < s->n_checks; i++) {
@@ -145,6 +182,8 @@ static void look_at_scripts(struct machine *m, const struct conf_service *s)
 
                 look_at_command(m, &(struct command){ "hook ", h->name, h->command, h->user });
         }
+        for (size_t i = 0; i < s->n_elastic_ips; i++)
+                look_at_elastic_ip(m, s->elastic_ips[i]);
 }
 
 static void look_at_commands(struct machine *m)

@@ -84,6 +84,18 @@ def preflight_finds_a_missing_right(lab):
     lab.fail("")
 
 
+def config_check_finds_credentials_that_cannot_be_read(lab):
+    node = lab.stores[0]
+    with open(node.conf, encoding="ascii") as file, open(node.conf + ".other", "w", encoding="ascii") as other:
+        other.write(file.read().replace("budget = 3s", 'budget = 3s  credentials = "%s"' % lab.cloud.file))
+    command = ("-c", other.name, "config", "check")
+    node.says("%s: No such file" % lab.cloud.file, *command)
+    lab.cloud.create()
+    node.says("user nobody cannot read " + lab.cloud.file, *command)
+    shutil.chown(lab.cloud.file, "nobody")
+    node.says("user nobody can read " + lab.cloud.file, *command)
+
+
 def a_silent_cloud_moves_nothing_and_a_stranger_is_overruled(lab):
     master, other = lab.at_rest()
     epoch, first = master.service()["epoch"], len(lab.cloud.requests)
@@ -114,6 +126,9 @@ def no_switchover_goes_to_one_whose_token_is_revoked(lab):
     master.says("%s cannot tell where" % other.name, "status")
     said = master.ctl("switchover", "front", "--to", other.name, check_status=False)
     check("refused: %s could not move the elastic IP" % other.name in said and "401" in said, said)
+    master.says("could not  fit, but it would not get the elastic addresses", "why-not", "front", other.name)
+    lab.fail("revoked", lambda request: request.node != master.number)
+    master.says("no standby is ready", "can-failover")
     lab.fail("")
     equal(lab.at_rest()[0].name, master.name)
 
@@ -177,7 +192,8 @@ TESTS = [every_member_tells_where_it_is, preflight_finds_a_missing_right,
          a_silent_cloud_moves_nothing_and_a_stranger_is_overruled, agents_that_hang_or_die_are_replaced,
          a_restart_of_failoverd_moves_nothing, a_master_that_reaches_only_the_cloud_leaves_it_alone,
          who_cannot_get_it_hands_over_but_only_to_one_who_can, a_switchover_waits_for_a_change_that_is_under_way,
-         no_switchover_goes_to_one_whose_token_is_revoked, no_secret_is_shown]
+         no_switchover_goes_to_one_whose_token_is_revoked, config_check_finds_credentials_that_cannot_be_read,
+         no_secret_is_shown]
 
 if __name__ == "__main__":
     sys.exit(main_of_lab(options_of(__doc__), TESTS, dependent=True, make=CloudLab))
