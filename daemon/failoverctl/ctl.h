@@ -113,6 +113,7 @@ struct ctl_options {
         bool no_ack;
         bool no_coalesce;
         bool for_stop;
+        bool verbose;
         const char *status, *name; /* expressions for members */
         struct ctl_strings tags; /* "KEY=VALUE", as filters or to be set */
         struct ctl_strings deletes; /* keys of tags */

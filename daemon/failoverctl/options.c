@@ -63,9 +63,17 @@ static int take_key(struct ctl_options *o, const char *s)
         return 0;
 }
 
+/* The monitoring plugin also takes DURATION:STATE. */
 static int take_timeout(struct ctl_options *o, const char *s)
 {
-        if (duration_parse(s, USEC_PER_SEC, &o->timeout) < 0 || o->timeout == 0)
+        size_t n = strcspn(s, ":");
+        char duration[64] = "";
+
+        if (n < sizeof(duration))
+                memcpy(duration, s, n);
+        if (s[n] == ':')
+                o->timeout_result = s + n + 1;
+        if (duration_parse(duration, USEC_PER_SEC, &o->timeout) < 0 || o->timeout == 0)
                 return complain("--timeout takes a duration such as 500ms, 10s or 2min, not \"%s\"",
                                 s);
         return 0;
@@ -231,6 +239,7 @@ static const struct ctl_option_row rows[] = {
         { "hostname",        0,   CTL_OPTION_PLUGIN,    TAKE(take_host),     "HOST",           "or -H: the member to check; default: this machine" },
         { "port",            0,   CTL_OPTION_PLUGIN,    TAKE(take_port),     "PORT",           "or -p: its port for clients" },
         { "timeout-result",  0,   CTL_OPTION_PLUGIN,    TAKE(take_timeout_result), "STATE",          "ok, warning, critical or unknown (the default) after a time-out" },
+        { "verbose",         0,   CTL_OPTION_PLUGIN,    FLAG(verbose),       NULL,             "or -v: also print who was asked, and the thresholds" },
         { "ttl",             0,   CTL_OPTION_TTL,       TAKE(take_ttl),      "SECONDS",        "expire after this time unless renewed" },
         { "recursive",       'r', CTL_OPTION_RECURSIVE, FLAG(recursive),     NULL,             "include everything below" },
         { "dir",             0,   CTL_OPTION_DIR,       FLAG(dir),           NULL,             "also remove an empty directory" },
@@ -298,13 +307,14 @@ static const struct ctl_option_row *row_of(int option)
 }
 
 /* Monitoring plugins all have the same letters, of which -c and -p mean something else to other commands. */
-#define PLUGIN_LETTERS "+w:c:H:p:t:Vho:"
+#define PLUGIN_LETTERS "+w:c:H:p:t:vVho:"
 
 static int option_of_plugin(int option)
 {
         static const char *const names[LONG_FIRST] = {
                 ['w'] = "warning", ['c'] = "critical", ['H'] = "hostname",
                 ['p'] = "port",    ['t'] = "timeout",  ['V'] = "version",
+                ['v'] = "verbose",
         };
 
         for (size_t i = 0; option < LONG_FIRST && names[option] && i < N_ROWS; i++) {
@@ -335,6 +345,8 @@ static int check_options(const struct ctl_options *o, const struct ctl_command *
                 if (rows[i].command_option & wrong)
                         return complain("this command does not take --%s", rows[i].name);
         }
+        if (o->timeout_result && !(command->options & CTL_OPTION_PLUGIN))
+                return complain("--timeout of this command takes only a duration, without \":%s\"", o->timeout_result);
         if (o->quorum && o->local)
                 return complain("--quorum and --local exclude each other%s", "");
         return 0;

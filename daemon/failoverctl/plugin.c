@@ -46,10 +46,12 @@ static bool take_range(struct plugin *p, const char *option, const char *text, s
 static bool take_state(struct plugin *p, const char *text, enum plugin_state *ret)
 {
         for (*ret = PLUGIN_OK; *ret < PLUGIN_STATES; (*ret)++)
-                if (strcasecmp(text, plugin_state_name(*ret)) == 0)
+                if (strcasecmp(text, plugin_state_name(*ret)) == 0 ||
+                    (text[0] == '0' + (int)*ret && text[1] == '\0'))
                         return true;
         plugin_find(p, PLUGIN_UNKNOWN,
-                    "--timeout-result takes ok, warning, critical or unknown, not \"%s\"", text);
+                    "the result of a time-out is ok, warning, critical, unknown or 0 to 3, not \"%s\"",
+                    text);
         return false;
 }
 
@@ -97,7 +99,6 @@ static void ask_and_judge(struct ctl *c, struct plugin *p, enum plugin_state whe
 {
         const struct ctl_options *o = &c->options;
         usec_t timeout = o->timeout ? o->timeout : TIMEOUT_DEFAULT;
-        const char *member;
         struct ctl_answer a;
 
         ctl_ask(c,
@@ -105,7 +106,7 @@ static void ask_and_judge(struct ctl *c, struct plugin *p, enum plugin_state whe
                                         .timeout = timeout,
                                         .timeout_each = timeout / c->n_endpoints },
                 &a);
-        member = c->endpoints[a.endpoint].host_port;
+        p->member = c->endpoints[a.endpoint].host_port;
         p->status = a.body;
         if (a.status == 0 && a.is_late)
                 plugin_find(p, when_late, "no answer from %s", a.problem);
@@ -115,15 +116,25 @@ static void ask_and_judge(struct ctl *c, struct plugin *p, enum plugin_state whe
                                                                        : PLUGIN_UNKNOWN,
                             "no answer from %s", a.problem);
         else if (a.status != 200)
-                plugin_find(p, PLUGIN_UNKNOWN, "%s answers with HTTP status %d %s", member,
+                plugin_find(p, PLUGIN_UNKNOWN, "%s answers with HTTP status %d %s", p->member,
                             a.status, ctl_string(a.body, "error"));
         else if (!ctl_has(a.body, "time_ms"))
                 plugin_find(p, PLUGIN_UNKNOWN, "%s is not a failoverd that supports these checks",
-                            member);
+                            p->member);
         else
                 plugin_judge(p, o->n_arguments > 1 ? o->arguments[1] : NULL);
         p->status = NULL;
         ctl_answer_done(&a);
+}
+
+static void print_details(const struct plugin *p)
+{
+        char warning[RANGE_TEXT_SIZE], critical[RANGE_TEXT_SIZE];
+
+        range_print(&p->warning, warning);
+        range_print(&p->critical, critical);
+        printf("asked %s for /v1/status\nmode %s, with -w '%s' -c '%s'\n", p->member, p->mode->name,
+               warning, critical);
 }
 
 enum ctl_exit ctl_plugin(struct ctl *c)
@@ -131,7 +142,7 @@ enum ctl_exit ctl_plugin(struct ctl *c)
         _cleanup_(plugin_done)
         struct plugin p = { 0 };
         const struct ctl_options *o = &c->options;
-        enum plugin_state when_late;
+        enum plugin_state when_late, state;
 
         if (take_mode(&p, o->arguments[0]) &&
             take_range(&p, "-w", o->warning ? o->warning : p.mode->warning, &p.warning) &&
@@ -139,7 +150,10 @@ enum ctl_exit ctl_plugin(struct ctl *c)
             take_state(&p, o->timeout_result ? o->timeout_result : "unknown", &when_late) &&
             take_credentials(c, &p) && find_member(c, &p))
                 ask_and_judge(c, &p, when_late);
-        return (enum ctl_exit)plugin_report(&p, o->json, stdout);
+        state = plugin_report(&p, o->json, stdout);
+        if (o->verbose && !o->json && p.member)
+                print_details(&p);
+        return (enum ctl_exit)state;
 }
 
 enum ctl_exit ctl_plugin_misused(void)

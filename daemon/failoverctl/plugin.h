@@ -19,6 +19,7 @@ enum plugin_state {
 struct plugin {
         const struct plugin_mode *mode;
         struct range warning, critical;
+        const char *member; /* that was asked, or NULL */
         const json_t *status;
         const char *service; /* that findings are about now, or NULL */
         struct buffer findings[PLUGIN_STATES];

@@ -135,6 +135,7 @@ def all_is_green_at_first(lab):
     equal(lab.nagios.state(lab.db2, "cluster"), "OK")
     equal((can_failover(lab.witness), can_failover(lab.witness, "nothing")), (0, 2))
     check("FAILOVERD OK" in lab.db1.ctl("check", "cluster", "-c", "1:"), "failoverctl check")
+    check("with -w '1:' -c '0:'" in lab.db1.ctl("check", "cluster", "-v"), "-v shows no thresholds")
     equal(lab.plugin(lab.db1, "cluster", "-H", "localhost", "-p", "4001")[0], "OK")
     check("it is the master" in lab.db2.ctl("why-not", SERVICE), "why-not")
     lab.prometheus.shows("sum(failoverd_can_failover) == 3")
@@ -167,6 +168,8 @@ def metrics_are_well_formed_and_true(lab):
                          "patroni_postgres_server_version == %s and abs(patroni_postmaster_start_time - %s) < 30 and "
                          "patroni_xlog_location >= %s and time() - patroni_dcs_last_seen < 30"
                          % (version, started, lsn))
+    with configured(lab, """check "web" { plugin = "echo 'OK|time=0.25s;1;2'" }"""):
+        lab.prometheus.shows('failoverd_check_value{check="web", label="time", unit="s"} == 0.25')
 
 
 def a_witness_that_stands_still_forbids_a_failover(lab):
@@ -180,6 +183,8 @@ def a_witness_that_stands_still_forbids_a_failover(lab):
         late = ("cluster", "-H", lab.witness.address, "-t", "200ms")
         equal(lab.plugin(primary, *late)[0], "UNKNOWN")
         equal(lab.plugin(primary, *late, "--timeout-result", "critical")[0], "CRITICAL")
+        for suffix, state in ((":CRITICAL", "CRITICAL"), (":1", "WARNING")):
+            equal(lab.plugin(primary, *late, "-t", "200ms" + suffix)[0], state)
         lab.prometheus.alerts("CannotFailOver", "PeerDown", "Down")
         check("no quorum without" in wait_for_event(primary, "failover-impossible")["reason"], "the event's reason")
     lab.turns(standby, "can-failover", "OK")
@@ -289,9 +294,16 @@ def a_switchover_is_no_failover(lab):
 
 
 def every_panel_of_the_board_has_data(lab):
-    for panel in json.loads(Path(lab.share, "grafana-dashboard.json").read_text())["panels"]:
+    text = Path(lab.share, "grafana-dashboard.json").read_text()
+    board = json.loads(text.replace("$cluster", "lab").replace("$service", SERVICE))
+    for variable in board["templating"]["list"]:
+        if variable["type"] == "query":
+            selector, label = re.fullmatch(r"label_values\((.+), (\w+)\)", variable["query"]).groups()
+            equal({series["metric"][label] for series in lab.prometheus.shows(selector)},
+                  {{"cluster": "lab", "service": SERVICE}[variable["name"]]})
+    for panel in board["panels"]:
         for target in panel["targets"]:
-            lab.prometheus.shows(target["expr"].replace("$cluster", "lab").replace("$service", SERVICE))
+            lab.prometheus.shows(target["expr"])
 
 
 def the_master_dies_and_then_the_majority(lab):
