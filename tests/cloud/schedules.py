@@ -11,10 +11,13 @@ from concurrent.futures import ThreadPoolExecutor
 
 from counterpart import FAULTS, NODES
 from expect import check, wait_for
+from probes import Balancer
 from rig import PATIENCE, QUICK, Agent, kind_of, seal
 from storelab import in_namespaces, options_of
 
 TTL = 1.2
+SUMMARY = ("%(passed)d schedules, %(calls)d calls, %(faults)d faults; %(changes)d changes, all sent under the lease; "
+           "the cloud carried out %(late)d after its end, and %(undone)d of these undid a later move")
 
 
 def keep_lease(agent, epoch, what, condition):
@@ -81,6 +84,8 @@ def run_schedule(options, kind, seed):
             def start(node):
                 return stack.enter_context(Agent(options.build, cloud, node, TTL, timeout=cloud.timeout, interval=1.5,
                                                  release=seed % 3 == 0))
+            if kind is Balancer:
+                return {"passed": 1, **cloud.play(start, seed)}
             return {"passed": 1, **judge(cloud, play(cloud, start, seed))}
     except (AssertionError, OSError) as problem:
         print("FAILED  %s, seed %d: %s" % (kind.provider, seed, problem), flush=True)
@@ -90,7 +95,8 @@ def run_schedule(options, kind, seed):
 def inside(options):
     seal(options.inside)
     resource.setrlimit(resource.RLIMIT_NOFILE, 2 * resource.getrlimit(resource.RLIMIT_NOFILE)[1:])
-    kinds, total = [kind_of(name) for name in options.names or QUICK], collections.Counter()
+    names, total = options.names or [*QUICK, Balancer.provider], collections.Counter()
+    kinds = [Balancer if name == Balancer.provider else kind_of(name) for name in names]
     seeds = range(options.seed, options.seed + options.schedules)
     with ThreadPoolExecutor(options.jobs) as pool:
         for kind, runs in [(k, [pool.submit(run_schedule, options, k, seed) for seed in seeds]) for k in kinds]:
@@ -98,9 +104,7 @@ def inside(options):
             for one in runs:
                 counts.update(one.result())
             total.update(counts)
-            print("%-15s" % kind.provider, "%(passed)d schedules, %(calls)d calls, %(faults)d faults; %(changes)d "
-                  "changes, all sent under the lease; the cloud carried out %(late)d after its end, and %(undone)d "
-                  "of these undid a later move" % counts, flush=True)
+            print("%-15s" % kind.provider, getattr(kind, "summary", SUMMARY) % counts, flush=True)
     print("%(passed)d passed, %(failed)d failed" % total)
     return 1 if total["failed"] or not total["faults"] else 0
 
