@@ -24,7 +24,16 @@ for kind in "build" "build/clang CC=clang CFLAGS=-O0" "build/sanitized SAN=1"; d
 done
 
 jobs_file=$(mktemp)
-trap 'rm -f "$jobs_file"' EXIT
+# Hundreds of databases are made and removed, which takes many times longer on a disk. Units and whole machines stay
+# on the disk, and so does everything where memory is scarce.
+memory=$(mktemp -d /tmp/mem.XXX) || exit 1
+trap 'umount -lq "$memory"; rm -rf "$jobs_file" "$memory"' EXIT
+trap 'exit 1' INT TERM
+chmod 1777 "$memory"
+if [ "$(awk '/^MemAvailable:/ { print int($2 / 1048576) }' /proc/meminfo)" -ge 8 ]; then
+        mount -t tmpfs -o mode=1777 tmpfs "$memory"
+fi
+
 job() { # job NAME COMMAND...
         echo "$*" >>"$jobs_file"
 }
@@ -37,6 +46,6 @@ for test in build/unit/test-*; do
         job "$name-sanitized" "build/sanitized/unit/$name"
 done
 tests/lib/valgrind.sh list build | while read -r name command; do echo "$name $command"; done >>"$jobs_file"
-make --no-print-directory -s list-checks | while read -r line; do echo "$line"; done >>"$jobs_file"
+make --no-print-directory -s list-checks | sed -E "s,^\\+?(e2e|cloud)-[^ ]+ ,&TMPDIR=$memory ," >>"$jobs_file"
 
-exec python3 tests/lib/check.py --logs build/check --limit 900 --file "$jobs_file"
+python3 tests/lib/check.py --logs build/check --limit 900 --file "$jobs_file"

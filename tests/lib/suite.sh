@@ -49,12 +49,14 @@ inside()
                 pivot_root . mnt
                 cd /src
                 umount -l /mnt
+                unset TMPDIR
                 exec "$@"' sh "$tree" "$here" "$@"
 }
 
 # Makes the folder with these packages, unless it is there.
 need_root()
 (
+        unset TMPDIR # the new system has no such folder
         mkdir -p "${root%/*}"
         exec 9>"$root.lock" # somebody else may be making it
         flock 9
