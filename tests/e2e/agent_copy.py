@@ -176,6 +176,7 @@ def standby_that_was_promoted_by_hand_needs_no_copy(w):
     before = len(copies(a2))
     subprocess.run([BIN + "/pg_ctl", "-w", "-D", two.data, "promote"], check=True, cwd="/", user=USER, group=USER,
                    extra_groups=[], stdout=subprocess.DEVNULL)
+    two.sql("CHECKPOINT")  # a slow shutdown is cut off, and pg_rewind before 16 sees only timelines of checkpoints
     two.sql("INSERT INTO t VALUES (1000)")
     a2.wait_status(role="primary", writable=True)
     done = a2.run("demote", 1, mode="fast")
