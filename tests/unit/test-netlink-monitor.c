@@ -28,7 +28,7 @@ struct lab {
         enum netlink_event_type type;
         const char *interface;
         struct address address;
-        unsigned n_seen, n_all, n_d0_removed;
+        unsigned n_seen, n_d0_removed;
         struct netlink_event seen;
 };
 
@@ -38,7 +38,6 @@ static void on_event(const struct netlink_event *event, void *userdata)
         bool is_address = event->type == NETLINK_ADDRESS_ADDED ||
                           event->type == NETLINK_ADDRESS_REMOVED;
 
-        lab->n_all++;
         if (event->type == NETLINK_LINK_REMOVED && strcmp(event->interface, "d0") == 0)
                 lab->n_d0_removed++;
         if (event->type != lab->type)
@@ -264,11 +263,11 @@ static void only_the_kernel_is_believed(void **state)
         struct pollfd p = { .fd = netlink_monitor_fd(lab->monitor), .events = POLLIN };
 
         assert_true(deadline_wait(is_quiet, lab, WAIT_MSEC));
-        lab->n_all = 0;
+        lab->type = NETLINK_ADDRESS_REMOVED; /* the kernel may still tell of the links that came up */
         forge_removal(lab);
         assert_int_equal(poll(&p, 1, WAIT_MSEC), 1); /* it has arrived */
         assert_int_equal(netlink_monitor_read(lab->monitor, on_event, lab), 0);
-        assert_int_equal(lab->n_all, 0);
+        assert_int_equal(lab->n_seen, 0);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
