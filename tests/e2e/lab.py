@@ -119,6 +119,7 @@ class Node:
         self.log_path = os.path.join(self.dir, "log")
         self.data_dir = os.path.join(self.dir, "pgdata")
         self.socket_dir = os.path.join(self.dir, "sock")
+        self.socket = os.path.join(self.socket_dir, ".s.PGSQL.%d" % PORT)
         self.build = lab.build
         self.libexec = os.path.join(self.dir, "libexec")
 

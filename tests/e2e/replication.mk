@@ -7,6 +7,10 @@ CHECK_e2e-replication = python3 tests/e2e/replication.py --build $(BUILD)
 e2e-replication: all $(E2E_TOOLS)
 	$(Q)$(CHECK_e2e-replication) $(TESTS)
 
+# Two of the random faults below, one of them a power failure.
+CHECKS_BESIDE += e2e-commits
+CHECK_e2e-commits = python3 tests/e2e/commits.py --build $(BUILD) --seed 6 --faults 2
+
 # A hundred random faults: a quarter of an hour. COMMITS="--database mariadb --replication sync" chooses others.
 .PHONY: commits bench-replication
 commits: all $(E2E_TOOLS)
