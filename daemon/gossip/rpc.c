@@ -269,7 +269,10 @@ static void end_with(struct client *c, uint64_t sequence, const char *error)
         c->is_ending = true;
 }
 
-/* Where serf's client expects a body, it shows the error only after it has read one. */
+/*
+ * Where serf's client expects a body, it shows the error only after it has read one. The connection stays: of an error
+ * and an end that come together, the client shows either.
+ */
 static void deny(struct client *c, uint64_t sequence)
 {
         struct buffer b = { 0 };
@@ -277,7 +280,6 @@ static void deny(struct client *c, uint64_t sequence)
         rpc_put_header(&b, sequence, "Permission denied: this needs root or the group failoverd");
         msgpack_put_map(&b, 0);
         rpc_send(c, &b);
-        c->is_ending = true;
 }
 
 static unsigned count_tasks(const struct client *c)

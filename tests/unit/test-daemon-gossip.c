@@ -263,38 +263,64 @@ static enum gossip_rpc_verdict allow_all(void *userdata, const struct gossip_rpc
         return GOSSIP_RPC_ALLOWED;
 }
 
-static void a_client_of_serf_has_a_limit_of_streams(void **state)
+static enum gossip_rpc_verdict refuse_all(void *userdata, const struct gossip_rpc_attempt *attempt)
+{
+        (void)userdata;
+        (void)attempt;
+        return GOSSIP_RPC_REFUSED;
+}
+
+/* Asks for @n_streams, and reads until the port has closed the connection: by itself, or for an unknown command. */
+static void ask_for_streams(struct client *client, gossip_rpc_guard *guard, unsigned n_streams)
 {
         struct endpoint at = { .port = PORT + 10 };
         struct world w = { .base = event_base_new() };
-        struct client client = { .world = &w, .fd = socket(AF_INET, SOCK_STREAM, 0) };
         struct sockaddr_storage address;
         struct gossip_rpc *rpc;
         struct buffer b = { 0 };
         socklen_t n;
 
-        (void)state;
+        *client = (struct client){ .world = &w, .fd = socket(AF_INET, SOCK_STREAM, 0) };
         prepare(&w.sides[0], 0, "127.0.0.1", "");
         start(&w, 0);
         at.address = w.sides[0].members[0].address;
-        rpc = gossip_rpc_new(w.base, &at, "", w.sides[0].gossiper, allow_all, NULL);
+        rpc = gossip_rpc_new(w.base, &at, "", w.sides[0].gossiper, guard, NULL);
         put_request(&b, "handshake", 0, "Version");
         msgpack_put_uint(&b, 1);
-        for (unsigned i = 1; i <= 100; i++) {
-                put_request(&b, "stream", i, "Type");
+        for (unsigned i = 1; i <= n_streams + 1; i++) {
+                put_request(&b, i <= n_streams ? "stream" : "unknown", i, "Type");
                 msgpack_put_string(&b, "*");
         }
         n = sockaddr_put(&at, &address);
-        assert_int_equal(connect(client.fd, (const struct sockaddr *)&address, n), 0);
-        assert_int_equal(send(client.fd, b.bytes, b.n, 0), b.n);
-        assert_true(deadline_wait(has_ended, &client, WAIT_MSEC));
-        assert_non_null(memmem(client.answers, client.n, "Too many requests", 17));
+        assert_int_equal(connect(client->fd, (const struct sockaddr *)&address, n), 0);
+        assert_int_equal(send(client->fd, b.bytes, b.n, 0), b.n);
+        assert_true(deadline_wait(has_ended, client, WAIT_MSEC));
+        client->world = NULL;
         buffer_done(&b);
-        (void)close(client.fd);
+        (void)close(client->fd);
         gossip_rpc_free(rpc);
         gossiper_free(w.sides[0].gossiper);
         tempdir_remove(&w.sides[0].dir);
         event_base_free(w.base);
+}
+
+static void a_client_of_serf_has_a_limit_of_streams(void **state)
+{
+        struct client client;
+
+        (void)state;
+        ask_for_streams(&client, allow_all, 100);
+        assert_non_null(memmem(client.answers, client.n, "Too many requests", 17));
+}
+
+static void a_refusal_leaves_the_connection_open(void **state)
+{
+        struct client client;
+
+        (void)state;
+        ask_for_streams(&client, refuse_all, 1);
+        assert_non_null(memmem(client.answers, client.n, "Permission denied", 17));
+        assert_non_null(memmem(client.answers, client.n, "Unsupported command", 19));
 }
 
 int main(void)
@@ -305,6 +331,7 @@ int main(void)
                 cmocka_unit_test(two_members_meet_sealed),
                 cmocka_unit_test(a_member_is_found_by_the_name_of_its_host),
                 cmocka_unit_test(a_client_of_serf_has_a_limit_of_streams),
+                cmocka_unit_test(a_refusal_leaves_the_connection_open),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
