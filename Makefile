@@ -149,10 +149,11 @@ check: deps
 
 everything: all $(UNIT) $(E2E_TOOLS) $(BUILD)/sim $(BUILD)/pool
 
-# One line "NAME COMMAND" for each check that is more than a unit test; tests/lib/check.py says what "+" means.
+# One line "NAME COMMAND" for each check that is more than a unit test; tests/lib/check.py says what "+" and "~" mean.
 list-checks:
 	@$(foreach check,$(CHECKS),echo '$(check) $(CHECK_$(check))';)
 	@$(foreach check,$(CHECKS_BESIDE),echo '+$(check) $(CHECK_$(check))';)
+	@$(foreach check,$(CHECKS_SPARE),echo '~$(check) $(CHECK_$(check))';)
 
 unit: $(UNIT)
 	$(Q)python3 tests/lib/check.py --logs $(BUILD)/check $(foreach test,$(UNIT),$(notdir $(test)) $(test) --)

@@ -1,6 +1,6 @@
 # MariaDB under its agent, and in a whole cluster. Root; two minutes.
 
-CHECKS_BESIDE += e2e-agent-mariadb
+CHECKS += e2e-agent-mariadb
 CHECK_e2e-agent-mariadb = python3 tests/e2e/agent-mysql.py $(BUILD)/failoverd-mysql
 
 CHECKS += e2e-mariadb

@@ -1,6 +1,6 @@
 # Redis under the example of an agent. Root; two minutes, most of them waiting.
 
-CHECKS_BESIDE += e2e-redis
+CHECKS += e2e-redis
 CHECK_e2e-redis = python3 tests/e2e/redis-server.py --build $(BUILD)
 
 .PHONY: e2e-redis

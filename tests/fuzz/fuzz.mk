@@ -49,7 +49,7 @@ fuzz: $(FUZZ:%=$(BUILD)/fuzz/fuzz-%)
 	done
 
 # Once over what is committed: no finding comes back.
-CHECKS += fuzz-corpus
+CHECKS_SPARE += fuzz-corpus
 CHECK_fuzz-corpus = make --no-print-directory -j $(JOBS) BUILD=$(BUILD) fuzz-corpus
 
 fuzz-corpus: $(FUZZ:%=$(BUILD)/fuzz/fuzz-%)

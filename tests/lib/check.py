@@ -5,7 +5,8 @@ many at a time as there are processors, each with a loopback of its own; the oth
     check.py [--limit SECONDS] [--logs FOLDER] [--file FILE] [NAME COMMAND [-- NAME COMMAND]...]
 
 A file holds one "NAME COMMAND" a line. Those whose name begins with "+" run beside the others: most of them is
-waiting, and nothing in them is in anybody's way.
+waiting, and nothing in them is in anybody's way. Those with "~" only compute: they get what time of the processors the
+others leave, and three times the limit.
 
 A program is counted by cmocka's closing lines or by its own last line "N passed, N failed"; one that
 says neither counts as one test. The whole output of a program that failed is shown, and of others the
@@ -70,7 +71,10 @@ def run_job(job, options):
     began = time.monotonic()
     if is_unit(job) and os.geteuid() == 0:  # ports of one are not in the way of another
         command = "exec unshare -n sh -c " + shlex.quote("ip link set lo up; " + command)
-    output, status = run(command, options.limit, os.path.join(options.logs, name + ".log"))
+    if is_spare(job):  # the kernel weighs sessions before processes
+        command = "{ echo 19 >/proc/self/autogroup; } 2>/dev/null; exec nice -n 19 sh -c " + shlex.quote(command)
+    name = name.lstrip("+~")
+    output, status = run(command, options.limit * (3 if is_spare(job) else 1), os.path.join(options.logs, name + ".log"))
     passed, failed = count(output, status)
     line = "%-40s %4d passed %4d failed %7.1f s" % (name, passed, failed, time.monotonic() - began)
     shown = output if failed else "".join(re.findall(r"^SKIPPED.*\n", output, re.M))
@@ -85,6 +89,10 @@ def is_beside(job):
     return job[0].startswith("+")
 
 
+def is_spare(job):
+    return job[0].startswith("~")
+
+
 def results(jobs, options):
     """In the order of the jobs, but for those of units, which come first, and those beside the others, at the end."""
     def run_them(chosen, at_a_time):
@@ -93,12 +101,14 @@ def results(jobs, options):
 
     yield from run_them([job for job in jobs if is_unit(job)], os.cpu_count() if os.geteuid() == 0 else 1)
     rest = [job for job in jobs if not is_unit(job)]
-    with ThreadPoolExecutor(1) as pool:
-        beside = pool.map(lambda job: run_job((job[0][1:], job[1]), options), filter(is_beside, rest))
+    with ThreadPoolExecutor(1) as second, ThreadPoolExecutor(1) as third:
+        beside = second.map(lambda job: run_job(job, options), filter(is_beside, rest))
+        spare = third.map(lambda job: run_job(job, options), filter(is_spare, rest))
         for job in rest:
-            if not is_beside(job):
+            if not is_beside(job) and not is_spare(job):
                 yield run_job(job, options)
         yield from beside
+        yield from spare
 
 
 def main():

@@ -39,7 +39,7 @@ job() { # job NAME COMMAND...
 }
 
 job lint python3 tests/lint/lint.py build
-job lint-checkers python3 tests/lint/checkers.py
+job '~lint-checkers' python3 tests/lint/checkers.py
 for test in build/unit/test-*; do
         name=$(basename "$test")
         job "$name" "$test"

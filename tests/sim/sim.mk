@@ -29,7 +29,7 @@ sim-self-test: $(BUILD)/sim
 mutants:
 	$(Q)sh tests/mutants/run.sh $(abspath $(BUILD))/mutants $(MUTANT)
 
-CHECKS += sim sim-members sim-sync sim-sanitized sim-replay
+CHECKS_SPARE += sim sim-members sim-sync sim-sanitized sim-replay
 CHECK_sim = $(BUILD)/sim --seeds 1-2000 --seconds 60 --jobs $(JOBS) --quiet
 CHECK_sim-members = $(BUILD)/sim --seeds 100001-100100 --seconds 60 --changes 500 --jobs $(JOBS) --quiet
 CHECK_sim-sync = $(BUILD)/sim --sync --seeds 1-1000 --seconds 60 --jobs $(JOBS) --quiet
