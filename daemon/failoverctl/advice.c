@@ -14,6 +14,7 @@
 
 #include "daemon/executor/agent-hello.h"
 #include "daemon/executor/agent-program.h"
+#include "daemon/executor/member-list.h"
 #include "daemon/executor/privileges.h"
 #include "daemon/failoverctl/ctl.h"
 #include "system/fork.h"
@@ -65,7 +66,7 @@ static int write_hello(const struct question *q)
                                  .service = q->service,
                                  .database = q->service->database,
                                  .places = places,
-                                 .n_places = ctl_find_places(q->c->conf, places) });
+                                 .n_places = member_list_read(q->c->conf, places) });
         int fd = memfd_create("hello", MFD_CLOEXEC), r = 0;
 
         if (hello)

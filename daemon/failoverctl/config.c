@@ -1,6 +1,7 @@
 /* config: the files as the daemon reads them, also when no daemon runs. */
 #include <string.h>
 
+#include "daemon/executor/member-list.h"
 #include "daemon/failoverctl/machine.h"
 #include "election/base/memory.h"
 
@@ -87,7 +88,7 @@ static void warn_of_moved_members(struct conf *conf, const char *path)
         struct conf_place places[MEMBERS_MAX];
         struct conf_changes changes = { 0 };
 
-        conf_compare_members(conf, places, ctl_find_places(conf, places), &changes);
+        conf_compare_members(conf, places, member_list_read(conf, places), &changes);
         conf->warnings = must_resize(conf->warnings, conf->n_warnings + changes.n + 1,
                                      sizeof(*conf->warnings));
         for (size_t i = 0; i < changes.n; i++) {

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "daemon/executor/member-list.h"
 #include "daemon/failoverctl/https.h"
 #include "daemon/failoverctl/login.h"
 #include "election/base/endpoint.h"
@@ -92,7 +93,7 @@ static enum ctl_exit take_configuration(struct ctl *c)
 
         if (!ctl_load_conf(c))
                 return CTL_USAGE;
-        n = ctl_find_places(c->conf, places);
+        n = member_list_read(c->conf, places);
         self = conf_member_by_id(c->conf, c->conf->self);
         here = find_member(self, places, n);
         (void)address_parse("127.0.0.1", &here.address); /* is one */

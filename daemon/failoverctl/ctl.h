@@ -215,11 +215,6 @@ enum ctl_exit ctl_main(int argc, char **argv);
 #define CTL_CONFIG_DEFAULT "/etc/failoverd/failoverd.conf"
 
 /*
- * Where the members of @conf's cluster are by the list that failoverd here goes by. Returns how many; 0: it has
- * never run since the machine's start.
- */
-size_t ctl_find_places(const struct conf *conf, struct conf_place ret[static MEMBERS_MAX]);
-/*
  * Reads into @c->conf the configuration that the command line names, or if that is refused, the one with which
  * failoverd runs here. Returns false after a complaint.
  */

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <string.h>
 
+#include "daemon/executor/member-list.h"
 #include "daemon/failoverctl/ctl.h"
 #include "daemon/failoverctl/replication.h"
 
@@ -199,7 +200,7 @@ static void find_moved_members(const struct ctl *c, json_t *problems)
 
         if (!c->conf)
                 return;
-        conf_compare_members(c->conf, places, ctl_find_places(c->conf, places), &changes);
+        conf_compare_members(c->conf, places, member_list_read(c->conf, places), &changes);
         for (size_t i = 0; i < changes.n; i++)
                 problem(problems, "%s. The cluster's value applies. Correct the files or, if they are right, run: %s",
                                   changes.list[i].text,
