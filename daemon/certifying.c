@@ -1,12 +1,15 @@
 /* failoverd --init-ca, --replace-ca and --issue, and the certificate of --join. */
 #include "daemon/certifying.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <sysexits.h>
+#include <unistd.h>
 
 #include "daemon/base/journal.h"
 #include "daemon/engine/joining.h"
+#include "daemon/executor/member-list.h"
 #include "daemon/founding.h"
 #include "daemon/tls/authority.h"
 #include "system/files.h"
@@ -27,6 +30,34 @@ static bool uses_cluster_ca(const struct conf *conf)
 
 /* Members. */
 
+/* The files may lack members that were added, and have removed ones: they count last. */
+static size_t find_members(const struct conf *conf, struct conf_place ret[static MEMBERS_MAX])
+{
+        size_t n = member_list_read(conf, ret);
+
+        if (n > 0)
+                return n;
+        for (; n < conf->cluster.n_members; n++) {
+                ret[n] = (struct conf_place){ 0 };
+                (void)snprintf(ret[n].name, sizeof(ret[n].name), "%s",
+                               conf->cluster.members[n]->name); /* fits */
+        }
+        return n;
+}
+
+/* Also of one that only the files have yet. */
+static bool is_name_of_member(const struct conf *conf, const char *name)
+{
+        struct conf_place members[MEMBERS_MAX];
+        size_t n = find_members(conf, members);
+
+        for (size_t i = 0; i < n; i++) {
+                if (strcmp(members[i].name, name) == 0)
+                        return true;
+        }
+        return conf_member_by_name(conf, name) != NULL;
+}
+
 static int certify_self(const struct conf *conf, char problem[static TLS_PROBLEM_SIZE])
 {
         const struct tls_subject self = { .name = conf->node.name,
@@ -41,13 +72,16 @@ static int certify_self(const struct conf *conf, char problem[static TLS_PROBLEM
 
 static int invite_others(const struct conf *conf, char problem[static TLS_PROBLEM_SIZE])
 {
-        for (size_t i = 0; i < conf->cluster.n_members; i++) {
-                const struct conf_member *m = conf->cluster.members[i];
+        struct conf_place members[MEMBERS_MAX];
+        size_t n = find_members(conf, members);
+
+        for (size_t i = 0; i < n; i++) {
+                const struct conf_place *m = &members[i];
                 struct joining j = { .node = NODE_NOBODY };
                 char token[JOINING_TOKEN_SIZE];
                 int r;
 
-                if (m->id == conf->self)
+                if (strcmp(m->name, conf->node.name) == 0)
                         continue;
                 r = tls_invite(conf, m->name, &j.invitation, problem);
                 if (r < 0)
@@ -55,6 +89,9 @@ static int invite_others(const struct conf *conf, char problem[static TLS_PROBLE
                 joining_print(&j, token);
                 printf("on %s, run:\n    failoverd --join %s\n", m->name, token);
         }
+        if (n > 1)
+                printf("each token works once, within %d hours, while failoverd runs here\n",
+                       TLS_INVITATION_HOURS);
         return 0;
 }
 
@@ -79,14 +116,12 @@ int certifying_init(const struct conf *conf, bool replaced)
                is_new ? "new " : "", conf_tls_path(conf, CONF_TLS_CA).s);
         if (invite_others(conf, problem) < 0)
                 return log_error(EXIT_FAILURE, "%s", problem);
-        if (conf->cluster.n_members > 1)
-                printf("each token works once, within %d hours, while failoverd runs here\n",
-                       TLS_INVITATION_HOURS);
         return EXIT_SUCCESS;
 }
 
 int certifying_enrol(const struct conf *conf, const struct tls_invitation *invitation)
 {
+        const struct conf_path ca_key = conf_tls_path(conf, CONF_TLS_CA_KEY);
         _cleanup_(tls_bundle_done)
         struct tls_bundle bundle = { 0 };
         char problem[TLS_PROBLEM_SIZE];
@@ -96,6 +131,9 @@ int certifying_enrol(const struct conf *conf, const struct tls_invitation *invit
         if (tls_enrol(invitation, &bundle, problem) < 0 ||
             tls_bundle_install(&bundle, conf, problem) < 0)
                 return log_error(EXIT_FAILURE, "%s", problem);
+        /* A key from before would sign for a CA that is replaced, or that nobody trusts. */
+        if (!bundle.ca_key && unlink(ca_key.s) < 0 && errno != ENOENT)
+                (void)log_warning(-errno, "cannot remove %s", ca_key.s);
         printf("%s has its certificate\n", conf->node.name);
         return EXIT_SUCCESS;
 }
@@ -148,7 +186,7 @@ int certifying_issue(const struct conf *conf, const struct certifying_client *cl
         struct tls_bundle bundle = { 0 };
         char problem[TLS_PROBLEM_SIZE];
 
-        if (!name_is_valid(name) || strcmp(name, "ca") == 0 || conf_member_by_name(conf, name))
+        if (!name_is_valid(name) || strcmp(name, "ca") == 0 || is_name_of_member(conf, name))
                 return log_error(
                         EX_USAGE,
                         "--issue takes a name of letters, digits, '.', '_' and '-' that is "

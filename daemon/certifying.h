@@ -12,7 +12,7 @@
  * prints a token for each of the others.
  */
 int certifying_init(const struct conf *conf, bool replaced);
-/* Gets this member's certificate. */
+/* Gets this member's certificate. It has the CA's key afterwards only if it was given that, too. */
 int certifying_enrol(const struct conf *conf, const struct tls_invitation *invitation);
 
 struct certifying_client {

@@ -1,0 +1,58 @@
+#!/usr/bin/env python3
+"""The cluster's own CA, where members have come and gone and the others' files do not say so. Root.
+
+tls-members.py --build FOLDER [NAME]...
+"""
+
+import os
+import re
+import shutil
+import sys
+
+from expect import check, equal, wait_for
+from storelab import main_of_lab, options_of
+from tlslab import Member, TlsLab, read, token_in
+
+EX_USAGE = 64
+
+
+def invited(said):
+    return sorted(re.findall(r"^on (\S+), run:", said, re.M))
+
+
+def add_observer(lab):
+    """It is in no file but its own."""
+    n4 = lab.add(Member, "n4", 14)
+    lab.stores.append(n4)
+    n4.configure()
+    n4.failoverd("--join", token_in(lab.stores[0].ctl("member", "add", "n4", n4.address, "observer")))
+    n4.start()
+    lab.wait_certificates()
+    return n4
+
+
+def wait_noted(member, name, is_listed):
+    wait_for("the member list of " + member.name,
+             lambda: ('"%s"' % name in read(member.dir + "/run/members")) == is_listed, 30, 0.1)
+
+
+def certificates_go_by_the_list_of_the_cluster(lab):
+    n1 = lab.stores[0]
+    n4 = add_observer(lab)
+    wait_noted(n1, "n4", True)
+    n1.failoverd("--issue", "n4", status=EX_USAGE)
+    shutil.copy(n1.tls_dir + "/ca.key", n4.tls_dir)  # as if the old CA had been made there
+    with lab.keeping_the_lease():
+        lab.certify("--replace-ca")
+        lab.wait_certificates()
+    check(not os.path.exists(n4.tls_dir + "/ca.key"), "an observer keeps the key of the old CA")
+
+    n1.ctl("member", "remove", "n3")
+    wait_noted(n1, "n3", False)
+    equal(invited(n1.failoverd("--init-ca")), ["n2", "n4"])
+
+
+TESTS = [certificates_go_by_the_list_of_the_cluster]
+
+if __name__ == "__main__":
+    sys.exit(main_of_lab(options_of(__doc__), TESTS, make=TlsLab))
