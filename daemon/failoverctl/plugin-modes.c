@@ -57,6 +57,8 @@ static const char *address_problem(const json_t *service, const json_t *node)
                 return ctl_string(node, "reason");
         if (!is_elsewhere && !is(elastic, "state", "unknown") && !ctl_bool(elastic, "stuck"))
                 return NULL;
+        if (!is_master(service, node) && is(elastic, "state", "not held"))
+                return "the elastic addresses could not be moved there when it was master";
         return ctl_has(elastic, "reason") ? ctl_string(elastic, "reason")
                                           : "the cloud does not confirm the elastic addresses";
 }

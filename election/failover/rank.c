@@ -228,10 +228,14 @@ static void add_doubt(const struct failover_config *c, const struct failover_vie
         else if (r->failover_slots > 0)
                 (void)snprintf(ret->reason + n, sizeof(ret->reason) - n, "; %" PRIu64 " failover slot%s ready",
                                r->failover_slots, r->failover_slots == 1 ? " is" : "s are");
-        if (ret->eligible && failover_elastic_fails(&r->elastic))
+        if (ret->eligible && failover_elastic_fails(&r->elastic)) {
+                /* A standby whose reads work reports only where they are. */
+                const char *why = r->elastic.state == FAILOVER_ELASTIC_NOT_HELD ? "it failed to when it was master"
+                                                                                : r->elastic.reason;
+
                 (void)snprintf(ret->reason + n, sizeof(ret->reason) - n,
-                               ", but it would not get the elastic addresses%s%s", r->elastic.reason[0] ? ": " : "",
-                               r->elastic.reason);
+                               ", but it would not get the elastic addresses%s%s", why[0] ? ": " : "", why);
+        }
 }
 
 enum purpose { FOR_FAILOVER, FOR_SWITCHOVER, FOR_PEOPLE };

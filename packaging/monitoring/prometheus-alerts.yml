@@ -202,4 +202,4 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} keeps refusing requests; see failoverctl audit"
+          summary: "{{ $labels.instance }} keeps refusing requests; see failoverctl history"

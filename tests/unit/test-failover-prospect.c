@@ -60,6 +60,11 @@ static void each_obstacle_is_named(void **state)
         w.view.reports[2].elastic.state = FAILOVER_ELASTIC_UNKNOWN;
         assert_prospect(&w, NODE_NOBODY,
                         "no standby is ready; b: fit, but it would not get the elastic addresses");
+        w.view.reports[2].elastic = (struct failover_elastic){ FAILOVER_ELASTIC_NOT_HELD, true,
+                                                               "it is at eni-1" };
+        assert_prospect(&w, NODE_NOBODY,
+                        "no standby is ready; b: fit, but it would not get the elastic addresses: "
+                        "it failed to when it was master");
         w = whole;
         w.voters.is_up[3] = false;
         assert_prospect(&w, NODE_NOBODY, "no quorum without a: it takes 2, and 1 would be left");

@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "daemon/failoverctl/ctl.h"
 #include "daemon/failoverctl/plugin.h"
 
 static void ranges_alert_as_the_guidelines_say(void **state)
@@ -117,6 +118,33 @@ static void an_elastic_address_that_is_not_with_the_master_is_critical(void **st
                 "FAILOVERD CRITICAL: s: on a, the cloud does not confirm the elastic addresses | s_troubled=1;;\n");
 }
 
+static void a_standby_that_could_not_get_the_address_is_named_for_that(void **state)
+{
+        (void)state;
+        assert_report(
+                "address",
+                json_pack("{s:s, s:[s], s:s, s:{s:b}, s:[{s:s, s:{s:s, s:b, s:s}}]}", "name", "s",
+                          "elastic_ips", "192.0.2.1", "holder", "a", "can_failover", "possible", 0,
+                          "nodes", "node", "b", "elastic_ip", "state", "not held", "stuck", 1,
+                          "reason", "it is at eni-1"),
+                "FAILOVERD OK: s: on b, the elastic addresses could not be moved there when it was "
+                "master | s_troubled=1;;\n");
+}
+
+static void alerts_name_only_commands_that_exist(void **state)
+{
+        FILE *rules = fopen("packaging/monitoring/prometheus-alerts.yml", "re");
+        char word[64];
+
+        (void)state;
+        assert_non_null(rules);
+        while (fscanf(rules, "%63s", word) == 1)
+                if (strcmp(word, "failoverctl") == 0 && fscanf(rules, " %63[a-z-]", word) == 1 &&
+                    !ctl_command_by_name(word))
+                        fail_msg("there is no failoverctl %s", word);
+        (void)fclose(rules);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -126,6 +154,8 @@ int main(void)
                 cmocka_unit_test(a_fenced_node_is_critical_and_its_words_stay_in_their_line),
                 cmocka_unit_test(lag_counts_transactions_where_they_have_names),
                 cmocka_unit_test(an_elastic_address_that_is_not_with_the_master_is_critical),
+                cmocka_unit_test(a_standby_that_could_not_get_the_address_is_named_for_that),
+                cmocka_unit_test(alerts_name_only_commands_that_exist),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
