@@ -13,6 +13,7 @@
 
 #define MESSAGE_ORDER "5b0c1f6e8d2a4c7fa3e94d17b6082c51"
 #define MESSAGE_REFUSED "c47e2a90f15b4d38b8d6037a9e5f41d2"
+#define KIND_TLS "refused-tls"
 #define MINUTE (60 * USEC_PER_SEC)
 
 enum { BODY_MAX = 16 * 1024 }; /* bytes of a request or an answer that are looked into */
@@ -118,7 +119,7 @@ const char *audit_result(int status, const void *body, size_t n, char ret[static
         return ret;
 }
 
-static void publish(struct audit *a, const struct history_event *event)
+static void tell_journal(const struct history_event *event)
 {
         bool is_refusal = strcmp(event->kind, "refused") == 0;
 
@@ -127,6 +128,12 @@ static void publish(struct audit *a, const struct history_event *event)
                                       .service = event->service,
                                       .message_id = is_refusal ? MESSAGE_REFUSED : MESSAGE_ORDER },
                 "%s: %s", is_refusal ? "refused" : "order", event->text);
+}
+
+static void publish(struct audit *a, const struct history_event *event)
+{
+        if (strcmp(event->kind, KIND_TLS) != 0)
+                tell_journal(event);
         engine_history_add(a->engine, event);
 }
 
@@ -161,42 +168,66 @@ void audit_order(struct audit *a, const struct audit_entry *e, const char *resul
 }
 
 /* Counts a refusal; whether there is room for its record. */
-static bool count_refusal(struct audit *a, const struct address *from)
+static bool count_refusal(struct audit_minute *m, const struct address *from)
 {
         char key[ADDRESS_SIZE] = "nowhere";
         json_int_t n;
 
-        if (!a->by_address) {
-                a->by_address = json_object();
-                a->minute_end = instant_after(clock_now(), MINUTE);
+        if (!m->by_address) {
+                m->by_address = json_object();
+                m->end = instant_after(clock_now(), MINUTE);
         }
         if (from->family)
                 address_print(from, key, sizeof(key));
-        n = json_integer_value(json_object_get(a->by_address, key));
-        if (n > 0 || a->n_recorded < AUDIT_REFUSALS_MAX)
-                (void)json_object_set_new(a->by_address, key, json_integer(n + 1));
-        a->n_refused++;
-        return n < AUDIT_REFUSALS_EACH_MAX && a->n_recorded < AUDIT_REFUSALS_MAX;
+        n = json_integer_value(json_object_get(m->by_address, key));
+        if (n > 0 || m->n_recorded < AUDIT_REFUSALS_MAX)
+                (void)json_object_set_new(m->by_address, key, json_integer(n + 1));
+        if (n >= AUDIT_REFUSALS_EACH_MAX || m->n_recorded >= AUDIT_REFUSALS_MAX) {
+                m->n_left_out++;
+                return false;
+        }
+        m->n_recorded++;
+        return true;
 }
 
 void audit_refusal(struct audit *a, const struct audit_entry *e, const char *why)
 {
-        if (!count_refusal(a, &e->from)) {
-                a->n_left_out++;
-                return;
-        }
-        a->n_recorded++;
-        record(a, "refused", *e, why);
+        a->n_refused++;
+        if (count_refusal(&a->access, &e->from))
+                record(a, "refused", *e, why);
 }
 
-static void sum_up(struct audit *a)
+void audit_tls_request(struct audit *a, const struct audit_entry *e, const char *why)
+{
+        if (count_refusal(&a->tls, &e->from))
+                record(a, KIND_TLS, *e, why);
+}
+
+void audit_tls_connection(void *audit, const struct tls_party *who, const char *why)
+{
+        static const char *const whats[] = {
+                [TLS_TO_MEMBER] = "answer to this member's connection",
+                [TLS_FROM_MEMBER] = "connection to the members' port",
+                [TLS_FROM_CLIENT] = "connection to the API",
+        };
+        struct audit_entry e = { .from = who->address };
+
+        if (who->name) {
+                e.who.kind = CALLER_CERTIFICATE;
+                (void)snprintf(e.who.name, sizeof(e.who.name), "%s", who->name); /* may cut */
+        }
+        (void)snprintf(e.what, sizeof(e.what), "%s", whats[who->side]); /* fits */
+        audit_tls_request(audit, &e, why);
+}
+
+static void sum_up(struct audit *a, const struct audit_minute *m, const char *kind)
 {
         const char *address, *worst = "";
         char text[AUDIT_TEXT_SIZE];
         json_int_t most = 0;
         json_t *n;
 
-        json_object_foreach(a->by_address, address, n) {
+        json_object_foreach(m->by_address, address, n) {
                 if (json_integer_value(n) > most) {
                         most = json_integer_value(n);
                         worst = address;
@@ -204,21 +235,28 @@ static void sum_up(struct audit *a)
         }
         (void)snprintf(text, sizeof(text),
                        "%" PRIu64 " more requests in the last minute; most came from %s",
-                       a->n_left_out, worst);
-        publish(a, &(struct history_event){ .kind = "refused", .text = text });
+                       m->n_left_out, worst);
+        publish(a, &(struct history_event){ .kind = kind, .text = text });
+}
+
+static void end_minute_if_over(struct audit *a, struct audit_minute *m, const char *kind)
+{
+        if (!m->by_address || !instant_reached(m->end, clock_now()))
+                return;
+        if (m->n_left_out > 0)
+                sum_up(a, m, kind);
+        json_decref(m->by_address);
+        *m = (struct audit_minute){ 0 };
 }
 
 void audit_second(struct audit *a)
 {
-        if (!a->by_address || !instant_reached(a->minute_end, clock_now()))
-                return;
-        if (a->n_left_out > 0)
-                sum_up(a);
-        json_decref(TAKE_PTR(a->by_address));
-        a->n_recorded = a->n_left_out = 0;
+        end_minute_if_over(a, &a->access, "refused");
+        end_minute_if_over(a, &a->tls, KIND_TLS);
 }
 
 void audit_done(struct audit *a)
 {
-        json_decref(a->by_address);
+        json_decref(a->access.by_address);
+        json_decref(a->tls.by_address);
 }

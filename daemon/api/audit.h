@@ -3,6 +3,7 @@
 
 #include "daemon/access/policy.h"
 #include "daemon/api/internal.h"
+#include "daemon/tls/tls.h"
 
 enum {
         AUDIT_TEXT_SIZE = 240,
@@ -10,14 +11,19 @@ enum {
         AUDIT_REFUSALS_EACH_MAX = 20, /* of them, from one address */
 };
 
+/* The refusals of one kind in the minute that the first of them has begun. */
+struct audit_minute {
+        struct instant end;
+        json_t *by_address; /* how many; NULL: there were none */
+        uint64_t n_recorded, n_left_out;
+};
+
 struct audit {
         struct engine *engine;
         uint64_t n_orders, n_refused; /* since the start */
 
-        /* Refusals in the minute that the first of them has begun. */
-        struct instant minute_end;
-        json_t *by_address; /* how many; NULL: there were none */
-        uint64_t n_recorded, n_left_out;
+        /* Apart: a member with a bad certificate tries all the time, and must not hide wrong passwords. */
+        struct audit_minute access, tls;
 };
 
 struct audit_entry {
@@ -36,6 +42,10 @@ const char *audit_result(int status, const void *body, size_t n, char ret[static
 
 void audit_order(struct audit *a, const struct audit_entry *e, const char *result);
 void audit_refusal(struct audit *a, const struct audit_entry *e, const char *why);
+
+/* What TLS has refused, for the history alone: it counts them and tells the journal by itself. */
+void audit_tls_request(struct audit *a, const struct audit_entry *e, const char *why);
+void audit_tls_connection(void *audit, const struct tls_party *who, const char *why);
 
 void audit_second(struct audit *a);
 void audit_done(struct audit *a);

@@ -252,11 +252,13 @@ struct gate *gate_new(struct api *a, http_handler *route)
                             .logins = logins_new(engine_base(a->engine), visits_wake, g),
                             .audit = { .engine = a->engine },
                             .policy_entry = find_policy_entry(engine_node(a->engine)) };
+        tls_on_refusal(engine_tls(a->engine), audit_tls_connection, &g->audit);
         return g;
 }
 
 void gate_free(struct gate *g)
 {
+        tls_on_refusal(engine_tls(g->api->engine), NULL, NULL);
         logins_free(g->logins);
         audit_done(&g->audit);
         json_decref(g->policy);

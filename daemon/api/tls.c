@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "daemon/api/gate.h"
 #include "daemon/base/journal.h"
 #include "daemon/engine/joining.h"
 #include "daemon/tls/authority.h"
@@ -35,9 +36,14 @@ static bool asks_for_health(const char *path)
 
 bool api_tls_admits(struct api *a, struct http_request *r)
 {
+        struct audit_entry e;
+
         if (!conf_tls_is_required_of_clients(a->conf) || http_is_encrypted(r) || r->is_local ||
             asks_for_health(r->path))
                 return true;
+        e = (struct audit_entry){ .from = r->from };
+        audit_describe(a, r, false, &e);
+        audit_tls_request(&a->gate->audit, &e, NEEDS_TLS);
         refuse(a, r, TLS_REFUSED_CLEAR, NEEDS_TLS);
         return false;
 }

@@ -45,9 +45,10 @@ struct address http_client_address(const struct http_request *r)
 
 void handshake_refuse(struct connection *c, const char *why)
 {
-        const struct address from = http_client_address(&c->request);
+        const struct tls_party who = { .side = TLS_FROM_CLIENT,
+                                       .address = http_client_address(&c->request) };
 
-        tls_refuse(c->http->tls, TLS_REFUSED_LIMIT, &from, why);
+        tls_refuse_connection(c->http->tls, TLS_REFUSED_LIMIT, &who, why);
         connection_close(c);
 }
 

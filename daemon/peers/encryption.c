@@ -45,8 +45,10 @@ static void drop(struct conn *conn, const char *reason)
 
 static void refuse(struct conn *conn, enum tls_refusal refusal, const char *why)
 {
-        tls_refuse(conn->p->config.tls, refusal, conn->is_ours ? &conn->to.address : &conn->from,
-                   why);
+        const struct tls_party who = { .side = conn->is_ours ? TLS_TO_MEMBER : TLS_FROM_MEMBER,
+                                       .address = conn->is_ours ? conn->to.address : conn->from };
+
+        tls_refuse_connection(conn->p->config.tls, refusal, &who, why);
         drop(conn, why);
 }
 

@@ -15,6 +15,8 @@ struct tls {
         struct roll revoked; /* serial numbers */
         struct roll known; /* fingerprints of the certificates that members were let in with */
         struct pace telling[TLS_REFUSALS];
+        tls_listener *listener; /* or NULL */
+        void *userdata;
         struct tls_status status;
 };
 

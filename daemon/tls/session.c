@@ -32,13 +32,17 @@ struct tls_session {
 
 static int refuse(struct tls_session *s, enum tls_refusal refusal, const char *why)
 {
+        const struct tls_party who = { .side = s->side,
+                                       .address = s->other,
+                                       .name = s->name[0] ? s->name : NULL };
+
         if (s->problem[0])
                 return -EPROTO;
         if (s->serial[0])
                 (void)problem_set(s->problem, 0, "%s (\"%s\", serial %s)", why, s->name, s->serial);
         else
                 (void)problem_set(s->problem, 0, "%s", why);
-        tls_refuse(s->tls, refusal, &s->other, s->problem);
+        tls_refuse_connection(s->tls, refusal, &who, s->problem);
         return -EPROTO;
 }
 

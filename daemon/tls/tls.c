@@ -209,3 +209,17 @@ void tls_refuse(struct tls *t, enum tls_refusal refusal, const struct address *w
         (void)log_warning(0, "TLS: %s was refused: %s (%s: %" PRIu64 " so far)", address, why,
                           tls_refusal_name(refusal), n);
 }
+
+void tls_refuse_connection(struct tls *t, enum tls_refusal refusal, const struct tls_party *who,
+                           const char *why)
+{
+        tls_refuse(t, refusal, &who->address, why);
+        if (t->listener)
+                t->listener(t->userdata, who, why);
+}
+
+void tls_on_refusal(struct tls *t, tls_listener *listener, void *userdata)
+{
+        t->listener = listener;
+        t->userdata = userdata;
+}

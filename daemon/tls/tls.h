@@ -66,6 +66,27 @@ const char *tls_refusal_name(enum tls_refusal refusal);
 void tls_refuse(struct tls *t, enum tls_refusal refusal, const struct address *who,
                 const char *why);
 
+enum tls_side {
+        TLS_TO_MEMBER,
+        TLS_FROM_MEMBER,
+        TLS_FROM_CLIENT, /* who needs no certificate */
+};
+
+/* The other end of a connection. */
+struct tls_party {
+        enum tls_side side;
+        struct address address;
+        const char *name; /* that its certificate claims; NULL: there is none */
+};
+
+/* As tls_refuse(), for a connection rather than a request. The listener hears of each. */
+void tls_refuse_connection(struct tls *t, enum tls_refusal refusal, const struct tls_party *who,
+                           const char *why);
+
+typedef void tls_listener(void *userdata, const struct tls_party *who, const char *why);
+/* @listener, or NULL for none, is called in the middle of sessions, and must leave them alone. */
+void tls_on_refusal(struct tls *t, tls_listener *listener, void *userdata);
+
 struct tls_status {
         char serial[TLS_SERIAL_SIZE]; /* of our certificate; "": there is none */
         int64_t expires; /* it, or a CA above it, in seconds since 1970 */
@@ -80,12 +101,6 @@ const struct tls_status *tls_status(const struct tls *t);
 
 /* Whether it is time to warn that the certificate of @member @expires, and in which words. */
 bool tls_expiry_is_near(const char *member, int64_t expires, char ret[static TLS_PROBLEM_SIZE]);
-
-enum tls_side {
-        TLS_TO_MEMBER,
-        TLS_FROM_MEMBER,
-        TLS_FROM_CLIENT, /* who needs no certificate */
-};
 
 /* A session with the machine at @other. @t is ready, and outlives it. */
 struct tls_session *tls_session_new(struct tls *t, enum tls_side side, const struct address *other);

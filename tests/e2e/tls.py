@@ -18,7 +18,7 @@ import sys
 import time
 
 from expect import Failure, check, equal, now, run, wait_for
-from storelab import API, RAFT, ask, main_of_lab, options_of
+from storelab import API, RAFT, Machine, ask, main_of_lab, options_of
 from tlslab import DAY, SERVICE, Authority, Member, TlsLab, context_of, read, replace, request, serial_of, token_in
 
 CLONE_NEWNET = 0x40000000
@@ -110,6 +110,37 @@ def clients_need_tls_but_for_health(lab):
     equal(ask(n1.address, "GET", "/v1/services/%s/liveness" % SERVICE)[0], 200)
     for path in ("/v1/tls/token?member=n2", "/v1/tls/revoke?serial=1"):
         check(lab.ask(n1, "POST", path)[0] in (401, 403), "a stranger may ask for " + path)
+
+
+def refusals_are_in_the_history(lab):
+    """At n3, from addresses that have not used up their records."""
+    n1, n2, n3 = lab.stores
+    stranger, foreign = lab.add(Machine, "stranger", 50), Authority(lab, "elsewhere").issue("eve")
+
+    def recorded(kind="refused-tls"):
+        events = json.loads(n1.ctl("-o", "json", "history", SERVICE)).get("events", [])
+        return [tuple(e["details"][key] for key in ("from", "who", "what", "result"))
+                for e in events if (e["kind"], e["node"]) == (kind, n3.name) and "details" in e]
+
+    def curl(url, *words):
+        run("ip", "netns", "exec", stranger.name, "curl", "-s", "--noproxy", "*", "--cacert", lab.ca, *words,
+            url % (n3.address, API), check=False)
+
+    curl("https://%s:%d/version", "--cert", foreign + ".crt", "--key", foreign + ".key")
+    curl("http://%s:%d/v2/keys/a?value=secret", "-X", "PUT")
+    curl("http://%s:%d/v2/keys/[1-60]")
+    curl("https://%s:%d/v1/drain", "-X", "POST")
+    until_closed(connect_from(n2, n3.address, RAFT), greeting())
+    last = (n2.address, "anonymous", "connection to the members' port",
+            "it does not use TLS, which is required of members")
+    wait_for("the last refusal in the history", lambda: last in recorded(), 30, 0.2)
+    own = [record[1:] for record in recorded() if record[0] == stranger.address]
+    equal(own[:2], [("certificate eve", "connection to the API",
+                     'unable to get local issuer certificate ("eve", serial %s)'
+                     % serial_of(foreign).removeprefix("serial=").lstrip("0")),
+                    ("anonymous", "PUT /v2/keys/a", "this member requires TLS; use https")])
+    check(20 <= len(own) <= 40, "%d records of one address, in two minutes at most" % len(own))
+    equal([record[2] for record in recorded("refused")], ["POST /v1/drain"], "other refusals of that address")
 
 
 def failoverctl_uses_tls(lab):
@@ -375,8 +406,8 @@ def no_mastership_is_lost_to_a_date(lab):
         lab.wait_certificates()
 
 
-TESTS = [clients_need_tls_but_for_health, failoverctl_uses_tls, a_token_works_once, a_token_works_in_a_container,
-         a_token_of_an_earlier_boot_is_refused, a_new_member_gets_its_certificate,
+TESTS = [clients_need_tls_but_for_health, refusals_are_in_the_history, failoverctl_uses_tls, a_token_works_once,
+         a_token_works_in_a_container, a_token_of_an_earlier_boot_is_refused, a_new_member_gets_its_certificate,
          a_revoked_client_is_cut_off, the_ca_is_replaced, certificates_change_without_a_restart,
          bad_files_replace_nothing, bad_certificates_are_refused, a_replayed_greeting_is_refused,
          handshakes_have_limits, many_handshakes_cost_no_lease, expiry_is_told_30_days_before,
