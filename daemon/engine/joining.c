@@ -161,7 +161,7 @@ int joining_parse(const char *token, struct joining *ret,
         if (unprint(token, bytes, &n) == 0 && decode(bytes, n, ret) == 0)
                 return 0;
         (void)snprintf(complaint, JOINING_COMPLAINT_SIZE,
-                       "the token is incomplete; copy all that \"failoverctl member add\" has printed");
+                       "the token is incomplete; copy the whole token as it was printed");
         return -EINVAL;
 }
 

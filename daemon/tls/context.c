@@ -38,6 +38,15 @@ static int load_trust(SSL_CTX *c, const struct conf *conf, char problem[static T
         return conf->tls.crl_file[0] ? revocations_read(conf->tls.crl_file, store, problem) : 0;
 }
 
+static bool has_certificate_of(const STACK_OF(X509) * chain, const EVP_PKEY *key)
+{
+        for (int i = 0; i < sk_X509_num(chain); i++) {
+                if (X509_check_private_key(sk_X509_value(chain, i), key) == 1)
+                        return true;
+        }
+        return false;
+}
+
 static int load_identity(SSL_CTX *c, const struct conf *conf, char problem[static TLS_PROBLEM_SIZE])
 {
         const struct conf_path path = conf_tls_path(conf, CONF_TLS_CERT);
@@ -55,9 +64,13 @@ static int load_identity(SSL_CTX *c, const struct conf *conf, char problem[stati
                 r = private_key_read(key_path.s, &key, problem);
         if (r < 0)
                 return r;
+        if (!has_certificate_of(chain, key))
+                return problem_set(problem, -EINVAL, "%s is not the key of %s", key_path.s, path.s);
         own = sk_X509_shift(chain);
         if (X509_check_private_key(own, key) != 1)
-                return problem_set(problem, -EINVAL, "%s is not the key of %s", key_path.s, path.s);
+                return problem_set(problem, -EINVAL,
+                                   "%s must begin with this member's certificate; CAs follow it",
+                                   path.s);
         if (!certificate_has_name(own, conf->node.name))
                 return problem_set(problem, -EINVAL,
                                    "%s must have \"%s\" as its common name or as a DNS name",

@@ -162,6 +162,7 @@ def a_token_works_once(lab):
     with lab.keeping_the_lease():
         older, token = (token_in(n2.ctl("tls", "token", "n3")) for _ in range(2))
         check('is for member "n3"' in n1.failoverd("--join", token, status=EX_CONFIG), "another's token works")
+        check("the whole token" in n3.failoverd("--join", token[:-1], status=EX_USAGE), "it is not said why")
         n3.failoverd("--join", older, status=1)
         n3.failoverd("--join", token)
         with n2.refusing("token", n3.address + " was refused: the token has been used"):
@@ -288,6 +289,10 @@ def bad_files_replace_nothing(lab):
                                 (own.issue("n1", usage="serverAuth"), "both serverAuth and clientAuth")):
             n1.install(identity)
             n1.wait_problem(words)
+        replace(n1.identity + ".crt", read(own.certificate) + read(n1.identity + ".crt"))
+        n1.wait_problem("must begin with this member's certificate")
+        replace(n1.identity + ".key", read(own.issue("n1") + ".key"))
+        n1.wait_problem("is not the key of")
         replace(n1.identity + ".crt", read(n1.identity + ".crt")[:-200])
         n1.wait_problem("whole certificates")
         equal(lab.ask(n1, "GET", "/version")[0], 200)
