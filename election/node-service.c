@@ -69,6 +69,7 @@ static void own_report(struct node *n, struct node_service *s)
                 .clean = d->clean,
                 .outdated = d->outdated,
                 .disk = d->disk,
+                .catches_up = !n->current,
                 .closed = failover_is_closed(s->failover),
                 .drained = n->drain.drain != FAILOVER_DRAIN_NONE ||
                            failover_hands_over(s->failover) || s->address_problem[0] != '\0',
@@ -180,7 +181,7 @@ static void look_for_intruder(struct node *n, size_t service, node_id id)
                 i->suspected = i->certain; /* from the beginning when we know it again */
                 return;
         }
-        if (!failover_intruder_look(i, &s->view, id, id == n->config.self))
+        if (!failover_intruder_look(i, &s->config.failover, &s->view, id, id == n->config.self))
                 return;
         note = node_note(n, NODE_NOTE_INTRUDER);
         note->service = service;

@@ -22,7 +22,6 @@ enum {
 #define FAILOVER_COLD_PAUSE                                                                        \
         (2 * USEC_PER_SEC) /* until a stopped database is started though another is fit */
 #define FAILOVER_COLD_WAIT (20 * USEC_PER_SEC) /* for databases that start, when ours had to, too */
-#define FAILOVER_RETURN_WAIT (60 * USEC_PER_SEC) /* for the last master, which has more */
 #define FAILOVER_FENCE_RETRY (1 * USEC_PER_SEC)
 #define FAILOVER_RELEASE_RETRY (200 * USEC_PER_MSEC)
 /* Crash recovery of the master's database, until another one that has all of its data takes over, */
@@ -141,6 +140,7 @@ struct failover {
         struct instant recovers_since; /* the master's own database; NEVER: it does not */
         struct instant unaddressed_until; /* then it is handed over, because nobody reaches it; NEVER: all is well */
         usec_t address_patience; /* the next wait of that kind */
+        struct instant addresses_again; /* they could not be set, and are asked for again then; NEVER: they were */
         struct instant unhealthy_until; /* then it is handed over, because its health is lost; NEVER: all is well */
         usec_t health_patience; /* the next wait of that kind, */
         struct instant health_calm_at; /* which is the first one again from here on */
@@ -215,6 +215,7 @@ void plan_start(struct failover *f, const struct failover_view *v, const enum fa
 void plan_next(struct failover *f, const struct failover_view *v);
 void plan_drop(struct failover *f);
 void plan_promotion(struct failover *f, const struct failover_view *v);
+void plan_addresses(struct failover *f, const struct failover_view *v);
 void plan_restart(struct failover *f, const struct failover_view *v);
 void plan_renewal(struct failover *f, const struct failover_view *v);
 void plan_undo(struct failover *f, const struct failover_view *v);

@@ -170,6 +170,7 @@ struct failover_report {
         bool outdated; /* runs programs that were replaced: a restart is due */
         bool closed; /* nothing of ours serves: no address, no writable database */
         enum failover_disk disk; /* of this node only; the others hear that it is not healthy, and why */
+        bool catches_up; /* with the log, after a start: @state and @epoch say nothing yet */
         bool drained; /* gives the service away, or all: it takes nothing over now */
         uint64_t round; /* log index that freed the lease for which it froze */
         uint64_t epoch; /* of the mastership that it acts for, or knows */
@@ -188,6 +189,9 @@ struct failover_report {
 
 /* The reason of a node whose database is on its way to follow the master, and has had little time for it. */
 #define FAILOVER_REJOINING "rejoining"
+
+/* How long a candidate waits for the last master, which has more, if it has not seen that fail. */
+#define FAILOVER_RETURN_WAIT (60 * USEC_PER_SEC)
 
 /* Begins the reason of a node that is no candidate for a while. */
 #define FAILOVER_BARRED "before_promote failed: "
@@ -330,15 +334,15 @@ struct failover_intruder {
         bool is_unrelated; /* its database never had the data of the service */
         bool suspected;
         bool certain;
-        struct instant since; /* it was first said */
+        struct instant since, last; /* it was first said, and last */
 };
 
 /*
  * Takes the newest report of @node into account, also where this node is no member of the service. Returns
  * whether @i->certain has changed. Silence changes nothing: nobody has said that it was closed.
  */
-bool failover_intruder_look(struct failover_intruder *i, const struct failover_view *v,
-                            node_id node, bool is_self);
+bool failover_intruder_look(struct failover_intruder *i, const struct failover_config *c,
+                            const struct failover_view *v, node_id node, bool is_self);
 
 /* Why a node may not, or should not, be the next master. Kept until the next comparison. */
 struct failover_verdict {

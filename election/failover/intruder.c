@@ -45,8 +45,22 @@ static bool is_unrelated(const struct failover_view *v, const struct failover_re
                !(v->has_recorded && id == v->recorded.system_id);
 }
 
-bool failover_intruder_look(struct failover_intruder *i, const struct failover_view *v,
-                            node_id node, bool is_self)
+/* What a master said while it was one comes in bursts; what it says now, at its interval. */
+static usec_t silence_max(const struct failover_config *c, const struct failover_report *r)
+{
+        return failover_stands_by(r->state) ? USEC_INFINITY : c->report_interval * 3 / 2;
+}
+
+/* One that catches up may hold a lease that neither of us knows yet, but cannot renew it. */
+static usec_t confirmed_after(const struct failover_config *c, const struct failover_report *r)
+{
+        usec_t least = r->catches_up ? c->ttl : failover_stands_by(r->state) ? 0 : silence_max(c, r);
+
+        return least > CONFIRMED_AFTER ? least : CONFIRMED_AFTER;
+}
+
+bool failover_intruder_look(struct failover_intruder *i, const struct failover_config *c,
+                            const struct failover_view *v, node_id node, bool is_self)
 {
         const struct failover_report *r = &v->reports[node];
         bool was_certain = i->certain;
@@ -55,11 +69,12 @@ bool failover_intruder_look(struct failover_intruder *i, const struct failover_v
                 i->certain = i->suspected = false;
                 return was_certain;
         }
-        if (!i->suspected)
+        if (!i->suspected || (!i->certain && instant_until(r->heard, i->last) > silence_max(c, r)))
                 i->since = r->heard;
+        i->last = r->heard;
         i->suspected = true;
         i->is_unrelated = is_unrelated(v, r);
         i->certain |= is_self ||
-                      instant_reached(instant_after(i->since, CONFIRMED_AFTER), r->heard);
+                      instant_reached(instant_after(i->since, confirmed_after(c, r)), r->heard);
         return i->certain != was_certain;
 }

@@ -716,6 +716,20 @@ static bool look_at_upgrade(struct failover *f, const struct failover_view *v)
         return happen(f, v, MASTER_OUTDATED, "");
 }
 
+/* A step may have failed before the hands took it up: then the addresses do not come when their obstacle goes. */
+static void ask_for_addresses_again(struct failover *f, const struct failover_view *v)
+{
+        if (v->has_addresses)
+                f->addresses_again = INSTANT_NEVER;
+        if (f->addresses_again.usec == INSTANT_NEVER.usec || f->state != FAILOVER_MASTER || v->has_address_problem ||
+            f->plan_step != 0 || f->restart != RESTART_NONE)
+                return;
+        if (instant_reached(f->addresses_again, v->now))
+                plan_addresses(f, v);
+        else
+                f->wake = instant_earlier(f->wake, f->addresses_again);
+}
+
 /* The hands go on trying to put the addresses back. Whoever can have them at once is better. */
 static bool look_at_addresses(struct failover *f, const struct failover_view *v)
 {
@@ -913,6 +927,7 @@ static void look(struct failover *f, const struct failover_view *v)
                 assert(!moved || left-- > 0);
                 i = moved ? 0 : i + 1;
         }
+        ask_for_addresses_again(f, v);
         hooks_look(f, v);
         errant_look(f, v);
         sync_look(f, v);
@@ -965,6 +980,8 @@ static void step_ended(struct failover *f, const struct failover_event *event,
         if (event->id == 0 || event->id != f->plan_step)
                 return; /* of a plan that was dropped */
         step = f->plan.steps[f->plan.current];
+        if (step == FAILOVER_STEP_ADDRESS_ADD)
+                f->addresses_again = ok ? INSTANT_NEVER : instant_after(v->now, FAILOVER_ADDRESS_PATIENCE);
         if (!ok && f->restart == RESTART_PREPARING) {
                 f->plan_step = 0;
                 restart_fail(f, event->text ? event->text : "");

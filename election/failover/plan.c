@@ -88,6 +88,13 @@ void plan_promotion(struct failover *f, const struct failover_view *v)
         plan_start(f, v, steps, 3);
 }
 
+void plan_addresses(struct failover *f, const struct failover_view *v)
+{
+        static const enum failover_step step = FAILOVER_STEP_ADDRESS_ADD;
+
+        plan_start(f, v, &step, 1);
+}
+
 void plan_restart(struct failover *f, const struct failover_view *v)
 {
         static const enum failover_step steps[] = { FAILOVER_STEP_RESTART,

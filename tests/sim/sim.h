@@ -451,6 +451,7 @@ struct sim {
         bool faults_stopped;
         usec_t calm_since; /* all was at rest, and nothing but the loss of a master has happened since; 0: not so */
         usec_t lost_at; /* that loss */
+        usec_t waited_until; /* when a candidate last waited for it to come back */
         bool over; /* at rest, or a violation */
         bool failed;
         uint16_t dead; /* engines that do not come back; bit by node */

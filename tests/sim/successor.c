@@ -3,6 +3,8 @@
  * it shortly before, another node must be master as soon as its lease is over; a little later, if one of the
  * others is disturbed meanwhile.
  */
+#include <string.h>
+
 #include "tests/sim/sim.h"
 
 #define LOOK_EVERY (5 * USEC_PER_MSEC)
@@ -44,6 +46,22 @@ static void fail(struct sim *s, const struct occurrence *o, usec_t took)
         sim_fail(s, "no successor of %s: no candidate runs", sim_node_name(s, o->machine->id));
 }
 
+/* A candidate whose engine has started since it last saw the master at work leaves that the time to come back. */
+static bool is_waited_for(const struct sim *s, size_t service)
+{
+        for (unsigned i = 1; i <= s->plan.n_candidates; i++) {
+                const struct machine *m = &s->machines[i];
+                struct node_service_view v;
+
+                if (s->dead >> i & 1 || !engine_is_listening(s, m))
+                        continue;
+                node_service_view(m->engine.node, service, machine_clock(s, m), &v);
+                if (strstr(v.reports[i].reason, "the last master, which has more data"))
+                        return true;
+        }
+        return false;
+}
+
 /* @number: when the master was lost; @epoch: whether another one was disturbed. */
 static void look(struct sim *s, struct occurrence *o)
 {
@@ -57,7 +75,9 @@ static void look(struct sim *s, struct occurrence *o)
                 s->over = true;
                 return;
         }
-        if (took > patience(s, o->epoch)) {
+        if (o->epoch && took < patience(s, true) + FAILOVER_RETURN_WAIT && is_waited_for(s, o->service))
+                s->waited_until = s->now;
+        if (took > patience(s, o->epoch) && s->now > s->waited_until + patience(s, false)) {
                 fail(s, o, took);
                 return;
         }
