@@ -14,7 +14,7 @@ from lab import SERVICE, VIP, Lab, Writer
 from loopdisk import LoopDisk
 from power import EXT4_IOC_SHUTDOWN, WITHOUT_LOG
 
-MEGABYTES = 1024  # a server, its copy, and the one before
+MEGABYTES = 2048  # a server, its copy, and the one before; or a file of WAL for each of a hundred timelines
 INTERVAL_MSEC = 50
 PATIENCE_MSEC = 3000
 
