@@ -93,7 +93,8 @@ static bool is_within_lag(const struct health_question *q, uint64_t max,
         if (q->lag <= max)
                 return true;
         position_print_distance(&own_report(q)->position, q->lag, lag);
-        (void)snprintf(reason, HEALTH_REASON_SIZE, "%s behind the master, the limit is %" PRIu64, lag, max);
+        (void)snprintf(reason, HEALTH_REASON_SIZE, "%s behind the master, the limit is %" PRIu64,
+                       lag, max);
         return false;
 }
 
@@ -117,7 +118,8 @@ bool health_is_replica(const struct health_question *q, char reason[static HEALT
         if (q->wants_streaming && !own->streaming)
                 return no(reason, "the standby is not streaming");
         if (q->limits_size && position_counts_transactions(&own->position))
-                return no(reason, "this database counts transactions, so lag is a number without a unit");
+                return no(reason,
+                          "this database counts transactions, so lag is a number without a unit");
         return !q->limits_lag || is_within_lag(q, q->lag_max, reason);
 }
 
@@ -138,32 +140,38 @@ static bool is_relied_on(const struct health_question *q, char reason[static HEA
                 return false;
         if (!q->has_leader || !q->is_current)
                 return no(reason, "this node has no contact with a quorum");
-        return sync_relies_on(&q->view->sync, q->conf->self) || no(reason, "commits do not wait for this standby");
+        return sync_relies_on(&q->view->sync, q->conf->self) ||
+               no(reason, "commits do not wait for this standby");
 }
 
 bool health_is_sync(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
 {
-        return is_relied_on(q, reason) && (!health_is_by_quorum(q->service, &q->view->sync) ||
-                                           no(reason, "commits wait for a quorum of standbys: see /quorum"));
+        return is_relied_on(q, reason) &&
+               (!health_is_by_quorum(q->service, &q->view->sync) ||
+                no(reason, "commits wait for a quorum of standbys: see /quorum"));
 }
 
 bool health_is_quorum(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
 {
-        return is_relied_on(q, reason) && (health_is_by_quorum(q->service, &q->view->sync) ||
-                                           no(reason, "commits wait for chosen standbys: see /sync"));
+        return is_relied_on(q, reason) &&
+               (health_is_by_quorum(q->service, &q->view->sync) ||
+                no(reason, "commits wait for chosen standbys: see /sync"));
 }
 
 bool health_is_async(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
 {
-        return health_is_replica(q, reason) && (!health_is_sync(q, reason) || no(reason, "commits wait for this standby"));
+        return health_is_replica(q, reason) &&
+               (!health_is_sync(q, reason) || no(reason, "commits wait for this standby"));
 }
 
-bool health_is_read_only_sync(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
+bool health_is_read_only_sync(const struct health_question *q,
+                              char reason[static HEALTH_REASON_SIZE])
 {
         return health_is_primary(q, reason) || health_is_sync(q, reason);
 }
 
-bool health_is_read_only_quorum(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
+bool health_is_read_only_quorum(const struct health_question *q,
+                                char reason[static HEALTH_REASON_SIZE])
 {
         return health_is_primary(q, reason) || health_is_quorum(q, reason);
 }

@@ -18,7 +18,8 @@ static bool is_heard(const struct api_target *t, const struct failover_report *r
         return r->known && !instant_reached(instant_after(r->heard, t->conf->ttl), clock_now());
 }
 
-static json_t *escapes_json(const struct api *a, const struct api_target *t, const struct node_service_view *v)
+static json_t *escapes_json(const struct api *a, const struct api_target *t,
+                            const struct node_service_view *v)
 {
         json_t *list = json_array();
 
@@ -26,9 +27,10 @@ static json_t *escapes_json(const struct api *a, const struct api_target *t, con
                 const struct failover_report *r = &v->reports[t->conf->members[i]];
 
                 if (r->escape[0] != '\0' && is_heard(t, r))
-                        (void)json_array_append_new(list, json_pack("{s:s, s:o}", "node",
-                                                                    api_member_name(a, t->conf->members[i]), "text",
-                                                                    api_json_string(r->escape)));
+                        (void)json_array_append_new(
+                                list, json_pack("{s:s, s:o}", "node",
+                                                api_member_name(a, t->conf->members[i]), "text",
+                                                api_json_string(r->escape)));
         }
         return list;
 }
@@ -43,43 +45,55 @@ static bool lacks_standbys(const struct api_target *t, const struct node_service
         return v->lease != FAILOVER_LEASE_FREE && n < v->sync.order.number;
 }
 
-static json_t *replication_json(const struct api *a, const struct api_target *t, const struct node_service_view *v)
+static json_t *replication_json(const struct api *a, const struct api_target *t,
+                                const struct node_service_view *v)
 {
-        static const char *const modes[] = { [CONF_ASYNC] = "async", [CONF_SYNC] = "sync", [CONF_STRICT] = "strict" };
+        static const char *const modes[] = {
+                [CONF_ASYNC] = "async", [CONF_SYNC] = "sync", [CONF_STRICT] = "strict"
+        };
         const struct sync_record *r = &v->sync;
 
-        return json_pack("{s:s, s:b, s:b, s:i, s:i, s:o, s:o, s:o, s:o}", "mode", modes[t->conf->replication],
-                         "protected", r->copies > 0, "waits", lacks_standbys(t, v), "copies", (int)r->copies, "wanted",
-                         t->conf->replication == CONF_ASYNC ? 0 : (int)t->conf->sync_standbys.number, "standbys",
-                         names_json(a, r->order.standbys), "members", names_json(a, r->members), "since",
-                         r->since ? api_json_time(r->since) : json_null(), "escapes", escapes_json(a, t, v));
+        return json_pack(
+                "{s:s, s:b, s:b, s:i, s:i, s:o, s:o, s:o, s:o}", "mode",
+                modes[t->conf->replication], "protected", r->copies > 0, "waits",
+                lacks_standbys(t, v), "copies", (int)r->copies, "wanted",
+                t->conf->replication == CONF_ASYNC ? 0 : (int)t->conf->sync_standbys.number,
+                "standbys", names_json(a, r->order.standbys), "members", names_json(a, r->members),
+                "since", r->since ? api_json_time(r->since) : json_null(), "escapes",
+                escapes_json(a, t, v));
 }
 
-static json_t *loss_time_json(const struct trail *trail, const struct node_service_view *v, uint64_t lag)
+static json_t *loss_time_json(const struct trail *trail, const struct node_service_view *v,
+                              uint64_t lag)
 {
         uint64_t end = v->reports[v->holder].position.lsn;
         usec_t time = 0;
 
-        return lag == 0 || (lag <= end && trail_loss(trail, end - lag, &time)) ? api_json_msec(time) : json_null();
+        return lag == 0 || (lag <= end && trail_loss(trail, end - lag, &time)) ? api_json_msec(time)
+                                                                               : json_null();
 }
 
 /* With the best standby: the one that would be chosen, or else the one that an operator would name. */
-static json_t *loss_json(const struct api *a, const struct api_target *t, const struct node_service_view *v)
+static json_t *loss_json(const struct api *a, const struct api_target *t,
+                         const struct node_service_view *v)
 {
         struct failover_verdict verdicts[MEMBERS_MAX];
         unsigned n = node_why_not(engine_node(a->engine), t->service, clock_now(), verdicts);
 
         for (unsigned i = 0; i < n; i++) {
                 node_id id = verdicts[i].node;
-                bool has_all = verdicts[i].eligible && v->sync.copies > 0 && v->reports[v->holder].escape[0] == '\0';
+                bool has_all = verdicts[i].eligible && v->sync.copies > 0 &&
+                               v->reports[v->holder].escape[0] == '\0';
                 uint64_t lag = 0;
 
                 if (id == v->holder || (!has_all && !api_lag(v, id, &lag)))
                         continue;
-                return json_pack("{s:o, s:o, s:s, s:o}", "node", api_json_string(api_member_name(a, id)), "amount",
-                                 api_json_u64(lag), "unit",
-                                 position_counts_transactions(&v->reports[id].position) ? "transactions" : "bytes", "ms",
-                                 loss_time_json(&a->tallies[t->service].trail, v, lag));
+                return json_pack(
+                        "{s:o, s:o, s:s, s:o}", "node", api_json_string(api_member_name(a, id)),
+                        "amount", api_json_u64(lag), "unit",
+                        position_counts_transactions(&v->reports[id].position) ? "transactions"
+                                                                               : "bytes",
+                        "ms", loss_time_json(&a->tallies[t->service].trail, v, lag));
         }
         return json_null();
 }

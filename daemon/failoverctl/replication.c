@@ -48,24 +48,28 @@ void ctl_print_replication(const json_t *service, const char *indent)
 
         print_promise(replication, indent);
         if (ctl_has(service, "possible_loss"))
-                print_loss(json_object_get(service, "possible_loss"), ctl_bool(replication, "protected") && !can_escape,
-                           indent);
+                print_loss(json_object_get(service, "possible_loss"),
+                           ctl_bool(replication, "protected") && !can_escape, indent);
 }
 
 static json_t *find_shortfall(const json_t *replication, const char *name)
 {
-        int64_t copies = ctl_number(replication, "copies"), wanted = ctl_number(replication, "wanted");
+        int64_t copies = ctl_number(replication, "copies"),
+                wanted = ctl_number(replication, "wanted");
 
         if (ctl_bool(replication, "waits"))
-                return json_sprintf("commits of service %s wait: too few synchronous standbys stream", name);
+                return json_sprintf(
+                        "commits of service %s wait: too few synchronous standbys stream", name);
         if (copies >= wanted || !ctl_has(replication, "since"))
                 return NULL;
         if (copies == 0)
-                return json_sprintf("service %s has had no synchronous standby since %s: its commits are safe on the "
-                                    "master only, and there is no automatic failover",
-                                    name, ctl_string(replication, "since"));
-        return json_sprintf("commits of service %s wait for %" PRId64 " of the %" PRId64 " standbys that are wanted", name,
-                            copies, wanted);
+                return json_sprintf(
+                        "service %s has had no synchronous standby since %s: its commits are safe on the "
+                        "master only, and there is no automatic failover",
+                        name, ctl_string(replication, "since"));
+        return json_sprintf("commits of service %s wait for %" PRId64 " of the %" PRId64
+                            " standbys that are wanted",
+                            name, copies, wanted);
 }
 
 void ctl_find_replication_problems(const json_t *service, const char *name, json_t *problems)
@@ -73,11 +77,14 @@ void ctl_find_replication_problems(const json_t *service, const char *name, json
         const json_t *replication = json_object_get(service, "replication"), *escape;
         size_t i;
 
-        (void)json_array_append_new(problems, find_shortfall(replication, name)); /* takes no NULL */
+        (void)json_array_append_new(problems,
+                                    find_shortfall(replication, name)); /* takes no NULL */
         json_array_foreach(json_object_get(replication, "escapes"), i, escape)
-                (void)json_array_append_new(problems,
-                                            json_sprintf("commits of service %s can escape synchronous replication on %s: %s",
-                                                         name, ctl_string(escape, "node"), ctl_string(escape, "text")));
+                (void)json_array_append_new(
+                        problems,
+                        json_sprintf(
+                                "commits of service %s can escape synchronous replication on %s: %s",
+                                name, ctl_string(escape, "node"), ctl_string(escape, "text")));
 }
 
 void ctl_explain_replication(const json_t *service)

@@ -49,7 +49,9 @@ static int setup(void **state)
 
         f = (struct fixture){
                 .conf = { .self = SELF, .cluster = { .n_members = 2 } },
-                .service = { .members = { SELF, OTHER }, .n_members = 2, .max_loss = 1000,
+                .service = { .members = { SELF, OTHER },
+                             .n_members = 2,
+                             .max_loss = 1000,
                              .max_lost_transactions = 10 },
                 .members = { { .id = SELF, .name = here }, { .id = OTHER, .name = there } },
                 .q = { .has_leader = true, .is_current = true },
@@ -126,7 +128,8 @@ static void a_master_that_its_clients_do_not_reach_is_not_primary(void **state)
         f->service.n_vips = 1;
         (void)strcpy(f->view.reports[SELF].reason, "address 10.0.0.100: eth0 is down");
         assert_false(health_is_primary(&f->q, f->reason));
-        assert_string_equal(f->reason, "clients cannot reach this node: address 10.0.0.100: eth0 is down");
+        assert_string_equal(f->reason,
+                            "clients cannot reach this node: address 10.0.0.100: eth0 is down");
         f->view.addresses = true;
         assert_true(health_is_primary(&f->q, f->reason));
 }
@@ -196,7 +199,8 @@ static void a_lag_of_transactions_has_its_own_limits(void **state)
 {
         struct fixture *f = *state;
         struct form form;
-        char error[GTID_ERROR_SIZE], cause[FORM_CAUSE_SIZE], number[] = "lag=11", size[] = "lag=11kB";
+        char error[GTID_ERROR_SIZE], cause[FORM_CAUSE_SIZE], number[] = "lag=11",
+                                                             size[] = "lag=11kB";
 
         be_standby(f);
         assert_int_equal(gtid_parse("0-1-50", &f->view.reports[SELF].position.gtids, error), 0);
@@ -212,7 +216,8 @@ static void a_lag_of_transactions_has_its_own_limits(void **state)
         assert_int_equal(form_parse(NULL, 0, size, &form, cause), 0);
         assert_true(health_parse(&form, &f->q, f->reason));
         assert_false(health_is_replica(&f->q, f->reason));
-        assert_string_equal(f->reason, "this database counts transactions, so lag is a number without a unit");
+        assert_string_equal(f->reason,
+                            "this database counts transactions, so lag is a number without a unit");
 }
 
 static void a_witness_is_up_with_a_leader_and_never_a_role(void **state)
