@@ -18,6 +18,21 @@ static bool is_heard(const struct api_target *t, const struct failover_report *r
         return r->known && !instant_reached(instant_after(r->heard, t->conf->ttl), clock_now());
 }
 
+/* What the last master has said counts after its end, too: a failover is about its commits. */
+static bool has_escape(const struct api_target *t, const struct node_service_view *v, node_id id)
+{
+        return v->reports[id].escape[0] != '\0' &&
+               (id == v->holder || is_heard(t, &v->reports[id]));
+}
+
+static bool is_promise_kept(const struct api_target *t, const struct node_service_view *v)
+{
+        for (size_t i = 0; i < t->conf->n_members; i++)
+                if (has_escape(t, v, t->conf->members[i]))
+                        return false;
+        return v->sync.copies > 0;
+}
+
 static json_t *escapes_json(const struct api *a, const struct api_target *t,
                             const struct node_service_view *v)
 {
@@ -26,7 +41,7 @@ static json_t *escapes_json(const struct api *a, const struct api_target *t,
         for (size_t i = 0; i < t->conf->n_members; i++) {
                 const struct failover_report *r = &v->reports[t->conf->members[i]];
 
-                if (r->escape[0] != '\0' && is_heard(t, r))
+                if (has_escape(t, v, t->conf->members[i]))
                         (void)json_array_append_new(
                                 list, json_pack("{s:s, s:o}", "node",
                                                 api_member_name(a, t->conf->members[i]), "text",
@@ -45,6 +60,15 @@ static bool lacks_standbys(const struct api_target *t, const struct node_service
         return v->lease != FAILOVER_LEASE_FREE && n < v->sync.order.number;
 }
 
+/* A master keeps a record unless its own options say async. */
+static bool differs_from_master(const struct api_target *t, const struct node_service_view *v)
+{
+        const struct failover_report *master = &v->reports[v->holder];
+
+        return v->lease != FAILOVER_LEASE_FREE && is_heard(t, master) && master->writable &&
+               sync_exists(&v->sync) == (t->conf->replication == CONF_ASYNC);
+}
+
 static json_t *replication_json(const struct api *a, const struct api_target *t,
                                 const struct node_service_view *v)
 {
@@ -54,9 +78,10 @@ static json_t *replication_json(const struct api *a, const struct api_target *t,
         const struct sync_record *r = &v->sync;
 
         return json_pack(
-                "{s:s, s:b, s:b, s:i, s:i, s:o, s:o, s:o, s:o}", "mode",
-                modes[t->conf->replication], "protected", r->copies > 0, "waits",
-                lacks_standbys(t, v), "copies", (int)r->copies, "wanted",
+                "{s:s, s:b, s:b, s:b, s:i, s:i, s:i, s:o, s:o, s:o, s:o}", "mode",
+                modes[t->conf->replication], "differs", differs_from_master(t, v), "protected",
+                r->copies > 0, "waits", lacks_standbys(t, v), "copies", (int)r->copies, "awaited",
+                (int)r->order.number, "wanted",
                 t->conf->replication == CONF_ASYNC ? 0 : (int)t->conf->sync_standbys.number,
                 "standbys", names_json(a, r->order.standbys), "members", names_json(a, r->members),
                 "since", r->since ? api_json_time(r->since) : json_null(), "escapes",
@@ -82,18 +107,18 @@ static json_t *loss_json(const struct api *a, const struct api_target *t,
 
         for (unsigned i = 0; i < n; i++) {
                 node_id id = verdicts[i].node;
-                bool has_all = verdicts[i].eligible && v->sync.copies > 0 &&
-                               v->reports[v->holder].escape[0] == '\0';
+                bool has_all = verdicts[i].eligible && is_promise_kept(t, v);
                 uint64_t lag = 0;
 
                 if (id == v->holder || (!has_all && !api_lag(v, id, &lag)))
                         continue;
-                return json_pack(
-                        "{s:o, s:o, s:s, s:o}", "node", api_json_string(api_member_name(a, id)),
-                        "amount", api_json_u64(lag), "unit",
-                        position_counts_transactions(&v->reports[id].position) ? "transactions"
-                                                                               : "bytes",
-                        "ms", loss_time_json(&a->tallies[t->service].trail, v, lag));
+                return json_pack("{s:o, s:b, s:o, s:s, s:o}", "node",
+                                 api_json_string(api_member_name(a, id)), "promised", has_all,
+                                 "amount", api_json_u64(lag), "unit",
+                                 position_counts_transactions(&v->reports[id].position)
+                                         ? "transactions"
+                                         : "bytes",
+                                 "ms", loss_time_json(&a->tallies[t->service].trail, v, lag));
         }
         return json_null();
 }

@@ -6,29 +6,39 @@
 
 #include "daemon/failoverctl/ctl.h"
 
+/* The mode is that of the member which answers; the rest is the master's. */
+static bool is_async_here(const json_t *replication)
+{
+        return strcmp(ctl_string(replication, "mode"), "async") == 0;
+}
+
 static void print_promise(const json_t *replication, const char *indent)
 {
         const json_t *standbys = json_object_get(replication, "standbys"), *name;
-        int64_t copies = ctl_number(replication, "copies");
+        int64_t copies = ctl_number(replication, "copies"),
+                awaited = ctl_number(replication, "awaited");
         size_t i;
 
         if (copies == 0 || json_array_size(standbys) == 0)
                 return;
-        printf("%sReplication is %s: commits wait for ", indent, ctl_string(replication, "mode"));
-        if ((size_t)copies != json_array_size(standbys))
+        printf("%sReplication is %s: commits wait for ", indent,
+               is_async_here(replication) ? "synchronous" : ctl_string(replication, "mode"));
+        if ((size_t)awaited > json_array_size(standbys))
+                printf("%" PRId64 " standbys, more than ", awaited);
+        else if ((size_t)copies != json_array_size(standbys))
                 printf("%" PRId64 " of ", copies);
         json_array_foreach(standbys, i, name)
                 printf("%s%s", i > 0 ? ", " : "", json_string_value(name));
         printf(".\n");
 }
 
-static void print_loss(const json_t *loss, bool is_protected, const char *indent)
+static void print_loss(const json_t *loss, const char *indent)
 {
         int64_t amount = ctl_number(loss, "amount");
         char text[32];
 
         printf("%sA failover to %s would lose ", indent, ctl_string(loss, "node"));
-        if (amount == 0 && is_protected) {
+        if (ctl_bool(loss, "promised")) {
                 printf("no acknowledged commit.\n");
                 return;
         }
@@ -43,13 +53,9 @@ static void print_loss(const json_t *loss, bool is_protected, const char *indent
 
 void ctl_print_replication(const json_t *service, const char *indent)
 {
-        const json_t *replication = json_object_get(service, "replication");
-        bool can_escape = json_array_size(json_object_get(replication, "escapes")) > 0;
-
-        print_promise(replication, indent);
+        print_promise(json_object_get(service, "replication"), indent);
         if (ctl_has(service, "possible_loss"))
-                print_loss(json_object_get(service, "possible_loss"),
-                           ctl_bool(replication, "protected") && !can_escape, indent);
+                print_loss(json_object_get(service, "possible_loss"), indent);
 }
 
 static json_t *find_shortfall(const json_t *replication, const char *name)
@@ -72,6 +78,17 @@ static json_t *find_shortfall(const json_t *replication, const char *name)
                             name, copies, wanted);
 }
 
+static json_t *find_difference(const json_t *replication, const char *name)
+{
+        if (!ctl_bool(replication, "differs"))
+                return NULL;
+        return json_sprintf(
+                "service %s has replication = %s on this member, but its master is %s: give all members "
+                "the same options, and reload them",
+                name, ctl_string(replication, "mode"),
+                is_async_here(replication) ? "synchronous" : "asynchronous");
+}
+
 void ctl_find_replication_problems(const json_t *service, const char *name, json_t *problems)
 {
         const json_t *replication = json_object_get(service, "replication"), *escape;
@@ -79,6 +96,7 @@ void ctl_find_replication_problems(const json_t *service, const char *name, json
 
         (void)json_array_append_new(problems,
                                     find_shortfall(replication, name)); /* takes no NULL */
+        (void)json_array_append_new(problems, find_difference(replication, name));
         json_array_foreach(json_object_get(replication, "escapes"), i, escape)
                 (void)json_array_append_new(
                         problems,

@@ -3,9 +3,15 @@
 CHECKS_BESIDE += e2e-replication
 CHECK_e2e-replication = python3 tests/e2e/replication.py --build $(BUILD)
 
-.PHONY: e2e-replication
+CHECKS_BESIDE += e2e-replication-told
+CHECK_e2e-replication-told = python3 tests/e2e/replication_told.py --build $(BUILD)
+
+.PHONY: e2e-replication e2e-replication-told
 e2e-replication: all $(E2E_TOOLS)
 	$(Q)$(CHECK_e2e-replication) $(TESTS)
+
+e2e-replication-told: all $(E2E_TOOLS)
+	$(Q)$(CHECK_e2e-replication-told) $(TESTS)
 
 # A hundred random faults: a quarter of an hour. COMMITS="--database mariadb --replication sync" chooses others.
 .PHONY: commits bench-replication

@@ -1,0 +1,69 @@
+#!/usr/bin/env python3
+"""What status says of synchronous replication where the promise is not what the options suggest. Root."""
+
+import sys
+
+from expect import check, equal, wait_for
+from lab import SERVICE, main_of_cluster
+from replication import wait_until_told
+from synclab import LIMIT, POLL, configure, service, wait_protected
+from three import Three
+
+
+def configure_one(lab, node, options):
+    lab.extra = "".join("  %s\n" % option for option in options)
+    with open(node.conf, "w", encoding="ascii") as file:
+        file.write(lab.configuration(node))
+    node.ctl("reload")
+
+
+def a_member_tells_that_its_mode_is_not_the_masters(lab):
+    primary, standby, _ = lab.wait_whole()
+    configure_one(lab, standby, ["replication = strict"])
+    wait_until_told(standby, "replication = strict on this member, but its master is asynchronous", "status")
+    configure(lab, ["replication = strict"])
+    wait_protected(standby)
+    check("on this member" not in standby.ctl("status", check=False), "equal options are said to differ")
+    configure_one(lab, standby, [])
+    wait_until_told(standby, "replication = async on this member, but its master is synchronous", "why-not", SERVICE)
+    wait_until_told(standby, "Replication is synchronous: commits wait for", "status")
+
+
+def too_few_standbys_are_told_with_the_number_that_is_needed(lab):
+    primary = lab.wait_whole()[0]
+    configure(lab, ["replication = strict", "sync_standbys = 2"])
+    wait_protected(primary, copies=2)
+    configure(lab, ["replication = strict", "sync_standbys = 3"])
+    wait_until_told(primary, "commits wait for 3 standbys, more than ", "status")
+
+
+def nothing_is_promised_of_a_standby_that_may_not_take_over(lab):
+    """Its lag can be 0 by reports that are older than the last commit."""
+    primary, near, far = lab.wait_whole()
+    configure(lab, ["replication = strict", "sync_site = other"], {primary: "east", near: "east", far: "west"})
+    wait_protected(primary, [far])
+    wait_until_told(primary, "A failover to %s would lose no acknowledged commit" % far.name, "status")
+    far.die()
+    wait_until_told(primary, "by the last reports", "status")
+    far.boot()
+
+
+def the_escapes_of_a_lost_master_are_still_told(lab):
+    primary, standby, _ = lab.wait_whole()
+    configure(lab, ["replication = sync"])
+    wait_protected(primary)
+    primary.ctl("pause", SERVICE)
+    primary.sql("ALTER ROLE app SET synchronous_commit = local")
+    wait_until_told(standby, "local for role app", "status")
+    primary.die()
+    wait_until_told(standby, primary.name + " has not reported", "status")
+    told = wait_for("the possible loss", lambda: (s := service(standby))["possible_loss"] and s, LIMIT, POLL)
+    equal([escape["node"] for escape in told["replication"]["escapes"]], [primary.name], "nodes with escapes")
+    check(not told["possible_loss"]["promised"], "no loss is promised in spite of an escape")
+
+
+TESTS = [a_member_tells_that_its_mode_is_not_the_masters, too_few_standbys_are_told_with_the_number_that_is_needed,
+         nothing_is_promised_of_a_standby_that_may_not_take_over, the_escapes_of_a_lost_master_are_still_told]
+
+if __name__ == "__main__":
+    sys.exit(main_of_cluster(__doc__, TESTS, Three))
