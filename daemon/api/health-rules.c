@@ -161,7 +161,7 @@ bool health_is_quorum(const struct health_question *q, char reason[static HEALTH
 bool health_is_async(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
 {
         return health_is_replica(q, reason) &&
-               (!health_is_sync(q, reason) || no(reason, "commits wait for this standby"));
+               (!is_relied_on(q, reason) || no(reason, "commits wait for this standby"));
 }
 
 bool health_is_read_only_sync(const struct health_question *q,

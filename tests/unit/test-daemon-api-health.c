@@ -162,6 +162,23 @@ static void a_replica_runs_is_healthy_and_a_standby(void **state)
         assert_false(health_is_replica(&f->q, f->reason));
 }
 
+static void a_replica_is_one_of_sync_quorum_and_async(void **state)
+{
+        struct fixture *f = *state;
+
+        be_standby(f);
+        f->view.sync = (struct sync_record){ .order = { .id = 1, .number = 1 }, .copies = 1 };
+        for (unsigned i = 0; i < 4; i++) {
+                bool chosen = i & 1, any = i & 2;
+
+                f->view.sync.order.standbys = node_set_of(chosen ? SELF : OTHER);
+                f->service.sync_standbys.any = any;
+                assert_int_equal(health_is_sync(&f->q, f->reason), chosen && !any);
+                assert_int_equal(health_is_quorum(&f->q, f->reason), chosen && any);
+                assert_int_equal(health_is_async(&f->q, f->reason), !chosen);
+        }
+}
+
 static void a_limit_of_lag_needs_a_known_lag(void **state)
 {
         struct fixture *f = *state;
@@ -260,6 +277,7 @@ int main(void)
                                        setup),
                 cmocka_unit_test_setup(a_standby_names_who_holds_the_lease, setup),
                 cmocka_unit_test_setup(a_replica_runs_is_healthy_and_a_standby, setup),
+                cmocka_unit_test_setup(a_replica_is_one_of_sync_quorum_and_async, setup),
                 cmocka_unit_test_setup(a_limit_of_lag_needs_a_known_lag, setup),
                 cmocka_unit_test_setup(a_ready_standby_streams_within_the_allowed_loss, setup),
                 cmocka_unit_test_setup(a_lag_of_transactions_has_its_own_limits, setup),
