@@ -129,7 +129,7 @@ def a_quorum_waits_for_the_standby_that_may_have_more(lab):
     primary, ahead, behind = lab.wait_whole()
     configure(lab, ["replication = strict", "sync_standbys = ANY 1"])
     wait_protected(primary, [ahead, behind])
-    wait_for_endpoints(ahead, "quorum", "async", "read-only-quorum")
+    wait_for_endpoints(ahead, "quorum", "read-only-quorum")
     writer = write(lab)
     firewall(behind, NO_WAL)
     wait_for_writes(writer, 0.3)

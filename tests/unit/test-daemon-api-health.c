@@ -49,7 +49,9 @@ static int setup(void **state)
 
         f = (struct fixture){
                 .conf = { .self = SELF, .cluster = { .n_members = 2 } },
-                .service = { .members = { SELF, OTHER }, .n_members = 2, .max_loss = 1000,
+                .service = { .members = { SELF, OTHER },
+                             .n_members = 2,
+                             .max_loss = 1000,
                              .max_lost_transactions = 10 },
                 .members = { { .id = SELF, .name = here }, { .id = OTHER, .name = there } },
                 .q = { .has_leader = true, .is_current = true },
@@ -126,7 +128,8 @@ static void a_master_that_its_clients_do_not_reach_is_not_primary(void **state)
         f->service.n_vips = 1;
         (void)strcpy(f->view.reports[SELF].reason, "address 10.0.0.100: eth0 is down");
         assert_false(health_is_primary(&f->q, f->reason));
-        assert_string_equal(f->reason, "clients cannot reach this node: address 10.0.0.100: eth0 is down");
+        assert_string_equal(f->reason,
+                            "clients cannot reach this node: address 10.0.0.100: eth0 is down");
         f->view.addresses = true;
         assert_true(health_is_primary(&f->q, f->reason));
 }
@@ -157,6 +160,23 @@ static void a_replica_runs_is_healthy_and_a_standby(void **state)
         f->view.reports[SELF].healthy = true;
         f->view.reports[SELF].role = FAILOVER_ROLE_PRIMARY;
         assert_false(health_is_replica(&f->q, f->reason));
+}
+
+static void a_replica_is_one_of_sync_quorum_and_async(void **state)
+{
+        struct fixture *f = *state;
+
+        be_standby(f);
+        f->view.sync = (struct sync_record){ .order = { .id = 1, .number = 1 }, .copies = 1 };
+        for (unsigned i = 0; i < 4; i++) {
+                bool chosen = i & 1, any = i & 2;
+
+                f->view.sync.order.standbys = node_set_of(chosen ? SELF : OTHER);
+                f->service.sync_standbys.any = any;
+                assert_int_equal(health_is_sync(&f->q, f->reason), chosen && !any);
+                assert_int_equal(health_is_quorum(&f->q, f->reason), chosen && any);
+                assert_int_equal(health_is_async(&f->q, f->reason), !chosen);
+        }
 }
 
 static void a_limit_of_lag_needs_a_known_lag(void **state)
@@ -196,7 +216,8 @@ static void a_lag_of_transactions_has_its_own_limits(void **state)
 {
         struct fixture *f = *state;
         struct form form;
-        char error[GTID_ERROR_SIZE], cause[FORM_CAUSE_SIZE], number[] = "lag=11", size[] = "lag=11kB";
+        char error[GTID_ERROR_SIZE], cause[FORM_CAUSE_SIZE], number[] = "lag=11",
+                                                             size[] = "lag=11kB";
 
         be_standby(f);
         assert_int_equal(gtid_parse("0-1-50", &f->view.reports[SELF].position.gtids, error), 0);
@@ -212,7 +233,8 @@ static void a_lag_of_transactions_has_its_own_limits(void **state)
         assert_int_equal(form_parse(NULL, 0, size, &form, cause), 0);
         assert_true(health_parse(&form, &f->q, f->reason));
         assert_false(health_is_replica(&f->q, f->reason));
-        assert_string_equal(f->reason, "this database counts transactions, so lag is a number without a unit");
+        assert_string_equal(f->reason,
+                            "this database counts transactions, so lag is a number without a unit");
 }
 
 static void a_witness_is_up_with_a_leader_and_never_a_role(void **state)
@@ -255,6 +277,7 @@ int main(void)
                                        setup),
                 cmocka_unit_test_setup(a_standby_names_who_holds_the_lease, setup),
                 cmocka_unit_test_setup(a_replica_runs_is_healthy_and_a_standby, setup),
+                cmocka_unit_test_setup(a_replica_is_one_of_sync_quorum_and_async, setup),
                 cmocka_unit_test_setup(a_limit_of_lag_needs_a_known_lag, setup),
                 cmocka_unit_test_setup(a_ready_standby_streams_within_the_allowed_loss, setup),
                 cmocka_unit_test_setup(a_lag_of_transactions_has_its_own_limits, setup),
