@@ -5,6 +5,8 @@
  */
 #include "election/failover/sync.h"
 
+#include <strings.h>
+
 #include "election/failover/failover-internal.h"
 
 #define WRITE_RETRY (200 * USEC_PER_MSEC)
@@ -43,6 +45,20 @@ static void write_record(struct failover *f, const struct failover_view *v, stru
         f->wake = instant_earlier(f->wake, instant_after(s->written_at, WRITE_RETRY));
 }
 
+/* PostgreSQL compares the names of standbys without regard to case. */
+static node_set with_namesakes(const struct failover *f, node_set named)
+{
+        const struct failover_config *c = &f->config;
+        node_set set = named;
+
+        for (node_id node = 1; node <= (node_id)MEMBERS_MAX; node++)
+                for (unsigned i = 0;
+                     node_set_has(named, node) && c->names[node] && i < c->n_members; i++)
+                        if (strcasecmp(c->names[node], failover_member(c, c->members[i])) == 0)
+                                set |= node_set_of(c->members[i]);
+        return set;
+}
+
 /* Who can have acknowledged a commit under @order. */
 static node_set members_under(const struct failover *f, const struct sync_order *order)
 {
@@ -50,7 +66,8 @@ static node_set members_under(const struct failover *f, const struct sync_order 
 
         if (order->number == 0)
                 return self;
-        return self | (f->config.sync.is_nameless ? standbys_all(f) : order->standbys);
+        return self |
+               (f->config.sync.is_nameless ? standbys_all(f) : with_namesakes(f, order->standbys));
 }
 
 static struct sync_record alone(const struct failover *f, const struct failover_view *v)

@@ -67,11 +67,11 @@ static void answer(struct world *w)
         w->view.sync_answer = (struct sync_answer){ .id = w->view.sync.order.id, .number = 1, .lsn = 600 };
 }
 
-static void win_the_lease(struct world *w, bool is_in_turn)
+static void win_the_lease(struct world *w, const struct failover_config *c, bool is_in_turn)
 {
         *w = (struct world){ .view = after_the_master() };
         w->view.recorded = w->view.reports[1].position;
-        w->f = failover_new(&config, w->view.now);
+        w->f = failover_new(c, w->view.now);
         look(w);
         assert_int_equal(failover_state(w->f), FAILOVER_CAMPAIGNING);
         w->view.lease = FAILOVER_LEASE_OURS;
@@ -133,9 +133,38 @@ static void a_lease_out_of_turn_is_given_back(void **state)
         struct world w;
 
         (void)state;
-        win_the_lease(&w, false);
+        win_the_lease(&w, &config, false);
         assert_false(writes(&w));
         assert_int_equal(failover_state(w.f), FAILOVER_DEMOTING);
+        failover_free(w.f);
+}
+
+static void promote_and_choose_the_second(struct world *w, const struct failover_config *c)
+{
+        win_the_lease(w, c, true);
+        assert_true(writes(w));
+        assert_null(find_step(w, FAILOVER_STEP_PROMOTE));
+        assert_true(sync_is_blocked(&w->view.sync));
+        look(w);
+        w->view.reports[1] = primary(10, 600);
+        end_step(w, FAILOVER_STEP_PROMOTE, true, 600);
+        w->view.reports[2] = standby(1, 500);
+        w->view.reports[2].epoch = 10;
+        assert_false(writes(w));
+        answer(w);
+        assert_true(writes(w));
+}
+
+static void a_name_in_another_case_can_acknowledge_too(void **state)
+{
+        struct failover_config c = config;
+        struct world w;
+
+        (void)state;
+        c.names[3] = "DB2";
+        promote_and_choose_the_second(&w, &c);
+        assert_int_equal(w.view.sync.order.standbys, TWO);
+        assert_int_equal(w.view.sync.members, ONE | TWO | THREE);
         failover_free(w.f);
 }
 
@@ -144,18 +173,7 @@ static void the_store_comes_first_and_only_a_live_database_goes_on_alone(void **
         struct world w;
 
         (void)state;
-        win_the_lease(&w, true);
-        assert_true(writes(&w));
-        assert_null(find_step(&w, FAILOVER_STEP_PROMOTE));
-        assert_true(sync_is_blocked(&w.view.sync));
-        look(&w);
-        w.view.reports[1] = primary(10, 600);
-        end_step(&w, FAILOVER_STEP_PROMOTE, true, 600);
-        w.view.reports[2] = standby(1, 500);
-        w.view.reports[2].epoch = 10;
-        assert_false(writes(&w));
-        answer(&w);
-        assert_true(writes(&w));
+        promote_and_choose_the_second(&w, &config);
         assert_int_equal(w.view.sync.members, ONE | TWO);
         assert_int_equal(w.view.sync.floor, 600);
 
@@ -179,6 +197,7 @@ int main(void)
                 cmocka_unit_test(data_from_a_backup_need_an_operator),
                 cmocka_unit_test(the_site_of_the_master_wins_among_equals),
                 cmocka_unit_test(a_lease_out_of_turn_is_given_back),
+                cmocka_unit_test(a_name_in_another_case_can_acknowledge_too),
                 cmocka_unit_test(the_store_comes_first_and_only_a_live_database_goes_on_alone),
         };
 
