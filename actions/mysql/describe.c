@@ -44,6 +44,8 @@ static const char *applier_trouble(const struct agent *a)
 
         if (!v->is_read_only || v->lsn == v->applied)
                 return "";
+        if (v->has_discarded)
+                return VIEW_DISCARDED;
         if (!v->applies)
                 return "its SQL thread is stopped: what is received is not applied";
         return instant_reached(instant_after(a->server->applied_at, PATIENCE), v->asked)
@@ -74,7 +76,8 @@ void server_describe(const struct agent *a, struct status *ret)
         if (!v->known)
                 return;
         /* Whoever cannot apply what has come cannot take over. */
-        ret->healthy = ret->healthy && v->applier_error[0] == '\0' && a->server->apply_error[0] == '\0';
+        ret->healthy = ret->healthy && v->applier_error[0] == '\0' &&
+                       a->server->apply_error[0] == '\0' && !v->has_discarded;
         ret->streaming = v->is_read_only && v->receives && v->applier_error[0] == '\0'; /* so it is rejoined */
         ret->frozen = v->is_read_only && !v->is_receiver_on;
         ret->has_more = v->is_read_only && v->has_more;

@@ -24,6 +24,18 @@ static enum progress promote_apply(struct agent *a, struct step *s)
         return progress;
 }
 
+/* An applier that takes long tempts people to restart it. */
+static enum progress promote_compare(struct agent *a, struct step *s)
+{
+        if (a->sync.wanted.id == 0 || !a->server->view.is_read_only)
+                return STEP_NEXT;
+        if (a->watch.state != WATCH_ALIVE)
+                return step_fail(s, "the server ended during the promotion");
+        if (stage_look(a, s) != STEP_NEXT)
+                return STEP_WAIT;
+        return a->server->view.has_discarded ? step_fail(s, VIEW_DISCARDED) : STEP_NEXT;
+}
+
 /* Of two members, the other one was the master. */
 static enum progress promote_fetch(struct agent *a, struct step *s)
 {
@@ -73,7 +85,8 @@ static enum progress promote_opened(struct agent *a, struct step *s)
 }
 
 static step_stage *const promote_stages[] = {
-        promotion_check, stage_start, stage_known, promote_apply, promote_fetch, promote_open, promote_opened, NULL,
+        promotion_check, stage_start,  stage_known,    promote_apply, promote_compare,
+        promote_fetch,   promote_open, promote_opened, NULL,
 };
 
 const struct step_kind step_promote = { .stages = promote_stages, .limit = PROMOTE_LIMIT, .is_patient = true };

@@ -67,6 +67,26 @@ static void look_at_applier(struct agent *a, const struct view *v)
         s->applied = v->applied;
 }
 
+/*
+ * MariaDB empties its relay log when both threads start, as by STOP SLAVE; START SLAVE. The position stays what it was,
+ * so that this server vouches for nobody who lacks that. A later master has every acknowledged commit.
+ */
+static void look_for_discarded(const struct agent *a, struct view *v)
+{
+        const struct view *before = &a->server->view;
+
+        if (a->sync.wanted.id == 0 || !session_dialect(a->server->watching)->keep_received ||
+            !v->is_read_only || v->upstream[0] == '\0' ||
+            strcmp(v->upstream, before->upstream) != 0 ||
+            v->upstream_port != before->upstream_port || v->timeline > before->timeline)
+                return;
+        if (v->lsn >= before->lsn || v->applied < before->applied) /* the latter is a flashback */
+                return;
+        v->has_discarded = true;
+        v->gtids = before->gtids;
+        v->lsn = before->lsn;
+}
+
 static void finish(struct agent *a, int error, const char *why)
 {
         struct pulse *p = &a->server->pulse;
@@ -77,6 +97,7 @@ static void finish(struct agent *a, int error, const char *why)
                 return;
         if (error == 0) {
                 v->known = true;
+                look_for_discarded(a, v);
                 a->server->view = *v;
                 promotion_heard(a, v->is_read_only);
                 if (!v->is_read_only)

@@ -5,6 +5,8 @@
 #include "actions/mysql/session.h"
 #include "election/base/gtid.h"
 
+#define VIEW_DISCARDED "it has discarded its relay log, with commits that it may have acknowledged"
+
 struct view {
         bool known;
         bool is_read_only;
@@ -18,6 +20,7 @@ struct view {
         struct gtid_set gtids; /* all that it has, applied or only received */
         uint64_t lsn; /* how many these are */
         uint64_t applied;
+        bool has_discarded; /* some of them, which it may have acknowledged; they still count above */
         char upstream[ADDRESS_SIZE];
         uint16_t upstream_port;
         char receiver_error[TEXT_SIZE];

@@ -67,6 +67,28 @@ def acknowledged_commits_outlive_both_servers(w):
     assert not acknowledged(clients)
 
 
+def standby_that_discards_its_relay_log_is_not_opened(w):
+    """MariaDB does so when both threads start."""
+    if BIN:
+        return
+    one, a1, two, a2 = w.pair()
+    order(a1, STRICT)
+    order(a2, STRICT)
+    two.sql("STOP SLAVE SQL_THREAD")
+    one.sql("INSERT INTO test.t VALUES (100)")
+    wait_reason(a2, "its SQL thread is stopped", healthy=True)
+    position = a2.status()["lsn"]
+    kill(one)
+    two.sql("STOP SLAVE; START SLAVE")
+    a2.hold(2)
+    a2.run("promote", 2, ok=False, sync=STRICT)
+    wait_reason(a2, "discarded", healthy=False)
+    assert a2.status()["lsn"] == position, "it would vouch for one that lacks the commit"
+    two.sql("STOP SLAVE; RESET SLAVE ALL")
+    a2.wait_status(healthy=True)
+    a2.run("promote", 2, sync=STRICT)
+
+
 def copy_is_made_while_commits_take_all_connections(w):
     w.nodes[0].configure("max_connections = 12")
     one, a1, two, a2 = w.pair()
@@ -98,5 +120,6 @@ def copy_is_made_while_commits_take_all_connections(w):
 TESTS = [
     commits_wait_as_the_order_says,
     acknowledged_commits_outlive_both_servers,
+    standby_that_discards_its_relay_log_is_not_opened,
     copy_is_made_while_commits_take_all_connections,
 ]
