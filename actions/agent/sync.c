@@ -46,6 +46,7 @@ static void take_answer(struct agent *a, const struct sync_found *found)
         s->found.id = s->id_begun;
         s->found.number = found->number;
         agent_warn(a, s->found.escape, found->escape);
+        agent_warn(a, s->found.delay, found->delay);
 }
 
 static void on_done(struct agent *a, const struct work_result *result)

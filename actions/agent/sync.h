@@ -28,6 +28,7 @@ struct sync_found {
         unsigned number; /* of standbys that commits really wait for */
         uint64_t lsn; /* of a primary, read when the order was in force; 0 on a standby */
         char escape[TEXT_SIZE]; /* how commits can be acknowledged all the same, or empty */
+        char delay[TEXT_SIZE]; /* why commits wait though standbys have them, or empty */
 };
 
 struct sync {

@@ -133,6 +133,23 @@ static int prompt_standbys(struct work *w, PGconn *conn)
         return work_ask(w, conn, "SELECT set_config('synchronous_commit', 'off', true) || txid_current()", answer);
 }
 
+/* Enough standbys have all WAL on disk, and a commit waits all the same: so it waits for their replay. */
+static int find_delay(struct work *w, PGconn *conn)
+{
+        char sql[1024];
+
+        snprintf(
+                sql, sizeof(sql),
+                "SELECT 'commits with synchronous_commit = remote_apply wait for replay on ' ||"
+                " string_agg(application_name, ', ') FILTER (WHERE replay_lsn < flush_lsn)"
+                " FROM pg_stat_replication WHERE sync_priority > 0"
+                " AND flush_lsn >= CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() END"
+                " HAVING count(*) >= %u AND EXISTS (SELECT FROM pg_stat_activity"
+                "  WHERE wait_event = 'SyncRep' AND query_start < now() - interval '2 s')",
+                w->sync->number);
+        return work_ask(w, conn, sql, w->sync_found.delay);
+}
+
 /* What the administrator's files say counts again. */
 static int hand_back(struct work *w)
 {
@@ -178,5 +195,8 @@ int work_synchronize(struct work *w)
                 r = prompt_standbys(w, conn);
         w->sync_found.number = w->sync->number;
         /* Clients may wait for the answer to a new order. */
-        return r < 0 || w->sync_found.id != w->sync->id ? r : escapes_find(w, conn);
+        if (r < 0 || w->sync_found.id != w->sync->id)
+                return r;
+        r = find_delay(w, conn);
+        return r < 0 ? r : escapes_find(w, conn);
 }

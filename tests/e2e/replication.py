@@ -186,6 +186,19 @@ def escapes_are_told(lab):
         "SELECT pg_read_file('postgresql.auto.conf')") and primary.sql("SHOW synchronous_standby_names"), LIMIT, POLL)
 
 
+def commits_that_wait_for_replay_are_told(lab):
+    primary = lab.wait_whole()[0]
+    configure(lab, ["replication = sync"])
+    chosen, = [lab.nodes[name] for name in wait_protected(primary)["standbys"]]
+    chosen.sql("SELECT pg_wal_replay_pause()")
+    client = lab.follow_program(lab.client, "psql", "-h", VIP, "-U", "app", "postgres", "-c",
+                                "SET synchronous_commit = remote_apply; INSERT INTO ledger VALUES (-2)")
+    wait_until_told(primary, "wait for replay on " + chosen.name, "status")
+    chosen.sql("SELECT pg_wal_replay_resume()")
+    equal(client.process.wait(LIMIT), 0, "the client's exit status")
+    wait_for("the end of the warning", lambda: "wait for replay" not in primary.ctl("status", check=False), LIMIT, POLL)
+
+
 def async_leaves_nothing_behind(lab):
     primary = lab.wait_whole()[0]
     configure(lab, ["replication = strict", "sync_standbys = 2"])
@@ -197,7 +210,7 @@ def async_leaves_nothing_behind(lab):
 
 
 TESTS = [the_possible_loss_is_told_in_bytes_and_seconds, a_reload_chooses_one_standby_and_a_stalled_one_is_replaced,
-         a_waiting_commit_goes_on_with_the_next_standby,
+         a_waiting_commit_goes_on_with_the_next_standby, commits_that_wait_for_replay_are_told,
          a_master_that_went_on_alone_has_no_successor, a_quorum_waits_for_the_standby_that_may_have_more,
          escapes_are_told, strict_waits_for_the_other_site, async_leaves_nothing_behind]
 
