@@ -29,7 +29,7 @@ static enum login by_secret(struct visit *v)
                            who->hash);
 }
 
-/* A member can do everything through the log anyway. */
+/* A member can do everything through the log anyway. A client may have had its name before it was added. */
 static void by_certificate(struct visit *v)
 {
         const char *name = http_client_name(v->request);
@@ -37,7 +37,8 @@ static void by_certificate(struct visit *v)
 
         if (!name || strlen(name) >= sizeof(who->name))
                 return;
-        who->is_trusted = members_by_name(node_members(engine_node(v->gate->api->engine)), name);
+        who->is_trusted = http_client_suits_member(v->request) &&
+                          members_by_name(node_members(engine_node(v->gate->api->engine)), name);
         who->kind = who->is_trusted ? CALLER_MEMBER : CALLER_CERTIFICATE;
         (void)snprintf(who->name, sizeof(who->name), "%s", name);
 }

@@ -31,6 +31,11 @@ const char *http_client_name(const struct http_request *r)
         return http_is_encrypted(r) ? tls_session_name(connection_of(r)->session) : NULL;
 }
 
+bool http_client_suits_member(const struct http_request *r)
+{
+        return http_is_encrypted(r) && tls_session_suits_member(connection_of(r)->session);
+}
+
 struct address http_client_address(const struct http_request *r)
 {
         struct sockaddr_storage from = { .ss_family = AF_INET };

@@ -326,6 +326,13 @@ const char *tls_session_name(const struct tls_session *s)
         return s->is_open && s->name[0] ? s->name : NULL;
 }
 
+bool tls_session_suits_member(const struct tls_session *s)
+{
+        X509 *certificate = s->is_open ? SSL_get0_peer_certificate(s->ssl) : NULL;
+
+        return certificate && certificate_is_for_members(certificate);
+}
+
 const char *tls_session_serial(const struct tls_session *s)
 {
         return s->is_open && s->serial[0] ? s->serial : NULL;

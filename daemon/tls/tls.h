@@ -136,5 +136,7 @@ const char *tls_session_problem(const struct tls_session *s);
 /* Common name and serial number in the other side's certificate; NULL without one. */
 const char *tls_session_name(const struct tls_session *s);
 const char *tls_session_serial(const struct tls_session *s);
+/* Whether that certificate is of the kind that members have, and not for a client alone. */
+bool tls_session_suits_member(const struct tls_session *s);
 /* When that expires, in seconds since 1970. */
 int64_t tls_session_expires(const struct tls_session *s);

@@ -11,7 +11,7 @@ import sys
 
 from expect import check, equal, wait_for
 from storelab import main_of_lab, options_of
-from tlslab import Member, TlsLab, read, token_in
+from tlslab import SERVICE, Member, TlsLab, read, token_in
 
 EX_USAGE = 64
 
@@ -38,9 +38,13 @@ def wait_noted(member, name, is_listed):
 
 def certificates_go_by_the_list_of_the_cluster(lab):
     n1 = lab.stores[0]
+    client = n1.issue("n4")
     n4 = add_observer(lab)
     wait_noted(n1, "n4", True)
     n1.failoverd("--issue", "n4", status=EX_USAGE)
+    order = n1, "POST", "/v1/services/%s/resume" % SERVICE
+    equal(lab.ask(*order, identity=client)[0], 403, "an order of a client that had the name first")
+    check(lab.ask(*order, identity=n4.identity)[0] not in (401, 403), "a member may give no order")
     shutil.copy(n1.tls_dir + "/ca.key", n4.tls_dir)  # as if the old CA had been made there
     with lab.keeping_the_lease():
         lab.certify("--replace-ca")
