@@ -100,12 +100,14 @@ static void flush(struct sim *s, struct machine *m, size_t n)
 
 static void sync_ended(struct sim *s, struct occurrence *o);
 
-static usec_t sync_length(struct sim *s, const struct disk *d)
+static usec_t sync_length(struct sim *s, struct disk *d)
 {
         usec_t length = sim_between(s, s->plan.sync_min, s->plan.sync_max);
 
         if (!s->faults_stopped && sim_chance(s, s->plan.stall_permille)) {
                 length = sim_between(s, s->plan.sync_max, s->plan.stall_max);
+                if (d->stalled_until < s->now + length)
+                        d->stalled_until = s->now + length;
                 s->tally.stalls++;
         }
         if (d->stalled_until > s->now + length)
