@@ -208,8 +208,10 @@ static enum progress rejoin_judge(struct agent *a, struct step *s)
         struct instant now = clock_now(), copy_at = a->server->attempts.copy_at;
 
         s->result.diverged = s->notes->has_diverged; /* also if it goes no further */
+        /* What to do comes first: status shows only the beginning. */
         if (!s->notes->details.may_clone)
-                return step_fail(s, "%.150s; allow \"rejoin = clone\", or run: failoverctl clone", why);
+                return step_fail(s, "it waits for \"failoverctl clone %s\": %.150s",
+                                 a->settings.service, why);
         if (!s->notes->details.copy && !instant_reached(copy_at, now))
                 return step_fail(s, "%.150s; the last copy did not help, the next begins in %u s", why,
                                  (unsigned)(instant_until(copy_at, now) / USEC_PER_SEC));

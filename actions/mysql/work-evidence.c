@@ -1,4 +1,5 @@
 /* Saving the transactions that a server has written and its primary never got, before a copy replaces them. */
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
@@ -47,6 +48,34 @@ static int save_run(const struct lost_run *run, void *userdata)
         snprintf(end, sizeof(end), "--stop-position=%zu", run->end);
         r = backup_begin(e->work, e->program, args, -1, e->fd, &b);
         return r < 0 ? r : backup_end(e->work, &b);
+}
+
+/*
+ * Whoever runs the file again must do it under the number of his own server: this one, by then a
+ * standby, skips without a word what comes with its number. Such lines become comments.
+ */
+static int disown(const char *path, int fd)
+{
+        static const char words[] = "/*M!100001 SET @@session.server_id=";
+        static const char instead[] = "# was written under the server_id: ";
+        const size_t n = sizeof(words) - 1;
+        FILE *f = fopen(path, "re");
+        _cleanup_(freep)
+        char *line = NULL;
+        size_t size = 0;
+        ssize_t length;
+        int r = 0;
+
+        static_assert(sizeof(words) == sizeof(instead), "one is written over the other");
+        if (!f)
+                return -errno;
+        for (off_t at = 0; r == 0 && (length = getline(&line, &size, f)) > 0; at += length)
+                if (strncmp(line, words, n) == 0 && pwrite(fd, instead, n, at) != (ssize_t)n)
+                        r = -EIO;
+        if (r == 0 && !feof(f))
+                r = -EIO;
+        (void)fclose(f); /* read only */
+        return r;
 }
 
 /* --- What it is */
@@ -130,6 +159,8 @@ static int write_evidence(struct evidence *e, const char *path)
         if (e->fd < 0)
                 return work_fail_errno(w, -errno, "cannot write %s", path);
         r = lost_each(&e->log, &e->lost, save_run, e);
+        if (r == 0)
+                r = disown(path, e->fd);
         if (r == 0 && fsync(e->fd) < 0)
                 r = -errno;
         (void)close(e->fd); /* synced */

@@ -1,7 +1,8 @@
 """A server undoes the transactions that its master never got, or says why it cannot."""
 import random
+import subprocess
 
-from mariadbs import has_told
+from mariadbs import CLIENT, has_told
 from mysql_copy import evidence_of, fail_over, numbers_in
 from mysql_rights import ask
 from mysqls import BIN
@@ -45,6 +46,21 @@ def flashback_spares_the_old_master_a_copy(w):
         one.sql("INSERT INTO test.t VALUES (4)", user="root")
 
 
+def rows_that_are_given_back_reach_the_standby(w):
+    """By the command of docs/mariadb.md. The standby is the server that has written them first."""
+    one, a1, two, a2 = w.pair()
+    fail_over(one, a1, two, a2, 2, 3)
+    a1.send(one.hello(rejoin="clone" if BIN else "flashback"))
+    a1.run("rejoin", 2, primary=two.member())
+    file, = evidence_of(one)
+    statements = subprocess.run(["sed", "/gtid_seq_no/d", file], stdout=subprocess.PIPE, check=True).stdout
+    subprocess.run([*CLIENT, "-S", two.socket], input=statements, user="mysql", group="mysql", extra_groups=[],
+                   check=True, cwd="/")
+    two.sql("INSERT INTO test.t VALUES (101)")
+    w.caught_up(two, one)
+    assert numbers_in(one) == numbers_in(two) == [2, 3, 100, 101], (numbers_in(one), numbers_in(two))
+
+
 def what_cannot_be_undone_is_left_as_it_is(w):
     one, _, two, agent = w.pair()
     one.sql("CREATE TABLE test.child (id int, FOREIGN KEY (id) REFERENCES test.t (id) ON DELETE CASCADE);"
@@ -61,6 +77,7 @@ def what_cannot_be_undone_is_left_as_it_is(w):
         two.sql("RESET MASTER; SET GLOBAL gtid_binlog_state = '%s'; %s" % (state, statement))
         done = agent.run("rejoin", 1, ok=False, primary=one.member())
         assert why in done["error"] and done["diverged"], done
+        assert done["error"].startswith('it waits for "failoverctl clone test"'), done
     assert numbers_in(two) == []
 
 
@@ -86,7 +103,8 @@ def mysql_has_no_flashback(w):
     assert "MySQL has none" in agent.run("rejoin", 1, ok=False, primary=one.member())["error"]
 
 
-TESTS = [mysql_has_no_flashback] if BIN else [
+TESTS = [rows_that_are_given_back_reach_the_standby]
+TESTS += [mysql_has_no_flashback] if BIN else [
     flashback_spares_the_old_master_a_copy,
     what_cannot_be_undone_is_left_as_it_is,
     half_a_flashback_is_never_opened,
