@@ -123,7 +123,10 @@ static void read_all(const struct work *w, int fd, struct buffer *b)
         buffer_put_u8(b, '\0');
 }
 
-/* The last line with a complaint, what is fatal first, or else the last line of all. */
+/*
+ * The last line with a complaint, what is fatal first, or else the last line of all. Of those with
+ * "[ERROR]" the first is the cause of the others, and a help text with any words may follow it.
+ */
 static const char *find_complaint(char *output)
 {
         const char *last = "no output", *complaint = NULL, *fatal = NULL;
@@ -132,6 +135,8 @@ static const char *find_complaint(char *output)
         while ((line = strsep(&rest, "\n"))) {
                 if (*line == '\0')
                         continue;
+                if (strstr(line, "[ERROR] "))
+                        return strstr(line, "[ERROR] ") + strlen("[ERROR] ");
                 last = line;
                 if (strstr(line, "FATAL:") || strstr(line, "PANIC:"))
                         fatal = line;
