@@ -22,7 +22,7 @@ const struct cluster_signs mysql_signs = { .programs = programs, .has_open = loc
 static int init(struct agent *a)
 {
         a->server = calloc(1, sizeof(*a->server));
-        return a->server && probe_init(a) == 0 ? view_init(a) : -ENOMEM;
+        return a->server && probe_init(a) == 0 && login_init(a) == 0 ? view_init(a) : -ENOMEM;
 }
 
 static void done(struct agent *a)
@@ -35,6 +35,7 @@ static void done(struct agent *a)
         veto_forget(a);
         jam_forget(a);
         probe_done(a);
+        login_done(a);
         view_done(a);
         free(a->server);
         a->server = NULL;
@@ -94,6 +95,7 @@ static void forget(struct agent *a)
         veto_forget(a);
         jam_forget(a);
         probe_forget(a);
+        login_forget(a);
         view_forget(a);
         health_forget(a);
 }
@@ -103,6 +105,7 @@ static bool leave_server(struct agent *a)
 {
         session_reset(a->server->watching);
         probe_forget(a);
+        login_forget(a);
         if (a->server->is_flushed)
                 watch_signal(a, SIGKILL);
         return false;
@@ -113,6 +116,20 @@ static bool is_shutdown_unsafe(const struct agent *a)
 {
         return a->may_write && !a->server->is_quiet &&
                (a->sync.wanted.number > 0 || a->sync.found.number > 0 || a->server->view.waits_for_standby);
+}
+
+static void look(struct agent *a)
+{
+        if (login_drop_outdated(a))
+                view_hurry(a);
+        else
+                view_look(a);
+}
+
+static void describe(const struct agent *a, struct status *ret)
+{
+        server_describe(a, ret);
+        login_describe(a, ret);
 }
 
 static void on_settled(struct agent *a, const struct work_result *result)
@@ -134,6 +151,7 @@ static void tend(struct agent *a)
         struct server *s = a->server;
 
         admin_port_tend(a);
+        login_tend(a);
         probe_tend(a);
         jam_tend(a);
         copies_tend(a);
@@ -186,12 +204,12 @@ const struct database mysql = {
         .appeared = appeared,
         .gone = forget,
 
-        .look = view_look,
+        .look = look,
         .tend = tend,
         .role = server_role,
         .position = server_position,
         .trouble = server_trouble,
-        .describe = server_describe,
+        .describe = describe,
 
         /* InnoDB recovers what a killed server had committed; there is no quicker way to end one. */
         .signals = { [CLOSE_FAST] = SIGTERM, [CLOSE_IMMEDIATE] = SIGKILL },

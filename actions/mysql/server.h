@@ -6,6 +6,7 @@
 #include "actions/mysql/admin-port.h"
 #include "actions/mysql/jam.h"
 #include "actions/mysql/jobs.h"
+#include "actions/mysql/login.h"
 #include "actions/mysql/own-settings.h"
 #include "actions/mysql/probe.h"
 #include "actions/mysql/rows.h"
@@ -30,6 +31,7 @@ struct server {
         struct view view;
         struct pulse pulse;
         struct admin_port admin_port;
+        struct login login;
         struct probe probe;
         struct veto veto;
         struct jam jam;

@@ -5,6 +5,7 @@ import signal
 import agents
 from agents import wait_for
 from mariadbs import has_told
+from mysql_rights import ask, missing
 from mysql_server import WRITE
 from mysqls import BIN
 
@@ -109,9 +110,36 @@ def master_that_waits_for_a_standby_is_not_dead(w):
     assert all(client.wait(10) != 0 for client in clients)
 
 
+def standby_that_would_not_let_us_in_is_ill(w):
+    """The connection that watches it goes on, but a promotion makes new ones. Rights that come late are noticed."""
+    _, _, two, agent = w.pair()
+    by_hand = ("SET GLOBAL super_read_only = OFF; " if BIN else "") + "SET sql_log_bin = OFF; "
+    grants = [line["statement"] for line in ask(two, "grants")]
+    account = "".join(line for line in grants if "USER" in line.split()[:2] and "localhost" in line)
+    two.sql(by_hand + "DROP USER mysql@localhost", user="root")
+    wait_reason(agent, "; see: failoverctl grants test", healthy=False)
+    two.sql(by_hand + account, user="root")
+    wait_reason(agent, "privilege(s)", healthy=False)
+
+    agent.kill()
+    agent = two.start_agent()
+    wait_reason(agent, "privilege(s)", healthy=False)
+    two.sql(by_hand + "".join(grants), user="root")
+    agent.wait_status(state="running", role="standby", healthy=True)
+
+
+def mistake_in_an_option_file_is_named(w):
+    node = w.nodes[0]
+    node.configure("innodb_bufer_pool_size = 1G")
+    assert any("unknown variable 'innodb_bufer_pool_size" in text for text in missing(node)), missing(node)
+
+
 TESTS = [
+    standby_that_would_not_let_us_in_is_ill,
     master_that_commits_nothing_is_ill,
     full_server_is_alive_and_asked_at_its_admin_port,
     what_standbys_receive_vetoes,
     master_that_waits_for_a_standby_is_not_dead,
 ]
+if not BIN:  # MySQL's help does not mind it
+    TESTS.append(mistake_in_an_option_file_is_named)
