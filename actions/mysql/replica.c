@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "actions/mysql/clients.h"
+#include "actions/mysql/jobs.h"
 #include "actions/mysql/password.h"
 #include "actions/mysql/rows.h"
 #include "actions/mysql/tables.h"
@@ -64,7 +65,12 @@ int replica_read(struct work *w, MYSQL *m, struct replica *ret)
 
 int replica_run(struct work *w, MYSQL *m, const char *statement)
 {
-        return sql_run(w, m, "%s%s", statement, sql_dialect(m)->our_channel);
+        const struct details *details = w->order.details;
+        char sql[4 * TEXT_SIZE];
+
+        snprintf(sql, sizeof(sql), "%s%s", statement, sql_dialect(m)->our_channel);
+        return details && details->is_for_promotion ? clients_overrule(w, m, sql)
+                                                    : sql_run(w, m, "%s", sql);
 }
 
 int replica_stop(struct work *w, MYSQL *m)

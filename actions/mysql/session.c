@@ -287,6 +287,11 @@ bool session_is_connected(const struct session *s)
         return s->state >= SESSION_FREE;
 }
 
+unsigned long session_id(const struct session *s)
+{
+        return session_is_connected(s) ? mysql_thread_id(s->mysql) : 0;
+}
+
 const struct dialect *session_dialect(const struct session *s)
 {
         return session_is_connected(s) ? dialect_of(mysql_get_server_info(s->mysql)) : NULL;

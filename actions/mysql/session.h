@@ -49,6 +49,9 @@ bool session_is_free(const struct session *s);
 
 bool session_is_connected(const struct session *s);
 
+/* The server's number of the connection; 0 without one. */
+unsigned long session_id(const struct session *s);
+
 /* What the server is, once connected; NULL if it is none that this agent knows. */
 const struct dialect *session_dialect(const struct session *s);
 

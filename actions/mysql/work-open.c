@@ -1,4 +1,6 @@
 /* The job that begins the time in which the server accepts writes. */
+#include <stdio.h>
+
 #include "actions/mysql/clients.h"
 #include "actions/mysql/identity.h"
 #include "actions/mysql/jobs.h"
@@ -11,6 +13,16 @@
 #include "election/base/cleanup.h"
 
 /* The row is the first transaction of the mastership: whoever has it has the data of this one. */
+static int note_mastership(struct work *w, MYSQL *m)
+{
+        char sql[NAME_SIZE + 128];
+
+        snprintf(sql, sizeof(sql),
+                 "REPLACE INTO " TABLE_MASTERSHIPS " (epoch, node) VALUES (%llu, '%s')",
+                 (unsigned long long)w->order.epoch, w->settings->node);
+        return clients_overrule(w, m, sql);
+}
+
 int work_open(struct work *w)
 {
         _cleanup_(sql_closep)
@@ -38,8 +50,7 @@ int work_open(struct work *w)
         if (r == 0)
                 r = semi_sync_end(w, m);
         if (r == 0)
-                r = sql_run(w, m, "REPLACE INTO " TABLE_MASTERSHIPS " (epoch, node) VALUES (%llu, '%s')",
-                            (unsigned long long)w->order.epoch, w->settings->node);
+                r = note_mastership(w, m);
         if (r == 0)
                 r = semi_sync_enforce(w, m);
         return r < 0 ? r : sql_run(w, m, "SET GLOBAL read_only = OFF");

@@ -106,7 +106,8 @@ int work_apply(struct work *w)
                         return work_fail(w, "it has not applied all that it has received yet");
                 /* Readers of a standby may hold the locks that the applier waits for. */
                 if (r == 0 && !is_done && instant_reached(late, clock_now())) {
-                        r = clients_end(w, m);
+                        r = w->order.details->is_for_promotion ? clients_end_for_promotion(w, m)
+                                                               : clients_end(w, m);
                         late = instant_after(late, PATIENCE);
                 }
         }

@@ -81,6 +81,31 @@ def reader_with_a_lock_does_not_hold_up_a_promotion(w):
     assert two.sql("SELECT count(*) FROM test.t") == "1"
 
 
+def backup_does_not_hold_up_a_promotion(w):
+    """Its locks are in the way even if nothing is left to apply, and it may use the agent's account."""
+    one, _, two, agent = w.pair()
+    two.lock("LOCK INSTANCE FOR BACKUP" if BIN else "BACKUP STAGE START; BACKUP STAGE BLOCK_COMMIT", "mysql")
+    kill(one)
+    assert promote(two) == 0
+    agent.wait_status(role="primary", writable=True)
+
+
+def dump_does_not_hold_up_a_promotion(w):
+    one, _, two, _ = w.pair()
+    two.lock("FLUSH TABLES WITH READ LOCK")
+    kill(one)
+    assert promote(two) == 0
+
+
+def lock_of_the_agents_account_does_not_hold_up_the_applier(w):
+    one, _, two, _ = w.pair()
+    two.lock("LOCK TABLES test.t READ", "mysql")
+    one.sql("INSERT INTO test.t VALUES (1)")
+    wait_received(one, two)
+    kill(one)
+    assert promote(two) == 1
+
+
 def killed_standby_has_it_all(w):
     w.nodes[1].configure("relay_log_recovery = ON")  # as many guides advise
     one, _, two, agent = w.pair()
@@ -190,6 +215,9 @@ def switchover_waits_for_the_applier_while_clients_are_served(w):
 TESTS = [
     stopped_applier_is_started_for_a_promotion,
     reader_with_a_lock_does_not_hold_up_a_promotion,
+    backup_does_not_hold_up_a_promotion,
+    dump_does_not_hold_up_a_promotion,
+    lock_of_the_agents_account_does_not_hold_up_the_applier,
     repaired_applier_has_it_all,
     killed_standby_has_it_all,
     killed_standby_repeats_nothing,
