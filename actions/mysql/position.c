@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actions/mysql/replica.h"
 #include "election/base/cleanup.h"
 #include "election/base/gtid.h"
 #include "system/files.h"
@@ -14,8 +15,15 @@
 #define NOTE "failoverd.position"
 #define GOAL "failoverd.flashback" /* what becomes that file */
 
+/* Where the primary was at the end of a copy. */
+struct info {
+        char file[TEXT_SIZE]; /* of its binary log */
+        unsigned long long offset;
+        char gtids[GTID_TEXT_SIZE];
+};
+
 /* "mysql-bin.000002 1234 0-1-5", with tabs; in the file's newer name, or the older one. */
-static int read_info(const char *dir, char ret[static GTID_TEXT_SIZE])
+static int read_info(const char *dir, struct info *ret)
 {
         static const char *const names[] = { "mariadb_backup_binlog_info", "xtrabackup_binlog_info" };
         char path[PATH_SIZE + 64];
@@ -33,19 +41,48 @@ static int read_info(const char *dir, char ret[static GTID_TEXT_SIZE])
                 gtids = strrchr(text, '\t');
                 if (!gtids || gtids == strchr(text, '\t'))
                         return -EBADMSG;
-                snprintf(ret, GTID_TEXT_SIZE, "%.*s", (int)strcspn(gtids + 1, "\n"), gtids + 1);
+                snprintf(ret->file, sizeof(ret->file), "%.*s", (int)strcspn(text, "\t"), text);
+                ret->offset = strtoull(text + strcspn(text, "\t"), NULL, 10);
+                snprintf(ret->gtids, sizeof(ret->gtids), "%.*s", (int)strcspn(gtids + 1, "\n"),
+                         gtids + 1);
         }
         return r;
 }
 
-int position_note(struct work *w, const char *dir, const char *before)
+/*
+ * The backup program notes gtid_current_pos. After a RESET MASTER that may be what the primary once
+ * had as a standby, and is in no log. Only then the primary is asked, since it reads the whole file.
+ */
+static int correct_info(struct work *w, MYSQL *there, struct info *info)
 {
-        char path[PATH_SIZE + 64], reached[GTID_TEXT_SIZE], both[2 * GTID_TEXT_SIZE + 1];
+        char why[GTID_ERROR_SIZE], file[2 * TEXT_SIZE + 3], sql[3 * TEXT_SIZE];
+        struct gtid_set noted, written;
+        int r = replica_get_written(w, there, w->order.primary.name, &written);
+
+        if (r < 0 || (gtid_parse(info->gtids, &noted, why) >= 0 && gtid_contains(&written, &noted)))
+                return r;
+        sql_quote(there, info->file, file, sizeof(file));
+        snprintf(sql, sizeof(sql), "SELECT binlog_gtid_pos(%s, %llu)", file, info->offset);
+        r = sql_get(w, there, sql, info->gtids, sizeof(info->gtids));
+        if (r < 0 || info->gtids[0] != '\0')
+                return r;
+        return work_fail(w, "%s no longer has the binary log in which the copy ends",
+                         w->order.primary.name);
+}
+
+int position_note(struct work *w, MYSQL *there, const char *dir, const char *before)
+{
+        char path[PATH_SIZE + 64], both[2 * GTID_TEXT_SIZE + 1];
+        struct info info;
+        const char *reached = info.gtids;
         int r;
 
-        r = read_info(dir, reached);
+        r = read_info(dir, &info);
         if (r < 0)
                 return work_fail_errno(w, r, "the copy does not say which transactions it has");
+        r = correct_info(w, there, &info);
+        if (r < 0)
+                return r;
         /* Of each server the last one counts, and of each domain what comes last. */
         snprintf(both, sizeof(both), "%s%s%s", before, before[0] && reached[0] ? "," : "", reached);
         snprintf(path, sizeof(path), "%s/" NOTE, dir);

@@ -8,10 +8,10 @@
 #include "election/base/gtid.h"
 
 /*
- * Writes the file into @dir, a copy that the backup programs have made. @before is the state of the primary's binary log
- * from when they began. Returns 0, or fails the job.
+ * Writes the file into @dir, a copy that the backup programs have made of @there. @before
+ * is the state of its binary log from when they began. Returns 0, or fails the job.
  */
-int position_note(struct work *w, const char *dir, const char *before);
+int position_note(struct work *w, MYSQL *there, const char *dir, const char *before);
 
 /* Tells the server here, if there is such a file. To be done before it writes or receives anything. */
 int position_settle(struct work *w, MYSQL *m);

@@ -63,7 +63,7 @@ int clone_mariadb(struct work *w, MYSQL *there, const char *dir)
         r = clone_receive(w, there, dir, before);
         if (r == 0)
                 r = prepare(w, dir);
-        return r < 0 ? r : position_note(w, dir, before);
+        return r < 0 ? r : position_note(w, there, dir, before);
 }
 
 static int make(struct work *w, MYSQL *there, const struct place *p)

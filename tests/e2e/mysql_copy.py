@@ -221,6 +221,17 @@ def server_that_needs_what_was_purged_is_copied(w):
     assert numbers_in(two) == [1, 2]
 
 
+def copy_follows_a_master_whose_log_was_reset(w):
+    """The master still knows how far it had come as a standby, which is beyond its new numbers."""
+    one, _, two, a2 = w.pair()
+    one.sql("SET GLOBAL gtid_slave_pos = '0-7-5000'; RESET MASTER")
+    insert(one, 1)
+    a2.run("clone", 1, primary=one.member())
+    insert(one, 2)
+    w.caught_up(one, two)
+    assert numbers_in(two) == [1, 2]
+
+
 def standby_that_cannot_apply_is_copied(w):
     one, _, two, a2 = w.pair()
     two.write_by_hand("INSERT INTO test.t VALUES (1)")
@@ -270,7 +281,8 @@ def copy_that_fails_costs_nothing(w):
     w.caught_up(one, two)
 
 
-TESTS = ([] if mariadbs.BIN else [copy_waits_for_the_primary_and_takes_nothing_from_strangers]) + [
+TESTS = ([] if mariadbs.BIN else [copy_waits_for_the_primary_and_takes_nothing_from_strangers,
+                                  copy_follows_a_master_whose_log_was_reset]) + [
     copy_replaces_whatever_is_there,
     mount_point_stays,
     replaced_data_are_kept_where_nothing_fits_beside_them,
