@@ -211,6 +211,59 @@ int options_read(struct work *w, struct options *ret)
         return 0;
 }
 
+/* "--help" does not show these. One that is for a channel with a name has that name in it. */
+static const char *find_filter(char *arguments)
+{
+        static const char *const names[] = {
+                "binlog_do_db",
+                "binlog_ignore_db",
+                "replicate_do_db",
+                "replicate_ignore_db",
+                "replicate_do_table",
+                "replicate_ignore_table",
+                "replicate_wild_do_table",
+                "replicate_wild_ignore_table",
+                "replicate_rewrite_db",
+        };
+        char *rest = NULL;
+
+        for (char *word = strtok_r(arguments, " \n", &rest); word;
+             word = strtok_r(NULL, " \n", &rest)) {
+                char *value = strchr(word, '=');
+
+                if (!value || value[1] == '\0' || (value[1] != ':' && strchr(value, ':')))
+                        continue;
+                *value = '\0';
+                for (char *dash = strchr(word, '-'); dash; dash = strchr(dash, '-'))
+                        *dash = '_';
+                word += strspn(word, "_");
+                if (strncmp(word, "loose_", strlen("loose_")) == 0)
+                        word += strlen("loose_");
+                for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+                        if (strcmp(word, names[i]) == 0)
+                                return names[i];
+        }
+        return NULL;
+}
+
+int options_find_filter(struct work *w, const char **ret)
+{
+        const struct own_settings *own = w->settings->own;
+        char file[PATH_SIZE + 20];
+        const char *const args[] = { file, "--print-defaults", NULL };
+        _cleanup_(freep)
+        char *output = NULL;
+        int r;
+
+        snprintf(file, sizeof(file), "--defaults-file=%s", own->config_file);
+        r = work_run_path(w, own->server, args + (own->config_file[0] != '\0' ? 0 : 1), NULL,
+                          &output);
+        if (r < 0)
+                return r;
+        *ret = output ? find_filter(output) : NULL;
+        return 0;
+}
+
 int options_check(struct work *w)
 {
         struct options o;

@@ -30,5 +30,11 @@ int options_read(struct work *w, struct options *ret);
  */
 int options_check(struct work *w);
 
+/*
+ * @ret is an option of the files that keeps changes from the standbys, or NULL. Returns 0, or fails
+ * the job.
+ */
+int options_find_filter(struct work *w, const char **ret);
+
 /* What the program here is, which a server that does not run cannot be asked. Returns 0, or fails the job. */
 int options_find_dialect(struct work *w, const struct dialect **ret);

@@ -32,6 +32,7 @@ static void take(const struct dialect *d, MYSQL_RES *result, MYSQL_ROW row, stru
         ret->applies = strcmp(rows_text(result, row, d->applier), "Yes") == 0;
         ret->is_connected = strcmp(rows_text(result, row, d->receiver), "Yes") == 0;
         ret->is_delayed = strtoul(rows_text(result, row, "SQL_Delay"), NULL, 10) > 0;
+        ret->filter = rows_find_filter(result, row);
         ret->port = (unsigned)strtoul(rows_text(result, row, d->port), NULL, 10);
         snprintf(ret->host, sizeof(ret->host), "%s", rows_text(result, row, d->host));
         snprintf(ret->user, sizeof(ret->user), "%s", rows_text(result, row, d->user));

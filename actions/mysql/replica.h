@@ -13,6 +13,7 @@ struct replica {
         bool applies;
         bool is_connected;
         bool is_delayed; /* on purpose */
+        const char *filter; /* by which it does not apply all that comes; or NULL */
         bool others_run; /* channels with a name, which are the administrator's */
         char host[ADDRESS_SIZE];
         unsigned port;

@@ -13,6 +13,22 @@ const char *rows_text(MYSQL_RES *result, MYSQL_ROW row, const char *name)
         return "";
 }
 
+const char *rows_find_filter(MYSQL_RES *result, MYSQL_ROW row)
+{
+        static const char *const names[] = {
+                "Replicate_Do_DB",         "Replicate_Ignore_DB",
+                "Replicate_Do_Table",      "Replicate_Ignore_Table",
+                "Replicate_Wild_Do_Table", "Replicate_Wild_Ignore_Table",
+                "Replicate_Do_Domain_Ids", "Replicate_Ignore_Domain_Ids",
+                "Replicate_Rewrite_DB",
+        };
+
+        for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+                if (*rows_text(result, row, names[i]) != '\0')
+                        return names[i];
+        return NULL;
+}
+
 void rows_add_gtids(struct gtid_set *set, const char *text)
 {
         char why[GTID_ERROR_SIZE];

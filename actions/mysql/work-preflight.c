@@ -13,6 +13,7 @@
 #include "actions/mysql/password.h"
 #include "actions/mysql/preflight-members.h"
 #include "actions/mysql/preflight-rights.h"
+#include "actions/mysql/replica.h"
 #include "actions/mysql/sql.h"
 #include "actions/mysql/transfer.h"
 #include "election/base/cleanup.h"
@@ -100,6 +101,20 @@ static void look_at_listen(const struct work *w, const struct options *o)
                 o->listen);
 }
 
+static void look_at_filters(struct work *w)
+{
+        const char *filter = NULL;
+
+        if (options_find_filter(w, &filter) < 0)
+                advice_find_failure(w, VERDICT_WARNING, NULL);
+        else if (filter)
+                advice_find(
+                        VERDICT_MISSING, NULL,
+                        "%s keeps changes from standbys, and a failover would lose them: remove it "
+                        "from the server's option files, restart it, and clone the standbys anew",
+                        filter);
+}
+
 /* @ret is all zero if they cannot be read. */
 static void look_at_options(struct work *w, const struct dialect *d, struct options *ret)
 {
@@ -126,6 +141,7 @@ static void look_at_options(struct work *w, const struct dialect *d, struct opti
                         "a copy fills only the data directory: remove %s from the server's option files",
                         ret->elsewhere);
         look_at_listen(w, ret);
+        look_at_filters(w);
 }
 
 /* --- The server that runs here */
@@ -142,6 +158,20 @@ static void look_at_log_age(struct work *w, MYSQL *m)
                             "raise binlog_expire_logs_seconds", seconds);
 }
 
+static void look_at_channel(struct work *w, MYSQL *m)
+{
+        struct replica here;
+
+        if (replica_read(w, m, &here) < 0)
+                w->error[0] = '\0'; /* a right that is missing is told with the others */
+        else if (here.filter)
+                advice_find(
+                        VERDICT_MISSING, NULL,
+                        "the server replicates with the filter %s, and a failover would lose what that "
+                        "leaves out: remove it, and clone this standby anew",
+                        here.filter);
+}
+
 static void look_at_running(struct work *w, MYSQL *m, bool runs_events)
 {
         char is_fit[8];
@@ -154,6 +184,7 @@ static void look_at_running(struct work *w, MYSQL *m, bool runs_events)
                         "the server runs without what its option files have to say: it needs a restart, which "
                         "failoverctl bootstrap --adopt --restart does");
         look_at_log_age(w, m);
+        look_at_channel(w, m);
         preflight_rights(w, m, runs_events);
 }
 

@@ -112,6 +112,18 @@ def preflight_finds_what_a_pair_lacks(w):
     assert len(found) == 1 and "cannot connect to db1: Access denied" in found[0], found  # the other is no master
 
 
+def preflight_finds_filters(w):
+    """A standby counts what they leave out among what it has. Those of channels with a name are not ours."""
+    one, _, two, _ = w.pair()
+    one.configure("replicate_do_db = other:shop" if mysqls.BIN else "other.replicate_do_db = shop")
+    assert not missing(one), missing(one)
+    one.configure("binlog-ignore-db = shop")
+    assert [text.split()[0] for text in missing(one)] == ["binlog_ignore_db"], missing(one)
+    two.sql("STOP REPLICA SQL_THREAD; " + ("CHANGE REPLICATION FILTER replicate_ignore_db = (test)" if mysqls.BIN else
+                                           "STOP REPLICA; SET GLOBAL replicate_ignore_db = 'test'"))
+    assert ["filter Replicate_Ignore_DB" in text for text in missing(two)] == [True], missing(two)
+
+
 def failoverctl_prints_findings_and_statements(w):
     """Without a daemon. On a witness there is nothing to check."""
     one, two = w.nodes
@@ -151,5 +163,6 @@ service "shop" {
 TESTS = [
     printed_rights_are_enough,
     preflight_finds_what_a_pair_lacks,
+    preflight_finds_filters,
     failoverctl_prints_findings_and_statements,
 ]
