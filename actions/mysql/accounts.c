@@ -56,17 +56,22 @@ int accounts_let_into_mariadb(struct work *w, MYSQL *m, const char *account, con
 
 /* --- MySQL */
 
-/* It keeps no password that can be compared, so this one is tried, from this machine. */
+/*
+ * It keeps no password that can be compared, so this one is tried, from this machine. A server that
+ * wants TLS refuses every account, and making them anew would not help.
+ */
 static bool is_let_in(struct work *w)
 {
         const struct member *self = settings_self(w->settings);
         _cleanup_(sql_closep)
         MYSQL *m = NULL;
+        bool wants_tls;
 
         if (self && sql_connect_member(w, self, &m) == 0)
                 return true;
+        wants_tls = self && sql_wants_tls(w->error);
         w->error[0] = '\0';
-        return false;
+        return wants_tls;
 }
 
 /* One that was cut off on its way is locked. */

@@ -33,6 +33,12 @@ static void tell_failure(struct work *w, const struct dialect *d, const struct m
                             is_primary
                                     ? "check its bind_address, and firewalls between the machines"
                                     : "this is as it should be if no server runs there yet");
+        else if (sql_wants_tls(w->error))
+                advice_find(
+                        VERDICT_MISSING, NULL,
+                        "%s has require_secure_transport, and members connect without TLS: switch it "
+                        "off, and give the accounts of clients REQUIRE SSL",
+                        m->name);
         else if (w->order.has_primary)
                 advice_find_failure(w, verdict, preflight_grants(w, d, command, sizeof(command)));
         else

@@ -67,6 +67,11 @@ int sql_connect_member(struct work *w, const struct member *m, MYSQL **ret)
                           ANSWER_SECONDS, ret);
 }
 
+bool sql_wants_tls(const char *error)
+{
+        return strstr(error, "require_secure_transport");
+}
+
 int sql_query(struct work *w, MYSQL *m, const char *sql, MYSQL_RES **ret)
 {
         if (mysql_real_query(m, sql, strlen(sql)) != 0)

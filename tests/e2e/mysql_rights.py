@@ -124,6 +124,17 @@ def preflight_finds_filters(w):
     assert ["filter Replicate_Ignore_DB" in text for text in missing(two)] == [True], missing(two)
 
 
+def server_that_wants_tls_is_explained(w):
+    """Its accounts are as they should be, and stay."""
+    one, agent, _ = w.primary()
+    agent.run("slots", 1)
+    one.sql("SET GLOBAL require_secure_transport = ON")
+    written = one.sql(mariadbs.WRITTEN)
+    agent.run("slots", 1)
+    assert one.sql(mariadbs.WRITTEN) == written
+    assert ["REQUIRE SSL" in text for text in missing(one, primary=one.member())] == [True], missing(one)
+
+
 def failoverctl_prints_findings_and_statements(w):
     """Without a daemon. On a witness there is nothing to check."""
     one, two = w.nodes
@@ -165,4 +176,4 @@ TESTS = [
     preflight_finds_what_a_pair_lacks,
     preflight_finds_filters,
     failoverctl_prints_findings_and_statements,
-]
+] + ([server_that_wants_tls_is_explained] if mysqls.BIN else [])  # the MariaDB here has no certificate
