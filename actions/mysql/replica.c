@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "actions/mysql/clients.h"
+#include "actions/mysql/jobs.h"
 #include "actions/mysql/password.h"
 #include "actions/mysql/rows.h"
 #include "actions/mysql/tables.h"
@@ -31,6 +32,7 @@ static void take(const struct dialect *d, MYSQL_RES *result, MYSQL_ROW row, stru
         ret->applies = strcmp(rows_text(result, row, d->applier), "Yes") == 0;
         ret->is_connected = strcmp(rows_text(result, row, d->receiver), "Yes") == 0;
         ret->is_delayed = strtoul(rows_text(result, row, "SQL_Delay"), NULL, 10) > 0;
+        ret->filter = rows_find_filter(result, row);
         ret->port = (unsigned)strtoul(rows_text(result, row, d->port), NULL, 10);
         snprintf(ret->host, sizeof(ret->host), "%s", rows_text(result, row, d->host));
         snprintf(ret->user, sizeof(ret->user), "%s", rows_text(result, row, d->user));
@@ -64,7 +66,12 @@ int replica_read(struct work *w, MYSQL *m, struct replica *ret)
 
 int replica_run(struct work *w, MYSQL *m, const char *statement)
 {
-        return sql_run(w, m, "%s%s", statement, sql_dialect(m)->our_channel);
+        const struct details *details = w->order.details;
+        char sql[4 * TEXT_SIZE];
+
+        snprintf(sql, sizeof(sql), "%s%s", statement, sql_dialect(m)->our_channel);
+        return details && details->is_for_promotion ? clients_overrule(w, m, sql)
+                                                    : sql_run(w, m, "%s", sql);
 }
 
 int replica_stop(struct work *w, MYSQL *m)
