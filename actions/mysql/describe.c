@@ -89,6 +89,13 @@ void server_describe(const struct agent *a, struct status *ret)
         gtid_print(&v->gtids, ret->gtid, sizeof(ret->gtid));
         if (v->is_read_only)
                 snprintf(ret->upstream, sizeof(ret->upstream), "%s", upstream_name(a));
+        /* It counts what it leaves out among what it has, so it must not take over. */
+        if (v->is_read_only && v->filter && ret->healthy) {
+                ret->healthy = false;
+                snprintf(ret->reason, sizeof(ret->reason),
+                         "%s leaves out data of the master: remove it, then run failoverctl clone",
+                         v->filter);
+        }
 }
 
 enum role server_role(const struct agent *a)

@@ -169,6 +169,7 @@ static void take_source(struct view *v, const struct dialect *d, MYSQL_RES *resu
         snprintf(v->receiver_error, sizeof(v->receiver_error), "%s", rows_text(result, row, d->receiver_error));
         v->has_more = d->keep_received && !v->is_receiver_on &&
                       !strstr(rows_text(result, row, d->applier_state), d->all_applied);
+        v->filter = rows_find_filter(result, row);
         v->is_purged = tells_of_purge(d, v->receiver_error);
         snprintf(v->applier_error, sizeof(v->applier_error), "%s", rows_text(result, row, d->applier_error));
 }

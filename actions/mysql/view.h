@@ -28,6 +28,7 @@ struct view {
         char log_index[PATH_SIZE];
         bool waits_for_standby; /* a commit does, to be confirmed; asked only while nothing is committed */
         bool wants_copy; /* another member, of this server */
+        const char *filter; /* by which it does not apply all that comes; or NULL */
         unsigned version;
         struct instant asked;
 };

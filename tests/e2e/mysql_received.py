@@ -106,6 +106,16 @@ def lock_of_the_agents_account_does_not_hold_up_the_applier(w):
     assert promote(two) == 1
 
 
+def standby_with_a_filter_cannot_take_over(w):
+    _, _, two, agent = w.pair()
+    change = "CHANGE REPLICATION FILTER replicate_ignore_db = (%s)" if BIN else "SET GLOBAL replicate_ignore_db = '%s'"
+    two.sql("STOP REPLICA; %s; START REPLICA" % (change % "test"))
+    agent.wait_status(healthy=False, streaming=True,
+                      reason="Replicate_Ignore_DB leaves out data of the master: remove it, then run failoverctl clone")
+    two.sql("STOP REPLICA; %s; START REPLICA" % (change % ""))
+    agent.wait_status(healthy=True)
+
+
 def killed_standby_has_it_all(w):
     w.nodes[1].configure("relay_log_recovery = ON")  # as many guides advise
     one, _, two, agent = w.pair()
@@ -218,6 +228,7 @@ TESTS = [
     backup_does_not_hold_up_a_promotion,
     dump_does_not_hold_up_a_promotion,
     lock_of_the_agents_account_does_not_hold_up_the_applier,
+    standby_with_a_filter_cannot_take_over,
     repaired_applier_has_it_all,
     killed_standby_has_it_all,
     killed_standby_repeats_nothing,
