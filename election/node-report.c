@@ -13,7 +13,6 @@ enum extension {
         EXTENSION_ELASTIC = 5,
         EXTENSION_FAILOVER_SLOTS = 6,
         EXTENSION_WALL = 7,
-        EXTENSION_CATCHES_UP = 8,
 };
 
 static void put_text(struct buffer *b, enum extension tag, const char *text)
@@ -81,7 +80,6 @@ static void put_extensions(struct buffer *b, const struct failover_report *r)
         put_number(b, EXTENSION_WALL, r->wall);
         put_text(b, EXTENSION_ESCAPE, r->escape);
         put_number(b, EXTENSION_FAILOVER_SLOTS, r->failover_slots);
-        put_number(b, EXTENSION_CATCHES_UP, r->catches_up);
 }
 
 static void get_extension(struct reader *r, struct failover_report *ret)
@@ -109,9 +107,6 @@ static void get_extension(struct reader *r, struct failover_report *ret)
                 break;
         case EXTENSION_FAILOVER_SLOTS:
                 ret->failover_slots = get_number(r);
-                break;
-        case EXTENSION_CATCHES_UP:
-                ret->catches_up = get_number(r) != 0;
                 break;
         default:
                 (void)reader_get_blob(r, &n); /* of a later version */

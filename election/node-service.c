@@ -69,12 +69,12 @@ static void own_report(struct node *n, struct node_service *s)
                 .clean = d->clean,
                 .outdated = d->outdated,
                 .disk = d->disk,
-                .catches_up = !n->current,
                 .closed = failover_is_closed(s->failover),
                 .drained = n->drain.drain != FAILOVER_DRAIN_NONE ||
                            failover_hands_over(s->failover) || s->address_problem[0] != '\0',
                 .round = d->streaming ? 0 : failover_frozen_round(s->failover, &s->view),
-                .epoch = s->view.epoch,
+                /* After a start the hands may hold a lease that the log here has not come to. */
+                .epoch = s->holder.epoch > s->view.epoch ? s->holder.epoch : s->view.epoch,
                 .position = d->position,
                 .elastic = s->elastic,
                 .upstream = d->upstream,
@@ -169,6 +169,13 @@ static bool knows_holder(const struct node *n)
                 instant_reached(instant_after(n->refused_at, n->config.election_timeout), n->now));
 }
 
+/* What the executor said while it held the lease of an earlier engine is no news, if it has stood still since. */
+static bool knows_own_database(const struct node *n, const struct node_service *s)
+{
+        return !is_outdated(n, s) &&
+               (s->holder.old_incarnation == 0 || instant_reached(s->holder.close_by, s->status_at));
+}
+
 static void look_for_intruder(struct node *n, size_t service, node_id id)
 {
         struct node_service *s = &n->services[service];
@@ -177,7 +184,7 @@ static void look_for_intruder(struct node *n, size_t service, node_id id)
 
         if (!s->config.failover.has_database)
                 return;
-        if (!n->current || (id == n->config.self ? is_outdated(n, s) : !knows_holder(n))) {
+        if (!n->current || !(id == n->config.self ? knows_own_database(n, s) : knows_holder(n))) {
                 i->suspected = i->certain; /* from the beginning when we know it again */
                 return;
         }

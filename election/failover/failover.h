@@ -170,7 +170,6 @@ struct failover_report {
         bool outdated; /* runs programs that were replaced: a restart is due */
         bool closed; /* nothing of ours serves: no address, no writable database */
         enum failover_disk disk; /* of this node only; the others hear that it is not healthy, and why */
-        bool catches_up; /* with the log, after a start: @state and @epoch say nothing yet */
         bool drained; /* gives the service away, or all: it takes nothing over now */
         uint64_t round; /* log index that freed the lease for which it froze */
         uint64_t epoch; /* of the mastership that it acts for, or knows */

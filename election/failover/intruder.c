@@ -51,10 +51,10 @@ static usec_t silence_max(const struct failover_config *c, const struct failover
         return failover_stands_by(r->state) ? USEC_INFINITY : c->report_interval * 3 / 2;
 }
 
-/* One that catches up may hold a lease that neither of us knows yet, but cannot renew it. */
+/* So a master has to say it three times. */
 static usec_t confirmed_after(const struct failover_config *c, const struct failover_report *r)
 {
-        usec_t least = r->catches_up ? c->ttl : failover_stands_by(r->state) ? 0 : silence_max(c, r);
+        usec_t least = failover_stands_by(r->state) ? 0 : silence_max(c, r);
 
         return least > CONFIRMED_AFTER ? least : CONFIRMED_AFTER;
 }

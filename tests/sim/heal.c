@@ -115,6 +115,24 @@ static bool is_at_rest(struct sim *s)
         return stores_are_equal(s);
 }
 
+/* A recovery may outlast the faults, and synchronous replication may let nobody else take over. */
+static bool only_master_recovers(struct sim *s)
+{
+        for (unsigned i = 1; s->plan.sync.mode != SYNC_ASYNC && i <= s->plan.n_candidates; i++) {
+                const struct machine *m = sim_machine(s, (node_id)i);
+
+                for (size_t k = 0; k < s->plan.n_services && engine_is_listening(s, m); k++) {
+                        struct failover_verdict verdicts[MEMBERS_MAX];
+
+                        if (m->hands[k].database.recovering &&
+                            node_why_not(m->engine.node, k, machine_clock(s, m), verdicts) > 0 &&
+                            !verdicts[0].eligible)
+                                return true;
+                }
+        }
+        return false;
+}
+
 static void look(struct sim *s, struct occurrence *o)
 {
         usec_t took = s->now - s->healed_at;
@@ -127,7 +145,9 @@ static void look(struct sim *s, struct occurrence *o)
                 successor_start(s);
                 return;
         }
-        if (took > s->plan.heal_bound) {
+        if (only_master_recovers(s))
+                s->healed_at = s->now;
+        else if (took > s->plan.heal_bound) {
                 sim_fail(s, "not at rest %llu s after the last fault: %s",
                          (unsigned long long)(took / USEC_PER_SEC), s->waiting_for);
                 return;

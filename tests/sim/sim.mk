@@ -29,9 +29,12 @@ sim-self-test: $(BUILD)/sim
 mutants:
 	$(Q)sh tests/mutants/run.sh $(abspath $(BUILD))/mutants $(MUTANT)
 
-CHECKS_SPARE += sim sim-members sim-sync sim-sanitized sim-replay
+CHECKS_SPARE += sim sim-members sim-sync sim-findings sim-sanitized sim-replay
 CHECK_sim = $(BUILD)/sim --seeds 1-2000 --seconds 60 --jobs $(JOBS) --quiet
 CHECK_sim-members = $(BUILD)/sim --seeds 100001-100100 --seconds 60 --changes 500 --jobs $(JOBS) --quiet
 CHECK_sim-sync = $(BUILD)/sim --sync --seeds 1-1000 --seconds 60 --jobs $(JOBS) --quiet
+# Rare ones, which once failed.
+CHECK_sim-findings = for seed in 1718 1874 11313 30164 45278 55789 70756; do \
+	$(BUILD)/sim --sync --seed $$seed --seconds 60 || exit 1; done
 CHECK_sim-sanitized = $(BUILD)/sanitized/sim --seeds 1-40 --seconds 30 --jobs $(JOBS) --quiet
 CHECK_sim-replay = $(BUILD)/sim --self-test --seeds 1-20 --seconds 20

@@ -1325,7 +1325,7 @@ static void node_without_a_place_for_the_address_is_no_candidate(void **state)
 
 static bool alarm_changes(struct failover_intruder *i, struct world *w, node_id node, usec_t heard)
 {
-        const struct failover_config config = { .ttl = 3 * USEC_PER_SEC, .report_interval = 500 * USEC_PER_MSEC };
+        const struct failover_config config = { .report_interval = 500 * USEC_PER_MSEC };
 
         w->view.reports[node].heard.usec += heard;
         return failover_intruder_look(i, &config, &w->view, node, false);
@@ -1355,44 +1355,23 @@ static void second_writable_database_is_certain_when_it_is_said_again(void **sta
         failover_free(w.f);
 }
 
-/* Node 2 is the master, and 3 says what it said when it was. */
-static void hear_of_a_second_master(struct world *w)
-{
-        setup(w);
-        w->view.lease = FAILOVER_LEASE_THEIRS;
-        w->view.holder = 2;
-        w->view.epoch = 7;
-        w->view.reports[3] = primary(6, 5000);
-        w->view.reports[3].writable = true;
-}
-
 static void old_reports_that_come_in_bursts_raise_no_alarm(void **state)
 {
         struct failover_intruder i = { 0 };
         struct world w;
 
         (void)state;
-        hear_of_a_second_master(&w);
+        setup(&w);
+        w.view.lease = FAILOVER_LEASE_THEIRS;
+        w.view.holder = 2;
+        w.view.epoch = 7;
+        w.view.reports[3] = primary(6, 5000);
+        w.view.reports[3].writable = true;
         for (int burst = 0; burst < 4; burst++) {
                 assert_false(alarm_changes(&i, &w, 3, 1100 * USEC_PER_MSEC));
                 assert_false(alarm_changes(&i, &w, 3, USEC_PER_MSEC));
         }
         assert_false(alarm_changes(&i, &w, 3, 500 * USEC_PER_MSEC));
-        assert_true(alarm_changes(&i, &w, 3, 500 * USEC_PER_MSEC));
-        failover_free(w.f);
-}
-
-static void node_that_catches_up_is_suspected_for_a_ttl(void **state)
-{
-        struct failover_intruder i = { 0 };
-        struct world w;
-
-        (void)state;
-        hear_of_a_second_master(&w);
-        w.view.reports[3].state = FAILOVER_STANDBY;
-        w.view.reports[3].catches_up = true;
-        for (int report = 0; report < 6; report++)
-                assert_false(alarm_changes(&i, &w, 3, 500 * USEC_PER_MSEC));
         assert_true(alarm_changes(&i, &w, 3, 500 * USEC_PER_MSEC));
         failover_free(w.f);
 }
@@ -1523,7 +1502,6 @@ int main(void)
                 cmocka_unit_test(node_without_a_place_for_the_address_is_no_candidate),
                 cmocka_unit_test(second_writable_database_is_certain_when_it_is_said_again),
                 cmocka_unit_test(old_reports_that_come_in_bursts_raise_no_alarm),
-                cmocka_unit_test(node_that_catches_up_is_suspected_for_a_ttl),
                 cmocka_unit_test(address_that_does_not_come_by_itself_is_asked_for_again),
                 cmocka_unit_test(hand_over_is_no_second_writable_database),
                 cmocka_unit_test(standby_of_the_wrong_node_is_made_to_follow_the_master),
