@@ -68,12 +68,22 @@ def server_of_a_service_manager_is_closed_to_writes_and_ours(w):
         server.wait()
 
 
+def shut_down(node):
+    """MariaDB 10.11 now and then waits for ever for its thread that handles deadlocks, if it has only just started."""
+    pid = node.server()
+    os.kill(pid, signal.SIGTERM)
+    try:
+        wait_for("the shutdown", lambda: pid not in node.processes(), 10)
+    except AssertionError:
+        os.kill(pid, signal.SIGKILL)
+
+
 def server_of_others_at_the_same_time_costs_no_copy(w):
     """At a boot the distribution's unit may start it, too, and one of the two finds the data locked."""
     one, _, two, agent = w.pair()
     for pause in (0, 0.05, 0.1):
-        os.kill(two.server(), signal.SIGTERM)
-        agent.wait_status(state="down")
+        shut_down(two)
+        wait_for("the end", lambda: agent.status()["state"] in ("down", "crashed"), 20)
         other = subprocess.Popen(["setpriv", "--reuid", "mysql", "--regid", "mysql", "--clear-groups", mariadbs.SERVER,
                                   "--defaults-file=" + w.options, "--datadir=" + two.data, "--socket=" + two.socket,
                                   "--port=%d" % two.port], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
@@ -87,8 +97,7 @@ def server_of_others_at_the_same_time_costs_no_copy(w):
             for pid in two.processes():
                 if pid != agent.status()["postmaster"]:  # it waits for the lock, and would be the next one
                     os.kill(pid, signal.SIGKILL)
-    if other.poll() is None:
-        other.terminate()
+    other.kill()
     other.wait()
 
 
