@@ -241,6 +241,7 @@ static int take_runs(const struct file *f, const struct gtid_set *lost,
                 }
                 run.end = begin = at;
         }
+        run.is_torn = run.end < f->n;
         return r == 0 && run.begin > 0 ? take(&run, userdata) : r;
 }
 

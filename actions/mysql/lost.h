@@ -18,6 +18,7 @@ struct log_place {
 struct lost_run {
         char path[PATH_SIZE];
         size_t begin, end; /* bytes */
+        bool is_torn; /* what follows in the file is no event, as after a full disk */
 };
 
 /* All transactions of the log, to its last whole event. Errors as below. */

@@ -35,6 +35,13 @@ struct evidence {
         int fd;
 };
 
+/* In the words of MariaDB's program, or of MySQL's. */
+static bool tells_of_damage(const char *complaint)
+{
+        return strstr(complaint, "read_log_event") || strstr(complaint, "Could not read entry") ||
+               strstr(complaint, "truncated");
+}
+
 /* The program writes statements that can be run again, and the rows in words. */
 static int save_run(const struct lost_run *run, void *userdata)
 {
@@ -47,7 +54,15 @@ static int save_run(const struct lost_run *run, void *userdata)
         snprintf(begin, sizeof(begin), "--start-position=%zu", run->begin);
         snprintf(end, sizeof(end), "--stop-position=%zu", run->end);
         r = backup_begin(e->work, e->program, args, -1, e->fd, &b);
-        return r < 0 ? r : backup_end(e->work, &b);
+        if (r == 0)
+                r = backup_end(e->work, &b);
+        if (r == 0 || !run->is_torn || !tells_of_damage(e->work->error))
+                return r;
+        /* It reads one event more than it is to print. */
+        work_log("warning", "%s is damaged from byte %zu on; what is behind that cannot be saved",
+                 run->path, run->end);
+        e->work->error[0] = '\0';
+        return 0;
 }
 
 /*

@@ -162,6 +162,30 @@ def lost_transactions_are_saved_before_the_old_master_is_copied(w):
     assert numbers_in(two) == [1, 2, 3, 100]
 
 
+def log_that_a_full_disk_has_torn_holds_up_no_rejoin(w):
+    """The server closes such a file as if it were whole."""
+    one, a1, two, a2 = w.pair()
+    insert(one, 1)
+    w.caught_up(one, two)
+    a2.run("freeze", 1)
+    insert(one, 2)
+    log = os.path.join(one.data, one.sql("SHOW BINARY LOGS").split("\n")[-1].split()[0])
+    one.sql("FLUSH BINARY LOGS")
+    with open(log, "ab") as f:
+        f.write(b"the rest of a statement, where an event should begin")
+    a1.run("demote", 1, mode="immediate")
+    a1.let_go()
+    a2.hold(2)
+    a2.run("promote", 2)
+    a1.run("rejoin", 2, primary=two.member())
+    w.caught_up(two, one)
+    assert numbers_in(one) == [1]
+    file, = evidence_of(one)
+    with open(file, encoding="utf-8", errors="replace") as f:
+        assert f.read().count("### INSERT INTO `test`.`t`") == 1
+    assert [text for text in logs(a1) if "is damaged" in text]
+
+
 def mount_point_stays(w):
     """So does a directory in one of root's. Nobody takes a copy in it for a database."""
     two = w.nodes[1]
@@ -284,6 +308,7 @@ def copy_that_fails_costs_nothing(w):
 TESTS = ([] if mariadbs.BIN else [copy_waits_for_the_primary_and_takes_nothing_from_strangers,
                                   copy_follows_a_master_whose_log_was_reset]) + [
     copy_replaces_whatever_is_there,
+    log_that_a_full_disk_has_torn_holds_up_no_rejoin,
     mount_point_stays,
     replaced_data_are_kept_where_nothing_fits_beside_them,
     copy_that_fails_costs_nothing,
