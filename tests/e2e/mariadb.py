@@ -47,9 +47,10 @@ def tables_are_equal_behind_switchovers_under_load(lab):
     observer = Observer(lab)
     movers = []
     for node in lab.databases():
-        script = ("while :; do echo 'START TRANSACTION; UPDATE test.money SET amount = amount - 1 WHERE account = 1;"
-                  " UPDATE test.money SET amount = amount + 1 WHERE account = 2; COMMIT;'; sleep 0.05; done |"
-                  " while read -r sql; do mariadb --no-defaults -u app -S %s -e \"$sql\" >/dev/null 2>&1; done"
+        script = ("while :; do mariadb --no-defaults -u app -S %s -e 'START TRANSACTION;"
+                  " UPDATE test.money SET amount = amount - 1 WHERE account = 1;"
+                  " UPDATE test.money SET amount = amount + 1 WHERE account = 2; COMMIT' >/dev/null 2>&1;"
+                  " sleep 0.05; done"
                   % node.socket)
         movers.append(lab.follow_program(node.namespace, "sh", "-c", script))
     outages = []
