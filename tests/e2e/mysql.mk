@@ -26,6 +26,12 @@ e2e-mysql: all $(E2E_TOOLS)
 mysql-faults: all $(E2E_TOOLS)
 	$(Q)python3 tests/e2e/faults.py --build $(BUILD) --database mysql $(TESTS)
 
+# MySQL 9.7, as Debian unstable has it.
+.PHONY: e2e-mysql-debian
+e2e-mysql-debian: all $(E2E_TOOLS)
+	$(Q)tests/lib/mysql-debian.sh python3 tests/e2e/mariadb.py --build $(BUILD)
+	$(Q)tests/lib/mysql-debian.sh python3 tests/e2e/matrix.py --build $(BUILD) --database mysql --rounds 1 $(MATRIX)
+
 .PHONY: mysql-matrix e2e-group-replication
 mysql-matrix: all $(E2E_TOOLS)
 	$(Q)python3 tests/e2e/matrix.py --build $(BUILD) --database mysql $(MATRIX)
