@@ -31,22 +31,26 @@ def end_in_order(number, frame):
 signal.signal(signal.SIGTERM, end_in_order)
 
 
-def remove_shared_memory():
-    """What killed database servers left behind, as far as no process uses it any more."""
-    paths = glob.glob("/dev/shm/PostgreSQL.*")  # first: a server that starts meanwhile is not among them
-    used = set()
+def postgres_runs():
     for maps in glob.glob("/proc/[0-9]*/maps"):
         try:
             with open(maps, encoding="utf-8", errors="replace") as file:
-                used.update(re.findall(r"/dev/shm/(PostgreSQL\.\d+)", file.read()))
+                if "/dev/shm/PostgreSQL." in file.read():
+                    return True
         except OSError:
             continue
-    for path in paths:
-        if os.path.basename(path) not in used:
-            try:
-                os.unlink(path)
-            except FileNotFoundError:
-                pass
+    return False
+
+
+def remove_shared_memory():
+    """What killed database servers left behind. The last lab removes the files: a server that runs has some that no
+    process maps."""
+    paths = glob.glob("/dev/shm/PostgreSQL.*")  # first: a server that starts meanwhile is not among them
+    for path in [] if postgres_runs() else paths:
+        try:
+            os.unlink(path)
+        except FileNotFoundError:
+            pass
     with open("/proc/sysvipc/shm", encoding="ascii") as file:
         segments = [line.split() for line in file][1:]
     for _, number, _, _, creator, _, attached, user, *_ in segments:
