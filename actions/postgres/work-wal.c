@@ -134,12 +134,59 @@ bool wal_has_begin(const struct work *w, const struct wal_span *span)
 
 /* --- Records */
 
+static bool is_written(const char *wal, const char *name)
+{
+        char path[PATH_SIZE * 2];
+        uint16_t magic = 0;
+        int fd;
+
+        (void)snprintf(path, sizeof(path), "%s/%s", wal, name);
+        fd = open(path, O_RDONLY | O_CLOEXEC);
+        if (fd < 0)
+                return false;
+        if (read(fd, &magic, sizeof(magic)) != sizeof(magic))
+                magic = 0;
+        (void)close(fd); /* read only */
+        return magic != 0;
+}
+
+static bool find_highest(const char *wal, struct segments *s)
+{
+        struct dirent **entries = NULL;
+        int n = scandir(wal, &entries, NULL, alphasort);
+
+        for (int i = 0; i < n; i++) {
+                if (is_segment_from(entries[i]->d_name, s->first))
+                        (void)snprintf(s->last, sizeof(s->last), "%.24s", entries[i]->d_name);
+                free(entries[i]);
+        }
+        free(entries);
+        return s->last[0] != '\0';
+}
+
+/* The first and the last file of @span; false if one of them is missing or empty. */
+static bool name_segments(const struct work *w, const struct wal_span *span, const char *wal,
+                          struct segments *ret)
+{
+        uint32_t size = w->found->control.segment_size;
+
+        segment_name(span->timeline, span->begin, size, ret->first);
+        if (!is_written(wal, ret->first))
+                return false;
+        if (span->end != WAL_END) {
+                segment_name(span->timeline, span->end - 1, size, ret->last);
+                return span->end > span->begin && is_written(wal, ret->last);
+        }
+        return find_highest(wal, ret);
+}
+
 /* Its output and its complaints; NULL if it cannot be started. */
 static FILE *start_waldump(const struct work *w, const struct wal_span *span, const char *manager,
                            pid_t *ret)
 {
         char program[PATH_SIZE + 16], wal[PATH_SIZE], timeline[16], begin[LSN_SIZE], end[LSN_SIZE];
-        const char *args[11] = { "-p", wal, "-t", timeline, "-s", begin };
+        struct segments files = { 0 };
+        const char *args[13] = { "-p", wal, "-t", timeline, "-s", begin };
         struct work in_utc = *w;
         size_t n = 6;
         int fds[2], r;
@@ -156,7 +203,12 @@ static FILE *start_waldump(const struct work *w, const struct wal_span *span, co
         }
         if (manager) {
                 args[n++] = "-r";
-                args[n] = manager;
+                args[n++] = manager;
+        }
+        /* Without names it takes the size of segments from any file, and gives up if that is a new one, all zeros. */
+        if (name_segments(w, span, wal, &files)) {
+                args[n++] = files.first;
+                args[n] = files.last;
         }
         if (pipe2(fds, O_CLOEXEC) < 0)
                 return NULL;

@@ -5,6 +5,7 @@ or mysql. The standby's replication is cut while all members hear each other, so
 import importlib
 import os
 import shlex
+import shutil
 import sys
 import time
 from contextlib import contextmanager
@@ -139,6 +140,24 @@ def postgres_names_what_each_has_changed(lab):
     assert "incomplete" not in loss["details"] and not os.path.exists(master.data_dir + ".old"), loss
 
 
+def postgres_counts_beside_files_in_reserve(lab):
+    """New ones are all zeros. So many that the directory very likely begins with one."""
+    master, standby = fit_pair(lab)
+    catch_up(master, standby)
+
+    def fault(node):
+        node.die()
+        for number in range(0x80, 0x100):
+            path = os.path.join(node.data_dir, "pg_wal", "%016X%08X" % (1 << 32, number))
+            with open(path, "wb") as file:
+                file.truncate(16 << 20)
+            shutil.chown(path, node.user)
+
+    with losing(master, standby, fault) as loss:
+        master.sql("INSERT INTO ledger (n) VALUES (3)")
+    equal((loss["details"]["transactions"], loss["details"].get("incomplete")), (1, None))
+
+
 def postgres_says_when_wal_is_missing(lab):
     """No rewind is possible then, so this is the way of a copy, too."""
     master, standby = fit_pair(lab)
@@ -169,7 +188,8 @@ def mysql_names_what_each_has_changed(lab):
 
 TESTS = [switchover_loses_nothing, unique_values_are_counted_exactly, loss_is_told_once]
 if IS_POSTGRES:
-    TESTS += [postgres_names_what_each_has_changed, postgres_says_when_wal_is_missing]
+    TESTS += [postgres_names_what_each_has_changed, postgres_counts_beside_files_in_reserve,
+              postgres_says_when_wal_is_missing]
 else:
     TESTS += [mysql_names_what_each_has_changed]
 
