@@ -199,6 +199,8 @@ static int rewind_server(struct work *w, const struct source *source)
                 work_log("info", "the WAL that only this server had was saved in %s", evidence);
         evidence_forget_old(w);
         if (r == 0 && rewound) {
+                /* pg_rewind spares the files that it has read, and a standby is taken to be on their timeline. */
+                wal_remove_later(w, source->timeline);
                 archive_leave_to_source(w);
                 source_nudge(w);
         }

@@ -42,10 +42,14 @@ static void segment_name(uint32_t timeline, uint64_t lsn, uint32_t size,
                        (uint32_t)(number / per_id), (uint32_t)(number % per_id));
 }
 
+static bool is_segment(const char *name)
+{
+        return strlen(name) == SEGMENT_NAME && strspn(name, "0123456789ABCDEF") == SEGMENT_NAME;
+}
+
 static bool is_segment_from(const char *name, const char *first)
 {
-        return strlen(name) == SEGMENT_NAME && strspn(name, "0123456789ABCDEF") == SEGMENT_NAME &&
-               strncmp(name, first, 8) == 0 && strcmp(name, first) >= 0;
+        return is_segment(name) && strncmp(name, first, 8) == 0 && strcmp(name, first) >= 0;
 }
 
 static bool is_later(const struct timespec *a, const struct timespec *b)
@@ -130,6 +134,26 @@ bool wal_has_begin(const struct work *w, const struct wal_span *span)
         segment_name(span->timeline, span->begin, w->found->control.segment_size, name);
         (void)snprintf(path, sizeof(path), "%s/pg_wal/%s", w->settings->data_dir, name);
         return file_exists(path);
+}
+
+void wal_remove_later(const struct work *w, uint32_t timeline)
+{
+        char wal[PATH_SIZE], path[PATH_SIZE * 2], first[SEGMENT_NAME + 1];
+        struct dirent **entries = NULL;
+        int n;
+
+        segment_name(timeline + 1, 0, w->found->control.segment_size, first);
+        work_path(w, "pg_wal", wal);
+        n = scandir(wal, &entries, NULL, NULL);
+        for (int i = 0; i < n; i++) {
+                const char *name = entries[i]->d_name;
+
+                (void)snprintf(path, sizeof(path), "%s/%s", wal, name);
+                if (is_segment(name) && strcmp(name, first) >= 0)
+                        (void)file_remove(path); /* one that stays costs a copy at worst */
+                free(entries[i]);
+        }
+        free(entries);
 }
 
 /* --- Records */

@@ -31,3 +31,6 @@ void wal_evidence_path(const struct work *w, uint32_t timeline, char ret[static 
 
 /* Copies the files from the beginning of @span on into @dir, up to a limit. Returns whether there are any. */
 bool wal_keep(struct work *w, const struct wal_span *span, const char *dir);
+
+/* Removes the files of timelines behind @timeline. */
+void wal_remove_later(const struct work *w, uint32_t timeline);

@@ -183,6 +183,7 @@ def standby_that_was_promoted_by_hand_needs_no_copy(w):
     print("    closed in %d ms" % (done["took_usec"] / 1000))
     a2.run("rejoin", 1, primary=one.member())
     assert len(copies(a2)) == before
+    assert not glob.glob(two.data + "/pg_wal/00000003*"), "its own timeline is left"
     follows(w, one, two, 1)
     assert two.sql("SELECT count(*) FROM t") == "1"
 
