@@ -35,6 +35,7 @@ const char *access_trouble(const struct agent *a)
 static void on_done(struct agent *a, const struct work_result *result)
 {
         const char *before = a->settings.own->dbname;
+        bool has_failed = a->server->access.error[0] != '\0';
 
         a->server->access.worker = NULL;
         if (!result->ok && strcmp(a->server->access.error, result->error) != 0)
@@ -46,7 +47,8 @@ static void on_done(struct agent *a, const struct work_result *result)
                 snprintf(a->settings.own->dbname, sizeof(a->settings.own->dbname), "%s", result->found->dbname);
         }
         if (!result->ok) {
-                a->server->access.again = instant_after(clock_now(), ACCESS_PAUSE_FAILED);
+                /* Once is what a drop of the database does to a check that is under way. */
+                a->server->access.again = instant_after(clock_now(), has_failed ? ACCESS_PAUSE_FAILED : ACCESS_PAUSE);
                 return;
         }
         session_keep(a->server->acting);
