@@ -110,14 +110,20 @@ def a_silent_cloud_moves_nothing_and_a_stranger_is_overruled(lab):
 def a_switchover_waits_for_a_change_that_is_under_way(lab):
     master, other = lab.at_rest()
     first = len(lab.cloud.writes())
-    lab.fail("timeout", lambda request: lab.cloud.is_write(request) and request.node == master.number)
+    overlaps = []
+
+    def is_to_hang(request):
+        if lab.cloud.is_write(request) and request.node == other.number:
+            overlaps.append(any(call.hangs() for call in lab.cloud.writes()[first:] if call.node == master.number))
+        return lab.cloud.is_write(request) and request.node == master.number
+
+    lab.fail("timeout", is_to_hang)
     lab.cloud.owner = None
     wait_for("a call that hangs", lambda: lab.cloud.writes()[first:], LIMIT)
     master.ctl("switchover", "front", "--to", other.name)
     equal(lab.at_rest()[0].name, other.name)
     lab.fail("")
-    *old, new = lab.cloud.writes()[first:]
-    check(all(call.given_up.wait(LIMIT) and call.given_up_at < new.arrived for call in old), "calls of two overlap")
+    equal(overlaps, [False], "whether a call of the old master hung, at each of the new one")
 
 
 def no_switchover_goes_to_one_whose_token_is_revoked(lab):

@@ -51,9 +51,15 @@ class Request:
         poll.register(self.connection, select.POLLRDHUP)
         return bool(poll.poll(wait_msec))
 
+    def hangs(self):
+        """By the kernel's word: the thread that waits for its end may be late."""
+        try:
+            return not self.given_up.is_set() and not self.is_given_up()
+        except ValueError:  # closed meanwhile
+            return False
+
     def wait_until_given_up(self):
         self.is_given_up(None)
-        self.given_up_at = time.time()
         self.given_up.set()
 
 

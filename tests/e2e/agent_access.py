@@ -145,6 +145,9 @@ def socket_that_is_gone_is_named(w):
     """As when somebody clears /run: no order waits for it without end."""
     node, agent, _ = w.primary()
     path = os.path.join(w.dir, ".s.PGSQL.%d" % node.port)
+    wait_for("the end of the promotion's own checkpoint, and of its session", lambda: node.sql(
+        "SELECT timeline_id = 2 AND NOT EXISTS (SELECT FROM pg_stat_activity WHERE query = 'CHECKPOINT')"
+        " FROM pg_control_checkpoint()") == "t", 30)
     os.rename(path, path + ".away")
     done = agent.run("checkpoint", 1, ok=False)
     assert "No such file" in done["error"] and done["took_usec"] < 10000000, done
