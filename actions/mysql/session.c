@@ -22,6 +22,7 @@ enum session_state {
 
 enum {
         ROUNDS_MAX = 100, /* a call whose socket is shut down ends after one or two */
+        ADMIN_TRIES = 5, /* that port has room for one, and the job that found it may still count */
 
         /* Errors of the server. */
         TOO_MANY_CONNECTIONS = 1040,
@@ -35,7 +36,7 @@ struct session {
         struct session_events events;
         void *userdata;
         struct admin_login admin;
-        bool tries_admin;
+        unsigned admin_tries; /* that are left */
         enum session_state state;
         MYSQL *mysql;
         int waits; /* what the call under way waits for, MYSQL_WAIT_...; 0: there is none */
@@ -248,9 +249,9 @@ static int begin_connecting(struct session *s, MYSQL **ret)
 {
         const struct settings *settings = s->settings;
         const struct member *self = settings_self(settings);
-        bool as_admin = s->tries_admin && self && mysql_options(s->mysql, MYSQL_OPT_BIND, self->address) == 0;
+        bool as_admin = s->admin_tries > 0 && self && mysql_options(s->mysql, MYSQL_OPT_BIND, self->address) == 0;
 
-        s->tries_admin = false;
+        s->admin_tries -= s->admin_tries > 0;
         if (as_admin)
                 return mysql_real_connect_start(ret, s->mysql, s->admin.where.address, settings->replication_user,
                                                 s->admin.password, NULL, s->admin.where.port, NULL, 0);
@@ -325,7 +326,7 @@ bool session_is_crowded_out(const struct session *s)
 void session_try_admin(struct session *s, const struct admin_login *login)
 {
         s->admin = *login;
-        s->tries_admin = true;
+        s->admin_tries = ADMIN_TRIES;
 }
 
 int session_query(struct session *s, const char *sql, usec_t timeout, session_answer *answer, void *userdata)
@@ -335,6 +336,7 @@ int session_query(struct session *s, const char *sql, usec_t timeout, session_an
 
         if (s->state < SESSION_FREE)
                 return -ENOTCONN;
+        s->admin_tries = 0;
         if (s->state != SESSION_FREE)
                 return -EBUSY;
         if (event_add(s->timeout, &tv) < 0)
@@ -359,7 +361,7 @@ unsigned session_refusal(const struct session *s)
 void session_reset(struct session *s)
 {
         drop(s);
-        s->tries_admin = false;
+        s->admin_tries = 0;
         s->answer = NULL;
         s->error = 0;
         s->trouble[0] = '\0';

@@ -70,7 +70,7 @@ bool session_is_denied(const struct session *s);
 /* Or for want of a free connection. */
 bool session_is_crowded_out(const struct session *s);
 
-/* The next try to connect, and only that one, goes this way. */
+/* The next few tries to connect go this way, until one succeeds. */
 void session_try_admin(struct session *s, const struct admin_login *login);
 
 /* Sends one statement. Returns 0, -ENOTCONN, -EBUSY, or -EIO; only after 0 the callback comes. */
