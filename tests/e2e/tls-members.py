@@ -51,9 +51,10 @@ def certificates_go_by_the_list_of_the_cluster(lab):
         lab.wait_certificates()
     check(not os.path.exists(n4.tls_dir + "/ca.key"), "an observer keeps the key of the old CA")
 
-    n1.ctl("member", "remove", "n3")
-    wait_noted(n1, "n3", False)
-    equal(invited(n1.failoverd("--init-ca")), ["n2", "n4"])
+    stays, goes = ("n3", "n2") if lab.mastership()[0] == "n3" else ("n2", "n3")
+    n1.ctl("member", "remove", goes)
+    wait_noted(n1, goes, False)
+    equal(invited(n1.failoverd("--init-ca")), [stays, "n4"])
 
 
 TESTS = [certificates_go_by_the_list_of_the_cluster]
