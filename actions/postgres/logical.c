@@ -48,6 +48,9 @@ void logical_look(struct agent *a)
         if (l->was_standby != v->in_recovery)
                 logical_forget(a);
         l->was_standby = v->in_recovery;
+        if (l->streamer != v->streamer) /* the primary may have been restarted between two looks */
+                l->again = instant_earlier(l->again, instant_after(now, LOOK_INTERVAL));
+        l->streamer = v->streamer;
         if (l->n_ready > 0 && instant_reached(l->known_until, now)) {
                 l->n_ready = 0;
                 agent_warn(a, l->warning,

@@ -8,6 +8,7 @@ struct logical {
         struct instant again; /* not before */
         struct instant known_until; /* what follows counts */
         bool was_standby;
+        uint32_t streamer; /* the receiver at the last look */
         unsigned n_ready; /* slots from which subscribers could go on if this standby took over */
         char warning[TEXT_SIZE]; /* why another one is not ready, or empty */
 };
