@@ -26,7 +26,11 @@ e2e-mysql: all $(E2E_TOOLS)
 mysql-faults: all $(E2E_TOOLS)
 	$(Q)python3 tests/e2e/faults.py --build $(BUILD) --database mysql $(TESTS)
 
-# MySQL 9.7, as Debian unstable has it.
+# MySQL 9.7, as Debian unstable has it; that takes three minutes once.
+CHECKS_BESIDE += e2e-mysql-debian
+CHECK_e2e-mysql-debian = tests/lib/mysql-debian.sh python3 tests/e2e/matrix.py --build $(BUILD) --database mysql \
+	--replication async --rounds 1 replica_lost server_killed
+
 .PHONY: e2e-mysql-debian
 e2e-mysql-debian: all $(E2E_TOOLS)
 	$(Q)tests/lib/mysql-debian.sh python3 tests/e2e/mariadb.py --build $(BUILD)
