@@ -33,7 +33,7 @@ inside()
         tree=$1
         shift
         # shellcheck disable=SC2016 # it is the inner shell that expands
-        unshare --mount --pid --fork --kill-child sh -c '
+        unshare --mount --ipc --pid --fork --kill-child sh -c '
                 set -eu
                 tree=$1 here=$2
                 shift 2
@@ -42,6 +42,8 @@ inside()
                 mkdir -p "$tree/src"
                 mount --bind "$here" "$tree/src"
                 mount --rbind /dev "$tree/dev"
+                # A lab removes shared memory that it sees nobody use, and sees no process outside.
+                mount -t tmpfs -o mode=1777 tmpfs "$tree/dev/shm"
                 mount --rbind /sys "$tree/sys"
                 mount -t proc proc "$tree/proc"
                 # By chroot alone /proc would show longer paths of processes with mounts of their own.
