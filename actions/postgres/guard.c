@@ -58,7 +58,7 @@ static void on_done(struct agent *a, const struct work_result *result)
 void guard_begin(struct agent *a)
 {
         struct instant now = clock_now();
-        const struct details details = { .promoting = a->promoting };
+        const struct details details = { .promoting = a->promoting && !is_primary(a) };
         const struct work_order order = { .epoch = a->epoch.highest,
                                           .deadline = instant_after(now, GUARD_LIMIT),
                                           .details = &details };
@@ -66,6 +66,7 @@ void guard_begin(struct agent *a)
 
         if (a->server->guard.worker)
                 return;
+        a->server->guard.waits_for_removal = details.promoting;
         r = agent_work(a, work_guard, &order, GUARD_LIMIT + GUARD_GRACE, on_done, &a->server->guard.worker);
         if (r == 0)
                 return;
@@ -75,9 +76,16 @@ void guard_begin(struct agent *a)
 
 void guard_look(struct agent *a)
 {
+        struct guard *g = &a->server->guard;
+
+        /* A promotion that was asked for twice removes the file once: what stands there now is the guard. */
+        if (g->worker && g->waits_for_removal && is_primary(a) && stands(a)) {
+                process_cancel(g->worker);
+                g->worker = NULL;
+                guard_begin(a); /* it may not be on the disk yet */
+        }
         if (a->locked && a->hold.armed && a->watch.state == WATCH_ALIVE && !a->watch.foreign &&
-            !a->closing.active && instant_reached(a->server->guard.again, clock_now()) &&
-            !stands(a))
+            !a->closing.active && instant_reached(g->again, clock_now()) && !stands(a))
                 guard_begin(a);
 }
 

@@ -64,7 +64,7 @@ enum progress stage_open(struct agent *a, struct step *s)
         }
         progress = stage_ask(a, s, a->server->acting,
                             "SELECT CASE WHEN pg_is_wal_replay_paused() THEN pg_wal_replay_resume() END,"
-                            " pg_promote(false)");
+                            " pg_promote(false) WHERE pg_is_in_recovery()");
         /* Behind the question, so that the server does not wait for the start of a child. */
         if (s->fresh)
                 guard_begin(a);
@@ -141,9 +141,17 @@ static enum progress promote_compare(struct agent *a, struct step *s)
         return step_goto(s, promote_renew);
 }
 
+/* The request has ended any pause that was seen before it. */
+static bool is_paused_again(const struct agent *a, const struct step *s)
+{
+        const struct view *v = &a->server->view;
+
+        return !s->fresh && a->promoting && v->paused && v->asked.usec >= s->notes->looked.usec;
+}
+
 static enum progress promote_opened(struct agent *a, struct step *s)
 {
-        if (a->promoting && a->server->view.paused)
+        if (is_paused_again(a, s))
                 return step_goto(s, promote_compare);
         if (a->watch.state != WATCH_ALIVE && !s->notes->started_again)
                 return start_again(a, s);

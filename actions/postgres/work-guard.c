@@ -153,8 +153,13 @@ int work_guard_plainly(struct work *w)
 
 int work_guard_notes(struct work *w)
 {
+        char path[PATH_SIZE];
         int r;
 
+        /* A request that came while the promotion ended would open the server behind the crash of a backend. */
+        work_path(w, "promote", path);
+        if (unlink(path) < 0 && errno != ENOENT)
+                return work_fail_errno(w, -errno, "cannot remove %s", path);
         /* As a standby it follows nobody until it is told whom, and its control file will not say what it was. */
         r = work_write_replication_conf(w, w->settings->data_dir, NULL, ARCHIVE_OFF);
         return r < 0 ? r : work_note_own_timeline(w);

@@ -89,6 +89,29 @@ def pause_by_hand_is_named_and_ended_by_a_promotion(w):
     assert done["took_usec"] < 1e6, done
     assert two.sql("SELECT count(*) FROM t") == "1"
     a2.wait_status(role="primary", reason="")
+    assert not [m for m in a2.all("log") if "pg_ctl" in m["text"]], "it was asked for once"
+
+
+def promotion_is_ordered_again_while_it_ends(w):
+    """The server has removed standby.signal and the guard stands there, but recovery is not over."""
+    one, a1, two, a2 = w.pair()
+    gate = two.data + "/gate"
+    two.sql("ALTER SYSTEM SET recovery_end_command = 'until test -e %s; do sleep 0.01; done'" % gate)
+    two.sql("SELECT pg_reload_conf()")
+    a1.run("demote", 1, mode="fast")
+    a2.hold(2)
+    first = a2.begin("promote", 2)
+    rig.wait_for("the guard", lambda: os.path.islink(two.data + "/standby.signal"), 20)
+    a2.hold(3)
+    second = a2.begin("promote", 3)
+    assert not a2.done(first)["ok"]
+    rig.wait_for("the second request", lambda: os.path.exists(two.data + "/promote"), 20)
+    open(gate, "w", encoding="utf-8").close()
+    done = a2.done(second)
+    assert done["ok"], done
+    assert os.path.islink(two.data + "/standby.signal")
+    two.sql("INSERT INTO t VALUES (1)")
+    rig.wait_for("the end of that request", lambda: not os.path.exists(two.data + "/promote"), 10)
 
 
 # --- Password files
@@ -259,6 +282,7 @@ TESTS = [
     own_higher_settings_stay,
     standby_is_promoted_though_its_settings_were_lower,
     pause_by_hand_is_named_and_ended_by_a_promotion,
+    promotion_is_ordered_again_while_it_ends,
     password_files_are_read_as_by_libpq,
     password_file_that_cannot_do_is_refused,
     password_file_for_everybody_is_named_where_it_hurts,
