@@ -22,6 +22,7 @@ struct tls_session {
         char problem[TLS_PROBLEM_SIZE]; /* "": it has not failed */
 
         /* Of the other side's certificate, if it has shown one. */
+        X509 *certificate; /* OpenSSL's, once it is open: asking for each record misses the caches */
         uint64_t generation; /* in which it was verified */
         int64_t expires;
         char name[COMMON_NAME_SIZE];
@@ -122,27 +123,24 @@ int session_verify(X509_STORE_CTX *shown, void *userdata)
 
 bool tls_session_check(struct tls_session *s)
 {
-        X509 *certificate = s->is_open ? SSL_get0_peer_certificate(s->ssl) : NULL;
-
-        if (certificate && s->generation != s->tls->generation)
-                (void)verify(s, certificate,
+        if (s->certificate && s->generation != s->tls->generation)
+                (void)verify(s, s->certificate,
                              SSL_get_peer_cert_chain(s->ssl)); /* sets the problem */
-        if (certificate && s->side == TLS_FROM_CLIENT && s->expires < s->tls->now)
+        if (s->certificate && s->side == TLS_FROM_CLIENT && s->expires < s->tls->now)
                 refuse_certificate(s, X509_V_ERR_CERT_HAS_EXPIRED);
         return !s->problem[0];
 }
 
 bool tls_session_check_member(struct tls_session *s, const char *name)
 {
-        X509 *certificate = SSL_get0_peer_certificate(s->ssl);
         char why[TLS_PROBLEM_SIZE], fingerprint[DIGEST_TEXT_SIZE];
 
-        if (!certificate_has_name(certificate, name)) {
+        if (!certificate_has_name(s->certificate, name)) {
                 (void)problem_set(why, 0, "its certificate is not that of member %s", name);
                 (void)refuse(s, TLS_REFUSED_WRONG, why);
                 return false;
         }
-        certificate_fingerprint(certificate, fingerprint);
+        certificate_fingerprint(s->certificate, fingerprint);
         (void)roll_add(&s->tls->known, fingerprint); /* mostly it is there */
         return true;
 }
@@ -282,6 +280,7 @@ int tls_session_receive(struct tls_session *s, const void *bytes, size_t n,
                 if (result != 1)
                         return explain(s, result);
                 s->is_open = true;
+                s->certificate = SSL_get0_peer_certificate(s->ssl);
                 s->tls->status.n_handshakes++;
         }
         /* OpenSSL does not read ahead, and each call takes a whole record: nothing stays behind. */
@@ -328,9 +327,7 @@ const char *tls_session_name(const struct tls_session *s)
 
 bool tls_session_suits_member(const struct tls_session *s)
 {
-        X509 *certificate = s->is_open ? SSL_get0_peer_certificate(s->ssl) : NULL;
-
-        return certificate && certificate_is_for_members(certificate);
+        return s->certificate && certificate_is_for_members(s->certificate);
 }
 
 const char *tls_session_serial(const struct tls_session *s)
