@@ -29,6 +29,9 @@ MEMORY_KEYS = 100000
 SETTLE_SECONDS = 5  # after a start, for what is prepared in the background
 HEARTBEAT_MSEC, ELECTION_MSEC = 100, 1000  # etcd's defaults, for both
 PROBE_MSEC = 5
+TLS_CONNECTIONS = [1, 64]
+TLS_SLICE_SECONDS = 0.2
+TLS_PAIRS = 4  # for each second and round
 API_PORT, RAFT_PORT = 4001, 7001
 ETCD_API_PORT, ETCD_PEER_PORT = 2379, 2380
 FORM = {"Content-Type": "application/x-www-form-urlencoded"}
@@ -296,12 +299,21 @@ class Report:
             print("%-40s %10s" % (what, form % figures[0]), flush=True)
             return
         etcd, ours = figures
-        ratio = ours / etcd if etcd else float("inf")
+        self.add_row(what, form % etcd, form % ours, ours / etcd if etcd else float("inf"), target)
+
+    def add_pairs(self, what, form, pairs, target):
+        """The median of the pairs' ratios, and between which of them it lies at a confidence of 95 %."""
+        ratios = sorted(second / first for first, second in pairs if first)
+        outside = max(0, int(len(ratios) / 2 - 0.98 * len(ratios) ** 0.5) - 1)
+        self.add_row(what, *(form % statistics.median(column) for column in zip(*pairs)), statistics.median(ratios),
+                     target, " (%.2f to %.2f)" % (ratios[outside], ratios[-1 - outside]))
+
+    def add_row(self, what, first, second, ratio, target, spread=""):
         verdict = ""
         if target:
             self.rows.append((what, target.is_met(ratio)))
             verdict = "%s: %s" % (target.words, "met" if target.is_met(ratio) else "NOT MET")
-        print("%-40s %10s %10s %8.2f   %s" % (what, form % etcd, form % ours, ratio, verdict), flush=True)
+        print("%-40s %10s %10s %8.2f   %s" % (what, first, second, ratio, (verdict + spread).strip()), flush=True)
 
     def close(self):
         missed = [what for what, met in self.rows if not met]
@@ -430,30 +442,40 @@ class Bench:
             self.report.add("writes again, %s, ms" % word, "%.0f",
                             [choose(f["outage"] for f in found[c]) for c in self.clusters])
 
-    def add_renewals(self, connections, scheme, target):
-        found = {False: [], True: []}
-        for number in range(self.rounds):
-            for is_on in (False, True) if number % 2 == 0 else (True, False):
-                self.ours.set_tls(is_on)
-                targets = [(scheme if is_on else "") + t for t in self.ours.targets()]
-                found[is_on].append(self.tool("kv-load", "renew", connections, self.seconds, KEYS, *targets))
+    def measure_renewals(self, is_on):
+        """By scheme and connections. The first ones after a change of the members' connections do not count."""
+        def renew(scheme, connections):
+            targets = [scheme + t for t in self.targets(self.ours)]
+            return self.tool("kv-load", "renew", connections, TLS_SLICE_SECONDS, KEYS, *targets)
+
+        self.ours.set_tls(is_on)
+        renew("", 1)
+        return {(scheme, n): renew(scheme, n) for n in TLS_CONNECTIONS for scheme in ("", "https://")[:1 + is_on]}
+
+    def add_renewals(self, connections, pairs):
+        """@pairs: what was measured without TLS, and with it right before or after."""
         for key, unit, form in (("rate", "a second", "%.0f"), ("p50", "p50 ms", "%.2f")):
-            self.report.add("renewals, %d at a time: %s" % (connections, unit), form,
-                            [statistics.median(f[key] for f in rounds) for rounds in found.values()],
-                            target if key == "rate" else None)
-        errors = sum(f["errors"] for rounds in found.values() for f in rounds)
+            self.report.add_pairs("renewals, %d at a time: %s" % (connections, unit), form,
+                                  [(without[key], with_tls[key]) for without, with_tls in pairs],
+                                  at_least(0.9) if key == "rate" else None)
+        errors = sum(f["errors"] for pair in pairs for f in pair)
         if errors:
             print("  errors: %d" % errors, flush=True)
 
     def tls(self):
-        """The renewal of a key goes the way of a master's: to the leader, to a majority of disks, and back."""
+        """The renewal of a key goes the way of a master's: to the leader, to a majority of disks, and back.
+        Disk and cores drift by more than TLS costs, so many short runs are compared with their neighbours."""
         if self.ours not in self.clusters:
             return
         self.tool("kv-load", "fill", 16, 0, KEYS, *self.ours.targets())
+        rounds = []
+        for number in range(self.rounds * self.seconds * TLS_PAIRS):
+            self.first = number  # a master is on the leader, or on another member
+            rounds.append({is_on: self.measure_renewals(is_on) for is_on in (number % 2 == 1, number % 2 == 0)})
         for title, scheme in (("TLS between members", ""), ("and to the client, on the same cores", "https://")):
             self.report.head(title, "without", "with")
-            for connections in (1, 64):
-                self.add_renewals(connections, scheme, at_least(0.9))
+            for n in TLS_CONNECTIONS:
+                self.add_renewals(n, [(r[False]["", n], r[True][scheme, n]) for r in rounds])
         self.ours.set_tls(False)
 
 

@@ -67,7 +67,7 @@ struct client {
 struct load {
         enum operation operation;
         unsigned n_clients;
-        uint64_t seconds;
+        uint64_t usec; /* how long it runs */
         unsigned n_keys;
         unsigned n_value;
         const char *directory; /* with a slash before it */
@@ -252,7 +252,7 @@ static void take_answer(struct load *l, struct client *c, const struct answer *a
         } else {
                 l->n_errors++;
         }
-        if (l->operation != OPERATION_FILL && now - l->began_at >= l->seconds * 1000000)
+        if (l->operation != OPERATION_FILL && now - l->began_at >= l->usec)
                 l->is_over = true;
         if (!l->is_over || l->ended_at == 0)
                 l->ended_at = now;
@@ -322,7 +322,7 @@ static void prepare(struct load *l)
 
 static void run(struct load *l)
 {
-        uint64_t seconds = l->operation == OPERATION_FILL ? FILL_SECONDS_MAX : l->seconds + 10;
+        uint64_t seconds = l->operation == OPERATION_FILL ? FILL_SECONDS_MAX : l->usec / 1000000 + 10;
         struct epoll_event events[EVENTS_MAX];
 
         l->began_at = now_usec();
@@ -385,7 +385,7 @@ static bool parse(struct load *l, int argc, char **argv)
         while (l->operation < OPERATIONS && strcmp(operation_names[l->operation], argv[1]) != 0)
                 l->operation++;
         l->n_clients = (unsigned)strtoul(argv[2], NULL, 10);
-        l->seconds = strtoul(argv[3], NULL, 10);
+        l->usec = (uint64_t)(strtod(argv[3], NULL) * 1e6);
         for (int i = 5; i < argc; i++)
                 if (!target_parse(argv[i], &l->targets[l->n_targets++]))
                         return false;
