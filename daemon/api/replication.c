@@ -1,6 +1,8 @@
 /* The record of synchronous replication, and the lag of the next master, for people and their monitoring. */
 #include "daemon/api/replication.h"
 
+#include <string.h>
+
 #include "system/clock.h"
 
 static json_t *names_json(const struct api *a, node_set set)
@@ -60,6 +62,20 @@ static bool lacks_standbys(const struct api_target *t, const struct node_service
         return v->lease != FAILOVER_LEASE_FREE && n < v->sync.order.number;
 }
 
+/* sync goes on with the standbys that are left. */
+static bool misses_other_site(const struct api_target *t, const struct node_service_view *v)
+{
+        const char *site = v->reports[v->sync.master].site;
+
+        if (t->conf->sync_site != CONF_OTHER_SITE || v->sync.copies == 0 || site[0] == '\0')
+                return false;
+        for (node_id id = 1; id <= (node_id)MEMBERS_MAX; id++)
+                if (node_set_has(v->sync.order.standbys, id) &&
+                    strcmp(v->reports[id].site, site) != 0)
+                        return false;
+        return v->sync.order.standbys != 0;
+}
+
 /* A master keeps a record unless its own options say async. */
 static bool differs_from_master(const struct api_target *t, const struct node_service_view *v)
 {
@@ -78,10 +94,10 @@ static json_t *replication_json(const struct api *a, const struct api_target *t,
         const struct sync_record *r = &v->sync;
 
         return json_pack(
-                "{s:s, s:b, s:b, s:b, s:i, s:i, s:i, s:o, s:o, s:o, s:o}", "mode",
+                "{s:s, s:b, s:b, s:b, s:b, s:i, s:i, s:i, s:o, s:o, s:o, s:o}", "mode",
                 modes[t->conf->replication], "differs", differs_from_master(t, v), "protected",
-                r->copies > 0, "waits", lacks_standbys(t, v), "copies", (int)r->copies, "awaited",
-                (int)r->order.number, "wanted",
+                r->copies > 0, "waits", lacks_standbys(t, v), "one_site", misses_other_site(t, v),
+                "copies", (int)r->copies, "awaited", (int)r->order.number, "wanted",
                 t->conf->replication == CONF_ASYNC ? 0 : (int)t->conf->sync_standbys.number,
                 "standbys", names_json(a, r->order.standbys), "members", names_json(a, r->members),
                 "since", r->since ? api_json_time(r->since) : json_null(), "escapes",

@@ -66,6 +66,11 @@ static json_t *find_shortfall(const json_t *replication, const char *name)
         if (ctl_bool(replication, "waits"))
                 return json_sprintf(
                         "commits of service %s wait: too few synchronous standbys stream", name);
+        if (ctl_bool(replication, "one_site"))
+                return json_sprintf(
+                        "commits of service %s are safe at the master's site only: no standby at "
+                        "another site keeps up",
+                        name);
         if (copies >= wanted || !ctl_has(replication, "since"))
                 return NULL;
         if (copies == 0)

@@ -48,6 +48,19 @@ def nothing_is_promised_of_a_standby_that_may_not_take_over(lab):
     far.boot()
 
 
+def the_lack_of_another_site_is_told(lab):
+    primary, near, far = lab.wait_whole()
+    configure(lab, ["replication = sync", "sync_site = other"], {primary: "east", near: "east", far: "west"})
+    wait_protected(primary, [far])
+    check(not service(primary)["replication"]["one_site"], "a standby at another site does not count")
+    far.die()
+    wait_protected(primary, [near])
+    wait_until_told(near, "are safe at the master's site only", "status")
+    far.boot()
+    wait_protected(primary, [far])
+    check(not service(primary)["replication"]["one_site"], "the other site is missed after its return")
+
+
 def the_escapes_of_a_lost_master_are_still_told(lab):
     primary, standby, _ = lab.wait_whole()
     configure(lab, ["replication = sync"])
@@ -63,7 +76,8 @@ def the_escapes_of_a_lost_master_are_still_told(lab):
 
 
 TESTS = [a_member_tells_that_its_mode_is_not_the_masters, too_few_standbys_are_told_with_the_number_that_is_needed,
-         nothing_is_promised_of_a_standby_that_may_not_take_over, the_escapes_of_a_lost_master_are_still_told]
+         nothing_is_promised_of_a_standby_that_may_not_take_over, the_lack_of_another_site_is_told,
+         the_escapes_of_a_lost_master_are_still_told]
 
 if __name__ == "__main__":
     sys.exit(main_of_cluster(__doc__, TESTS, Three))
