@@ -7,7 +7,7 @@ static json_t *member_json(const struct api *a, const struct conf_member *m)
         const struct tls_session *session = engine_tls_session(a->engine, m->id);
         const struct tls_status *own = tls_status(engine_tls(a->engine));
         const char *connection = "none", *serial = NULL;
-        char reason[FAILOVER_REASON_SIZE];
+        char reason[FAILOVER_REASON_SIZE] = "";
         json_int_t expires = 0;
 
         if (m->id == a->conf->self) {
@@ -21,8 +21,9 @@ static json_t *member_json(const struct api *a, const struct conf_member *m)
         } else if (engine_is_connected(a->engine, m->id, reason, sizeof(reason))) {
                 connection = "clear";
         }
-        return json_pack("{s:s, s:s, s:s?, s:o?}", "name", m->name, "connection", connection,
-                         "serial", serial, "expires", serial ? json_integer(expires) : NULL);
+        return json_pack("{s:s, s:s, s:s?, s:o?, s:o*}", "name", m->name, "connection", connection,
+                         "serial", serial, "expires", serial ? json_integer(expires) : NULL,
+                         "reason", reason[0] ? api_json_string(reason) : NULL);
 }
 
 static json_t *members_json(const struct api *a)

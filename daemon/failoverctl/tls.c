@@ -53,6 +53,13 @@ static void print_status(const struct ctl *c, const json_t *status)
                 if (json_integer_value(value) > 0)
                         printf(", %lld refused (%s)", json_integer_value(value), reason);
         putchar('\n');
+        json_array_foreach(json_object_get(status, "members"), i, value) {
+                if (!ctl_has(value, "reason"))
+                        continue;
+                ctl_print_colored(c, stdout, CTL_RED, "!");
+                printf(" no connection to %s: %s\n", ctl_string(value, "name"),
+                       ctl_string(value, "reason"));
+        }
         json_array_foreach(json_object_get(status, "problems"), i, value) {
                 ctl_print_colored(c, stdout, CTL_RED, "!");
                 printf(" %s\n", json_string_value(value));
@@ -79,6 +86,17 @@ struct verb {
         void (*print)(const struct ctl *c, const json_t *answer);
 };
 
+static bool is_well(const json_t *answer)
+{
+        const json_t *member;
+        size_t i;
+
+        json_array_foreach(json_object_get(answer, "members"), i, member)
+                if (ctl_has(member, "reason"))
+                        return false;
+        return json_array_size(json_object_get(answer, "problems")) == 0;
+}
+
 static enum ctl_exit run(struct ctl *c, const struct verb *verb)
 {
         _cleanup_(ctl_answer_done)
@@ -99,7 +117,7 @@ static enum ctl_exit run(struct ctl *c, const struct verb *verb)
                 ctl_print_json(a.body);
         else
                 verb->print(c, a.body);
-        return json_array_size(json_object_get(a.body, "problems")) > 0 ? CTL_NO : CTL_YES;
+        return is_well(a.body) ? CTL_YES : CTL_NO;
 }
 
 enum ctl_exit ctl_tls(struct ctl *c)

@@ -205,6 +205,11 @@ def a_new_member_gets_its_certificate(lab):
         with lab.keeping_the_lease(), n2.refusing("revoked", 'certificate revoked ("n4"'):
             n2.ctl("tls", "revoke", serial_of(n4.identity))
         n2.wait_tls("to part with n4", lambda tls: tls["members"][3]["connection"] == "none")
+        said = n2.ctl("tls", "status", check_status=False)
+        check("! no connection to n4: " in said, said)
+        with contextlib.suppress(Failure):
+            n2.ctl("tls", "status")
+            raise AssertionError("tls status finds no problem")
     finally:
         lab.stores.remove(n4)
         n4.kill()
