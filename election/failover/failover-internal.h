@@ -18,6 +18,7 @@ enum {
 #define FAILOVER_CHECKPOINT_LIMIT (3600 * USEC_PER_SEC) /* before a restart: nobody misses anything meanwhile */
 #define FAILOVER_CLONE_LIMIT (24 * 3600 * USEC_PER_SEC)
 #define FAILOVER_SWITCH_LIMIT (10 * USEC_PER_SEC) /* until the target has everything */
+#define FAILOVER_ORDER_PATIENCE (2 * USEC_PER_SEC) /* with a target that is rejoining */
 #define FAILOVER_TARGET_GRACE (500 * USEC_PER_MSEC) /* for what the target still has on its way */
 #define FAILOVER_COLD_PAUSE                                                                        \
         (2 * USEC_PER_SEC) /* until a stopped database is started though another is fit */
@@ -158,6 +159,8 @@ struct failover {
         struct failover_position closed; /* where the clean stop of a switchover ended */
         struct instant closed_at; /* when that was known */
         uint64_t order_answered; /* id of the order that was answered last */
+        uint64_t order_seen; /* id of the last one that found no fit target */
+        struct instant order_seen_at;
         bool release_reserved;
         uint64_t handed_epoch; /* the last mastership that this node handed over */
         struct instant began; /* of the role change that is under way */
@@ -308,8 +311,10 @@ bool target_is_fit(const struct failover *f, const struct failover_view *v, node
 /* The best one that is fit; else what is in the way. */
 bool target_find(const struct failover *f, const struct failover_view *v, node_id *ret,
                  char ret_why_not[static FAILOVER_REASON_SIZE]);
+/* Whether @target, or anybody for NODE_NOBODY, is rejoining: it may be fit in a moment. */
+bool target_is_rejoining(const struct failover *f, const struct failover_view *v, node_id target);
 
-/* The same among those that can get the elastic addresses: when the cloud fails all nodes, nothing moves. */
+/* The best one among those that can get the elastic addresses: when the cloud fails all nodes, nothing moves. */
 bool target_find_for_elastic(const struct failover *f, const struct failover_view *v, node_id *ret);
 
 /* rank.c */

@@ -641,6 +641,21 @@ static const struct failover_verdict *verdict_of(const struct failover_verdict *
         return NULL;
 }
 
+/* The old master is about to follow, or streams already and is known to be healthy only after some looks. */
+static bool order_may_wait(struct failover *f, const struct failover_view *v)
+{
+        struct instant limit;
+
+        if (f->order_seen != v->order.id || f->order_seen_at.usec == 0)
+                f->order_seen_at = v->now;
+        f->order_seen = v->order.id;
+        limit = instant_after(f->order_seen_at, FAILOVER_ORDER_PATIENCE);
+        if (instant_reached(limit, v->now) || !target_is_rejoining(f, v, v->order.target))
+                return false;
+        f->wake = instant_earlier(f->wake, limit);
+        return true;
+}
+
 static bool look_at_order(struct failover *f, const struct failover_view *v)
 {
         node_id target = v->order.target;
@@ -651,7 +666,7 @@ static bool look_at_order(struct failover *f, const struct failover_view *v)
                 return false;
         if (!(target == NODE_NOBODY ? target_find(f, v, &target, why_not)
                                     : target_is_fit(f, v, target, why_not)))
-                return refuse_order(f, v, "refused: %s", why_not);
+                return !order_may_wait(f, v) && refuse_order(f, v, "refused: %s", why_not);
         f->target = target;
         f->is_ordered = true;
         return happen(f, v, MASTER_ORDERED, "");

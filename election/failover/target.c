@@ -1,6 +1,7 @@
 /* To whom a master can hand over without losing anything, and what is in the way. */
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "election/failover/failover-internal.h"
 
@@ -79,6 +80,18 @@ bool target_find(const struct failover *f, const struct failover_view *v, node_i
                         return true;
                 }
                 has_other = true;
+        }
+        return false;
+}
+
+bool target_is_rejoining(const struct failover *f, const struct failover_view *v, node_id target)
+{
+        for (unsigned i = 0; i < f->config.n_members; i++) {
+                node_id node = f->config.members[i];
+
+                if ((target == NODE_NOBODY || target == node) && rank_is_fresh(&f->config, v, node) &&
+                    strcmp(v->reports[node].reason, FAILOVER_REJOINING) == 0)
+                        return true;
         }
         return false;
 }

@@ -273,6 +273,11 @@ class Node:
     def streams(self):
         return self.sql("SELECT status FROM pg_stat_wal_receiver", check=False) == "streaming"
 
+    def hears_of_rejoining(self, other):
+        """A standby streams a moment before its master knows that it could take over."""
+        return any(node["node"] == other.name and node.get("reason") == "rejoining"
+                   for service in (self.ctl_json("status") or {}).get("services", []) for node in service["nodes"])
+
     def has_address(self):
         return VIP in run("ip", "-n", self.namespace, "-4", "addr", "show", "dev", "eth0", check=False)
 
@@ -428,7 +433,7 @@ service "%s" {
             other = self.db2 if primaries[0] is self.db1 else self.db1
             if not (primaries[0].has_address() and not other.has_address() and other.streams()):
                 return None
-            if self.master() != primaries[0].name:
+            if self.master() != primaries[0].name or primaries[0].hears_of_rejoining(other):
                 return None
             return primaries[0], other
 
