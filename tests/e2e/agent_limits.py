@@ -1,6 +1,7 @@
 """What the PostgreSQL agent waits for, and for how long."""
 import contextlib
 import os
+import re
 import signal
 import subprocess
 
@@ -188,6 +189,20 @@ def process_called(node, name):
     return None
 
 
+def stop_recovery(node):
+    """Returns the process. It is over in a moment, and a look at all processes of a busy machine takes as long."""
+    end = rig.time.monotonic() + 20
+    while rig.time.monotonic() < end:
+        with contextlib.suppress(OSError), open("/proc/{0}/task/{0}/children".format(node.postmaster()), "rb") as f:
+            for pid in map(int, f.read().split()):
+                with open("/proc/%d/cmdline" % pid, "rb") as title:
+                    if title.read().startswith(b"postgres: startup"):
+                        os.kill(pid, signal.SIGSTOP)
+                        return pid
+        rig.time.sleep(0.001)
+    raise AssertionError("waited in vain for recovery")
+
+
 def write_wal(node, megabytes):
     node.sql("SELECT count(pg_logical_emit_message(false, 'x', repeat('x', 1000000))) FROM generate_series(1, %d)"
              % megabytes)
@@ -205,8 +220,7 @@ def recovering_primary_says_where_its_wal_ends(w):
         write_wal(node, 200)  # so that recovery takes a moment
         node.sql("INSERT INTO t VALUES (%d)" % round_number)
         w.signal([process_called(node, "checkpointer")], signal.SIGKILL)
-        startup = rig.wait_for("recovery", lambda: process_called(node, "startup"), 10)
-        w.signal([startup], signal.SIGSTOP)
+        startup = stop_recovery(node)
         status = agent.wait_status(since=began, state="starting", role="primary", writable=False)
         assert "recovery" in status["reason"], status
         assert status["lsn"] > 0, status
@@ -217,6 +231,13 @@ def recovering_primary_says_where_its_wal_ends(w):
         assert replayed(node) == status["lsn"], (replayed(node), status)
         agent.run("restart", 1)
         agent.wait_status(state="running", role="primary")
+
+
+def segment_of(startup):
+    """The number of the WAL file that it recovers, by its title; 0 before the first."""
+    with open("/proc/%d/cmdline" % startup, "rb") as f:
+        name = re.search(rb"[0-9A-F]{24}", f.read())
+    return int(name[0][-8:], 16) if name else 0
 
 
 def slow_recovery_is_waited_for_and_one_that_stands_still_is_not(w):
@@ -233,13 +254,16 @@ def slow_recovery_is_waited_for_and_one_that_stands_still_is_not(w):
     w.signal(one.processes(), signal.SIGKILL)
     a1.wait_status(state="crashed")
     slow, dead = a1.begin("restart", 1, 300), a2.begin("start", 1, 300)
-    pid = rig.wait_for("recovery", lambda: process_called(one, "startup"), 10)
-    began = rig.time.monotonic()
+    pid = stop_recovery(one)
+    began, first = rig.time.monotonic(), segment_of(pid)
     while rig.time.monotonic() < began + 65:  # a few milliseconds of work in each 1.5 s, as if from a slow disk
         os.kill(pid, signal.SIGSTOP)
         rig.time.sleep(1.5)
-        os.kill(pid, signal.SIGCONT)
-        rig.time.sleep(0.001)
+        # A busy machine makes them longer, and the WAL has to last: it ends in its 26th file.
+        if segment_of(pid) < first + (20 - first) * (rig.time.monotonic() - began) / 65:
+            os.kill(pid, signal.SIGCONT)
+            rig.time.sleep(0.001)
+    os.kill(pid, signal.SIGCONT)
     done = a1.done(slow)
     print("    recovery took %d s" % (done["took_usec"] / 1e6))
     assert done["ok"] and done["took_usec"] > 65e6, done
