@@ -16,4 +16,5 @@ struct crash {
 void crash_note_primary(struct agent *a);
 /* Looks for the end, once, when a server that was the primary recovers. */
 void crash_look(struct agent *a);
+/* The server, or what the next one finds, is a standby. */
 void crash_forget(struct agent *a);

@@ -117,8 +117,10 @@ static enum progress rejoin_work(struct agent *a, struct step *s)
         progress = stage_work(a, s, work_rejoin);
         if (progress == STEP_NEXT || progress == STEP_FAILED)
                 note_attempt(a, s->found);
-        if (progress == STEP_NEXT)
+        if (progress == STEP_NEXT) {
                 s->notes->cloned = s->found->cloned;
+                crash_forget(a);
+        }
         return progress == STEP_FAILED ? close_that_of_others(a, s) : progress;
 }
 
@@ -261,8 +263,10 @@ static enum progress clone_work(struct agent *a, struct step *s)
 {
         enum progress progress = stage_work(a, s, work_clone);
 
-        if (progress == STEP_NEXT)
+        if (progress == STEP_NEXT) {
                 s->notes->cloned = true;
+                crash_forget(a);
+        }
         if (progress == STEP_NEXT || progress == STEP_FAILED)
                 note_attempt(a, s->found);
         return progress == STEP_FAILED ? close_that_of_others(a, s) : progress;

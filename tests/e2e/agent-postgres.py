@@ -440,8 +440,15 @@ def diverged_primary_is_rewound(w):
     a2.hold(2)
     a2.run("promote", 2)
     two.sql("INSERT INTO t VALUES (1)")
+    for node in (one, two):  # so that the agent sees the recovery behind the rewind
+        with open(node.data + "/postgresql.auto.conf", "a") as f:
+            f.write("restore_command = 'sleep 0.3; false'\n")
+    began = clock()
     done = a1.run("rejoin", 2, seconds=60, primary=two.member(), method="rewind")
     print("    rejoin by rewind: %d ms" % (done["took_usec"] / 1000))
+    assert not [m for m in a1.all("log") if "crashed primary" in m["text"]], "the WAL of the crash is looked for"
+    told = [m for m in a1.all("status") if m["received"] > began and (m["state"], m["role"]) == ("starting", "primary")]
+    assert not told, "what was rewound is told as the crashed primary: %s" % told[0]
     a1.wait_status(state="running", role="standby", streaming=True, upstream="db-2", timeline=3,
                    needs_rewind=False)
     w.caught_up(two, one)
