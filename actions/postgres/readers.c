@@ -17,11 +17,12 @@
 #define PAUSE (20 * USEC_PER_MSEC)
 #define PAUSE_MAX USEC_PER_SEC
 #define QUERY_LIMIT (2 * USEC_PER_SEC)
+#define END_LIMIT USEC_PER_SEC /* of a session that was told to end */
 
 /*
  * %u of them, because only the oldest can still see what is to go; and whoever has a lock that is waited for. %s is how
  * long to wait for the end of each, where the server can. The columns: whether recovery waits for any, how many were
- * ended, and the process that recovers.
+ * ended, the process that recovers, and those that were ended.
  */
 static const char readers_sql[] =
         "WITH s AS MATERIALIZED (SELECT pid, wait_event_type AS type, wait_event AS event"
@@ -35,7 +36,7 @@ static const char readers_sql[] =
         "  JOIN pg_locks h ON h.granted AND h.pid <> s.pid AND h.locktype = w.locktype"
         "  AND h.database IS NOT DISTINCT FROM w.database AND h.relation IS NOT DISTINCT FROM w.relation)"
         " SELECT (SELECT event LIKE 'RecoveryConflict%%' OR type IN ('BufferPin', 'Lock') FROM s),"
-        "  count(pg_terminate_backend(pid%s)), (SELECT pid FROM s)"
+        "  count(pg_terminate_backend(pid%s)), (SELECT pid FROM s), string_agg(pid::text, ' ')"
         " FROM (SELECT pid FROM old UNION SELECT pid FROM locks) r";
 
 /* Recovery sleeps for up to a second between two looks at who is in its way, and any signal wakes it. */
@@ -51,6 +52,26 @@ static bool has_looked_again(const struct agent *a)
         const struct readers *r = &a->server->readers;
 
         return r->naps == 0 || proc_naps(r->recovery) != r->naps;
+}
+
+static void note_ending(struct readers *r, const char *pids)
+{
+        char *next;
+
+        r->ending_by = instant_after(clock_now(), END_LIMIT);
+        for (r->n_ending = 0; *pids != '\0' && r->n_ending < READERS_AWAITED_MAX; pids = next)
+                r->ending[r->n_ending++] = (pid_t)strtol(pids, &next, 10);
+}
+
+/* Recovery that looks while they are still there goes to sleep again, and would seem to wait for the next ones. */
+static void await_ending(struct agent *a, struct instant now)
+{
+        struct readers *r = &a->server->readers;
+
+        while (r->n_ending > 0 && (instant_reached(r->ending_by, now) || proc_start(r->ending[r->n_ending - 1]) == 0))
+                r->n_ending--;
+        if (r->n_ending == 0)
+                wake_recovery(a);
 }
 
 static void on_ended(const PGresult *result, int error, const char *why, void *userdata)
@@ -73,8 +94,10 @@ static void on_ended(const PGresult *result, int error, const char *why, void *u
                 r->max *= 2;
                 r->pause = PAUSE;
         }
-        if (r->in_the_way)
-                wake_recovery(a);
+        if (r->in_the_way) {
+                note_ending(r, PQgetvalue(result, 0, 3));
+                await_ending(a, clock_now());
+        }
         if (a->server->checkpoint_wanted)
                 step_background_ready(a);
 }
@@ -95,7 +118,9 @@ void readers_end(struct agent *a)
         struct readers *r = &a->server->readers;
         char sql[sizeof(readers_sql) + 32];
 
-        if (!a->promoting || r->is_asking || !instant_reached(r->at, now) || !has_looked_again(a))
+        if (r->n_ending > 0)
+                await_ending(a, now);
+        if (!a->promoting || r->is_asking || r->n_ending > 0 || !instant_reached(r->at, now) || !has_looked_again(a))
                 return;
         session_ensure(a->server->background);
         if (!session_is_free(a->server->background))

@@ -153,6 +153,29 @@ def promotion_ends_readers_of_old_rows_and_no_others(w):
     assert [m for m in a2.all("log") if "is waiting for sessions" in m["text"]]
 
 
+def promotion_waits_for_a_reader_that_is_slow_to_end(w):
+    one, a1, two, a2 = w.pair()
+    set_on(two, max_standby_streaming_delay=-1, max_standby_archive_delay=-1)
+    one.sql("INSERT INTO t SELECT generate_series(1, 1000)")
+    w.caught_up(one, two)
+    with Reader(w, two, "BEGIN ISOLATION LEVEL REPEATABLE READ", "SELECT count(*) FROM t") as old:
+        pid = int(old.ask("SELECT pg_backend_pid()"))
+        one.sql("DELETE FROM t")
+        one.sql("VACUUM t")
+        replay_waits(w, one, two)
+        with Reader(w, two, "BEGIN ISOLATION LEVEL REPEATABLE READ", "SELECT 1") as new:
+            os.kill(pid, signal.SIGSTOP)
+            a1.kill()
+            w.signal(one.processes(), signal.SIGKILL)
+            a2.hold(2)
+            step = a2.begin("promote", 2)
+            rig.wait_for("its end", lambda: [m for m in a2.all("log") if "ended 1 of them" in m["text"]], 10)
+            rig.time.sleep(0.1)  # so slow it is
+            os.kill(pid, signal.SIGCONT)
+            assert a2.done(step)["ok"]
+            assert new.ask("SELECT 3") == "3", "a reader that was not in the way is gone"
+
+
 def promotion_ends_readers_whose_lock_is_in_the_way(w):
     one, a1, two, a2 = w.pair()
     set_on(two, max_standby_streaming_delay=-1, max_standby_archive_delay=-1)
@@ -279,6 +302,7 @@ TESTS = [
     receiver_with_full_buffers_does_not_keep_the_server_open,
     hand_over_waits_for_its_target,
     promotion_ends_readers_of_old_rows_and_no_others,
+    promotion_waits_for_a_reader_that_is_slow_to_end,
     promotion_ends_readers_whose_lock_is_in_the_way,
     promotion_does_not_wait_for_an_archive_that_hangs,
 ]
