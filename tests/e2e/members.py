@@ -428,7 +428,13 @@ def wait_whole(lab):
 
 
 def update(store, address):
-    check("updated member" in store.ctl("member", "update", store.name, *places(address)), "no word of it")
+    """The change closes the member's connections, and its answer can be lost with them: it is ordered again then."""
+    def order():
+        said = store.ctl("member", "update", store.name, *places(address), check_status=False)
+        return "the change may still have been made" not in said and said
+
+    said = wait_for("an answer", order, 20)
+    check("updated member" in said, said)
 
 
 def member_follows_the_list_to_another_address(lab):

@@ -15,7 +15,7 @@ LOOKS = 25  # outlast the deadline of a write
 
 def wait_reason(agent, words, healthy):
     wait_for("the reason: " + words,
-             lambda: words in agent.status()["reason"] and agent.status()["healthy"] == healthy, 40)
+             lambda: words in agent.status().get("reason", "") and agent.status()["healthy"] == healthy, 40)
 
 
 def stays_healthy(agent):
