@@ -82,10 +82,8 @@ static bool is_left_open(const struct conf_option *o, const void *object)
 static void compare_option(const struct pair *p, const struct conf_option *o,
                            enum conf_effect effect)
 {
-        _cleanup_(freep)
-        char *a = print_value(p->now, o, p->a);
-        _cleanup_(freep)
-        char *b = print_value(p->next, o, p->b);
+        _cleanup_(freep) char *a = print_value(p->now, o, p->a);
+        _cleanup_(freep) char *b = print_value(p->next, o, p->b);
         bool was_open = is_left_open(o, p->a), is_open = is_left_open(o, p->b);
 
         if ((was_open && is_open) || (was_open == is_open && strcmp(a, b) == 0))
@@ -133,9 +131,9 @@ static void compare_vips(const struct pair *p, const struct conf_service *a,
                 if (has_vip(b, vip))
                         continue;
                 address_print(&vip->address, text, sizeof(text));
-                add(p->changes, BY_RELOAD, "%s: vip %s/%u%s%s%s%s %s", p->where, text,
-                    vip->prefix, vip->interface[0] ? " at " : "", vip->interface,
-                    vip->label[0] ? " as " : "", vip->label, verdict);
+                add(p->changes, BY_RELOAD, "%s: vip %s/%u%s%s%s%s %s", p->where, text, vip->prefix,
+                    vip->interface[0] ? " at " : "", vip->interface, vip->label[0] ? " as " : "",
+                    vip->label, verdict);
         }
 }
 
@@ -148,7 +146,8 @@ static void compare_elastic_ips(const struct pair *of_service, const struct conf
         (void)snprintf(where, sizeof(where), "elastic_ip of %s", of_service->where); /* fits */
         p.where = where;
         if (a->n_elastic_ips != b->n_elastic_ips) {
-                add(p.changes, BY_RESTART, "%s was %s", where, a->n_elastic_ips < b->n_elastic_ips ? "added" : "removed");
+                add(p.changes, BY_RESTART, "%s was %s", where,
+                    a->n_elastic_ips < b->n_elastic_ips ? "added" : "removed");
                 return;
         }
         for (size_t i = 0; i < a->n_elastic_ips; i++) {
@@ -189,7 +188,8 @@ static const char *title_of(const void *block)
         return *(char *const *)block;
 }
 
-static const void *block_by_title(const struct conf_section *section, const void *parent, const char *title)
+static const void *block_by_title(const struct conf_section *section, const void *parent,
+                                  const char *title)
 {
         const void *block;
 
@@ -211,7 +211,9 @@ static void compare_titled(const struct pair *outer, const char *kind)
 
         p.where = where;
         for (size_t i = 0; (p.a = conf_block_get(section, outer->a, i)); i++) {
-                (void)snprintf(where, sizeof(where), "%s \"%s\" of %s", kind, title_of(p.a), outer->where); /* fits */
+                /* fits */
+                (void)snprintf(where, sizeof(where), "%s \"%s\" of %s", kind, title_of(p.a),
+                               outer->where);
                 p.b = block_by_title(section, outer->b, title_of(p.a));
                 has_moved |= p.b != conf_block_get(section, outer->b, i);
                 if (p.b)
@@ -221,7 +223,8 @@ static void compare_titled(const struct pair *outer, const char *kind)
         }
         for (size_t i = 0; (p.b = conf_block_get(section, outer->b, i)); i++) {
                 if (!block_by_title(section, outer->a, title_of(p.b)))
-                        add(p.changes, BY_RELOAD, "%s \"%s\" of %s was added", kind, title_of(p.b), outer->where);
+                        add(p.changes, BY_RELOAD, "%s \"%s\" of %s was added", kind, title_of(p.b),
+                            outer->where);
         }
         if (has_moved && p.changes->n == n_before)
                 add(p.changes, BY_RELOAD, "the %ss of %s have a new order", kind, outer->where);
@@ -345,7 +348,8 @@ static void compare_members(const struct conf *now, const struct conf *next,
         }
         for (size_t i = 0; i < next->cluster.n_members; i++) {
                 if (!conf_member_by_name(now, next->cluster.members[i]->name))
-                        add(ret, BY_RELOAD, "member \"%s\" was added", next->cluster.members[i]->name);
+                        add(ret, BY_RELOAD, "member \"%s\" was added",
+                            next->cluster.members[i]->name);
         }
 }
 

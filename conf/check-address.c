@@ -8,7 +8,8 @@ int check_member_address(const struct loading *l, const struct conf_member *m)
 
         address_print(&m->address, address, sizeof(address));
         if (flaw && l->conf->cluster.n_members == 1) {
-                WARN(l, m, "address", "address: %s is %s; that is enough only while \"%s\" is the only member",
+                WARN(l, m, "address",
+                     "address: %s is %s; that is enough only while \"%s\" is the only member",
                      address, flaw, m->name);
                 return 0;
         }
@@ -18,10 +19,11 @@ int check_member_address(const struct loading *l, const struct conf_member *m)
                               "\"%s\"",
                               address, flaw, m->name);
         if (m->address.family == AF_INET6 && IN6_IS_ADDR_LINKLOCAL(&m->address.v6))
-                return REFUSE(l, m, "address",
-                              "address: %s means a different machine on each network; write an address "
-                              "that does not begin with fe80",
-                              address);
+                return REFUSE(
+                        l, m, "address",
+                        "address: %s means a different machine on each network; write an address "
+                        "that does not begin with fe80",
+                        address);
         return 0;
 }
 
@@ -35,9 +37,10 @@ int check_vip_address(const struct loading *l, const struct conf_vip *vip)
         if (!flaw)
                 return 0;
         address_print(&vip->address, address, sizeof(address));
-        return REFUSE(l, vip, "address",
-                      "address: %s/%u is %s; write an address that a machine can have, and that no machine has yet",
-                      address, vip->prefix, flaw);
+        return REFUSE(
+                l, vip, "address",
+                "address: %s/%u is %s; write an address that a machine can have, and that no machine has yet",
+                address, vip->prefix, flaw);
 }
 
 int check_advertised_address(const struct loading *l)

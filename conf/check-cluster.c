@@ -36,9 +36,10 @@ static int check_ports(const struct loading *l, const struct conf_member *a,
 static int check_own_ports(const struct loading *l, const struct conf_member *m)
 {
         if (m->api_port == m->raft_port)
-                return REFUSE(l, m, "raft_port",
-                              "raft_port: member \"%s\" already uses port %u for the API; write two different ports",
-                              m->name, m->api_port);
+                return REFUSE(
+                        l, m, "raft_port",
+                        "raft_port: member \"%s\" already uses port %u for the API; write two different ports",
+                        m->name, m->api_port);
         if (m->gossip_port == m->api_port || m->gossip_port == m->raft_port)
                 return REFUSE(
                         l, m, "gossip_port",
@@ -96,7 +97,8 @@ static int check_voters(const struct loading *l)
         if (n == 2 && count_role(cluster, CONF_WITNESS) == 0)
                 r = check_pair(l);
         if (n == 1)
-                WARN(l, cluster, NULL, "cluster \"%s\" has only one voter: no other member can take over",
+                WARN(l, cluster, NULL,
+                     "cluster \"%s\" has only one voter: no other member can take over",
                      cluster->name);
         if (n % 2 == 0)
                 WARN(l, cluster, NULL,

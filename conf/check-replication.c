@@ -12,13 +12,16 @@ static int check_sites(const struct loading *l, const struct conf_service *s)
                 const struct conf_member *m = conf_member_by_id(l->conf, s->members[i]);
 
                 if (m->site[0] == '\0')
-                        return REFUSE(l, s, "sync_site", "sync_site: member \"%s\" has no site; write site = \"NAME\" there",
-                                      m->name);
+                        return REFUSE(
+                                l, s, "sync_site",
+                                "sync_site: member \"%s\" has no site; write site = \"NAME\" there",
+                                m->name);
                 first = first ? first : m->site;
                 differ = differ || strcmp(first, m->site) != 0;
         }
         if (!differ)
-                WARN(l, s, "sync_site", "sync_site: all members of service \"%s\" are at one site, so no commit reaches another",
+                WARN(l, s, "sync_site",
+                     "sync_site: all members of service \"%s\" are at one site, so no commit reaches another",
                      s->name);
         return 0;
 }
@@ -26,18 +29,24 @@ static int check_sites(const struct loading *l, const struct conf_service *s)
 int check_replication(const struct loading *l, const struct conf_service *s)
 {
         if (s->replication == CONF_ASYNC) {
-                if (s->sync_standbys.number > 1 || s->sync_standbys.any || s->sync_site == CONF_OTHER_SITE)
-                        WARN(l, s, NULL, "service \"%s\": sync_standbys and sync_site count only with replication = sync or strict",
+                if (s->sync_standbys.number > 1 || s->sync_standbys.any ||
+                    s->sync_site == CONF_OTHER_SITE)
+                        WARN(l, s, NULL,
+                             "service \"%s\": sync_standbys and sync_site count only with replication = sync or strict",
                              s->name);
                 return 0;
         }
         if (!s->database || strcmp(s->database->kind, "agent") == 0)
-                return REFUSE(l, s, "replication",
-                              "replication: service \"%s\" has neither a postgres nor a mysql block; write async", s->name);
+                return REFUSE(
+                        l, s, "replication",
+                        "replication: service \"%s\" has neither a postgres nor a mysql block; write async",
+                        s->name);
         /* Members may have been added that the files do not name. */
         if (s->sync_standbys.number >= s->n_members)
-                WARN(l, s, "sync_standbys", "sync_standbys: %u and a master are more than the %zu members of service \"%s\": %s",
+                WARN(l, s, "sync_standbys",
+                     "sync_standbys: %u and a master are more than the %zu members of service \"%s\": %s",
                      s->sync_standbys.number, s->n_members, s->name,
-                     s->replication == CONF_STRICT ? "no commit is ever acknowledged" : "commits wait for fewer");
+                     s->replication == CONF_STRICT ? "no commit is ever acknowledged"
+                                                   : "commits wait for fewer");
         return s->sync_site == CONF_OTHER_SITE ? check_sites(l, s) : 0;
 }

@@ -23,10 +23,11 @@ static int check_alone(const struct loading *l, const struct conf_vip *vip)
                               address);
         for (size_t i = 0; i < cluster->n_members; i++) {
                 if (address_equal(&vip->address, &cluster->members[i]->address))
-                        return REFUSE(l, vip, "address",
-                                      "address: %s is the address of member \"%s\"; write an address that no machine "
-                                      "has yet",
-                                      address, cluster->members[i]->name);
+                        return REFUSE(
+                                l, vip, "address",
+                                "address: %s is the address of member \"%s\"; write an address that no machine "
+                                "has yet",
+                                address, cluster->members[i]->name);
         }
         return 0;
 }

@@ -20,7 +20,8 @@ enum {
         CONF_PATH_SIZE = 256, /* bytes for the path of a file, with the final NUL */
         CONF_TEXT_SIZE = 768, /* bytes for the text of a complaint, with the final NUL */
         CONF_VALUE_MAX = 1024, /* characters in one value */
-        CONF_WORDS_MAX = 32, /* words of a command that no shell runs; PostgreSQL's agent takes no more */
+        /* words of a command that no shell runs; PostgreSQL's agent takes no more */
+        CONF_WORDS_MAX = 32,
         CONF_FILE_MAX = 1024 * 1024, /* bytes in one file */
         CONF_FILES_MAX = 128, /* files read for one configuration */
         CONF_ELASTIC_IPS_MAX = 8, /* elastic_ip blocks in one service */
@@ -122,7 +123,8 @@ struct conf_cluster {
 struct conf_database {
         const char *kind; /* the name of its block, "postgres" */
         char *command; /* its agent, with arguments; "" or NULL: failoverd-KIND */
-        const char *observed_by; /* "failoverd-THIS observe" only looks at it; NULL: it is managed */
+        /* "failoverd-THIS observe" only looks at it; NULL: it is managed */
+        const char *observed_by;
         char *data_dir;
         char *user; /* of the operating system, runs the agent and the database */
         uint16_t port;
@@ -288,7 +290,8 @@ struct conf_service {
         node_id members[MEMBERS_MAX]; /* ascending; who may hold the service */
         size_t n_members;
         bool has_member_list; /* they were named; otherwise all that may hold a service */
-        struct conf_database *observer; /* instead of the next, of one that elects for itself; or NULL */
+        /* instead of the next, of one that elects for itself; or NULL */
+        struct conf_database *observer;
         struct conf_database *database; /* NULL if the service has none */
         struct conf_check *checks[CONF_CHECKS_MAX];
         size_t n_checks;
@@ -466,7 +469,8 @@ bool conf_way_is_closed(const char *path, uid_t uid, gid_t gid, char ret[static 
  * Whether @user, with all groups, lacks a right to the file @path: S_IXOTH to run it, S_IROTH to read it. @ret is what is
  * closed, the file or a directory above it.
  */
-bool conf_file_is_closed(const char *path, mode_t right, const char *user, char ret[static CONF_PATH_SIZE]);
+bool conf_file_is_closed(const char *path, mode_t right, const char *user,
+                         char ret[static CONF_PATH_SIZE]);
 
 /* NULL if there is no such member. */
 const struct conf_member *conf_member_by_name(const struct conf *conf, const char *name);

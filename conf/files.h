@@ -7,7 +7,8 @@ struct conf_files {
         char **paths;
         size_t n;
         size_t n_max;
-        char **skipped; /* in conf.d, by their names no part of it, though somebody may have meant them to be */
+        /* in conf.d, by their names no part of it, though somebody may have meant them to be */
+        char **skipped;
         size_t n_skipped;
         size_t n_skipped_max;
 };

@@ -32,7 +32,8 @@ struct conf_section {
         /* All offsets are in the structure of the parent, or in struct conf. */
         size_t at; /* of the one block, if it has no size; otherwise of pointers to blocks */
         size_t size; /* bytes of a block */
-        size_t n_at; /* of the number of pointers, a size_t; 0: there is one pointer, which may be NULL */
+        /* of the number of pointers, a size_t; 0: there is one pointer, which may be NULL */
+        size_t n_at;
         unsigned max; /* so many pointers fit */
         const char *plural; /* "members in a cluster", for a complaint about too many */
 

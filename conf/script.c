@@ -56,15 +56,18 @@ static bool has_flaw(const char *path, enum part part, const char *user, char *r
 
         (void)sscanf(head, "#! %256s", interpreter); /* a program has none */
         if (part != PART_OTHER && stat(path, &st) < 0 && errno == ENOENT)
-                (void)snprintf(ret, size, "%s does not exist", path); /* may be cut, as all of these */
+                /* may be cut, as all of these */
+                (void)snprintf(ret, size, "%s does not exist", path);
         else if (flaw)
                 (void)snprintf(ret, size, "%s %s %s", path, flaw, path);
         else if (runs && S_ISREG(st.st_mode) && (st.st_mode & (S_IXUSR | S_IXGRP | S_IXOTH)) == 0)
                 (void)snprintf(ret, size, "%s is not executable; run: chmod +x %s", path, path);
         else if (runs && interpreter[0] == '/' && access(interpreter, F_OK) < 0 && errno == ENOENT)
                 (void)snprintf(ret, size, "%s needs %s, which does not exist", path, interpreter);
-        else if (part != PART_OTHER && conf_file_is_closed(path, runs ? S_IXOTH : S_IROTH, user, closed))
-                (void)snprintf(ret, size, "user %s cannot %s %s; run: chmod o+%s %s", user, runs ? "run" : "read", path,
+        else if (part != PART_OTHER &&
+                 conf_file_is_closed(path, runs ? S_IXOTH : S_IROTH, user, closed))
+                (void)snprintf(ret, size, "user %s cannot %s %s; run: chmod o+%s %s", user,
+                               runs ? "run" : "read", path,
                                runs || strcmp(closed, path) != 0 ? "x" : "r", closed);
         else
                 return false;
@@ -74,7 +77,8 @@ static bool has_flaw(const char *path, enum part part, const char *user, char *r
 /* Whether the program @path runs the file that is named behind it. */
 static bool is_interpreter(const char *path)
 {
-        static const char *const names[] = { "sh", "bash", "dash", "ksh", "zsh", "python", "perl", "ruby", "node", "php" };
+        static const char *const names[] = { "sh",     "bash", "dash", "ksh",  "zsh",
+                                             "python", "perl", "ruby", "node", "php" };
         const char *name = strrchr(path, '/') ? strrchr(path, '/') + 1 : path;
         size_t n = strcspn(name, "0123456789."); /* without its version */
 
@@ -89,7 +93,8 @@ static enum part part_behind(enum part part, const char *word)
 {
         if (part == PART_PROGRAM)
                 return is_interpreter(word) ? PART_SCRIPT : PART_OTHER;
-        return part == PART_SCRIPT && word[0] == '-' ? PART_SCRIPT : PART_OTHER; /* its options come first */
+        /* an interpreter's options come first */
+        return part == PART_SCRIPT && word[0] == '-' ? PART_SCRIPT : PART_OTHER;
 }
 
 bool conf_command_has_flaw(const char *command, const char *user, char *ret, size_t size)

@@ -5,7 +5,9 @@
 
 static void read_setting(const struct conf_option *o, const void *field, struct conf_setting *ret)
 {
-        (void)snprintf(ret->name, sizeof(ret->name), "%s%s", o->key, o->type == &type_duration ? "_usec" : ""); /* fits */
+        /* fits */
+        (void)snprintf(ret->name, sizeof(ret->name), "%s%s", o->key,
+                       o->type == &type_duration ? "_usec" : "");
         ret->form = CONF_NUMBER;
         if (o->type == &type_duration) {
                 ret->number = *(const usec_t *)field;
@@ -27,7 +29,8 @@ static void read_setting(const struct conf_option *o, const void *field, struct 
 }
 
 static void each_setting(const char *kind, const void *block,
-                         void (*function)(const struct conf_setting *setting, void *userdata), void *userdata)
+                         void (*function)(const struct conf_setting *setting, void *userdata),
+                         void *userdata)
 {
         const struct conf_section *section = conf_section_find(kind);
 
@@ -42,13 +45,15 @@ static void each_setting(const char *kind, const void *block,
 }
 
 void conf_each_setting(const struct conf_database *database,
-                       void (*function)(const struct conf_setting *setting, void *userdata), void *userdata)
+                       void (*function)(const struct conf_setting *setting, void *userdata),
+                       void *userdata)
 {
         each_setting(database->kind, database, function, userdata);
 }
 
 void conf_each_elastic_setting(const struct conf_elastic_ip *e,
-                               void (*function)(const struct conf_setting *setting, void *userdata), void *userdata)
+                               void (*function)(const struct conf_setting *setting, void *userdata),
+                               void *userdata)
 {
         each_setting("elastic_ip", e, function, userdata);
 }

@@ -36,7 +36,8 @@ bool conf_way_is_closed(const char *path, uid_t uid, gid_t gid, char ret[static 
         }
 }
 
-bool conf_file_is_closed(const char *path, mode_t right, const char *user, char ret[static CONF_PATH_SIZE])
+bool conf_file_is_closed(const char *path, mode_t right, const char *user,
+                         char ret[static CONF_PATH_SIZE])
 {
         const struct passwd *found = getpwnam(user);
         int n = GROUPS_MAX;

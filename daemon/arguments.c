@@ -132,7 +132,8 @@ int arguments_parse(int argc, char **argv, struct arguments *ret)
                 else
                         is_wrong = true;
         }
-        if (is_wrong || optind < argc || arguments_count_tasks(ret) > 1 || (ret->days && !ret->issue)) {
+        if (is_wrong || optind < argc || arguments_count_tasks(ret) > 1 ||
+            (ret->days && !ret->issue)) {
                 print_usage(stderr);
                 return EX_USAGE;
         }

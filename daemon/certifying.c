@@ -63,8 +63,7 @@ static int certify_self(const struct conf *conf, char problem[static TLS_PROBLEM
         const struct tls_subject self = { .name = conf->node.name,
                                           .address = &conf_member_by_id(conf, conf->self)->address,
                                           .days = TLS_LIFETIME_DAYS };
-        _cleanup_(tls_bundle_done)
-        struct tls_bundle bundle = { 0 };
+        _cleanup_(tls_bundle_done) struct tls_bundle bundle = { 0 };
         int r = tls_authority_issue(conf, &self, &bundle, problem);
 
         return r < 0 ? r : tls_bundle_install(&bundle, conf, problem);
@@ -122,8 +121,7 @@ int certifying_init(const struct conf *conf, bool replaced)
 int certifying_enrol(const struct conf *conf, const struct tls_invitation *invitation)
 {
         const struct conf_path ca_key = conf_tls_path(conf, CONF_TLS_CA_KEY);
-        _cleanup_(tls_bundle_done)
-        struct tls_bundle bundle = { 0 };
+        _cleanup_(tls_bundle_done) struct tls_bundle bundle = { 0 };
         char problem[TLS_PROBLEM_SIZE];
 
         if (!uses_cluster_ca(conf))
@@ -143,8 +141,7 @@ int certifying_enrol(const struct conf *conf, const struct tls_invitation *invit
 static int write_client(const char *name, const struct tls_bundle *bundle)
 {
         char certificate[NAME_SIZE + sizeof(".crt")], key[sizeof(certificate)];
-        _cleanup_(freep)
-        char *ca = NULL;
+        _cleanup_(freep) char *ca = NULL;
         int r;
 
         (void)snprintf(certificate, sizeof(certificate), "%s.crt", name); /* both fit */
@@ -182,8 +179,7 @@ int certifying_issue(const struct conf *conf, const struct certifying_client *cl
                 .name = name,
                 .days = client->days ? days_of(client->days) : TLS_LIFETIME_DAYS,
         };
-        _cleanup_(tls_bundle_done)
-        struct tls_bundle bundle = { 0 };
+        _cleanup_(tls_bundle_done) struct tls_bundle bundle = { 0 };
         char problem[TLS_PROBLEM_SIZE];
 
         if (!name_is_valid(name) || strcmp(name, "ca") == 0 || is_name_of_member(conf, name))

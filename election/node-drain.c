@@ -9,7 +9,8 @@ enum {
 };
 
 #define TAKEN_WITHIN (500 * USEC_PER_MSEC)
-#define NOT_STOPPED (5 * USEC_PER_SEC) /* after all that time we are a member like any other again */
+/* after all that time we are a member like any other again */
+#define NOT_STOPPED (5 * USEC_PER_SEC)
 
 /* Services look at their world anew, and the others hear whether we take something over. */
 static void change(struct node *n, enum failover_drain drain)

@@ -101,15 +101,14 @@ static void write_entry(struct node *n, struct node_history_entry *entry, const 
         entry->write_at = instant_after(n->now, n->config.request_timeout);
         if (n->space.is_full)
                 return; /* what is left on the disk is for leases */
-        node_request_write(
-                n, 0,
-                &(struct store_key_command){ .action = STORE_SET,
-                                             .path = path,
-                                             .value = entry->value,
-                                             .condition = STORE_MUST_NOT_EXIST,
-                                             .system = true,
-                                             .has_ttl = true,
-                                             .ttl = HISTORY_TTL });
+        node_request_write(n, 0,
+                           &(struct store_key_command){ .action = STORE_SET,
+                                                        .path = path,
+                                                        .value = entry->value,
+                                                        .condition = STORE_MUST_NOT_EXIST,
+                                                        .system = true,
+                                                        .has_ttl = true,
+                                                        .ttl = HISTORY_TTL });
 }
 
 void node_history_look(struct node *n)

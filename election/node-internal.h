@@ -64,9 +64,11 @@ struct node_service {
         struct instant sync_order_at; /* the database is told again then, unless it has answered */
         bool has_campaigned; /* since the last grant to anybody */
         bool addresses;
-        char why_apart[FAILOVER_REASON_SIZE]; /* how the last attempt failed to start the database, or to make it follow */
+        /* how the last attempt failed to start the database, or to make it follow */
+        char why_apart[FAILOVER_REASON_SIZE];
         struct failover_elastic elastic;
-        char address_problem[FAILOVER_REASON_SIZE]; /* why this node cannot have them; empty: it can */
+        /* why this node cannot have them; empty: it can */
+        char address_problem[FAILOVER_REASON_SIZE];
         bool looked_at; /* nothing has changed since the last look */
         struct instant report_at;
         struct instant over_at; /* the end of a lease that is held, by our notes */

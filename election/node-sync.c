@@ -19,7 +19,8 @@ void node_sync_write(struct node *n, const struct node_service *s, struct sync_r
         struct store_key_command key = { .action = STORE_DELETE,
                                          .path = path,
                                          .system = true,
-                                         .condition = sync_exists(&record) ? STORE_ANY : STORE_MUST_NOT_EXIST,
+                                         .condition = sync_exists(&record) ? STORE_ANY
+                                                                           : STORE_MUST_NOT_EXIST,
                                          .previous_index = record.order.id };
 
         service_key_path(SERVICE_KEY_SYNC, s->config.name, path);
@@ -37,10 +38,12 @@ static void tell_span(struct node *n, size_t service, const struct sync_record *
         const struct node_service *s = &n->services[service];
         const struct sync_record *now = &s->view.sync;
         struct node_note *note = node_note(n, NODE_NOTE_FAILOVER);
-        struct history_event event = { .service = s->config.name,
-                                       .kind = "unprotected",
-                                       .wall = now->since,
-                                       .text = "no synchronous standby: commits are safe on this machine only" };
+        struct history_event event = {
+                .service = s->config.name,
+                .kind = "unprotected",
+                .wall = now->since,
+                .text = "no synchronous standby: commits are safe on this machine only"
+        };
 
         if (now->copies > 0) {
                 event.kind = "protected";
@@ -61,7 +64,8 @@ void node_sync_read(struct node *n, size_t service, const struct store_view *key
         if (key->modified == before.order.id)
                 return;
         *now = (struct sync_record){ 0 };
-        (void)service_sync_parse(key->value, now); /* one that cannot be read has no members, and admits nobody */
+        /* one that cannot be read has no members, and admits nobody */
+        (void)service_sync_parse(key->value, now);
         now->order.id = key->modified;
         s->sync_order_at = INSTANT_NEVER;
         /* What a start finds in the store is no news. */
@@ -75,7 +79,8 @@ void node_sync_order(struct node *n, size_t service)
         struct node_service *s = &n->services[service];
         struct node_effect *e;
 
-        if (s->status.sync.id == s->view.sync.order.id || !instant_reached(s->sync_order_at, n->now))
+        if (s->status.sync.id == s->view.sync.order.id ||
+            !instant_reached(s->sync_order_at, n->now))
                 return;
         s->sync_order_at = instant_after(n->now, ORDER_RETRY);
         e = node_add(n, NODE_SYNC);

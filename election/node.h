@@ -99,7 +99,8 @@ struct node_database_status {
         enum failover_database_state state;
         enum failover_database_role role;
         bool healthy;
-        bool unsure; /* not healthy for want of looks: there were too few yet, or its agent does not work */
+        /* not healthy for want of looks: there were too few yet, or its agent does not work */
+        bool unsure;
         bool writable;
         bool streaming;
         uint64_t failover_slots; /* of logical subscribers, that are ready on this standby */
@@ -109,7 +110,8 @@ struct node_database_status {
         enum failover_disk disk;
         struct failover_position position;
         node_id upstream;
-        bool has_more; /* on its disk than the position says, perhaps: it has not read all since its start */
+        /* on its disk than the position says, perhaps: it has not read all since its start */
+        bool has_more;
         struct sync_answer sync;
         char escape[FAILOVER_REASON_SIZE];
         char reason[FAILOVER_REASON_SIZE];
@@ -137,7 +139,8 @@ enum node_event_type {
         NODE_SNAPSHOT_ORDERED, /* for a backup: NODE_SNAPSHOT_TAKE follows if anything is newer */
         NODE_SNAPSHOT_TAKEN, /* @snapshot is durable, with its bytes, if @ok */
         NODE_SNAPSHOT_PART_READ, /* the part @snapshot for the member @from: @bytes, if @ok */
-        NODE_SNAPSHOT_PART_WRITTEN, /* the part asked for last; the last one: all is durable, if @ok */
+        /* the part asked for last; the last one: all is durable, if @ok */
+        NODE_SNAPSHOT_PART_WRITTEN,
         /*
          * @config has other options for how a service is handled (mode, max_loss, priority and their like) or
          * for snapshots. All else in it stays as it began: times, members, services.
@@ -148,7 +151,9 @@ enum node_event_type {
         NODE_CHECKED, /* the checks of @service have new @findings */
         NODE_HANDS_DONE, /* step @id of @service ended: @ok, @text, @status->position */
         NODE_HANDS_CLOSED, /* the hands let go of @service by themselves: @ok if it is proved */
-        NODE_HANDS_ADDRESSES, /* clients reach this node at those of @service: @ok; @text: what is in the way, or would be */
+        /* clients reach this node at those of @service: @ok; @text: what is in the way, or would
+         * be */
+        NODE_HANDS_ADDRESSES,
 };
 
 enum node_order {
@@ -197,7 +202,8 @@ struct node_event {
         const char *text;
         const struct node_database_status *status;
         const struct failover_findings *findings;
-        const struct failover_elastic *elastic; /* NODE_HANDS_ADDRESSES: it is about these instead */
+        /* NODE_HANDS_ADDRESSES: it is about these instead */
+        const struct failover_elastic *elastic;
 };
 
 enum node_outcome {
@@ -260,14 +266,17 @@ enum node_note_type {
         NODE_NOTE_LEASE_RELEASED,
         NODE_NOTE_LEASE_REFUSED, /* a renewal of ours was refused */
         NODE_NOTE_LEASE_RAN_OUT, /* no renewal was confirmed in time */
-        NODE_NOTE_EXPIRY_EARLY, /* our lease was taken while it was valid by our clock: a clock lied */
+        /* our lease was taken while it was valid by our clock: a clock lied */
+        NODE_NOTE_EXPIRY_EARLY,
         NODE_NOTE_EXPIRY_REFUSED, /* an expiry was not attested */
         NODE_NOTE_STEP_STARTED, /* @step */
         NODE_NOTE_STEP_ENDED, /* @step, @ok, @took, @text */
         NODE_NOTE_MOVED, /* failover state @state_from to @state_to, @text */
         NODE_NOTE_FAILOVER, /* @text */
-        NODE_NOTE_RESTARTED, /* the restart that was ordered here is over: @ok, @took without the database, @text */
-        NODE_NOTE_INTRUDER, /* @member writes without the lease of @service; @ok: no more, after @took */
+        /* the restart that was ordered here is over: @ok, @took without the database, @text */
+        NODE_NOTE_RESTARTED,
+        /* @member writes without the lease of @service; @ok: no more, after @took */
+        NODE_NOTE_INTRUDER,
         NODE_NOTE_BAD_MESSAGE, /* from @member */
         NODE_NOTE_MEMBERS, /* the member list is now that of entry @index */
         NODE_NOTE_SNAPSHOT_TAKEN, /* of all up to @index */

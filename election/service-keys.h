@@ -31,7 +31,8 @@ enum service_key {
         SERVICE_KEY_HISTORY, /* a directory */
 };
 
-void service_key_path(enum service_key key, const char *service, char ret[static SERVICE_KEY_PATH_SIZE]);
+void service_key_path(enum service_key key, const char *service,
+                      char ret[static SERVICE_KEY_PATH_SIZE]);
 
 /* Texts that were read point into the value. */
 
@@ -49,9 +50,12 @@ struct service_change {
         const char *text;
 };
 
-void service_order_print(const struct failover_order *order, char ret[static SERVICE_KEY_VALUE_SIZE]);
-void service_result_print(const struct service_result *result, char ret[static SERVICE_KEY_VALUE_SIZE]);
-void service_change_print(const struct service_change *change, char ret[static SERVICE_KEY_VALUE_SIZE]);
+void service_order_print(const struct failover_order *order,
+                         char ret[static SERVICE_KEY_VALUE_SIZE]);
+void service_result_print(const struct service_result *result,
+                          char ret[static SERVICE_KEY_VALUE_SIZE]);
+void service_change_print(const struct service_change *change,
+                          char ret[static SERVICE_KEY_VALUE_SIZE]);
 void service_sync_print(const struct sync_record *record, char ret[static SERVICE_KEY_VALUE_SIZE]);
 
 /* False if @value, which may be NULL, is none. An order's id is not part of it. */

@@ -21,8 +21,10 @@ int host_addresses_init(struct host_addresses *h)
         if (!h->news)
                 return -errno;
         /* Not granted to everybody. */
-        (void)setsockopt(mnl_socket_get_fd(h->news), SOL_SOCKET, SO_RCVBUFFORCE, &size, sizeof(size));
-        if (mnl_socket_bind(h->news, RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR, MNL_SOCKET_AUTOPID) < 0)
+        (void)setsockopt(mnl_socket_get_fd(h->news), SOL_SOCKET, SO_RCVBUFFORCE, &size,
+                         sizeof(size));
+        if (mnl_socket_bind(h->news, RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR, MNL_SOCKET_AUTOPID) <
+            0)
                 return -errno;
         return 0;
 }
@@ -40,9 +42,10 @@ static size_t find(const struct host_addresses *h, const struct host_address *a)
 {
         size_t i = 0;
 
-        while (i < h->n && (h->list[i].ifindex != a->ifindex || h->list[i].prefix_len != a->prefix_len ||
-                            !address_equal(&h->list[i].address, &a->address) ||
-                            !address_equal(&h->list[i].peer, &a->peer)))
+        while (i < h->n &&
+               (h->list[i].ifindex != a->ifindex || h->list[i].prefix_len != a->prefix_len ||
+                !address_equal(&h->list[i].address, &a->address) ||
+                !address_equal(&h->list[i].peer, &a->peer)))
                 i++;
         return i;
 }

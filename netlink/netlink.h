@@ -57,7 +57,8 @@ struct vip {
 /* An address as the kernel reports it. */
 struct host_address {
         struct address address;
-        struct address peer; /* the other end of a point-to-point address; else the address itself */
+        /* the other end of a point-to-point address; else the address itself */
+        struct address peer;
         unsigned prefix_len;
         unsigned ifindex;
         uint32_t valid_sec; /* what is left, or VIP_FOREVER */
@@ -94,7 +95,8 @@ int netlink_vip_set(struct netlink *nl, const struct vip *vip, uint32_t valid_se
  * The same for an address that is known to be in place at the interface with that index: one question to the kernel,
  * however many addresses the host has. -ENODEV.
  */
-int netlink_vip_renew(struct netlink *nl, const struct vip *vip, unsigned ifindex, uint32_t valid_sec);
+int netlink_vip_renew(struct netlink *nl, const struct vip *vip, unsigned ifindex,
+                      uint32_t valid_sec);
 
 /*
  * The same, whoever has the address on this host, and in whatever form: then it is there once, as netlink_vip_set() puts
@@ -145,7 +147,8 @@ int netlink_interface_for(struct netlink *nl, const struct address *address,
  * harmless, and needed for IPv6 with each renewal, and when the link was down. -ENODEV, -ENETDOWN. -EINVAL: the prefix
  * is that of a host, or the address is not in place.
  */
-int netlink_route_set(struct netlink *nl, const struct vip *vip, unsigned prefix_len, uint32_t valid_sec);
+int netlink_route_set(struct netlink *nl, const struct vip *vip, unsigned prefix_len,
+                      uint32_t valid_sec);
 
 /* Takes that route away. 0 also if there is none. */
 int netlink_route_remove(struct netlink *nl, const struct vip *vip, unsigned prefix_len);

@@ -34,7 +34,8 @@ static void put_network(struct netlink_message *m, const struct vip *vip, unsign
         netlink_message_put(m, RTA_DST, network, n);
 }
 
-static int begin(struct netlink *nl, struct netlink_message *m, const struct vip *vip, unsigned prefix_len)
+static int begin(struct netlink *nl, struct netlink_message *m, const struct vip *vip,
+                 unsigned prefix_len)
 {
         struct rtmsg *route = netlink_message_put_body(m, sizeof(*route));
         unsigned ifindex;
@@ -57,7 +58,8 @@ static int begin(struct netlink *nl, struct netlink_message *m, const struct vip
         return 0;
 }
 
-int netlink_route_set(struct netlink *nl, const struct vip *vip, unsigned prefix_len, uint32_t valid_sec)
+int netlink_route_set(struct netlink *nl, const struct vip *vip, unsigned prefix_len,
+                      uint32_t valid_sec)
 {
         struct netlink_message m;
         int r;

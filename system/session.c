@@ -21,5 +21,6 @@ bool session_prefer(void)
                 return true;
         (void)snprintf(value, sizeof(value), "%d", nice);
         fd = open("/proc/self/autogroup", O_WRONLY | O_CLOEXEC);
-        return fd < 0 || write_all(fd, value, strlen(value)) != -EAGAIN; /* what is refused for ever is no loss */
+        /* what is refused for ever is no loss */
+        return fd < 0 || write_all(fd, value, strlen(value)) != -EAGAIN;
 }

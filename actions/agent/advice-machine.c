@@ -1,7 +1,7 @@
 /* What any database needs of the machine under it. */
-#include <glob.h>
 #include <errno.h>
 #include <fts.h>
+#include <glob.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>

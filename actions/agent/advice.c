@@ -16,8 +16,7 @@
 
 static void print(json_t *object)
 {
-        _cleanup_(freep)
-        char *text = object ? json_dumps(object, JSON_COMPACT) : NULL;
+        _cleanup_(freep) char *text = object ? json_dumps(object, JSON_COMPACT) : NULL;
 
         if (text)
                 puts(text);
@@ -62,10 +61,11 @@ static int fail(const char *why)
 
 static int run(const struct database *d, work_job *job, const json_t *hello, struct settings *s)
 {
-        _cleanup_(freep)
-        struct findings *found = calloc(1, d->findings_size + 1);
+        _cleanup_(freep) struct findings *found = calloc(1, d->findings_size + 1);
         static const struct sync_wanted no_order;
-        struct work w = { .settings = s, .environment = d->environment, .sync = &no_order, .found = found };
+        struct work w = {
+                .settings = s, .environment = d->environment, .sync = &no_order, .found = found
+        };
         int r;
 
         if (!found)

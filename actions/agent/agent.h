@@ -66,7 +66,8 @@ struct agent {
 /* The whole program. */
 int agent_main(const struct database *d, int argc, char **argv);
 
-int agent_new(const struct database *d, struct event_base *base, int fd_in, int fd_out, struct agent **ret);
+int agent_new(const struct database *d, struct event_base *base, int fd_in, int fd_out,
+              struct agent **ret);
 void agent_free(struct agent *a);
 DEFINE_CLEANUP(struct agent *, agent_free)
 

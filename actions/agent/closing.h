@@ -19,7 +19,8 @@ struct closing {
         bool active;
         bool was_alive; /* there was something to close */
         bool is_unheld; /* it accepts writes, and may not */
-        bool renews; /* a standby restarts with other settings: what is to follow may wait for that */
+        /* a standby restarts with other settings: what is to follow may wait for that */
+        bool renews;
         enum close_mode mode; /* what was sent last */
         struct instant immediate_at;
         struct instant kill_at;

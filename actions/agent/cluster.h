@@ -14,13 +14,15 @@ enum {
 /* How the processes of a server are told from all others. */
 struct cluster_signs {
         const char *const *programs; /* the names of its program, NULL at the end */
-        bool (*is_child)(pid_t pid); /* it serves another one, and is none by itself; NULL: there are no such */
+        /* it serves another one, and is none by itself; NULL: there are no such */
+        bool (*is_child)(pid_t pid);
         /*
          * Whether it has the files in @data_dir open; for a server whose working directory nobody may see, because a
          * service manager gave it capabilities. NULL: there are no such.
          */
         bool (*has_open)(const char *data_dir, pid_t pid);
-        bool (*is_harmless)(pid_t pid); /* it writes nothing but logs, and ends by itself; NULL: likewise */
+        /* it writes nothing but logs, and ends by itself; NULL: likewise */
+        bool (*is_harmless)(pid_t pid);
 };
 
 enum cluster_owner {
@@ -30,7 +32,8 @@ enum cluster_owner {
 };
 
 /* Whose process @pid is. @data_dir is a real path, without symbolic links. */
-enum cluster_owner cluster_process_owner(const struct cluster_signs *signs, const char *data_dir, pid_t pid);
+enum cluster_owner cluster_process_owner(const struct cluster_signs *signs, const char *data_dir,
+                                         pid_t pid);
 
 /*
  * Whether @pid is a process of our user that is no server in @data_dir; with NULL, that is none at all. False if

@@ -43,34 +43,41 @@ struct database {
 
         /* --- The agent begins and ends */
 
-        int (*init)(struct agent *a); /* makes a->server. Returns 0 or a negative errno; then done() comes, too */
+        /* makes a->server. Returns 0 or a negative errno; then done() comes, too */
+        int (*init)(struct agent *a);
         void (*done)(struct agent *a); /* releases a->server, if it is there, and what is in it */
         void (*begin)(struct agent *a); /* this is the agent that acts from now on */
         void (*follow)(struct agent *a); /* settings or members are others now; or NULL */
-        void (*leave)(struct agent *a); /* the agent is to end: calls agent_exit(), now or soon; or NULL */
+        /* the agent is to end: calls agent_exit(), now or soon; or NULL */
+        void (*leave)(struct agent *a);
 
         /* --- The server's processes (watch.h) */
 
         const struct cluster_signs *signs;
         /* Looks for signs of a server. Returns 0, or a negative errno if there are none. */
         int (*find)(const struct agent *a, struct sighting *ret);
-        void (*appeared)(struct agent *a); /* a server was found: it is a new one, whatever was known before */
+        /* a server was found: it is a new one, whatever was known before */
+        void (*appeared)(struct agent *a);
         void (*seen)(struct agent *a); /* it was looked at, and is still there; or NULL */
         void (*gone)(struct agent *a);
 
         /* --- How it is. None of these blocks: jobs and asynchronous connections do */
 
-        void (*look)(struct agent *a); /* every health_interval; health_note() is told, now or later */
+        /* every health_interval; health_note() is told, now or later */
+        void (*look)(struct agent *a);
         void (*tend)(struct agent *a); /* behind that: what has time; or NULL */
         enum role (*role)(const struct agent *a);
-        void (*position)(const struct agent *a, struct position *ret); /* zero where that is not known */
-        const char *(*trouble)(const struct agent *a); /* what a step that takes too long waits for; or empty */
+        /* zero where that is not known */
+        void (*position)(const struct agent *a, struct position *ret);
+        /* what a step that takes too long waits for; or empty */
+        const char *(*trouble)(const struct agent *a);
         /* Fills in what only the database knows. It may correct the rest. */
         void (*describe)(const struct agent *a, struct status *ret);
 
         /* --- Closing (closing.h) */
 
-        int signals[CLOSE_KILL]; /* by which a server is asked for a fast shutdown, and for an immediate one */
+        /* by which a server is asked for a fast shutdown, and for an immediate one */
+        int signals[CLOSE_KILL];
         /* In each round of a fast one: whether what it still waits for is not worth it; or NULL. */
         bool (*is_rest_needless)(struct agent *a);
         /* Whether a fast one could break a promise to clients, and is skipped; or NULL. */
@@ -79,12 +86,15 @@ struct database {
         /* --- Jobs (work.h) */
 
         size_t findings_size;
-        const char *const *environment; /* variables of the programs that they run, NULL at the end; or NULL */
+        /* variables of the programs that they run, NULL at the end; or NULL */
+        const char *const *environment;
         /* In the child, before each job; @s is its own copy of the settings; or NULL. */
         void (*prepare)(struct work *w, struct settings *s);
         work_job *inspect; /* what is in the data directory of a server that is closed */
-        work_job *after_close; /* the same, and makes sure that whoever starts it next gets no writable one */
-        work_job *synchronize; /* puts w->sync in force in the running server, see sync.h; or NULL */
+        /* the same, and makes sure that whoever starts it next gets no writable one */
+        work_job *after_close;
+        /* puts w->sync in force in the running server, see sync.h; or NULL */
+        work_job *synchronize;
         /* Keeps what one of these has found, or nothing if that is NULL. Returns whether it was closed in good order. */
         bool (*inspected)(struct agent *a, const struct findings *found);
 
@@ -97,7 +107,8 @@ struct database {
 
         const char *log_name; /* for people */
         const char *scratch_name; /* of a file in the data directory that no copy takes along */
-        bool (*find_log)(const char *data_dir, struct commit_log *ret); /* in a child; false if there is no database */
+        /* in a child; false if there is no database */
+        bool (*find_log)(const char *data_dir, struct commit_log *ret);
 
         /* --- Steps (step.h) */
 

@@ -39,8 +39,7 @@ static int open_file(const char *dir, const char *name)
 static int write_and_flush(const char *dir, const char *file)
 {
         const char bytes[WRITE_SIZE] = { 0 };
-        _cleanup_(closep)
-        int fd = open_file(dir, file);
+        _cleanup_(closep) int fd = open_file(dir, file);
         ssize_t n;
 
         if (fd < 0)
@@ -63,8 +62,8 @@ static void look_at(const struct agent *a, const char *dir, const char *name, ui
         r = write_and_flush(dir, a->database->scratch_name);
         if (statvfs(dir, &st) < 0 && r == 0)
                 r = -errno;
-        printf("%s %d %" PRIu64 " %" PRIu64 " %" PRIu64 "\n", name, r, (uint64_t)st.f_blocks * st.f_frsize,
-               (uint64_t)st.f_bavail * st.f_frsize, segment);
+        printf("%s %d %" PRIu64 " %" PRIu64 " %" PRIu64 "\n", name, r,
+               (uint64_t)st.f_blocks * st.f_frsize, (uint64_t)st.f_bavail * st.f_frsize, segment);
         (void)fflush(stdout); /* likewise */
 }
 
@@ -75,7 +74,8 @@ int disk_write(void *arg)
         struct commit_log log = { 0 };
         struct stat on_data, on_log;
 
-        if (stat(data_dir, &on_data) < 0 || !a->database->find_log(data_dir, &log) || stat(log.dir, &on_log) < 0)
+        if (stat(data_dir, &on_data) < 0 || !a->database->find_log(data_dir, &log) ||
+            stat(log.dir, &on_log) < 0)
                 return 0; /* no database, or one that is being made */
         if (on_log.st_dev != on_data.st_dev)
                 look_at(a, log.dir, "log", log.file_size);
@@ -88,8 +88,8 @@ int disk_write_parse(const char *line, struct disk_report *ret)
         struct disk_report r = { 0 };
         char name[8];
 
-        if (sscanf(line, "%7s %d %" SCNu64 " %" SCNu64 " %" SCNu64, name, &r.error, &r.size, &r.room,
-                   &r.segment) == 5)
+        if (sscanf(line, "%7s %d %" SCNu64 " %" SCNu64 " %" SCNu64, name, &r.error, &r.size,
+                   &r.room, &r.segment) == 5)
                 r.over = true;
         else if (sscanf(line, "%7s begins", name) != 1)
                 return -EINVAL;

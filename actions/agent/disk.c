@@ -23,7 +23,8 @@ enum {
 
 static void name_disk(const struct agent *a, bool on_log, char ret[static NAME_SIZE])
 {
-        snprintf(ret, NAME_SIZE, "the disk of %s", on_log ? a->database->log_name : "the data directory");
+        snprintf(ret, NAME_SIZE, "the disk of %s",
+                 on_log ? a->database->log_name : "the data directory");
 }
 
 static unsigned long long megabytes(uint64_t bytes)
@@ -82,7 +83,8 @@ static uint64_t use_of(struct disk_space *s, uint64_t room)
 }
 
 /* Words for what is wrong, or will be; empty if nothing is. */
-static enum disk_state judge(struct agent *a, const struct disk_report *r, char why[static TEXT_SIZE])
+static enum disk_state judge(struct agent *a, const struct disk_report *r,
+                             char why[static TEXT_SIZE])
 {
         uint64_t used = use_of(&a->disk.spaces[r->on_log], r->room);
         char name[NAME_SIZE];
@@ -99,8 +101,9 @@ static enum disk_state judge(struct agent *a, const struct disk_report *r, char 
                 return DISK_REFUSES;
         }
         if (used > 0 && r->room / used < WINDOWS_LOW && r->room < r->size / PART_LOW)
-                snprintf(why, TEXT_SIZE, "%s has %llu MB left, enough for %llu minutes at the present rate",
-                         name, megabytes(r->room), (unsigned long long)(r->room / used));
+                snprintf(why, TEXT_SIZE,
+                         "%s has %llu MB left, enough for %llu minutes at the present rate", name,
+                         megabytes(r->room), (unsigned long long)(r->room / used));
         else if (r->room < SEGMENTS_LOW * r->segment)
                 snprintf(why, TEXT_SIZE, "%s has %llu MB left", name, megabytes(r->room));
         return DISK_WELL;
@@ -195,12 +198,14 @@ static void look_at_late(struct agent *a, struct instant now)
         name_disk(a, d->on_log, name);
         d->was_late = true;
         if (instant_reached(instant_after(d->moved, limit), now)) {
-                snprintf(why, sizeof(why), "%s hangs: a write has been waiting for %llu s",
-                         name, seconds);
+                snprintf(why, sizeof(why), "%s hangs: a write has been waiting for %llu s", name,
+                         seconds);
                 set_state(a, DISK_HANGS, why);
         } else {
-                snprintf(why, sizeof(why), "%s is slow: a write has been waiting for %llu s, but WAL is being written",
-                         name, seconds);
+                snprintf(
+                        why, sizeof(why),
+                        "%s is slow: a write has been waiting for %llu s, but WAL is being written",
+                        name, seconds);
                 set_state(a, DISK_WELL, why);
         }
 }
@@ -226,7 +231,9 @@ const struct disk_space *disk_fullest(const struct disk *d)
 {
         const struct disk_space *data = &d->spaces[0], *log = &d->spaces[1];
 
-        return (double)log->room * (double)data->size < (double)data->room * (double)log->size ? log : data;
+        return (double)log->room * (double)data->size < (double)data->room * (double)log->size
+                       ? log
+                       : data;
 }
 
 const char *disk_name_of_state(enum disk_state state)

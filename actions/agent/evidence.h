@@ -3,7 +3,8 @@
 
 #include "actions/agent/work.h"
 
-#define EVIDENCE_DIR "evidence" /* in it, a file or a directory for each time; the names sort by age */
+/* in it, a file or a directory for each time; the names sort by age */
+#define EVIDENCE_DIR "evidence"
 
 /* Removes all but the newest three. */
 void evidence_forget_old(const struct work *w);

@@ -14,7 +14,8 @@ struct agent;
 enum look {
         LOOK_GOOD,
         LOOK_BAD,
-        LOOK_SILENT, /* the server does not answer: as many of them as make it ill say that it hangs */
+        /* the server does not answer: as many of them as make it ill say that it hangs */
+        LOOK_SILENT,
 };
 
 struct health {

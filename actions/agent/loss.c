@@ -133,8 +133,7 @@ static char *print_message(const struct loss *l, bool has_list)
 
 void loss_tell(struct loss *l)
 {
-        _cleanup_(freep)
-        char *message = NULL;
+        _cleanup_(freep) char *message = NULL;
         char path[PATH_SIZE];
         bool has_list;
 

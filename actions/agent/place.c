@@ -28,8 +28,7 @@ static bool must_stay(const char *data)
 
 int place_find(struct work *w, struct place *ret)
 {
-        _cleanup_(freep)
-        char *real = realpath(w->settings->data_dir, NULL);
+        _cleanup_(freep) char *real = realpath(w->settings->data_dir, NULL);
         const char *data = real ? real : w->settings->data_dir;
 
         if (strlen(data) >= PATH_MAX_GIVEN)

@@ -15,7 +15,8 @@
 struct place {
         char data[PATH_SIZE];
         char made[PATH_SIZE + 64]; /* the copy in the making */
-        char arriving[PATH_SIZE + 64]; /* a whole one, where two names cannot be exchanged at once */
+        /* a whole one, where two names cannot be exchanged at once */
+        char arriving[PATH_SIZE + 64];
         char replaced[PATH_SIZE + 64]; /* what it replaces, until the copy streams */
         char old[PATH_SIZE + 64]; /* and afterwards */
         bool stays; /* the directory cannot be renamed: its content is replaced */

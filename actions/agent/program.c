@@ -13,7 +13,8 @@
 
 void memory_end(size_t size)
 {
-        (void)dprintf(STDERR_FILENO, "%s: out of memory: %zu bytes were refused\n", program_invocation_short_name, size);
+        (void)dprintf(STDERR_FILENO, "%s: out of memory: %zu bytes were refused\n",
+                      program_invocation_short_name, size);
         _exit(MEMORY_EXIT_STATUS);
 }
 
@@ -26,8 +27,7 @@ static void on_terminate(evutil_socket_t signal, short what, void *userdata)
 
 static int run(const struct database *d, struct event_base *base)
 {
-        _cleanup_(agent_freep)
-        struct agent *a = NULL;
+        _cleanup_(agent_freep) struct agent *a = NULL;
         struct event *terminate;
         int r;
 

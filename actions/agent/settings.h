@@ -72,7 +72,8 @@ struct settings_kind {
  * Reads a hello. On failure returns -EINVAL, with what is wrong in @why of TEXT_SIZE bytes.
  * Release with settings_done().
  */
-int settings_parse(const json_t *hello, const struct settings_kind *kind, struct settings *ret, char *why);
+int settings_parse(const json_t *hello, const struct settings_kind *kind, struct settings *ret,
+                   char *why);
 
 /* Takes over from @next, of a later hello, what can change while the server runs. @next has the rest still. */
 void settings_follow(struct settings *s, struct settings *next);
@@ -83,7 +84,8 @@ void settings_done(struct settings *s);
 const struct member *settings_self(const struct settings *s);
 
 /* Reads {"name","address","port"}. Returns 0, or -EINVAL. */
-int settings_parse_member(const json_t *object, const struct settings_kind *kind, struct member *ret);
+int settings_parse_member(const json_t *object, const struct settings_kind *kind,
+                          struct member *ret);
 
 /*
  * For read_own(): member @name of @object, of which nothing is taken if it is absent or null. Return 0, or -EINVAL with
@@ -91,4 +93,5 @@ int settings_parse_member(const json_t *object, const struct settings_kind *kind
  */
 int settings_text(const json_t *object, const char *name, char *ret, size_t size, char *why);
 int settings_path(const json_t *object, const char *name, char *ret, char *why);
-int settings_number(const json_t *object, const char *name, uint64_t min, uint64_t max, uint64_t *ret, char *why);
+int settings_number(const json_t *object, const char *name, uint64_t min, uint64_t max,
+                    uint64_t *ret, char *why);

@@ -22,7 +22,8 @@ struct status {
         char system_id[24];
         uint32_t timeline;
         uint64_t lsn, replayed, epoch;
-        char gtid[GTID_TEXT_SIZE]; /* of databases that have them: all transactions, as the server prints them */
+        /* of databases that have them: all transactions, as the server prints them */
+        char gtid[GTID_TEXT_SIZE];
         char upstream[ADDRESS_SIZE];
         unsigned version;
         unsigned failover_slots;

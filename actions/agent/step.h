@@ -52,7 +52,8 @@ struct step_kind {
         const char *name; /* of one of TYPE_OWN */
         step_stage *const *stages; /* NULL at the end, which is success */
         usec_t limit; /* for a step without a deadline */
-        bool is_patient; /* the limit counts from the last time that recovery went on, until the deadline */
+        /* the limit counts from the last time that recovery went on, until the deadline */
+        bool is_patient;
         /* Whether a server is left that does not start if the step is cut off now; NULL: never. */
         bool (*is_at_risk)(const struct agent *a);
 };

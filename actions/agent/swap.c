@@ -50,8 +50,7 @@ static int move_entries(const char *from, const char *to, const char *prefix)
         unsigned n_moved;
 
         do {
-                _cleanup_(closedirp)
-                DIR *d = opendir(from);
+                _cleanup_(closedirp) DIR *d = opendir(from);
                 struct dirent *entry;
 
                 if (!d)

@@ -21,8 +21,10 @@ bool sync_names(const struct sync_wanted *wanted, const char *name)
 void sync_take(struct agent *a, const json_t *order)
 {
         const json_t *standbys = json_object_get(order, "standbys");
-        struct sync_wanted wanted = { .id = (uint64_t)json_integer_value(json_object_get(order, "id")),
-                                      .number = (unsigned)json_integer_value(json_object_get(order, "number")) };
+        struct sync_wanted wanted = {
+                .id = (uint64_t)json_integer_value(json_object_get(order, "id")),
+                .number = (unsigned)json_integer_value(json_object_get(order, "number"))
+        };
 
         /* A step may have waited in the executor while a later order passed. */
         if (wanted.id != 0 && wanted.id < a->sync.wanted.id)
@@ -59,7 +61,8 @@ static void on_done(struct agent *a, const struct work_result *result)
         if (result->ok)
                 take_answer(a, &result->sync);
         else
-                snprintf(trouble, sizeof(trouble), "cannot verify synchronous replication: %.200s", result->error);
+                snprintf(trouble, sizeof(trouble), "cannot verify synchronous replication: %.200s",
+                         result->error);
         agent_warn(a, s->trouble, trouble);
         status_send(a, true);
         sync_look(a);
@@ -67,28 +70,33 @@ static void on_done(struct agent *a, const struct work_result *result)
 
 static bool is_undisturbed(const struct agent *a)
 {
-        return a->locked && a->watch.state == WATCH_ALIVE && !a->watch.foreign && !a->closing.active &&
-               a->database->role(a) != ROLE_UNKNOWN && (!a->step || a->step->type == TYPE_CHECKPOINT);
+        return a->locked && a->watch.state == WATCH_ALIVE && !a->watch.foreign &&
+               !a->closing.active && a->database->role(a) != ROLE_UNKNOWN &&
+               (!a->step || a->step->type == TYPE_CHECKPOINT);
 }
 
 void sync_look(struct agent *a)
 {
         struct instant now = clock_now();
-        const struct work_order order = { .epoch = a->epoch.highest, .deadline = instant_after(now, JOB_LIMIT / 2) };
+        const struct work_order order = { .epoch = a->epoch.highest,
+                                          .deadline = instant_after(now, JOB_LIMIT / 2) };
         struct sync *s = &a->sync;
         bool is_primary;
 
-        if (!a->database->synchronize || (s->wanted.id == 0 && s->found.id == 0) || s->worker || !is_undisturbed(a))
+        if (!a->database->synchronize || (s->wanted.id == 0 && s->found.id == 0) || s->worker ||
+            !is_undisturbed(a))
                 return;
         is_primary = a->database->role(a) == ROLE_PRIMARY;
-        if (s->id_begun == s->wanted.id && s->was_primary == is_primary && !instant_reached(s->again, now))
+        if (s->id_begun == s->wanted.id && s->was_primary == is_primary &&
+            !instant_reached(s->again, now))
                 return;
         s->id_begun = s->wanted.id;
         s->was_primary = is_primary;
         s->again = INSTANT_NEVER;
         if (s->wanted.number == 0) /* also if the job is cut off */
                 s->found.number = 0;
-        (void)agent_work(a, a->database->synchronize, &order, JOB_LIMIT, on_done, &s->worker); /* or the next time */
+        /* on failure, the next call tries again */
+        (void)agent_work(a, a->database->synchronize, &order, JOB_LIMIT, on_done, &s->worker);
 }
 
 void sync_yield(struct agent *a)
@@ -109,6 +117,7 @@ json_t *sync_json(const struct agent *a)
 
         if (s->wanted.id == 0 && s->found.id == 0)
                 return NULL;
-        return json_pack("{s:I, s:i, s:I, s:s}", "id", (json_int_t)s->found.id, "number", (int)s->found.number, "lsn",
-                         (json_int_t)s->found.lsn, "escape", s->trouble[0] ? s->trouble : s->found.escape);
+        return json_pack("{s:I, s:i, s:I, s:s}", "id", (json_int_t)s->found.id, "number",
+                         (int)s->found.number, "lsn", (json_int_t)s->found.lsn, "escape",
+                         s->trouble[0] ? s->trouble : s->found.escape);
 }

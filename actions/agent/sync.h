@@ -18,7 +18,8 @@ struct process;
 struct sync_wanted {
         uint64_t id; /* 0: there is no order, and all this is the administrator's */
         unsigned number;
-        char standbys[MEMBERS_MAX][NAME_SIZE]; /* on a standby its own name, if it is to acknowledge */
+        /* on a standby its own name, if it is to acknowledge */
+        char standbys[MEMBERS_MAX][NAME_SIZE];
         unsigned n_standbys;
 };
 

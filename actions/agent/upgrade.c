@@ -45,7 +45,8 @@ static void try_program(struct agent *a)
                 .argv = argv, .timeout = TRIAL_LIMIT, .on_done = on_trial, .userdata = a
         };
 
-        snprintf(program, sizeof(program), "%s/%s", a->settings.bin_dir, a->database->signs->programs[0]);
+        snprintf(program, sizeof(program), "%s/%s", a->settings.bin_dir,
+                 a->database->signs->programs[0]);
         if (process_start(a->base, &options, &a->upgrade.trial) < 0)
                 a->upgrade.again = instant_after(clock_now(), REST);
 }

@@ -43,7 +43,8 @@ struct watch {
         /* What is left of it was killed and sits in the kernel, which lets none of it go on. */
         bool stuck;
         struct instant doomed; /* since when that may be so; NEVER: it is not */
-        bool inspected; /* a job has looked at the data directory, and the database knows what it has found */
+        /* a job has looked at the data directory, and the database knows what it has found */
+        bool inspected;
         char trouble[TEXT_SIZE]; /* why that is nothing, or empty */
         struct process *inspector;
 };

@@ -42,8 +42,8 @@ static int make_input(const char *input)
         return fd;
 }
 
-static _Noreturn void execute(const struct work *w, const char *path, char *const *argv, const int fds[static 3],
-                              pid_t parent)
+static _Noreturn void execute(const struct work *w, const char *path, char *const *argv,
+                              const int fds[static 3], pid_t parent)
 {
         const char *environment[VARIABLES_MAX + 1];
         size_t n = 0;
@@ -63,7 +63,8 @@ static _Noreturn void execute(const struct work *w, const char *path, char *cons
         _exit(127);
 }
 
-int work_begin_program(struct work *w, const char *path, const char *const *args, const int fds[static 3], pid_t *ret)
+int work_begin_program(struct work *w, const char *path, const char *const *args,
+                       const int fds[static 3], pid_t *ret)
 {
         const char *argv[ARGS_MAX + 2] = { path };
         pid_t parent = getpid(), pid;
@@ -82,8 +83,8 @@ int work_begin_program(struct work *w, const char *path, const char *const *args
         return 0;
 }
 
-static int start_program(struct work *w, const char *path, const char *const *args, const char *input,
-                         struct program *ret)
+static int start_program(struct work *w, const char *path, const char *const *args,
+                         const char *input, struct program *ret)
 {
         int fds[2], fd_input, r;
 
@@ -149,8 +150,7 @@ static const char *find_complaint(char *output)
 int work_run_path(struct work *w, const char *path, const char *const *args, const char *input,
                   char **ret_output)
 {
-        _cleanup_(buffer_done)
-        struct buffer output = { 0 };
+        _cleanup_(buffer_done) struct buffer output = { 0 };
         struct program p = { 0 };
         int status = 0, r;
 
@@ -182,8 +182,8 @@ int work_run(struct work *w, const char *program, const char *const *args, const
  * Enters the data directory before it leaves our process group: whoever closes the database then
  * finds it, either as one of our group or by its working directory.
  */
-static _Noreturn void become_server(const char *data_dir, const char *const *argv, const char *const *environment,
-                                    int fd_output)
+static _Noreturn void become_server(const char *data_dir, const char *const *argv,
+                                    const char *const *environment, int fd_output)
 {
         if (chdir(data_dir) < 0 || setsid() < 0)
                 _exit(127);
@@ -194,7 +194,8 @@ static _Noreturn void become_server(const char *data_dir, const char *const *arg
         _exit(127);
 }
 
-int work_launch(struct work *w, const char *const *argv, const char *const *environment, int fd_output, pid_t *ret)
+int work_launch(struct work *w, const char *const *argv, const char *const *environment,
+                int fd_output, pid_t *ret)
 {
         pid_t pid = fork();
 

@@ -41,7 +41,8 @@ struct work_result {
 /* The child's side. */
 struct work {
         const struct settings *settings; /* as they are here and now */
-        const char *const *environment; /* variables of the programs that it runs, NULL at the end; or NULL */
+        /* variables of the programs that it runs, NULL at the end; or NULL */
+        const char *const *environment;
         struct work_order order;
         const struct sync_wanted *sync;
         struct sync_found sync_found;
@@ -98,11 +99,13 @@ int work_run_path(struct work *w, const char *path, const char *const *args, con
  * Starts a program by its absolute path with @fds as its standard input, output and errors, and does not wait: @ret is
  * a child of this job, and dies with it. Returns 0, or fails the job.
  */
-int work_begin_program(struct work *w, const char *path, const char *const *args, const int fds[static 3], pid_t *ret);
+int work_begin_program(struct work *w, const char *path, const char *const *args,
+                       const int fds[static 3], pid_t *ret);
 
 /*
  * Starts the server, which goes on without us: @argv begins with an absolute path, and like @environment ends with NULL;
  * what it writes goes to @fd_output. Its process id is in @ret: until it has ended it is a child of this job. Returns 0,
  * or fails the job.
  */
-int work_launch(struct work *w, const char *const *argv, const char *const *environment, int fd_output, pid_t *ret);
+int work_launch(struct work *w, const char *const *argv, const char *const *environment,
+                int fd_output, pid_t *ret);

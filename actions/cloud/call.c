@@ -84,8 +84,7 @@ static void add_header(struct transfer *t, const char *header)
 static bool set_request(struct transfer *t)
 {
         const struct call *call = t->call;
-        _cleanup_(freep)
-        char *json = json_dumps(call->json, JSON_COMPACT);
+        _cleanup_(freep) char *json = json_dumps(call->json, JSON_COMPACT);
         const char *body = json ? json : call->form;
 
         add_header(t, "Expect:");
@@ -182,8 +181,7 @@ static void read_answer(struct transfer *t)
 
 int call_run(struct cloud *c, struct call *call)
 {
-        _cleanup_(transfer_done)
-        struct transfer t = {
+        _cleanup_(transfer_done) struct transfer t = {
                 .cloud = c,
                 .call = call,
                 .writes = (call->method || call->json || call->form) && !call->is_harmless,

@@ -146,8 +146,7 @@ json_t *cloud_keep(struct cloud *c, json_t *value)
 
 const char *cloud_text(struct cloud *c, const char *format, ...)
 {
-        _cleanup_(freep)
-        char *text = NULL;
+        _cleanup_(freep) char *text = NULL;
         va_list ap;
 
         va_start(ap, format);

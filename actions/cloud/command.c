@@ -125,10 +125,10 @@ static int judge(struct cloud *c, const char *verb, const struct run *run)
 static int execute(struct cloud *c, const char *verb, bool writes)
 {
         struct instant limit = instant_after(clock_now(), c->settings.timeout);
-        _cleanup_(run_done)
-        struct run run = { .argv = arguments_of(c, verb),
-                           .environment = environment_of(
-                                   c, instant_earlier(limit, cloud_deadline(c))) };
+        _cleanup_(run_done) struct run run = {
+                .argv = arguments_of(c, verb),
+                .environment = environment_of(c, instant_earlier(limit, cloud_deadline(c)))
+        };
         const struct process_options options = { .function = spawn_and_wait,
                                                  .arg = &run,
                                                  .timeout = USEC_INFINITY,

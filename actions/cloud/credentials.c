@@ -90,8 +90,7 @@ unsigned credentials_parse(char *text, json_t *values)
 
 static int read_file(struct cloud *c, const char *path, json_t *values)
 {
-        _cleanup_(freep)
-        char *text = NULL;
+        _cleanup_(freep) char *text = NULL;
         int r = file_read_plain(path, &text);
         unsigned line;
 

@@ -13,8 +13,7 @@ enum { SIGNATURE_MAX = 1024, ASSERTION_LIFETIME_SEC = 3600 };
 
 static const char *base64url(struct cloud *c, const void *bytes, size_t n)
 {
-        _cleanup_(freep)
-        char *text = must_alloc(n / 3 + 2, 4);
+        _cleanup_(freep) char *text = must_alloc(n / 3 + 2, 4);
 
         (void)EVP_EncodeBlock((unsigned char *)text, bytes, (int)n); /* returns the length */
         for (char *s = text; (s = strpbrk(s, "+/"));)
@@ -24,8 +23,7 @@ static const char *base64url(struct cloud *c, const void *bytes, size_t n)
 
 static const char *encode(struct cloud *c, json_t *object)
 {
-        _cleanup_(freep)
-        char *text = json_dumps(cloud_keep(c, object), JSON_COMPACT);
+        _cleanup_(freep) char *text = json_dumps(cloud_keep(c, object), JSON_COMPACT);
 
         return base64url(c, text, strlen(text));
 }

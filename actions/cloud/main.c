@@ -40,8 +40,7 @@ static void cloud_done(struct cloud *c)
 
 static int run(int (*job)(struct cloud *c))
 {
-        _cleanup_(cloud_done)
-        struct cloud c = {
+        _cleanup_(cloud_done) struct cloud c = {
                 .base = event_base_new(),
                 .curl = curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK ? curl_multi_init()
                                                                           : NULL,

@@ -4,7 +4,9 @@
 #include "election/base/time.h"
 
 struct mandate {
-        usec_t margin; /* a change is sent only while so much of the lease is left: the cloud's time to act on it */
+        /* a change is sent only while so much of the lease is left: the cloud's time to act on
+         * it */
+        usec_t margin;
         uint64_t epoch; /* the highest one */
         struct instant ends_at; /* every call is over by then */
         struct instant close_by; /* no other node has the lease before */

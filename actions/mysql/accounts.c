@@ -28,15 +28,17 @@ static int grant(struct work *w, MYSQL *m, const char *account)
 
 /* --- MariaDB */
 
-static int has_account(struct work *w, MYSQL *m, const char *account, const char *password, bool *ret)
+static int has_account(struct work *w, MYSQL *m, const char *account, const char *password,
+                       bool *ret)
 {
         char sql[1024], same[8];
         int r;
 
-        snprintf(sql, sizeof(sql),
-                 "SELECT count(*) FROM mysql.global_priv WHERE concat('''', user, '''@''', host, '''') = \"%s\""
-                 " AND coalesce(json_value(priv, '$.authentication_string'), '') = password(%s)",
-                 account, password);
+        snprintf(
+                sql, sizeof(sql),
+                "SELECT count(*) FROM mysql.global_priv WHERE concat('''', user, '''@''', host, '''') = \"%s\""
+                " AND coalesce(json_value(priv, '$.authentication_string'), '') = password(%s)",
+                account, password);
         r = sql_get(w, m, sql, same, sizeof(same));
         *ret = strcmp(same, "0") != 0;
         return r;
@@ -63,8 +65,7 @@ int accounts_let_into_mariadb(struct work *w, MYSQL *m, const char *account, con
 static bool is_let_in(struct work *w)
 {
         const struct member *self = settings_self(w->settings);
-        _cleanup_(sql_closep)
-        MYSQL *m = NULL;
+        _cleanup_(sql_closep) MYSQL *m = NULL;
         bool wants_tls;
 
         if (self && sql_connect_member(w, self, &m) == 0)
@@ -80,17 +81,20 @@ int accounts_let_into_mysql(struct work *w, MYSQL *m, const char *account, const
         char sql[512], is_there[8];
         int r;
 
-        snprintf(sql, sizeof(sql),
-                 "SELECT count(*) FROM mysql.user WHERE concat('''', user, '''@''', host, '''') = \"%s\""
-                 " AND account_locked = 'N'",
-                 account);
+        snprintf(
+                sql, sizeof(sql),
+                "SELECT count(*) FROM mysql.user WHERE concat('''', user, '''@''', host, '''') = \"%s\""
+                " AND account_locked = 'N'",
+                account);
         r = sql_get(w, m, sql, is_there, sizeof(is_there));
         if (r < 0 || (strcmp(is_there, "1") == 0 && is_let_in(w)))
                 return r;
         r = sql_run(w, m, "CREATE USER IF NOT EXISTS %s ACCOUNT LOCK", account);
         if (r == 0)
                 r = grant(w, m, account);
-        return r < 0 ? r : sql_run(w, m, "ALTER USER %s IDENTIFIED BY %s ACCOUNT UNLOCK", account, password);
+        return r < 0 ? r
+                     : sql_run(w, m, "ALTER USER %s IDENTIFIED BY %s ACCOUNT UNLOCK", account,
+                               password);
 }
 
 /* --- All */
@@ -129,7 +133,8 @@ static int check(struct work *w, MYSQL *m, const char *account)
 
 int accounts_make(struct work *w, MYSQL *m)
 {
-        char password[PASSWORD_SIZE], quoted[2 * TEXT_SIZE + 3], account[NAME_SIZE + ADDRESS_SIZE + 8];
+        char password[PASSWORD_SIZE], quoted[2 * TEXT_SIZE + 3],
+                account[NAME_SIZE + ADDRESS_SIZE + 8];
         const struct member *self = settings_self(w->settings), *member;
         const struct settings *s = w->settings;
         bool may = false;
@@ -146,7 +151,8 @@ int accounts_make(struct work *w, MYSQL *m)
                 member = i < s->n_members ? &s->members[i] : self;
                 if (!member || (member == self && i < s->n_members))
                         continue;
-                snprintf(account, sizeof(account), "'%s'@'%s'", s->replication_user, member->address);
+                snprintf(account, sizeof(account), "'%s'@'%s'", s->replication_user,
+                         member->address);
                 r = may ? sql_dialect(m)->let_in(w, m, account, quoted) : check(w, m, account);
         }
         return r;

@@ -16,8 +16,7 @@ static int try_login(struct work *w, const struct member *where, struct admin_lo
 {
         const struct member *self = settings_self(w->settings);
         const unsigned seconds = 5;
-        _cleanup_(sql_closep)
-        MYSQL *m = mysql_init(NULL);
+        _cleanup_(sql_closep) MYSQL *m = mysql_init(NULL);
         struct address numeric;
         struct replica replica;
         int r;

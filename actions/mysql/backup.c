@@ -24,14 +24,12 @@ static void log_path(const struct work *w, const char *program, char ret[static 
         work_state_path(w, name, ret);
 }
 
-int backup_begin(struct work *w, const char *program, const char *const *args, int fd_input, int fd_output,
-                 struct backup *ret)
+int backup_begin(struct work *w, const char *program, const char *const *args, int fd_input,
+                 int fd_output, struct backup *ret)
 {
         char path[PATH_SIZE], log[PATH_SIZE];
-        _cleanup_(closep)
-        int fd_null = open("/dev/null", O_RDWR | O_CLOEXEC);
-        _cleanup_(closep)
-        int fd_log = -1;
+        _cleanup_(closep) int fd_null = open("/dev/null", O_RDWR | O_CLOEXEC);
+        _cleanup_(closep) int fd_log = -1;
 
         log_path(w, program, log);
         fd_log = open(log, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
@@ -41,10 +39,10 @@ int backup_begin(struct work *w, const char *program, const char *const *args, i
         if (access(path, X_OK) < 0)
                 return work_fail(w, "%s is missing: install the package that has it", path);
         ret->program = program;
-        return work_begin_program(
-                w, path, args,
-                (const int[]){ fd_input < 0 ? fd_null : fd_input, fd_output < 0 ? fd_null : fd_output, fd_log },
-                &ret->pid);
+        return work_begin_program(w, path, args,
+                                  (const int[]){ fd_input < 0 ? fd_null : fd_input,
+                                                 fd_output < 0 ? fd_null : fd_output, fd_log },
+                                  &ret->pid);
 }
 
 /* "[00] FATAL ERROR: 2026-12-24 00:07:07 cannot ..." */
@@ -56,7 +54,8 @@ static const char *skip_stamp(const char *line)
                 line += strcspn(line, " ") + 1;
         if (strncmp(line, "FATAL ERROR: ", strlen("FATAL ERROR: ")) == 0)
                 line += strlen("FATAL ERROR: ");
-        while (n_words < 2 && *line >= '0' && *line <= '9' && strchr(line, ' ')) { /* day and time */
+        while (n_words < 2 && *line >= '0' && *line <= '9' &&
+               strchr(line, ' ')) { /* day and time */
                 line = strchr(line, ' ') + 1;
                 n_words++;
         }
@@ -66,8 +65,7 @@ static const char *skip_stamp(const char *line)
 /* The first error is the cause of the others; else it is what was said last. */
 static void find_complaint(const char *path, char ret[static TEXT_SIZE])
 {
-        _cleanup_(freep)
-        char *text = NULL;
+        _cleanup_(freep) char *text = NULL;
         char *line, *rest;
 
         snprintf(ret, TEXT_SIZE, "see %.200s", path);

@@ -22,8 +22,7 @@ enum {
 /* The last line of the index. */
 static int find_last(const char *data_dir, const char *index, char ret[static PATH_MAX])
 {
-        _cleanup_(closep)
-        int fd = open(index, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+        _cleanup_(closep) int fd = open(index, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
         char tail[TAIL_SIZE + 1], *name;
         off_t size = fd < 0 ? -1 : lseek(fd, 0, SEEK_END);
         ssize_t n;
@@ -38,15 +37,15 @@ static int find_last(const char *data_dir, const char *index, char ret[static PA
         tail[n] = '\0';
         name = strrchr(tail, '\n');
         name = name ? name + 1 : tail;
-        n = name[0] == '/' ? snprintf(ret, PATH_MAX, "%s", name) : snprintf(ret, PATH_MAX, "%s/%s", data_dir, name);
+        n = name[0] == '/' ? snprintf(ret, PATH_MAX, "%s", name)
+                           : snprintf(ret, PATH_MAX, "%s/%s", data_dir, name);
         return n < PATH_MAX ? 0 : -ENAMETOOLONG;
 }
 
 bool binlog_is_open(const char *data_dir, const char *index)
 {
         char path[PATH_MAX];
-        _cleanup_(closep)
-        int fd = -1;
+        _cleanup_(closep) int fd = -1;
         uint8_t flags = 0;
 
         if (index[0] == '\0' || find_last(data_dir, index, path) < 0)
@@ -58,8 +57,7 @@ bool binlog_is_open(const char *data_dir, const char *index)
 /* The server writes them into a file of its own, a line each. */
 int binlog_read_end(const char *index, struct gtid_set *ret)
 {
-        _cleanup_(freep)
-        char *text = NULL;
+        _cleanup_(freep) char *text = NULL;
         char path[PATH_MAX], why[GTID_ERROR_SIZE];
         size_t n = strlen(index);
         int r;

@@ -13,8 +13,7 @@ enum {
 
 static int end_all(struct work *w, MYSQL *m, const char *kill, const char *question)
 {
-        _cleanup_(sql_freep)
-        MYSQL_RES *result = NULL;
+        _cleanup_(sql_freep) MYSQL_RES *result = NULL;
         char sql[64];
         MYSQL_ROW row;
         int r;
@@ -86,5 +85,7 @@ int clients_overrule(struct work *w, MYSQL *m, const char *statement)
 
 int clients_end_standbys(struct work *w, MYSQL *m)
 {
-        return clients_end_listed(w, m, "SELECT id FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'");
+        return clients_end_listed(
+                w, m,
+                "SELECT id FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'");
 }

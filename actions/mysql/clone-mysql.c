@@ -38,8 +38,9 @@ int clone_mysql_offer(struct work *w, MYSQL *m)
         char is_there[8];
         int r;
 
-        r = sql_get(w, m, "SELECT count(*) FROM information_schema.plugins WHERE plugin_name = 'clone'", is_there,
-                    sizeof(is_there));
+        r = sql_get(w, m,
+                    "SELECT count(*) FROM information_schema.plugins WHERE plugin_name = 'clone'",
+                    is_there, sizeof(is_there));
         return r < 0 || strcmp(is_there, "0") != 0 ? r : sql_run(w, m, INSTALL);
 }
 
@@ -61,8 +62,7 @@ static int launch(struct work *w, struct helper *h)
                                      "--read-only=OFF",
                                      "--skip-replica-start",
                                      NULL };
-        _cleanup_(closep)
-        int fd = open("/dev/null", O_RDWR | O_CLOEXEC);
+        _cleanup_(closep) int fd = open("/dev/null", O_RDWR | O_CLOEXEC);
 
         if (fd < 0)
                 return work_fail_errno(w, -errno, "cannot open /dev/null");
@@ -70,7 +70,8 @@ static int launch(struct work *w, struct helper *h)
         snprintf(dir, sizeof(dir), "--datadir=%s", h->dir);
         snprintf(socket, sizeof(socket), "--socket=%s", h->socket);
         snprintf(log, sizeof(log), "--log-error=%s/error.log", h->dir);
-        return work_begin_program(w, s->own->server, args + (s->own->config_file[0] != '\0' ? 0 : 1),
+        return work_begin_program(w, s->own->server,
+                                  args + (s->own->config_file[0] != '\0' ? 0 : 1),
                                   (const int[]){ fd, fd, fd }, &h->pid);
 }
 
@@ -89,7 +90,8 @@ static int begin(struct work *w, struct helper *h, MYSQL **ret)
         while (r == 0 && sql_connect_socket(w, h->socket, ret) < 0) {
                 if (waitpid(h->pid, NULL, WNOHANG) == h->pid) {
                         h->pid = 0;
-                        return work_fail(w, "the server that is to copy ended; see %s/error.log", h->dir);
+                        return work_fail(w, "the server that is to copy ended; see %s/error.log",
+                                         h->dir);
                 }
                 if (!work_wait(w))
                         return -ETIMEDOUT;
@@ -110,8 +112,7 @@ static void end(struct helper *h)
 
 static void show_progress(struct work *w, const struct helper *h)
 {
-        _cleanup_(sql_closep)
-        MYSQL *m = NULL;
+        _cleanup_(sql_closep) MYSQL *m = NULL;
         char text[TEXT_SIZE];
 
         if (sql_connect_socket(w, h->socket, &m) == 0 &&
@@ -135,25 +136,28 @@ static int copy(struct work *w, const struct helper *h, MYSQL *m, const char *di
 
         r = password_read(w, password);
         if (r == 0)
-                r = sql_run(w, m, "SET GLOBAL clone_valid_donor_list = '%s:%u'", p->address, p->port);
+                r = sql_run(w, m, "SET GLOBAL clone_valid_donor_list = '%s:%u'", p->address,
+                            p->port);
         if (r < 0)
                 return r;
         sql_quote(m, password, quoted, sizeof(quoted));
         sql_quote(m, dir, quoted_dir, sizeof(quoted_dir));
-        snprintf(sql, sizeof(sql), "CLONE INSTANCE FROM '%s'@'%s':%u IDENTIFIED BY %s DATA DIRECTORY = %s",
+        snprintf(sql, sizeof(sql),
+                 "CLONE INSTANCE FROM '%s'@'%s':%u IDENTIFIED BY %s DATA DIRECTORY = %s",
                  w->settings->replication_user, p->address, p->port, quoted, quoted_dir);
         w->found->has_copied = true;
         if (mysql_send_query(m, sql, strlen(sql)) != 0)
                 return work_fail(w, "cannot ask for a copy: %s", mysql_error(m));
         while (poll(&wait, 1, ASK_MSEC) == 0)
                 show_progress(w, h);
-        return mysql_read_query_result(m) == 0 ? 0 : work_fail(w, "%s gives no copy: %s", p->name, mysql_error(m));
+        return mysql_read_query_result(m) == 0
+                       ? 0
+                       : work_fail(w, "%s gives no copy: %s", p->name, mysql_error(m));
 }
 
 int clone_mysql(struct work *w, MYSQL *there, const char *dir)
 {
-        _cleanup_(sql_closep)
-        MYSQL *m = NULL;
+        _cleanup_(sql_closep) MYSQL *m = NULL;
         struct helper h = { 0 };
         int r;
 

@@ -14,13 +14,15 @@ static void on_sent(struct agent *a, const struct work_result *result)
 
 void copies_tend(struct agent *a)
 {
-        struct work_order order = { .epoch = a->epoch.highest, .deadline = instant_after(clock_now(), SEND_LIMIT) };
+        struct work_order order = { .epoch = a->epoch.highest,
+                                    .deadline = instant_after(clock_now(), SEND_LIMIT) };
         struct server *s = a->server;
 
         if (server_role(a) != ROLE_PRIMARY || a->closing.active)
                 copies_stop(a);
         else if (s->view.wants_copy && !s->sender)
-                (void)agent_work(a, work_send, &order, SEND_LIMIT, on_sent, &s->sender); /* or at the next look */
+                /* on failure, the next look tries again */
+                (void)agent_work(a, work_send, &order, SEND_LIMIT, on_sent, &s->sender);
 }
 
 void copies_stop(struct agent *a)

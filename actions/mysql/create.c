@@ -9,11 +9,11 @@
 #include "system/files.h"
 
 /* For MySQL's server, a line each. */
-#define ACCOUNTS                                                                                                       \
-        "INSTALL PLUGIN auth_socket SONAME 'auth_socket.so';\n"                                                        \
-        "INSTALL PLUGIN clone SONAME 'mysql_clone.so';\n"                                                              \
-        "CREATE USER '%s'@localhost IDENTIFIED WITH auth_socket;\n"                                                    \
-        "GRANT ALL ON *.* TO '%s'@localhost WITH GRANT OPTION;\n"                                                      \
+#define ACCOUNTS                                                                                   \
+        "INSTALL PLUGIN auth_socket SONAME 'auth_socket.so';\n"                                    \
+        "INSTALL PLUGIN clone SONAME 'mysql_clone.so';\n"                                          \
+        "CREATE USER '%s'@localhost IDENTIFIED WITH auth_socket;\n"                                \
+        "GRANT ALL ON *.* TO '%s'@localhost WITH GRANT OPTION;\n"                                  \
         "ALTER USER root@localhost IDENTIFIED WITH auth_socket;\n"
 
 int create_mariadb(struct work *w)
@@ -59,9 +59,9 @@ static int initialize(struct work *w, const char *data_dir, const char *const *o
 int create_mysql_in(struct work *w, const char *data_dir)
 {
         struct options o;
-        const char *const options[] = {
-                "--no-defaults", "--loose-innodb-redo-log-capacity=16M", o.layout[0], o.layout[1], o.layout[2], NULL
-        };
+        const char *const options[] = { "--no-defaults", "--loose-innodb-redo-log-capacity=16M",
+                                        o.layout[0],     o.layout[1],
+                                        o.layout[2],     NULL };
         int r = options_read(w, &o);
 
         return r < 0 ? r : initialize(w, data_dir, options);

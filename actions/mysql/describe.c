@@ -12,7 +12,8 @@ static const char *upstream_name(const struct agent *a)
         const struct view *v = &a->server->view;
 
         for (size_t i = 0; i < a->settings.n_members; i++)
-                if (strcmp(a->settings.members[i].address, v->upstream) == 0 && a->settings.members[i].port == v->upstream_port)
+                if (strcmp(a->settings.members[i].address, v->upstream) == 0 &&
+                    a->settings.members[i].port == v->upstream_port)
                         return a->settings.members[i].name;
         return v->upstream;
 }
@@ -56,9 +57,16 @@ static const char *applier_trouble(const struct agent *a)
 static void describe_reason(const struct agent *a, struct status *s)
 {
         const struct view *v = &a->server->view;
-        const char *const reasons[] = { a->health.reason,         a->disk.reason,    v->applier_error, a->server->apply_error,
-                                        applier_trouble(a), v->receiver_error, a->server->pulse.excuse,
-                                        server_role(a) == ROLE_PRIMARY ? a->server->settle_warning : "" };
+        const char *const reasons[] = {
+                a->health.reason,
+                a->disk.reason,
+                v->applier_error,
+                a->server->apply_error,
+                applier_trouble(a),
+                v->receiver_error,
+                a->server->pulse.excuse,
+                server_role(a) == ROLE_PRIMARY ? a->server->settle_warning : ""
+        };
 
         for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]) && s->reason[0] == '\0'; i++)
                 snprintf(s->reason, sizeof(s->reason), "%s", reasons[i]);
@@ -78,7 +86,8 @@ void server_describe(const struct agent *a, struct status *ret)
         /* Whoever cannot apply what has come cannot take over. */
         ret->healthy = ret->healthy && v->applier_error[0] == '\0' &&
                        a->server->apply_error[0] == '\0' && !v->has_discarded;
-        ret->streaming = v->is_read_only && v->receives && v->applier_error[0] == '\0'; /* so it is rejoined */
+        /* so it is rejoined */
+        ret->streaming = v->is_read_only && v->receives && v->applier_error[0] == '\0';
         ret->frozen = v->is_read_only && !v->is_receiver_on;
         ret->has_more = v->is_read_only && v->has_more;
         ret->timeline = v->timeline;
@@ -109,7 +118,8 @@ void server_position(const struct agent *a, struct position *ret)
 {
         const struct findings *disk = &a->server->directory;
 
-        *ret = (struct position){ 0 }; /* what a killed server has written last, it has told nobody */
+        /* what a killed server has written last, it has told nobody */
+        *ret = (struct position){ 0 };
         if (a->watch.state == WATCH_ALIVE || a->watch.stuck)
                 *ret = (struct position){ .timeline = a->server->view.timeline,
                                           .lsn = a->server->view.lsn,

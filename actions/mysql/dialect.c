@@ -200,5 +200,7 @@ unsigned dialect_version_number(const char *version)
 {
         unsigned major = 0, minor = 0, patch = 0;
 
-        return sscanf(version, "%4u.%2u.%2u", &major, &minor, &patch) >= 2 ? major * 10000 + minor * 100 + patch : 0;
+        return sscanf(version, "%4u.%2u.%2u", &major, &minor, &patch) >= 2
+                       ? major * 10000 + minor * 100 + patch
+                       : 0;
 }

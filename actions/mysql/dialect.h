@@ -48,25 +48,34 @@ struct dialect {
         const char *origin_sql; /* the first GTID that the server could have made itself */
         const char *log_status_sql; /* waits for whoever writes the binary log, as a commit does */
         const char *log_seconds_sql; /* how long that is kept; 0: for ever */
-        const char *unfinished_sql; /* appliers in the middle of a transaction, for which a stop waits a minute; or NULL */
+        /* appliers in the middle of a transaction, for which a stop waits a minute; or NULL */
+        const char *unfinished_sql;
         const char *refuses_repeats_sql; /* 1 if no transaction can be applied twice */
         const char *is_fit_sql; /* 1 if the running server has what a master needs */
         /* All sources that the server replicates from, a row each, and the columns of those that matter here. */
         const char *sources_sql;
-        const char *channel, *host, *port, *user, *receiver, *applier, *received, *receiver_error, *applier_error;
-        const char *purged[2]; /* how a source says that it has not kept, or never had, what comes next */
-        const char *applier_state, *all_applied; /* a column, and what is in it when nothing is left to apply */
+        const char *channel, *host, *port, *user, *receiver, *applier, *received, *receiver_error,
+                *applier_error;
+        /* how a source says that it has not kept, or never had, what comes next */
+        const char *purged[2];
+        /* a column, and what is in it when nothing is left to apply */
+        const char *applier_state, *all_applied;
         const char *relay_file, *relay_place; /* where the applier is */
         const char *all_sent; /* the state of a connection that has sent a standby everything */
 
         /* Statements. */
         const char *close;
-        const char *kill_softly; /* with the number of a connection: ends it where that damages no table */
-        const char *our_channel; /* ends a statement of replication that is for the channel without a name alone */
+        /* with the number of a connection: ends it where that damages no table */
+        const char *kill_softly;
+        /* ends a statement of replication that is for the channel without a name alone */
+        const char *our_channel;
         const char *stop_channels; /* all of them */
         const char *open_for_us; /* lets the agent write, and no client; NULL: it always may */
-        const char *turn_away; /* lets in nobody but administrators until the server ends; NULL: its end waits for nobody */
-        const char *take_position; /* replicates on from what is in the binary log; NULL: it always does */
+        /* lets in nobody but administrators until the server ends; NULL: its end waits for
+         * nobody */
+        const char *turn_away;
+        /* replicates on from what is in the binary log; NULL: it always does */
+        const char *take_position;
         /*
          * With file and place of the applier: what was received and not applied yet outlives its next start. NULL: it
          * always does.
@@ -74,9 +83,11 @@ struct dialect {
         const char *keep_received;
         const char *end_delay; /* the same, and it is applied at once */
         const char *wait; /* a function of a set of GTIDs and seconds; 0: they are applied */
-        const char *change_source, *source; /* the statement, and what the names of its options begin with */
+        /* the statement, and what the names of its options begin with */
+        const char *change_source, *source;
         const char *source_options; /* that only this one has */
-        const char *options_beside_others; /* in their place while other channels run, and forbid take_position */
+        /* in their place while other channels run, and forbid take_position */
+        const char *options_beside_others;
         const char *without_password; /* more of them, for an account that has none; or NULL */
         const char *network_timeout;
 
@@ -86,25 +97,31 @@ struct dialect {
         const char *standby_count; /* the option for how many a commit waits for; NULL: one */
         const char *keep_acknowledged; /* a statement: what a standby acknowledges is on its disk */
         const char *end_waits; /* lets the commits through that wait now; NULL: KILL QUERY does */
-        bool loses_acknowledgements; /* a standby that connects again does not repeat its last one */
+        /* a standby that connects again does not repeat its last one */
+        bool loses_acknowledgements;
 
         /* The program, and its option files. */
         const char *start_args[START_ARGS_MAX]; /* closed, and following nobody */
         struct needed_option needed[NEEDED_OPTIONS_MAX];
         struct advised_option advised[ADVISED_OPTIONS_MAX];
-        const char *copy_programs[COPY_PROGRAMS_MAX]; /* of bin_dir, that send and receive copies on copy_port */
+        /* of bin_dir, that send and receive copies on copy_port */
+        const char *copy_programs[COPY_PROGRAMS_MAX];
         /* The options for a port that has connections of its own, and a line that opens it. */
-        const char *admin_port, *admin_address, *admin_line; /* without an address: where the others are */
+        /* without an address: where the others are */
+        const char *admin_port, *admin_address, *admin_line;
         const char *example, *example_place;
         const char *log_program; /* writes a binary log in words */
 
         const struct rights *rights; /* of our accounts */
 
         /* What takes more than other words. All return 0, or fail the job. */
-        int (*create)(struct work *w); /* a new, empty database, in which the user who owns it is the administrator */
+        /* a new, empty database, in which the user who owns it is the administrator */
+        int (*create)(struct work *w);
         int (*clone)(struct work *w, MYSQL *there, const char *dir); /* see clone.h */
-        int (*offer)(struct work *w, MYSQL *m); /* lets others copy a new master; NULL: they always can */
-        int (*let_in)(struct work *w, MYSQL *m, const char *account, const char *password); /* both quoted */
+        /* lets others copy a new master; NULL: they always can */
+        int (*offer)(struct work *w, MYSQL *m);
+        /* both quoted */
+        int (*let_in)(struct work *w, MYSQL *m, const char *account, const char *password);
 };
 
 /* By what a server calls itself when somebody connects; NULL if it is none that this agent knows. */

@@ -25,7 +25,9 @@ enum column {
         " FROM information_schema.events e WHERE status LIKE '%s' AND (%s)"
 
 /* Those that ran on the last master. */
-#define NOTED "EXISTS (SELECT * FROM " TABLE_EVENTS " n WHERE n.db = e.event_schema AND n.name = e.event_name)"
+#define NOTED                                                                                      \
+        "EXISTS (SELECT * FROM " TABLE_EVENTS                                                      \
+        " n WHERE n.db = e.event_schema AND n.name = e.event_name)"
 
 static int set_session(struct work *w, MYSQL *m, MYSQL_ROW row)
 {
@@ -47,8 +49,7 @@ static int set_session(struct work *w, MYSQL *m, MYSQL_ROW row)
 
 static int alter(struct work *w, MYSQL *m, const char *now, const char *which, const char *then)
 {
-        _cleanup_(sql_freep)
-        MYSQL_RES *result = NULL;
+        _cleanup_(sql_freep) MYSQL_RES *result = NULL;
         char sql[2048];
         MYSQL_ROW row;
         int r;
@@ -64,8 +65,8 @@ static int alter(struct work *w, MYSQL *m, const char *now, const char *which, c
 }
 
 /* What should stand in our table. */
-#define RUNNING                                                                                                         \
-        "(SELECT event_schema AS db, event_name AS name FROM information_schema.events WHERE status = 'ENABLED'"        \
+#define RUNNING                                                                                                  \
+        "(SELECT event_schema AS db, event_name AS name FROM information_schema.events WHERE status = 'ENABLED'" \
         " UNION SELECT '', '' FROM DUAL WHERE @@global.event_scheduler = 'ON') running"
 
 /* Rows that are right already are no transaction, so that this may be done often. */
@@ -73,9 +74,14 @@ int events_note(struct work *w, MYSQL *m)
 {
         int r;
 
-        r = sql_run(w, m, "DELETE FROM " TABLE_EVENTS " WHERE (db, name) NOT IN (SELECT db, name FROM " RUNNING ")");
-        return r < 0 ? r : sql_run(w, m, "INSERT INTO " TABLE_EVENTS " (db, name) SELECT db, name FROM " RUNNING
-                                         " WHERE (db, name) NOT IN (SELECT db, name FROM " TABLE_EVENTS ")");
+        r = sql_run(w, m,
+                    "DELETE FROM " TABLE_EVENTS
+                    " WHERE (db, name) NOT IN (SELECT db, name FROM " RUNNING ")");
+        return r < 0 ? r
+                     : sql_run(w, m,
+                               "INSERT INTO " TABLE_EVENTS
+                               " (db, name) SELECT db, name FROM " RUNNING
+                               " WHERE (db, name) NOT IN (SELECT db, name FROM " TABLE_EVENTS ")");
 }
 
 /* What one machine's option files say must not decide whether they run. */
@@ -84,9 +90,13 @@ static int start_scheduler(struct work *w, MYSQL *m, bool is_wanted)
         char is_due[8];
         int r;
 
-        r = sql_get(w, m, "SELECT count(*) FROM " TABLE_EVENTS " WHERE db = '' AND @@global.event_scheduler = 'OFF'", is_due,
-                    sizeof(is_due));
-        return r < 0 || (strcmp(is_due, "0") == 0 && !is_wanted) ? r : sql_run(w, m, "SET GLOBAL event_scheduler = ON");
+        r = sql_get(w, m,
+                    "SELECT count(*) FROM " TABLE_EVENTS
+                    " WHERE db = '' AND @@global.event_scheduler = 'OFF'",
+                    is_due, sizeof(is_due));
+        return r < 0 || (strcmp(is_due, "0") == 0 && !is_wanted)
+                       ? r
+                       : sql_run(w, m, "SET GLOBAL event_scheduler = ON");
 }
 
 int events_enable(struct work *w, MYSQL *m, bool is_wanted)

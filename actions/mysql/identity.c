@@ -16,8 +16,7 @@
 int identity_note(struct work *w, MYSQL *m, const char *dir)
 {
         char path[PATH_SIZE + 64], id[NAME_SIZE];
-        _cleanup_(freep)
-        char *noted = NULL;
+        _cleanup_(freep) char *noted = NULL;
         int r;
 
         r = replica_get_system_id(w, m, id);
@@ -33,10 +32,8 @@ int identity_note(struct work *w, MYSQL *m, const char *dir)
 /* A server that does not run, or lets nobody in, leaves it to the file. */
 static void find(struct work *w, char ret[static NAME_SIZE])
 {
-        _cleanup_(sql_closep)
-        MYSQL *here = NULL;
-        _cleanup_(freep)
-        char *noted = NULL;
+        _cleanup_(sql_closep) MYSQL *here = NULL;
+        _cleanup_(freep) char *noted = NULL;
         char path[PATH_SIZE];
 
         ret[0] = '\0';
@@ -65,14 +62,14 @@ static bool is_system(const char *name)
 /* Each table has its description in a file of MariaDB's, and its rows in one of InnoDB's. */
 static bool has_table(const char *dir)
 {
-        _cleanup_(closedirp)
-        DIR *d = opendir(dir);
+        _cleanup_(closedirp) DIR *d = opendir(dir);
         struct dirent *entry;
 
         while (d && (entry = readdir(d))) {
                 size_t n = strlen(entry->d_name);
 
-                if (n > 4 && (strcmp(entry->d_name + n - 4, ".frm") == 0 || strcmp(entry->d_name + n - 4, ".ibd") == 0))
+                if (n > 4 && (strcmp(entry->d_name + n - 4, ".frm") == 0 ||
+                              strcmp(entry->d_name + n - 4, ".ibd") == 0))
                         return true;
         }
         return false;
@@ -81,8 +78,7 @@ static bool has_table(const char *dir)
 /* The name of a database that somebody has made, or empty. */
 static void find_database(const struct work *w, char ret[static NAME_SIZE])
 {
-        _cleanup_(closedirp)
-        DIR *d = opendir(w->settings->data_dir);
+        _cleanup_(closedirp) DIR *d = opendir(w->settings->data_dir);
         struct dirent *entry;
         char path[PATH_SIZE];
 
@@ -108,6 +104,8 @@ int identity_check(struct work *w, MYSQL *there)
         find_database(w, database);
         if (database[0] == '\0' || strcmp(own, theirs) == 0)
                 return 0;
-        return work_fail(w, "%.140s holds other data than %s, for example the database \"%s\": move them away first",
-                         w->settings->data_dir, w->order.primary.name, database);
+        return work_fail(
+                w,
+                "%.140s holds other data than %s, for example the database \"%s\": move them away first",
+                w->settings->data_dir, w->order.primary.name, database);
 }

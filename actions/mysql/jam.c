@@ -60,8 +60,7 @@ static int make_room(struct work *w, MYSQL *m)
 
 static int restore(struct work *w)
 {
-        _cleanup_(sql_closep)
-        MYSQL *m = NULL;
+        _cleanup_(sql_closep) MYSQL *m = NULL;
         int r = sql_connect_here(w, &m);
 
         return r < 0 ? r
@@ -147,8 +146,7 @@ static int end_waits(struct work *w, MYSQL *m)
 /* The commits go through when no client is left to hear of it. The copy will have them. */
 static int make_way(struct work *w, MYSQL *m)
 {
-        _cleanup_(sql_closep)
-        MYSQL *gate = NULL;
+        _cleanup_(sql_closep) MYSQL *gate = NULL;
         unsigned long n;
         char sql[SQL_SIZE];
         int r = sql_dialect(m)->copy_programs[0] ? count_held_backups(w, m, &n)
@@ -180,8 +178,7 @@ static int make_way(struct work *w, MYSQL *m)
 
 static int relieve(struct work *w)
 {
-        _cleanup_(sql_closep)
-        MYSQL *m = NULL;
+        _cleanup_(sql_closep) MYSQL *m = NULL;
         int r;
 
         w->found->max_connections = w->order.details->max_connections;

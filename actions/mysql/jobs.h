@@ -33,7 +33,8 @@ struct findings {
         bool needs_restart; /* the running server lacks settings that count from a start on */
         bool has_copied; /* a copy was made, or has begun */
         bool has_fetched; /* transactions of another standby may wait to be applied */
-        bool stays_open; /* the server was told to accept no more writes, and has not confirmed it */
+        /* the server was told to accept no more writes, and has not confirmed it */
+        bool stays_open;
         bool is_flushed; /* it writes no more, and loses nothing if it is killed */
         struct gtid_set gtids; /* of a clean or flushed one: all transactions of its binary log */
         unsigned long max_connections; /* see jam.h */

@@ -16,19 +16,19 @@ static void file_closep(FILE **f)
 
 bool locks_has_open(const char *data_dir, pid_t pid)
 {
-        _cleanup_(file_closep)
-        FILE *f = NULL;
+        _cleanup_(file_closep) FILE *f = NULL;
         char path[PATH_MAX], line[256];
         unsigned long long inode;
         struct stat st;
         int holder;
 
-        if (snprintf(path, sizeof(path), "%s/ibdata1", data_dir) >= (int)sizeof(path) || stat(path, &st) < 0)
+        if (snprintf(path, sizeof(path), "%s/ibdata1", data_dir) >= (int)sizeof(path) ||
+            stat(path, &st) < 0)
                 return false;
         f = fopen("/proc/locks", "re");
         while (f && fgets(line, sizeof(line), f))
-                if (sscanf(line, "%*s %*s %*s %*s %d %*x:%*x:%llu", &holder, &inode) == 2 && holder == pid &&
-                    inode == st.st_ino)
+                if (sscanf(line, "%*s %*s %*s %*s %d %*x:%*x:%llu", &holder, &inode) == 2 &&
+                    holder == pid && inode == st.st_ino)
                         return true;
         return false;
 }

@@ -20,7 +20,8 @@ struct listing {
         struct transaction transaction;
         uint64_t wall; /* of the last event */
         uint64_t n_seen;
-        bool is_behind_begin; /* the last line; within the body of a procedure no delimiter follows */
+        /* the last line; within the body of a procedure no delimiter follows */
+        bool is_behind_begin;
 };
 
 /* NULL if @line does not begin with @words. */
@@ -107,8 +108,7 @@ static void take_line(struct listing *l, const char *line)
 uint64_t lost_list_read(FILE *evidence, struct loss *loss)
 {
         struct listing l = { .loss = loss };
-        _cleanup_(freep)
-        char *line = NULL;
+        _cleanup_(freep) char *line = NULL;
         size_t size = 0;
 
         while (getline(&line, &size, evidence) > 0) {

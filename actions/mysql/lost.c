@@ -37,8 +37,7 @@ static void file_close(struct file *f)
 
 static int file_open(const char *path, struct file *ret)
 {
-        _cleanup_(closep)
-        int fd = open(path, O_RDONLY | O_CLOEXEC);
+        _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);
         struct stat st;
         void *bytes;
 
@@ -81,7 +80,8 @@ static bool next_event(const struct file *f, size_t *at, struct log_event *ret)
 /* Whether @last and @r are one range, of which @last then has all. */
 static bool extend(struct gtid_range *last, const struct gtid_range *r)
 {
-        if (last->last == 0 || gtid_compare_sources(last, r) != 0 || (r->first > 0 && r->first != last->last + 1))
+        if (last->last == 0 || gtid_compare_sources(last, r) != 0 ||
+            (r->first > 0 && r->first != last->last + 1))
                 return false;
         last->last = r->last;
         return true;
@@ -90,7 +90,8 @@ static bool extend(struct gtid_range *last, const struct gtid_range *r)
 static bool is_in(const struct gtid_set *set, const struct gtid_range *r)
 {
         for (struct gtid_cursor c = gtid_begin(set); gtid_next(&c);)
-                if (gtid_compare_sources(&c.range, r) == 0 && c.range.first <= r->last && r->last <= c.range.last)
+                if (gtid_compare_sources(&c.range, r) == 0 && c.range.first <= r->last &&
+                    r->last <= c.range.last)
                         return true;
         return false;
 }
@@ -100,10 +101,8 @@ static bool is_in(const struct gtid_set *set, const struct gtid_range *r)
 /* The names in the index, the last file first. Release them with free(). */
 static int read_index(const struct log_place *log, char **ret_text, char ***ret, size_t *ret_n)
 {
-        _cleanup_(freep)
-        char *text = NULL;
-        _cleanup_(freep)
-        char **names = must_alloc(FILES_MAX, sizeof(*names));
+        _cleanup_(freep) char *text = NULL;
+        _cleanup_(freep) char **names = must_alloc(FILES_MAX, sizeof(*names));
         char *rest, *line;
         size_t n = 0;
         int r;
@@ -172,12 +171,9 @@ static int read_state(const struct file *f, struct gtid_set *ret)
 
 int lost_read_log(const struct log_place *log, struct gtid_set *ret)
 {
-        _cleanup_(freep)
-        char *text = NULL;
-        _cleanup_(freep)
-        char **names = NULL;
-        _cleanup_(file_close)
-        struct file f = { 0 };
+        _cleanup_(freep) char *text = NULL;
+        _cleanup_(freep) char **names = NULL;
+        _cleanup_(file_close) struct file f = { 0 };
         size_t n;
         int r;
 
@@ -189,7 +185,8 @@ int lost_read_log(const struct log_place *log, struct gtid_set *ret)
         return r < 0 ? r : read_state(&f, ret);
 }
 
-int lost_find(const struct log_place *log, const struct gtid_set *theirs, struct gtid_set *ret, uint64_t *ret_n)
+int lost_find(const struct log_place *log, const struct gtid_set *theirs, struct gtid_set *ret,
+              uint64_t *ret_n)
 {
         struct gtid_set own;
         int r;
@@ -212,8 +209,8 @@ static bool goes_back(const struct file *f, const struct gtid_set *lost)
                         (void)log_event_add_before(&e, &before); /* the last file could be read */
         for (struct gtid_cursor i = gtid_begin(&before); gtid_next(&i);)
                 for (struct gtid_cursor k = gtid_begin(lost); gtid_next(&k);)
-                        if (gtid_compare_sources(&i.range, &k.range) == 0 && k.range.first <= i.range.last &&
-                            i.range.first <= k.range.last)
+                        if (gtid_compare_sources(&i.range, &k.range) == 0 &&
+                            k.range.first <= i.range.last && i.range.first <= k.range.last)
                                 return true;
         return false;
 }
@@ -248,25 +245,21 @@ static int take_runs(const struct file *f, const struct gtid_set *lost,
 int lost_each(const struct log_place *log, const struct gtid_set *lost,
               int (*take)(const struct lost_run *run, void *userdata), void *userdata)
 {
-        _cleanup_(freep)
-        char *text = NULL;
-        _cleanup_(freep)
-        char **names = NULL;
+        _cleanup_(freep) char *text = NULL;
+        _cleanup_(freep) char **names = NULL;
         size_t n = 0, first;
         int r;
 
         r = read_index(log, &text, &names, &n);
         for (first = n; r == 0 && first > 0; first--) {
-                _cleanup_(file_close)
-                struct file f = { 0 };
+                _cleanup_(file_close) struct file f = { 0 };
 
                 r = open_named(log, names[first - 1], &f);
                 if (r == 0 && !goes_back(&f, lost))
                         break;
         }
         for (size_t i = first > 0 ? first - 1 : 0; r == 0 && i < n; i++) {
-                _cleanup_(file_close)
-                struct file f = { 0 };
+                _cleanup_(file_close) struct file f = { 0 };
 
                 r = open_named(log, names[i], &f);
                 if (r == 0)
@@ -277,8 +270,7 @@ int lost_each(const struct log_place *log, const struct gtid_set *lost,
 
 int lost_read_before(const struct lost_run *run, struct gtid_set *ret)
 {
-        _cleanup_(file_close)
-        struct file f = { 0 };
+        _cleanup_(file_close) struct file f = { 0 };
         int r = file_open(run->path, &f);
 
         if (r == 0 && run->begin > f.n)
@@ -286,10 +278,10 @@ int lost_read_before(const struct lost_run *run, struct gtid_set *ret)
         return r < 0 ? r : read_state(&(struct file){ .bytes = f.bytes, .n = run->begin }, ret);
 }
 
-int lost_each_event(const struct lost_run *run, int (*take)(struct log_event *e, void *userdata), void *userdata)
+int lost_each_event(const struct lost_run *run, int (*take)(struct log_event *e, void *userdata),
+                    void *userdata)
 {
-        _cleanup_(file_close)
-        struct file f = { 0 };
+        _cleanup_(file_close) struct file f = { 0 };
         struct log_event e;
         int r = file_open(run->path, &f);
 

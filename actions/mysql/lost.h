@@ -28,7 +28,8 @@ int lost_read_log(const struct log_place *log, struct gtid_set *ret);
  * What of the log is not in @theirs goes to @ret, and how many transactions that are to @ret_n. Returns 0, -EACCES if the
  * log is encrypted, or another negative errno.
  */
-int lost_find(const struct log_place *log, const struct gtid_set *theirs, struct gtid_set *ret, uint64_t *ret_n);
+int lost_find(const struct log_place *log, const struct gtid_set *theirs, struct gtid_set *ret,
+              uint64_t *ret_n);
 
 /* Calls @take for each run of transactions that are in @lost. Returns 0, or a negative errno, also that of @take. */
 int lost_each(const struct log_place *log, const struct gtid_set *lost,
@@ -38,4 +39,5 @@ int lost_each(const struct log_place *log, const struct gtid_set *lost,
 int lost_read_before(const struct lost_run *run, struct gtid_set *ret);
 
 /* Calls @take for each event of @run. Returns 0, or a negative errno, also that of @take. */
-int lost_each_event(const struct lost_run *run, int (*take)(struct log_event *e, void *userdata), void *userdata);
+int lost_each_event(const struct lost_run *run, int (*take)(struct log_event *e, void *userdata),
+                    void *userdata);

@@ -57,7 +57,8 @@ static void follow(struct agent *a)
 /* What a process that becomes a server just now will be, is not told yet. */
 static int describe_process(pid_t pid, struct sighting *ret)
 {
-        static const char *const creates[] = { "--bootstrap", "--initialize" }; /* the first for mariadb-install-db */
+        /* the first for mariadb-install-db */
+        static const char *const creates[] = { "--bootstrap", "--initialize" };
         char line[4 * PATH_SIZE];
         ssize_t n = proc_read(pid, "cmdline", line, sizeof(line));
 
@@ -85,7 +86,9 @@ static int find(const struct agent *a, struct sighting *ret)
         if (cluster_processes(&mysql_signs, w->data_dir, pids) > 0)
                 return describe_process(pids[0], ret);
         ret->pid = 0;
-        return !a->server->is_flushed && binlog_is_open(a->settings.data_dir, a->server->log_index) ? 0 : -ENOENT;
+        return !a->server->is_flushed && binlog_is_open(a->settings.data_dir, a->server->log_index)
+                       ? 0
+                       : -ENOENT;
 }
 
 static void forget(struct agent *a)
@@ -115,7 +118,8 @@ static bool leave_server(struct agent *a)
 static bool is_shutdown_unsafe(const struct agent *a)
 {
         return a->may_write && !a->server->is_quiet &&
-               (a->sync.wanted.number > 0 || a->sync.found.number > 0 || a->server->view.waits_for_standby);
+               (a->sync.wanted.number > 0 || a->sync.found.number > 0 ||
+                a->server->view.waits_for_standby);
 }
 
 static void look(struct agent *a)
@@ -145,8 +149,10 @@ static void on_settled(struct agent *a, const struct work_result *result)
 /* Clients are served meanwhile. */
 static void tend(struct agent *a)
 {
-        const struct details details = { .runs_events = a->server->directory.runs_events,
-                                         .waits_for_standbys = a->server->directory.waits_for_standbys };
+        const struct details details = {
+                .runs_events = a->server->directory.runs_events,
+                .waits_for_standbys = a->server->directory.waits_for_standbys
+        };
         const struct work_order order = { .epoch = a->epoch.highest, .details = &details };
         struct server *s = a->server;
 
@@ -161,7 +167,8 @@ static void tend(struct agent *a)
                 return;
         }
         if (!s->settling && !a->step && instant_reached(s->settle_at, clock_now()))
-                (void)agent_work(a, s->is_settled ? work_keep_settled : work_settle, &order, SETTLE_LIMIT, on_settled, &s->settling);
+                (void)agent_work(a, s->is_settled ? work_keep_settled : work_settle, &order,
+                                 SETTLE_LIMIT, on_settled, &s->settling);
 }
 
 static void appeared(struct agent *a)

@@ -45,7 +45,8 @@ static const char *find_missing(const struct dialect *d, const char *output)
 
         for (size_t i = 0; i < NEEDED_OPTIONS_MAX && d->needed[i].name; i++) {
                 find_value(output, d->needed[i].name, value);
-                if (value[0] == '\0' || strcmp(value, "FALSE") == 0 || strncmp(value, "OFF", strlen("OFF")) == 0)
+                if (value[0] == '\0' || strcmp(value, "FALSE") == 0 ||
+                    strncmp(value, "OFF", strlen("OFF")) == 0)
                         return d->needed[i].line;
         }
         return NULL;
@@ -66,7 +67,8 @@ static void take_advised(const char *output, struct options *o)
 
 static void take_layout(const char *output, struct options *o)
 {
-        static const char *const names[LAYOUT_OPTIONS] = { "innodb-page-size", "innodb-data-file-path",
+        static const char *const names[LAYOUT_OPTIONS] = { "innodb-page-size",
+                                                           "innodb-data-file-path",
                                                            "lower-case-table-names" };
         char value[VALUE_SIZE];
 
@@ -120,8 +122,8 @@ static void take_log_index(const struct work *w, const char *output, struct opti
         if (name[0] == '/')
                 snprintf(o->log_index, sizeof(o->log_index), "%s%s", name, end);
         else
-                snprintf(o->log_index, sizeof(o->log_index), "%.*s/%.100s%s", PATH_MAX_GIVEN, w->settings->data_dir,
-                         name, end);
+                snprintf(o->log_index, sizeof(o->log_index), "%.*s/%.100s%s", PATH_MAX_GIVEN,
+                         w->settings->data_dir, name, end);
 }
 
 /* "mariadbd  Ver 10.11.19-MariaDB for debian-linux-gnu" is in the first line. */
@@ -150,25 +152,28 @@ static const char *find_elsewhere(const struct work *w, const char *output)
         return NULL;
 }
 
-static int run(struct work *w, const char *const *args, char **ret_output, const struct dialect **ret)
+static int run(struct work *w, const char *const *args, char **ret_output,
+               const struct dialect **ret)
 {
         int r;
 
         if (w->settings->own->server[0] == '\0')
                 return work_fail(
-                        w, "there is no database server here: install mariadb-server or mysql-server, or set bin_dir");
+                        w,
+                        "there is no database server here: install mariadb-server or mysql-server, or set bin_dir");
         r = work_run_path(w, w->settings->own->server, args, NULL, ret_output);
         if (r < 0)
                 return r;
         *ret = dialect_of_program(*ret_output);
-        return *ret ? 0 : work_fail(w, "%s is too old, or unknown: " DIALECTS, w->settings->own->server);
+        return *ret ? 0
+                    : work_fail(w, "%s is too old, or unknown: " DIALECTS,
+                                w->settings->own->server);
 }
 
 int options_find_dialect(struct work *w, const struct dialect **ret)
 {
         const char *const args[] = { "--version", NULL };
-        _cleanup_(freep)
-        char *output = NULL;
+        _cleanup_(freep) char *output = NULL;
 
         return run(w, args, &output, ret);
 }
@@ -178,8 +183,7 @@ int options_read(struct work *w, struct options *ret)
         const struct settings *s = w->settings;
         char file[PATH_SIZE + 20];
         const char *args[5];
-        _cleanup_(freep)
-        char *output = NULL;
+        _cleanup_(freep) char *output = NULL;
         char id[VALUE_SIZE];
         size_t n = 0;
         int r;
@@ -188,7 +192,8 @@ int options_read(struct work *w, struct options *ret)
         snprintf(file, sizeof(file), "--defaults-file=%s", s->own->config_file);
         if (s->own->config_file[0] != '\0')
                 args[n++] = file; /* is read only in the first place */
-        args[n++] = "--datadir=/"; /* it enters that, and whoever is in ours is taken for the server */
+        /* it enters that directory, and whoever is in ours is taken for the server */
+        args[n++] = "--datadir=/";
         args[n++] = "--verbose";
         args[n++] = "--help";
         args[n] = NULL;
@@ -251,8 +256,7 @@ int options_find_filter(struct work *w, const char **ret)
         const struct own_settings *own = w->settings->own;
         char file[PATH_SIZE + 20];
         const char *const args[] = { file, "--print-defaults", NULL };
-        _cleanup_(freep)
-        char *output = NULL;
+        _cleanup_(freep) char *output = NULL;
         int r;
 
         snprintf(file, sizeof(file), "--defaults-file=%s", own->config_file);
@@ -272,6 +276,6 @@ int options_check(struct work *w)
         r = options_read(w, &o);
         if (r < 0 || !o.missing)
                 return r;
-        return work_fail(w, "%s is missing in the server's option files; copy " EXAMPLES "%s to %s", o.missing,
-                         o.dialect->example, o.dialect->example_place);
+        return work_fail(w, "%s is missing in the server's option files; copy " EXAMPLES "%s to %s",
+                         o.missing, o.dialect->example, o.dialect->example_place);
 }

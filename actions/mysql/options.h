@@ -12,13 +12,16 @@ struct options {
         bool runs_events;
         bool waits_for_standbys; /* with each commit */
         const char *missing; /* a line that the option files need; or NULL */
-        const struct advised_option *advised[ADVISED_OPTIONS_MAX + 1]; /* that are not so; NULL at the end */
+        /* that are not so; NULL at the end */
+        const struct advised_option *advised[ADVISED_OPTIONS_MAX + 1];
         char listen[TEXT_SIZE]; /* addresses, separated by commas; empty: all */
         struct member admin; /* where a full server still lets somebody in; port 0: nowhere */
         char log_index[PATH_SIZE];
-        char layout[LAYOUT_OPTIONS][PATH_SIZE]; /* as arguments: what a data directory is made with, for good */
+        /* as arguments: what a data directory is made with, for good */
+        char layout[LAYOUT_OPTIONS][PATH_SIZE];
         unsigned version; /* of the program: 101119 */
-        const char *elsewhere; /* an option that puts data out of the data directory, where no copy gets; or NULL */
+        /* an option that puts data out of the data directory, where no copy gets; or NULL */
+        const char *elsewhere;
 };
 
 /* Returns 0, or fails the job with what the program complained about. */

@@ -18,7 +18,8 @@ static void find_server(const struct settings *s, char ret[static PATH_SIZE])
 
         for (size_t i = 0; i < (is_given ? 1 : sizeof(usual) / sizeof(usual[0])); i++) {
                 for (size_t k = 0; k < sizeof(names) / sizeof(names[0]); k++) {
-                        snprintf(ret, PATH_SIZE, "%.*s/%s", PATH_MAX_GIVEN, is_given ? s->bin_dir : usual[i], names[k]);
+                        snprintf(ret, PATH_SIZE, "%.*s/%s", PATH_MAX_GIVEN,
+                                 is_given ? s->bin_dir : usual[i], names[k]);
                         if (access(ret, X_OK) == 0)
                                 return;
                 }

@@ -65,8 +65,7 @@ static char *find(char *text)
 int password_read(struct work *w, char ret[static PASSWORD_SIZE])
 {
         const char *path = w->settings->passfile;
-        _cleanup_(freep)
-        char *text = NULL;
+        _cleanup_(freep) char *text = NULL;
         char *password;
         struct stat st;
         int r;
@@ -81,7 +80,8 @@ int password_read(struct work *w, char ret[static PASSWORD_SIZE])
                 return work_fail(w, "other users can read the password; run: chmod o= %s", path);
         password = find(text);
         if (!password || *password == '\0' || strlen(password) >= PASSWORD_SIZE)
-                return work_fail(w, "%s has no password of up to %d characters in its first line", path, PASSWORD_SIZE - 1);
+                return work_fail(w, "%s has no password of up to %d characters in its first line",
+                                 path, PASSWORD_SIZE - 1);
         snprintf(ret, PASSWORD_SIZE, "%s", password);
         return 0;
 }

@@ -11,7 +11,8 @@
 
 static bool opens(const char *name, const json_t *setting)
 {
-        static const char *const names[] = { "read_only", "super_read_only", "skip_replica_start", "skip_slave_start" };
+        static const char *const names[] = { "read_only", "super_read_only", "skip_replica_start",
+                                             "skip_slave_start" };
         const char *value = json_string_value(json_object_get(setting, "Value"));
 
         for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
@@ -31,7 +32,9 @@ static unsigned remove_from(json_t *group)
         json_object_foreach_safe(group, next, name, member)
         {
                 if (opens(name, member)) {
-                        work_log("warning", "%s = OFF was persisted, and would open the server: it is removed", name);
+                        work_log("warning",
+                                 "%s = OFF was persisted, and would open the server: it is removed",
+                                 name);
                         (void)json_object_del(group, name); /* it is there */
                         n++;
                 } else if (json_is_object(member)) {
@@ -43,8 +46,7 @@ static unsigned remove_from(json_t *group)
 
 int persisted_close(struct work *w)
 {
-        _cleanup_(freep)
-        char *text = NULL;
+        _cleanup_(freep) char *text = NULL;
         char path[PATH_SIZE];
         json_t *root;
         int r;

@@ -25,13 +25,13 @@ struct info {
 /* "mysql-bin.000002 1234 0-1-5", with tabs; in the file's newer name, or the older one. */
 static int read_info(const char *dir, struct info *ret)
 {
-        static const char *const names[] = { "mariadb_backup_binlog_info", "xtrabackup_binlog_info" };
+        static const char *const names[] = { "mariadb_backup_binlog_info",
+                                             "xtrabackup_binlog_info" };
         char path[PATH_SIZE + 64];
         int r = -ENOENT;
 
         for (size_t i = 0; i < sizeof(names) / sizeof(names[0]) && r == -ENOENT; i++) {
-                _cleanup_(freep)
-                char *text = NULL;
+                _cleanup_(freep) char *text = NULL;
                 const char *gtids;
 
                 snprintf(path, sizeof(path), "%s/%s", dir, names[i]);
@@ -92,8 +92,7 @@ int position_note(struct work *w, MYSQL *there, const char *dir, const char *bef
 
 int position_settle(struct work *w, MYSQL *m)
 {
-        _cleanup_(freep)
-        char *state = NULL;
+        _cleanup_(freep) char *state = NULL;
         char path[PATH_SIZE];
         int r;
 
@@ -137,8 +136,9 @@ int position_leave(struct work *w, const struct gtid_set *goal)
                 ranges[n++] = c.range;
         qsort(ranges, n, sizeof(ranges[0]), compare_numbers);
         for (size_t i = 0; i < n && length < sizeof(text); i++)
-                length += (size_t)snprintf(text + length, sizeof(text) - length, "%s%" PRIu32 "-%" PRIu32 "-%" PRIu64,
-                                           i > 0 ? "," : "", gtid_domain(&ranges[i]), gtid_server(&ranges[i]),
+                length += (size_t)snprintf(text + length, sizeof(text) - length,
+                                           "%s%" PRIu32 "-%" PRIu32 "-%" PRIu64, i > 0 ? "," : "",
+                                           gtid_domain(&ranges[i]), gtid_server(&ranges[i]),
                                            ranges[i].last);
         work_path(w, GOAL, path);
         r = length < sizeof(text) ? file_write(path, text, 0600) : -EFBIG;

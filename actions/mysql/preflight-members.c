@@ -53,7 +53,8 @@ static void tell_rights(struct work *w, const struct member *m, MYSQL *there)
         if (preflight_find_missing(w, there, sql_dialect(there)->rights->members, missing) < 0)
                 advice_find_failure(w, VERDICT_WARNING, NULL);
         else if (missing[0] != '\0')
-                advice_find(VERDICT_MISSING, preflight_grants(w, sql_dialect(there), command, sizeof(command)),
+                advice_find(VERDICT_MISSING,
+                            preflight_grants(w, sql_dialect(there), command, sizeof(command)),
                             "%s lacks rights on %s: %s", w->settings->replication_user, m->name,
                             missing);
         else
@@ -65,8 +66,10 @@ static void tell_monitor_rights(struct work *w, const struct member *m, MYSQL *t
 {
         char missing[TEXT_SIZE], command[TEXT_SIZE];
 
-        if (preflight_find_missing(w, there, sql_dialect(there)->rights->monitor, missing) == 0 && missing[0] != '\0')
-                advice_find(VERDICT_WARNING, preflight_grants(w, sql_dialect(there), command, sizeof(command)),
+        if (preflight_find_missing(w, there, sql_dialect(there)->rights->monitor, missing) == 0 &&
+            missing[0] != '\0')
+                advice_find(VERDICT_WARNING,
+                            preflight_grants(w, sql_dialect(there), command, sizeof(command)),
                             "%s cannot always see how the server of %s is: it lacks %s",
                             w->settings->replication_user, m->name, missing);
 }
@@ -77,10 +80,11 @@ static void compare_uuids(const struct settings *s, char (*uuids)[ID_SIZE])
         for (size_t i = 0; i < s->n_members; i++)
                 for (size_t k = 0; k < i; k++)
                         if (uuids[i][0] != '\0' && strcmp(uuids[i], uuids[k]) == 0)
-                                advice_find(VERDICT_MISSING, NULL,
-                                            "%s and %s have the same server_uuid: remove auto.cnf from the data "
-                                            "directory of the standby, and restart it",
-                                            s->members[k].name, s->members[i].name);
+                                advice_find(
+                                        VERDICT_MISSING, NULL,
+                                        "%s and %s have the same server_uuid: remove auto.cnf from the data "
+                                        "directory of the standby, and restart it",
+                                        s->members[k].name, s->members[i].name);
 }
 
 /* All that nobody has changed are 1, and become others before they matter. */
@@ -104,8 +108,7 @@ void preflight_members(struct work *w, const struct dialect *d, bool runs_here)
 
         for (size_t i = 0; i < s->n_members; i++) {
                 const struct member *m = &s->members[i];
-                _cleanup_(sql_closep)
-                MYSQL *there = NULL;
+                _cleanup_(sql_closep) MYSQL *there = NULL;
 
                 if (!runs_here && strcmp(m->name, s->node) == 0)
                         continue;
@@ -116,7 +119,8 @@ void preflight_members(struct work *w, const struct dialect *d, bool runs_here)
                 tell_rights(w, m, there);
                 tell_monitor_rights(w, m, there);
                 if (sql_get(w, there, "SELECT @@global.server_id", ids[i], sizeof(ids[i])) < 0 ||
-                    sql_get(w, there, "SELECT @@global.server_uuid", uuids[i], sizeof(uuids[i])) < 0)
+                    sql_get(w, there, "SELECT @@global.server_uuid", uuids[i], sizeof(uuids[i])) <
+                            0)
                         w->error[0] = '\0'; /* it has just gone, or is MariaDB */
         }
         compare_ids(s, ids);

@@ -50,10 +50,12 @@ int preflight_find_missing(struct work *w, MYSQL *m, const struct right *rights,
 
 const char *preflight_grants(const struct work *w, const struct dialect *d, char *ret, size_t size)
 {
-        bool is_elsewhere = w->order.has_primary && strcmp(w->order.primary.name, w->settings->node) != 0;
+        bool is_elsewhere = w->order.has_primary &&
+                            strcmp(w->order.primary.name, w->settings->node) != 0;
 
-        snprintf(ret, size, "failoverctl grants %s | %s%s%s", w->settings->service, d->rights->client,
-                 is_elsewhere ? " # on " : "", is_elsewhere ? w->order.primary.name : "");
+        snprintf(ret, size, "failoverctl grants %s | %s%s%s", w->settings->service,
+                 d->rights->client, is_elsewhere ? " # on " : "",
+                 is_elsewhere ? w->order.primary.name : "");
         return ret;
 }
 
@@ -71,7 +73,8 @@ void preflight_rights(struct work *w, MYSQL *here, bool runs_events)
         if (r < 0)
                 advice_find_failure(w, VERDICT_MISSING, NULL);
         else if (missing[0] != '\0')
-                advice_find(VERDICT_MISSING, preflight_grants(w, sql_dialect(here), command, sizeof(command)),
+                advice_find(VERDICT_MISSING,
+                            preflight_grants(w, sql_dialect(here), command, sizeof(command)),
                             "%s lacks rights here: %s", w->settings->user, missing);
         else
                 advice_find(VERDICT_OK, NULL, "%s has its rights here", w->settings->user);

@@ -56,8 +56,7 @@ static bool pass_event(struct search *s, MYSQL_RES *result, MYSQL_ROW row)
 static enum stop pass_page(MYSQL *m, struct search *s)
 {
         char file[2 * TEXT_SIZE + 3], sql[3 * TEXT_SIZE];
-        _cleanup_(sql_freep)
-        MYSQL_RES *result = NULL;
+        _cleanup_(sql_freep) MYSQL_RES *result = NULL;
         MYSQL_ROW row;
 
         sql_quote(m, s->at.file, file, sizeof(file));

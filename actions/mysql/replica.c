@@ -38,19 +38,20 @@ static void take(const struct dialect *d, MYSQL_RES *result, MYSQL_ROW row, stru
         snprintf(ret->user, sizeof(ret->user), "%s", rows_text(result, row, d->user));
         snprintf(ret->error, sizeof(ret->error), "%s", rows_text(result, row, d->applier_error));
         snprintf(ret->received, sizeof(ret->received), "%s", rows_text(result, row, d->received));
-        ret->is_all_applied =
-                strncmp(rows_text(result, row, d->applier_state), d->all_applied, strlen(d->all_applied)) == 0;
-        snprintf(ret->source_file, sizeof(ret->source_file), "%s", rows_text(result, row, "Master_Log_File"));
+        ret->is_all_applied = strncmp(rows_text(result, row, d->applier_state), d->all_applied,
+                                      strlen(d->all_applied)) == 0;
+        snprintf(ret->source_file, sizeof(ret->source_file), "%s",
+                 rows_text(result, row, "Master_Log_File"));
         ret->source_place = strtoul(rows_text(result, row, "Read_Master_Log_Pos"), NULL, 10);
-        snprintf(ret->relay.file, sizeof(ret->relay.file), "%s", rows_text(result, row, d->relay_file));
+        snprintf(ret->relay.file, sizeof(ret->relay.file), "%s",
+                 rows_text(result, row, d->relay_file));
         ret->relay.offset = strtoull(rows_text(result, row, d->relay_place), NULL, 10);
 }
 
 int replica_read(struct work *w, MYSQL *m, struct replica *ret)
 {
         const struct dialect *d = sql_dialect(m);
-        _cleanup_(sql_freep)
-        MYSQL_RES *result = NULL;
+        _cleanup_(sql_freep) MYSQL_RES *result = NULL;
         MYSQL_ROW row;
         int r;
 
@@ -89,8 +90,7 @@ int replica_stop(struct work *w, MYSQL *m)
 static int sync_source_file(struct work *w)
 {
         char path[PATH_SIZE];
-        _cleanup_(closep)
-        int fd = -1;
+        _cleanup_(closep) int fd = -1;
 
         work_path(w, "master.info", path);
         fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -107,12 +107,14 @@ static int change_source(struct work *w, MYSQL *m, const struct member *p, const
         if (r < 0)
                 return r;
         sql_quote(m, password, quoted, sizeof(quoted));
-        r = sql_run(w, m,
-                    "%s TO %s_host = '%s', %s_port = %u, %s_user = '%s', %s_password = %s, %s_connect_retry = 1,"
-                    " %s_heartbeat_period = " HEARTBEAT ", %s%s%s",
-                    d->change_source, d->source, p->address, d->source, p->port, d->source,
-                    w->settings->replication_user, d->source, quoted, d->source, d->source, options,
-                    password[0] == '\0' && d->without_password ? d->without_password : "", d->our_channel);
+        r = sql_run(
+                w, m,
+                "%s TO %s_host = '%s', %s_port = %u, %s_user = '%s', %s_password = %s, %s_connect_retry = 1,"
+                " %s_heartbeat_period = " HEARTBEAT ", %s%s%s",
+                d->change_source, d->source, p->address, d->source, p->port, d->source,
+                w->settings->replication_user, d->source, quoted, d->source, d->source, options,
+                password[0] == '\0' && d->without_password ? d->without_password : "",
+                d->our_channel);
         return r < 0 ? r : sync_source_file(w);
 }
 
@@ -129,7 +131,8 @@ int replica_start_from(struct work *w, MYSQL *m, const struct member *source)
                 r = sql_run(w, m, "%s", d->take_position);
         if (r == 0)
                 r = sql_run(w, m, "SET GLOBAL %s = " NETWORK_TIMEOUT, d->network_timeout);
-        if (r < 0 || (change_source(w, m, source, options) == 0 && replica_run(w, m, "START REPLICA") == 0))
+        if (r < 0 ||
+            (change_source(w, m, source, options) == 0 && replica_run(w, m, "START REPLICA") == 0))
                 return r;
         /* A power failure can tear the files in which a replica keeps its source and relay log. The source has it all. */
         r = replica_run(w, m, "RESET REPLICA ALL");
@@ -182,7 +185,9 @@ int replica_get_written(struct work *w, MYSQL *m, const char *whom, struct gtid_
         r = sql_get(w, m, sql_dialect(m)->written_sql, text, sizeof(text));
         if (r < 0)
                 return r;
-        return gtid_parse(text, ret, why) < 0 ? work_fail(w, "cannot read the GTIDs of %s: %s", whom, why) : 0;
+        return gtid_parse(text, ret, why) < 0
+                       ? work_fail(w, "cannot read the GTIDs of %s: %s", whom, why)
+                       : 0;
 }
 
 int replica_get_system_id(struct work *w, MYSQL *m, char ret[static NAME_SIZE])
@@ -192,7 +197,8 @@ int replica_get_system_id(struct work *w, MYSQL *m, char ret[static NAME_SIZE])
 
         ret[0] = '\0';
         r = sql_get(w, m,
-                    "SELECT count(*) FROM information_schema.tables WHERE table_schema = '" SCHEMA "'"
+                    "SELECT count(*) FROM information_schema.tables WHERE table_schema = '" SCHEMA
+                    "'"
                     " AND table_name = 'service'",
                     there, sizeof(there));
         if (r < 0 || strcmp(there, "0") == 0)

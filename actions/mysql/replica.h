@@ -18,7 +18,8 @@ struct replica {
         char host[ADDRESS_SIZE];
         unsigned port;
         char user[NAME_SIZE];
-        char received[GTID_TEXT_SIZE]; /* the last of each domain; empty: not known since the server's start */
+        /* the last of each domain; empty: not known since the server's start */
+        char received[GTID_TEXT_SIZE];
         bool is_all_applied; /* while it applies: it has read all that is here */
         struct relay_place relay; /* of the applier */
         char source_file[TEXT_SIZE]; /* MariaDB: the receiver has all of its source's log up to */

@@ -106,7 +106,8 @@ const struct rights rights_mysql = {
 
 const struct right *right_for(const struct right *right, unsigned version)
 {
-        while (right->names && (version < right->since || (right->until != 0 && version >= right->until)))
+        while (right->names &&
+               (version < right->since || (right->until != 0 && version >= right->until)))
                 right++;
         return right->names ? right : NULL;
 }

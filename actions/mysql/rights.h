@@ -5,19 +5,24 @@
 struct right {
         const char *names;
         const char *on;
-        unsigned since, until; /* versions that have it: from the first on, and before the second; 0: all */
+        /* versions that have it: from the first on, and before the second; 0: all */
+        unsigned since, until;
 };
 
 /* Of one family of servers; NULL at the end of its lists. */
 struct rights {
         const char *client; /* the program that takes the statements */
         const char *const *preparation; /* statements before the accounts; or NULL */
-        const char *by_socket; /* how an account is that a user of the operating system has, and nobody else */
+        /* how an account is that a user of the operating system has, and nobody else */
+        const char *by_socket;
         const struct right *agent; /* of the user who owns the server, through its socket */
-        const char *scheduler; /* what the agent needs besides to run events on the master; NULL: nothing */
+        /* what the agent needs besides to run events on the master; NULL: nothing */
+        const char *scheduler;
         const struct right *members; /* of replication_user, from each member's address */
-        const struct right *monitor; /* what that one needs besides to see how a server is, also a full one */
-        const struct right *flashback; /* what the agent needs besides for that; NULL: there is none */
+        /* what that one needs besides to see how a server is, also a full one */
+        const struct right *monitor;
+        /* what the agent needs besides for that; NULL: there is none */
+        const struct right *flashback;
 };
 
 extern const struct rights rights_mariadb, rights_mysql;

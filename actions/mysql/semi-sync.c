@@ -17,8 +17,7 @@
 static int show(struct work *w, MYSQL *m, const char *list, const char *name,
                 char ret[static NAME_SIZE])
 {
-        _cleanup_(sql_freep)
-        MYSQL_RES *result = NULL;
+        _cleanup_(sql_freep) MYSQL_RES *result = NULL;
         char sql[TEXT_SIZE];
         MYSQL_ROW row;
         int r;

@@ -22,7 +22,8 @@ int semi_sync_enforce(struct work *w, MYSQL *m);
 int semi_sync_acknowledge(struct work *w, MYSQL *m);
 
 /* The number in Rpl_semi_sync_@side_@name of SHOW STATUS; ON is 1, and one that is not there 0. */
-int semi_sync_get_status(struct work *w, MYSQL *m, const char *side, const char *name, unsigned long *ret);
+int semi_sync_get_status(struct work *w, MYSQL *m, const char *side, const char *name,
+                         unsigned long *ret);
 
 /* Whether commits wait, and no acknowledgement comes within a moment. */
 bool semi_sync_is_stuck(struct work *w, MYSQL *m);

@@ -39,14 +39,16 @@ struct server {
         struct last_seen last;
         char log_index[PATH_SIZE]; /* the files of its binary log, as last heard of */
         struct findings directory; /* of a server that is closed */
-        bool is_flushed; /* for its end, which is as good as a shutdown; until there is another server */
+        /* for its end, which is as good as a shutdown; until there is another server */
+        bool is_flushed;
         struct gtid_set flushed; /* all that it has then */
         struct process *settling;
         bool is_settled; /* as the master that it is now */
         struct instant settle_at; /* the next look at accounts and events, on a master */
         char settle_warning[TEXT_SIZE];
         char applier_warning[TEXT_SIZE]; /* why a standby does not apply what comes */
-        char apply_error[TEXT_SIZE]; /* why it could not be promoted; until its applier runs again */
+        /* why it could not be promoted; until its applier runs again */
+        char apply_error[TEXT_SIZE];
         uint64_t applied; /* how far that was at: */
         struct instant applied_at; /* when it last went on, or had nothing to do */
 };

@@ -1,8 +1,8 @@
 /* Connections that do not block: the library says what it waits for, and libevent waits. */
 #include "actions/mysql/session.h"
 
-#include <errno.h>
 #include <errmsg.h>
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -77,7 +77,8 @@ static void end_call(struct session *s)
         int error;
 
         if (s->waits != 0)
-                (void)shutdown(mysql_get_socket(s->mysql), SHUT_RDWR); /* it may not be connected yet */
+                /* it may not be connected yet */
+                (void)shutdown(mysql_get_socket(s->mysql), SHUT_RDWR);
         for (unsigned i = 0; s->waits != 0 && i < ROUNDS_MAX; i++)
                 s->waits = go_on(s, s->waits, &error, &result);
         mysql_free_result(result);
@@ -123,7 +124,8 @@ static void lose(struct session *s, int error)
 /* The socket may change while the library connects, so the event is made anew each time. */
 static int wait_for(struct session *s)
 {
-        short what = (short)(((s->waits & MYSQL_WAIT_READ) ? EV_READ : 0) | ((s->waits & MYSQL_WAIT_WRITE) ? EV_WRITE : 0));
+        short what = (short)(((s->waits & MYSQL_WAIT_READ) ? EV_READ : 0) |
+                             ((s->waits & MYSQL_WAIT_WRITE) ? EV_WRITE : 0));
 
         if (s->socket)
                 event_free(s->socket);
@@ -176,7 +178,8 @@ static void proceed(struct session *s, int error, MYSQL_RES *result)
 {
         if (s->state == SESSION_CONNECTING) {
                 on_connected(s, error);
-        } else if (error || (s->state == SESSION_READING && !result && mysql_errno(s->mysql) != 0)) {
+        } else if (error ||
+                   (s->state == SESSION_READING && !result && mysql_errno(s->mysql) != 0)) {
                 on_refused(s);
         } else if (s->state == SESSION_ASKING) {
                 s->state = SESSION_READING;
@@ -193,7 +196,9 @@ static void proceed(struct session *s, int error, MYSQL_RES *result)
 static void on_socket(evutil_socket_t fd, short what, void *userdata)
 {
         struct session *s = userdata;
-        int ready = ((what & EV_READ) ? MYSQL_WAIT_READ : 0) | ((what & EV_WRITE) ? MYSQL_WAIT_WRITE : 0), error;
+        int ready = ((what & EV_READ) ? MYSQL_WAIT_READ : 0) |
+                    ((what & EV_WRITE) ? MYSQL_WAIT_WRITE : 0),
+            error;
         MYSQL_RES *result;
 
         (void)fd;
@@ -216,16 +221,17 @@ static void on_timeout(evutil_socket_t fd, short what, void *userdata)
         lose(s, -ETIMEDOUT);
 }
 
-int session_new(struct event_base *base, const struct settings *settings, const struct session_events *events,
-                void *userdata, struct session **ret)
+int session_new(struct event_base *base, const struct settings *settings,
+                const struct session_events *events, void *userdata, struct session **ret)
 {
-        _cleanup_(session_freep)
-        struct session *s = NULL;
+        _cleanup_(session_freep) struct session *s = NULL;
 
         s = malloc(sizeof(*s));
         if (!s)
                 return -ENOMEM;
-        *s = (struct session){ .base = base, .settings = settings, .events = *events, .userdata = userdata };
+        *s = (struct session){
+                .base = base, .settings = settings, .events = *events, .userdata = userdata
+        };
         s->timeout = event_new(base, -1, 0, on_timeout, s);
         if (!s->timeout)
                 return -ENOMEM;
@@ -249,13 +255,16 @@ static int begin_connecting(struct session *s, MYSQL **ret)
 {
         const struct settings *settings = s->settings;
         const struct member *self = settings_self(settings);
-        bool as_admin = s->admin_tries > 0 && self && mysql_options(s->mysql, MYSQL_OPT_BIND, self->address) == 0;
+        bool as_admin = s->admin_tries > 0 && self &&
+                        mysql_options(s->mysql, MYSQL_OPT_BIND, self->address) == 0;
 
         s->admin_tries -= s->admin_tries > 0;
         if (as_admin)
-                return mysql_real_connect_start(ret, s->mysql, s->admin.where.address, settings->replication_user,
-                                                s->admin.password, NULL, s->admin.where.port, NULL, 0);
-        return mysql_real_connect_start(ret, s->mysql, NULL, settings->user, NULL, NULL, 0, settings->own->socket, 0);
+                return mysql_real_connect_start(ret, s->mysql, s->admin.where.address,
+                                                settings->replication_user, s->admin.password, NULL,
+                                                s->admin.where.port, NULL, 0);
+        return mysql_real_connect_start(ret, s->mysql, NULL, settings->user, NULL, NULL, 0,
+                                        settings->own->socket, 0);
 }
 
 void session_ensure(struct session *s)
@@ -266,7 +275,8 @@ void session_ensure(struct session *s)
         if (s->state != SESSION_CLOSED)
                 return;
         s->mysql = mysql_init(NULL);
-        if (!s->mysql || mysql_options(s->mysql, MYSQL_OPT_NONBLOCK, 0) != 0 || event_add(s->timeout, &tv) < 0) {
+        if (!s->mysql || mysql_options(s->mysql, MYSQL_OPT_NONBLOCK, 0) != 0 ||
+            event_add(s->timeout, &tv) < 0) {
                 drop(s);
                 return;
         }
@@ -329,7 +339,8 @@ void session_try_admin(struct session *s, const struct admin_login *login)
         s->admin_tries = ADMIN_TRIES;
 }
 
-int session_query(struct session *s, const char *sql, usec_t timeout, session_answer *answer, void *userdata)
+int session_query(struct session *s, const char *sql, usec_t timeout, session_answer *answer,
+                  void *userdata)
 {
         struct timeval tv = timeval_of(timeout);
         int error;

@@ -35,8 +35,8 @@ struct session_events {
 };
 
 /* Does not connect yet. @s must outlive the session. Returns 0 or -ENOMEM. */
-int session_new(struct event_base *base, const struct settings *s, const struct session_events *events, void *userdata,
-                struct session **ret);
+int session_new(struct event_base *base, const struct settings *s,
+                const struct session_events *events, void *userdata, struct session **ret);
 
 void session_free(struct session *s);
 DEFINE_CLEANUP(struct session *, session_free)
@@ -74,7 +74,8 @@ bool session_is_crowded_out(const struct session *s);
 void session_try_admin(struct session *s, const struct admin_login *login);
 
 /* Sends one statement. Returns 0, -ENOTCONN, -EBUSY, or -EIO; only after 0 the callback comes. */
-int session_query(struct session *s, const char *sql, usec_t timeout, session_answer *answer, void *userdata);
+int session_query(struct session *s, const char *sql, usec_t timeout, session_answer *answer,
+                  void *userdata);
 
 /* In a callback: the number of the error by which the server has refused the statement, or 0. */
 unsigned session_refusal(const struct session *s);

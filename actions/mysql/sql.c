@@ -20,11 +20,11 @@ const struct dialect *sql_dialect(MYSQL *m)
         return dialect_of(mysql_get_server_info(m));
 }
 
-static int connect_to(struct work *w, const char *whom, const char *host, const char *user, const char *password,
-                      unsigned port, const char *socket, unsigned answer, MYSQL **ret)
+static int connect_to(struct work *w, const char *whom, const char *host, const char *user,
+                      const char *password, unsigned port, const char *socket, unsigned answer,
+                      MYSQL **ret)
 {
-        _cleanup_(sql_closep)
-        MYSQL *m = mysql_init(NULL);
+        _cleanup_(sql_closep) MYSQL *m = mysql_init(NULL);
         unsigned connect = CONNECT_SECONDS;
 
         if (!m || mysql_options(m, MYSQL_OPT_CONNECT_TIMEOUT, &connect) != 0 ||
@@ -52,7 +52,8 @@ int sql_connect_here_within(struct work *w, unsigned seconds, MYSQL **ret)
 {
         const struct settings *s = w->settings;
 
-        return connect_to(w, "the server here", NULL, s->user, NULL, 0, s->own->socket, seconds, ret);
+        return connect_to(w, "the server here", NULL, s->user, NULL, 0, s->own->socket, seconds,
+                          ret);
 }
 
 int sql_connect_member(struct work *w, const struct member *m, MYSQL **ret)
@@ -63,8 +64,8 @@ int sql_connect_member(struct work *w, const struct member *m, MYSQL **ret)
         r = password_read(w, password);
         if (r < 0)
                 return r;
-        return connect_to(w, m->name, m->address, w->settings->replication_user, password, m->port, NULL,
-                          ANSWER_SECONDS, ret);
+        return connect_to(w, m->name, m->address, w->settings->replication_user, password, m->port,
+                          NULL, ANSWER_SECONDS, ret);
 }
 
 bool sql_wants_tls(const char *error)
@@ -84,8 +85,7 @@ int sql_query(struct work *w, MYSQL *m, const char *sql, MYSQL_RES **ret)
 
 int sql_run(struct work *w, MYSQL *m, const char *format, ...)
 {
-        _cleanup_(sql_freep)
-        MYSQL_RES *result = NULL;
+        _cleanup_(sql_freep) MYSQL_RES *result = NULL;
         char sql[STATEMENT_SIZE];
         va_list args;
         int n;
@@ -107,8 +107,7 @@ int sql_open_for_us(struct work *w, MYSQL *m)
 
 int sql_get(struct work *w, MYSQL *m, const char *sql, char *ret, size_t size)
 {
-        _cleanup_(sql_freep)
-        MYSQL_RES *result = NULL;
+        _cleanup_(sql_freep) MYSQL_RES *result = NULL;
         MYSQL_ROW row;
         int r;
 

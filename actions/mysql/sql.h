@@ -38,7 +38,8 @@ int sql_connect_member(struct work *w, const struct member *m, MYSQL **ret);
 bool sql_wants_tls(const char *error);
 
 /* Runs one statement and forgets its rows. Returns 0, or fails the job with the server's words. */
-int sql_run(struct work *w, MYSQL *m, const char *format, ...) __attribute__((format(printf, 3, 4)));
+int sql_run(struct work *w, MYSQL *m, const char *format, ...)
+        __attribute__((format(printf, 3, 4)));
 
 /* Lets us write to a server that is closed to all clients; it stays closed to them. */
 int sql_open_for_us(struct work *w, MYSQL *m);

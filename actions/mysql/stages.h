@@ -36,9 +36,11 @@ step_stage stage_follow; /* tells a running standby whom to follow */
 step_stage stage_streaming; /* waits until it receives from the primary */
 
 /* The steps, by file. */
-extern const struct step_kind step_start, step_demote, step_checkpoint, step_bootstrap; /* step-server.c */
+/* step-server.c */
+extern const struct step_kind step_start, step_demote, step_checkpoint, step_bootstrap;
 extern const struct step_kind step_promote, step_restart; /* step-promote.c */
-extern const struct step_kind step_follow, step_freeze, step_unfreeze, step_position, step_slots; /* step-standby.c */
+/* step-standby.c */
+extern const struct step_kind step_follow, step_freeze, step_unfreeze, step_position, step_slots;
 extern const struct step_kind step_rejoin, step_clone; /* step-rejoin.c */
 
 /* For the table in mysql.c. */

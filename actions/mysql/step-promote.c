@@ -16,7 +16,8 @@ static enum progress promote_apply(struct agent *a, struct step *s)
         if (v->applies && v->applied < v->lsn && a->health.healthy && a->disk.state == DISK_WELL)
                 a->moved = clock_now();
         progress = stage_work(a, s, work_apply);
-        if (progress == STEP_FAILED && instant_reached(s->order.deadline, instant_after(clock_now(), USEC_PER_SEC)))
+        if (progress == STEP_FAILED &&
+            instant_reached(s->order.deadline, instant_after(clock_now(), USEC_PER_SEC)))
                 return STEP_AGAIN; /* the job's time is over, not the step's */
         /* Others are to take over, or somebody is to mend it, instead of the same again. */
         if (progress == STEP_FAILED)
@@ -39,7 +40,8 @@ static enum progress promote_compare(struct agent *a, struct step *s)
 /* Of two members, the other one was the master. */
 static enum progress promote_fetch(struct agent *a, struct step *s)
 {
-        if (s->fresh && (!a->server->view.is_read_only || a->settings.n_members <= 2 || s->notes->has_asked_others))
+        if (s->fresh && (!a->server->view.is_read_only || a->settings.n_members <= 2 ||
+                         s->notes->has_asked_others))
                 return STEP_NEXT;
         s->notes->has_asked_others = true;
         a->moved = clock_now(); /* the job has its own limit */
@@ -52,7 +54,8 @@ static enum progress promote_fetch(struct agent *a, struct step *s)
 static enum progress restart_compare(struct agent *a, struct step *s)
 {
         if (a->server->view.lsn < s->notes->lsn)
-                return step_fail(s, "the server has come up with %llu transactions less than it had",
+                return step_fail(s,
+                                 "the server has come up with %llu transactions less than it had",
                                  (unsigned long long)(s->notes->lsn - a->server->view.lsn));
         return STEP_NEXT;
 }
@@ -71,7 +74,8 @@ static enum progress promote_open(struct agent *a, struct step *s)
                 return progress;
         /* What the server was told last it may still do. */
         a->promoting = false;
-        closing_begin(a, CLOSE_FAST, instant_after(now, USEC_PER_SEC), instant_after(now, USEC_PER_SEC), s->error);
+        closing_begin(a, CLOSE_FAST, instant_after(now, USEC_PER_SEC),
+                      instant_after(now, USEC_PER_SEC), s->error);
         return STEP_FAILED;
 }
 
@@ -89,10 +93,15 @@ static step_stage *const promote_stages[] = {
         promote_fetch,   promote_open, promote_opened, NULL,
 };
 
-const struct step_kind step_promote = { .stages = promote_stages, .limit = PROMOTE_LIMIT, .is_patient = true };
+const struct step_kind step_promote = { .stages = promote_stages,
+                                        .limit = PROMOTE_LIMIT,
+                                        .is_patient = true };
 
 static step_stage *const restart_stages[] = {
-        promotion_check, stage_start, stage_known, restart_compare, promote_open, promote_opened, NULL,
+        promotion_check, stage_start,    stage_known, restart_compare,
+        promote_open,    promote_opened, NULL,
 };
 
-const struct step_kind step_restart = { .stages = restart_stages, .limit = PROMOTE_LIMIT, .is_patient = true };
+const struct step_kind step_restart = { .stages = restart_stages,
+                                        .limit = PROMOTE_LIMIT,
+                                        .is_patient = true };

@@ -9,7 +9,8 @@ enum {
 };
 
 #define REJOIN_LIMIT (3600 * USEC_PER_SEC)
-#define REFUSAL_LIMIT (500 * USEC_PER_MSEC) /* of a source that is connected, and has not kept what is needed next */
+/* of a source that is connected, and has not kept what is needed next */
+#define REFUSAL_LIMIT (500 * USEC_PER_MSEC)
 #define PATIENCE (10 * USEC_PER_SEC) /* with a server that does not say what it is */
 
 static step_stage rejoin_start, rejoin_follow, rejoin_save;
@@ -57,8 +58,9 @@ static enum progress tidy(struct agent *a, struct step *s)
         return stage_work(a, s, work_tidy);
 }
 
-#define COPY_STAGES                                                                                                    \
-        copy_make, stage_close, copy_take, stage_start, stage_known, stage_follow, copy_wait, stage_streaming, tidy
+#define COPY_STAGES                                                                                \
+        copy_make, stage_close, copy_take, stage_start, stage_known, stage_follow, copy_wait,      \
+                stage_streaming, tidy
 
 /* --- clone */
 
@@ -159,12 +161,14 @@ static enum progress rejoin_wait(struct agent *a, struct step *s)
         progress = stage_streaming(a, s);
         if (progress == STEP_FAILED)
                 return start_again(a, s);
-        if (progress == STEP_NEXT && !instant_reached(instant_after(s->notes->followed, REFUSAL_LIMIT), v->asked))
+        if (progress == STEP_NEXT &&
+            !instant_reached(instant_after(s->notes->followed, REFUSAL_LIMIT), v->asked))
                 return STEP_WAIT;
         if (progress == STEP_NEXT || !instant_reached(s->notes->followed, v->asked))
                 return progress;
         if (v->is_purged) {
-                (void)step_fail(s, "%s has no binary log with what this server needs next", s->order.primary.name);
+                (void)step_fail(s, "%s has no binary log with what this server needs next",
+                                s->order.primary.name);
                 return step_goto(s, rejoin_save);
         }
         return !v->applies && v->applier_error[0] ? apply_again(a, s) : STEP_WAIT;
@@ -198,7 +202,8 @@ static enum progress rejoin_flashback(struct agent *a, struct step *s)
         progress = stage_work(a, s, work_flashback);
         if (progress != STEP_FAILED)
                 return progress == STEP_NEXT ? step_goto(s, rejoin_follow) : progress;
-        snprintf(n->why, sizeof(n->why), "it has diverged, and no flashback helps: %.200s", s->error);
+        snprintf(n->why, sizeof(n->why), "it has diverged, and no flashback helps: %.200s",
+                 s->error);
         return STEP_NEXT;
 }
 
@@ -213,16 +218,18 @@ static enum progress rejoin_judge(struct agent *a, struct step *s)
                 return step_fail(s, "it waits for \"failoverctl clone %s\": %.150s",
                                  a->settings.service, why);
         if (!s->notes->details.copy && !instant_reached(copy_at, now))
-                return step_fail(s, "%.150s; the last copy did not help, the next begins in %u s", why,
-                                 (unsigned)(instant_until(copy_at, now) / USEC_PER_SEC));
+                return step_fail(s, "%.150s; the last copy did not help, the next begins in %u s",
+                                 why, (unsigned)(instant_until(copy_at, now) / USEC_PER_SEC));
         agent_log(a, "info", "%s: making a new copy", why);
         s->error[0] = '\0';
         return STEP_NEXT;
 }
 
+/* clang-format off */
 static step_stage *const rejoin_stages[] = {
         rejoin_start, rejoin_known, rejoin_follow, rejoin_wait, rejoin_end,
         rejoin_save, rejoin_flashback, rejoin_judge, COPY_STAGES, NULL,
 };
+/* clang-format on */
 
 const struct step_kind step_rejoin = { .stages = rejoin_stages, .limit = REJOIN_LIMIT };

@@ -3,7 +3,8 @@
 #include "actions/mysql/stages.h"
 
 #define START_LIMIT (60 * USEC_PER_SEC)
-#define REPLACED_LIMIT (5 * USEC_PER_SEC) /* for the shutdown before a copy is taken: commits may wait for that */
+/* for the shutdown before a copy is taken: commits may wait for that */
+#define REPLACED_LIMIT (5 * USEC_PER_SEC)
 
 enum progress stage_start(struct agent *a, struct step *s)
 {
@@ -63,9 +64,12 @@ static enum progress start_look(struct agent *a, struct step *s)
         return a->watch.state == WATCH_ALIVE ? stage_look(a, s) : step_fail(s, "the server ended");
 }
 
-static step_stage *const start_stages[] = { stage_start, stage_known, start_apply, start_look, start_verify, NULL };
+static step_stage *const start_stages[] = { stage_start, stage_known,  start_apply,
+                                            start_look,  start_verify, NULL };
 
-const struct step_kind step_start = { .stages = start_stages, .limit = START_LIMIT, .is_patient = true };
+const struct step_kind step_start = { .stages = start_stages,
+                                      .limit = START_LIMIT,
+                                      .is_patient = true };
 
 /* --- demote */
 
@@ -74,8 +78,9 @@ static enum progress demote_quiet(struct agent *a, struct step *s)
 {
         enum progress progress;
 
-        if (s->fresh && (s->mode != CLOSE_FAST || a->closing.active || a->watch.state != WATCH_ALIVE ||
-                         a->watch.stopped || a->health.hung || server_role(a) != ROLE_PRIMARY))
+        if (s->fresh &&
+            (s->mode != CLOSE_FAST || a->closing.active || a->watch.state != WATCH_ALIVE ||
+             a->watch.stopped || a->health.hung || server_role(a) != ROLE_PRIMARY))
                 return STEP_NEXT;
         probe_forget(a);
         copies_stop(a);
@@ -95,7 +100,8 @@ static enum progress demote_quiet(struct agent *a, struct step *s)
 static enum progress demote_close(struct agent *a, struct step *s)
 {
         /* The next master need not wait for a look at files that tell nothing new. */
-        if (!s->fresh && a->watch.state == WATCH_NONE && (a->watch.crashed || a->server->is_flushed))
+        if (!s->fresh && a->watch.state == WATCH_NONE &&
+            (a->watch.crashed || a->server->is_flushed))
                 return STEP_DONE;
         return a->watch.stuck ? STEP_DONE : step_close(a, s, s->mode);
 }
@@ -118,12 +124,14 @@ static enum progress checkpoint_check(struct agent *a, struct step *s)
 {
         if (s->notes->before_restart)
                 return stage_work(a, s, work_inspect);
-        return s->notes->details.has_target && !a->health.ill ? stage_work(a, s, work_catch_up) : STEP_DONE;
+        return s->notes->details.has_target && !a->health.ill ? stage_work(a, s, work_catch_up)
+                                                              : STEP_DONE;
 }
 
 static step_stage *const checkpoint_stages[] = { checkpoint_check, NULL };
 
-const struct step_kind step_checkpoint = { .stages = checkpoint_stages, .limit = 60 * USEC_PER_SEC };
+const struct step_kind step_checkpoint = { .stages = checkpoint_stages,
+                                           .limit = 60 * USEC_PER_SEC };
 
 /* --- bootstrap */
 
@@ -132,7 +140,8 @@ static enum progress bootstrap_create(struct agent *a, struct step *s)
         if (s->notes->details.adopt)
                 return STEP_NEXT;
         if (s->fresh && a->watch.state == WATCH_ALIVE)
-                return step_fail(s, "a server is already running here: use its database with --adopt");
+                return step_fail(s,
+                                 "a server is already running here: use its database with --adopt");
         return stage_work(a, s, work_create);
 }
 
@@ -144,7 +153,8 @@ static enum progress bootstrap_known(struct agent *a, struct step *s)
         if (s->fresh && !a->server->view.known)
                 session_reset(session);
         if (a->watch.state == WATCH_ALIVE && session_is_denied(session))
-                return step_fail(s, "%.120s; see: failoverctl grants %s", session_trouble(session), a->settings.service);
+                return step_fail(s, "%.120s; see: failoverctl grants %s", session_trouble(session),
+                                 a->settings.service);
         return stage_known(a, s);
 }
 
@@ -165,9 +175,16 @@ static enum progress bootstrap_close(struct agent *a, struct step *s)
 }
 
 static step_stage *const bootstrap_stages[] = {
-        bootstrap_create, stage_start, bootstrap_known, bootstrap_work,
+        bootstrap_create,
+        stage_start,
+        bootstrap_known,
+        bootstrap_work,
         /* Only reached by a server that lacks something. */
-        bootstrap_close, stage_start, stage_known, bootstrap_work, NULL,
+        bootstrap_close,
+        stage_start,
+        stage_known,
+        bootstrap_work,
+        NULL,
 };
 
 const struct step_kind step_bootstrap = { .stages = bootstrap_stages, .limit = 600 * USEC_PER_SEC };

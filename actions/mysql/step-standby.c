@@ -45,8 +45,8 @@ enum progress stage_streaming(struct agent *a, struct step *s)
                 return STEP_WAIT;
         if (receives_from(v, s))
                 return STEP_NEXT;
-        (void)step_fail(s, "it does not receive from its primary yet%s%s", v->receiver_error[0] ? ": " : "",
-                        v->receiver_error); /* if time runs out */
+        (void)step_fail(s, "it does not receive from its primary yet%s%s",
+                        v->receiver_error[0] ? ": " : "", v->receiver_error); /* if time runs out */
         return STEP_WAIT;
 }
 

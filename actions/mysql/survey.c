@@ -44,8 +44,7 @@ static void ask(struct work *w, const struct member *member, usec_t limit,
                 struct survey_answer *ret)
 {
         const struct itimerval alarm = { .it_value = timeval_of(limit) };
-        _cleanup_(sql_closep)
-        MYSQL *m = NULL;
+        _cleanup_(sql_closep) MYSQL *m = NULL;
 
         if (setitimer(ITIMER_REAL, &alarm, NULL) == 0 && sql_connect_member(w, member, &m) == 0 &&
             survey_server(w, m, ret) == 0)

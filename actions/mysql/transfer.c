@@ -61,7 +61,8 @@ static int set_options(int fd)
         };
 
         for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++)
-                if (setsockopt(fd, options[i].level, options[i].name, &options[i].value, sizeof(int)) < 0)
+                if (setsockopt(fd, options[i].level, options[i].name, &options[i].value,
+                               sizeof(int)) < 0)
                         return -errno;
         return set_limit(fd, HELLO_SEC);
 }
@@ -86,7 +87,8 @@ static int connect_to(int fd, const struct addrinfo *to)
 /* Returns a socket, connected or listening, or a negative errno. */
 static int open_socket(const char *address, unsigned port, bool listens)
 {
-        const struct addrinfo hints = { .ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICHOST | AI_NUMERICSERV };
+        const struct addrinfo hints = { .ai_socktype = SOCK_STREAM,
+                                        .ai_flags = AI_NUMERICHOST | AI_NUMERICSERV };
         struct addrinfo *found;
         char service[8];
         int fd, r;
@@ -110,7 +112,9 @@ int transfer_listen(struct work *w, const char *address, unsigned port)
 {
         int fd = open_socket(address, port, true);
 
-        return fd < 0 ? work_fail_errno(w, fd, "cannot listen on %s, port %u (copy_port)", address, port) : fd;
+        return fd < 0 ? work_fail_errno(w, fd, "cannot listen on %s, port %u (copy_port)", address,
+                                        port)
+                      : fd;
 }
 
 static int receive_all(int fd, void *ret, size_t n)
@@ -161,7 +165,8 @@ int transfer_accept(int fd, const char *secret)
         if (connection < 0)
                 return -EAGAIN;
         if (set_options(connection) == 0 && hears(connection, secret) &&
-            send_all(connection, secret + HALF_SIZE, HALF_SIZE) == 0 && set_limit(connection, 0) == 0)
+            send_all(connection, secret + HALF_SIZE, HALF_SIZE) == 0 &&
+            set_limit(connection, 0) == 0)
                 return connection;
         (void)close(connection); /* of a stranger */
         return -EAGAIN;
@@ -172,19 +177,21 @@ int transfer_connect(struct work *w, const char *address, unsigned port, const c
         int fd = open_socket(address, port, false);
 
         if (fd < 0)
-                return work_fail_errno(w, fd, "cannot connect to %s, port %u (copy_port)", address, port);
-        if (send_all(fd, secret, HALF_SIZE) == 0 && hears(fd, secret + HALF_SIZE) && set_limit(fd, 0) == 0)
+                return work_fail_errno(w, fd, "cannot connect to %s, port %u (copy_port)", address,
+                                       port);
+        if (send_all(fd, secret, HALF_SIZE) == 0 && hears(fd, secret + HALF_SIZE) &&
+            set_limit(fd, 0) == 0)
                 return fd;
         (void)close(fd); /* nothing was sent that matters */
-        return work_fail(w, "whoever listens on %s, port %u, has not asked for a copy", address, port);
+        return work_fail(w, "whoever listens on %s, port %u, has not asked for a copy", address,
+                         port);
 }
 
 /* --- Parts */
 
 int transfer_send(int fd, enum transfer_type type, const void *bytes, size_t n)
 {
-        _cleanup_(buffer_done)
-        struct buffer head = { 0 };
+        _cleanup_(buffer_done) struct buffer head = { 0 };
         int r;
 
         buffer_put_u8(&head, (uint8_t)type);

@@ -11,7 +11,8 @@
 #include "actions/agent/work.h"
 
 enum transfer_type {
-        TRANSFER_BEGIN = 'b', /* how large the database is, and the transactions that it has already */
+        /* how large the database is, and the transactions that it has already */
+        TRANSFER_BEGIN = 'b',
         TRANSFER_DATA = 'd',
         TRANSFER_END = 'e', /* all of it was sent */
         TRANSFER_FAILED = 'f', /* it will not be; and why */

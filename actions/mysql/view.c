@@ -33,7 +33,8 @@ static void judge(struct agent *a, bool good, const char *reason)
         if (sign)
                 snprintf(p->excuse, sizeof(p->excuse), "%.200s, but %s", reason, sign);
         else if (good && a->server->view.waits_for_standby)
-                snprintf(p->excuse, sizeof(p->excuse), "commits wait for a standby to confirm them");
+                snprintf(p->excuse, sizeof(p->excuse),
+                         "commits wait for a standby to confirm them");
 
         if (good && probe_has_failed(a, why))
                 health_note(a, LOOK_BAD, why);
@@ -166,12 +167,14 @@ static void take_source(struct view *v, const struct dialect *d, MYSQL_RES *resu
         v->is_receiver_on = strcmp(receiver, "No") != 0;
         v->applies = strcmp(rows_text(result, row, d->applier), "Yes") == 0;
         rows_add_gtids(&v->gtids, rows_text(result, row, d->received));
-        snprintf(v->receiver_error, sizeof(v->receiver_error), "%s", rows_text(result, row, d->receiver_error));
+        snprintf(v->receiver_error, sizeof(v->receiver_error), "%s",
+                 rows_text(result, row, d->receiver_error));
         v->has_more = d->keep_received && !v->is_receiver_on &&
                       !strstr(rows_text(result, row, d->applier_state), d->all_applied);
         v->filter = rows_find_filter(result, row);
         v->is_purged = tells_of_purge(d, v->receiver_error);
-        snprintf(v->applier_error, sizeof(v->applier_error), "%s", rows_text(result, row, d->applier_error));
+        snprintf(v->applier_error, sizeof(v->applier_error), "%s",
+                 rows_text(result, row, d->applier_error));
 }
 
 /* Channels with a name are the administrator's own. */
@@ -193,8 +196,8 @@ static void on_sources(MYSQL_RES *result, int error, const char *why, void *user
                 v->has_more = false;
         v->lsn = gtid_count(&v->gtids);
         ask(a,
-            "SELECT system_id, (SELECT max(epoch) FROM " TABLE_MASTERSHIPS "), (SELECT count(*) FROM " TABLE_COPIES
-            " WHERE error = '') FROM " TABLE_SERVICE,
+            "SELECT system_id, (SELECT max(epoch) FROM " TABLE_MASTERSHIPS
+            "), (SELECT count(*) FROM " TABLE_COPIES " WHERE error = '') FROM " TABLE_SERVICE,
             on_identity);
 }
 
@@ -202,7 +205,9 @@ static void on_state(MYSQL_RES *result, int error, const char *why, void *userda
 {
         struct agent *a = userdata;
         struct view *v = &a->server->pulse.next;
-        MYSQL_ROW row = result && mysql_num_fields(result) == STATE_COLUMNS ? mysql_fetch_row(result) : NULL;
+        MYSQL_ROW row = result && mysql_num_fields(result) == STATE_COLUMNS
+                                ? mysql_fetch_row(result)
+                                : NULL;
 
         if (!row) {
                 finish(a, error < 0 ? error : -EPROTO, why);
@@ -210,7 +215,8 @@ static void on_state(MYSQL_RES *result, int error, const char *why, void *userda
         }
         v->is_read_only = strcmp(row[STATE_IS_READ_ONLY] ? row[STATE_IS_READ_ONLY] : "", "0") != 0;
         rows_add_gtids(&v->gtids, row[STATE_WRITTEN] ? row[STATE_WRITTEN] : "");
-        snprintf(v->log_index, sizeof(v->log_index), "%s", row[STATE_LOG_INDEX] ? row[STATE_LOG_INDEX] : "");
+        snprintf(v->log_index, sizeof(v->log_index), "%s",
+                 row[STATE_LOG_INDEX] ? row[STATE_LOG_INDEX] : "");
         v->version = dialect_version_number(row[STATE_VERSION] ? row[STATE_VERSION] : "");
         v->applied = gtid_count(&v->gtids);
         ask(a, session_dialect(a->server->watching)->sources_sql, on_sources);

@@ -14,19 +14,22 @@ struct view {
         bool is_receiver_on; /* the same, or tries to */
         bool applies;
         bool has_more; /* in its relay log than it has told since its start, perhaps */
-        bool is_purged; /* the source has not kept what this server needs next, or has never had it */
+        /* the source has not kept what this server needs next, or has never had it */
+        bool is_purged;
         char system_id[24]; /* of the service, from our own table; or empty */
         uint32_t timeline; /* the epoch of the last mastership that has come here */
         struct gtid_set gtids; /* all that it has, applied or only received */
         uint64_t lsn; /* how many these are */
         uint64_t applied;
-        bool has_discarded; /* some of them, which it may have acknowledged; they still count above */
+        /* some of them, which it may have acknowledged; they still count above */
+        bool has_discarded;
         char upstream[ADDRESS_SIZE];
         uint16_t upstream_port;
         char receiver_error[TEXT_SIZE];
         char applier_error[TEXT_SIZE];
         char log_index[PATH_SIZE];
-        bool waits_for_standby; /* a commit does, to be confirmed; asked only while nothing is committed */
+        /* a commit does, to be confirmed; asked only while nothing is committed */
+        bool waits_for_standby;
         bool wants_copy; /* another member, of this server */
         const char *filter; /* by which it does not apply all that comes; or NULL */
         unsigned version;

@@ -23,20 +23,22 @@ static int look_for_global_lock(struct work *w, MYSQL *m)
 
         r = sql_run(w, m, "SET SESSION lock_wait_timeout = 2");
         if (r == 0)
-                r = sql_get(w, m,
-                            "SELECT count(*) FROM information_schema.processlist WHERE state IN"
-                            " ('Waiting for global read lock', 'Waiting for backup lock', 'Waiting for commit lock')"
-                            " AND user <> substring_index(current_user(), '@', 1)",
-                            waiting, sizeof(waiting));
+                r = sql_get(
+                        w, m,
+                        "SELECT count(*) FROM information_schema.processlist WHERE state IN"
+                        " ('Waiting for global read lock', 'Waiting for backup lock', 'Waiting for commit lock')"
+                        " AND user <> substring_index(current_user(), '@', 1)",
+                        waiting, sizeof(waiting));
         if (r < 0 || strcmp(waiting, "0") == 0)
                 return r;
-        return work_fail(w, "%s clients wait to write: somebody has locked all tables, as for a backup", waiting);
+        return work_fail(
+                w, "%s clients wait to write: somebody has locked all tables, as for a backup",
+                waiting);
 }
 
 int work_keep_settled(struct work *w)
 {
-        _cleanup_(sql_closep)
-        MYSQL *m = NULL;
+        _cleanup_(sql_closep) MYSQL *m = NULL;
         int r;
 
         r = sql_connect_here(w, &m);
@@ -51,8 +53,7 @@ int work_keep_settled(struct work *w)
 
 int work_settle(struct work *w)
 {
-        _cleanup_(sql_closep)
-        MYSQL *m = NULL;
+        _cleanup_(sql_closep) MYSQL *m = NULL;
         int r;
 
         r = sql_connect_here(w, &m);
@@ -77,7 +78,8 @@ int work_create(struct work *w)
         int r;
 
         if (dir_is_free(w->settings->data_dir) != 1)
-                return work_fail(w, "%s is not empty: use its database with --adopt", w->settings->data_dir);
+                return work_fail(w, "%s is not empty: use its database with --adopt",
+                                 w->settings->data_dir);
         r = options_find_dialect(w, &d);
         return r < 0 ? r : d->create(w);
 }
@@ -93,7 +95,8 @@ static int make_tables(struct work *w, MYSQL *m)
         for (size_t i = 0; r == 0 && tables_sql[i]; i++)
                 r = sql_run(w, m, "%s", tables_sql[i]);
         return r < 0 ? r
-                     : sql_run(w, m, "INSERT IGNORE INTO " TABLE_SERVICE " VALUES (1, %llu)", (unsigned long long)id);
+                     : sql_run(w, m, "INSERT IGNORE INTO " TABLE_SERVICE " VALUES (1, %llu)",
+                               (unsigned long long)id);
 }
 
 static int check_running(struct work *w, MYSQL *m)
@@ -107,14 +110,14 @@ static int check_running(struct work *w, MYSQL *m)
         w->found->needs_restart = true;
         if (w->order.details->may_restart)
                 return 0;
-        return work_fail(w, "the server runs without what its option files say now, and must be restarted: "
-                            "bootstrap with --adopt-restart");
+        return work_fail(
+                w, "the server runs without what its option files say now, and must be restarted: "
+                   "bootstrap with --adopt-restart");
 }
 
 int work_bootstrap(struct work *w)
 {
-        _cleanup_(sql_closep)
-        MYSQL *m = NULL;
+        _cleanup_(sql_closep) MYSQL *m = NULL;
         int r;
 
         r = options_check(w);

@@ -40,10 +40,8 @@ static int await_present(struct work *w, MYSQL *here, MYSQL *there)
 /* Each round is for what was written during the last one, as long as that gains something. */
 int work_catch_up(struct work *w)
 {
-        _cleanup_(sql_closep)
-        MYSQL *here = NULL;
-        _cleanup_(sql_closep)
-        MYSQL *there = NULL;
+        _cleanup_(sql_closep) MYSQL *here = NULL;
+        _cleanup_(sql_closep) MYSQL *there = NULL;
         usec_t before = USEC_INFINITY;
         int r;
 

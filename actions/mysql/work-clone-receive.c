@@ -42,8 +42,7 @@ struct copy {
 /* What has become of the request. @ret_first: no other one is served before it. */
 static int look(struct work *w, MYSQL *there, const char *secret, bool *ret_first)
 {
-        _cleanup_(sql_freep)
-        MYSQL_RES *result = NULL;
+        _cleanup_(sql_freep) MYSQL_RES *result = NULL;
         char sql[512];
         MYSQL_ROW row;
         int r;
@@ -58,10 +57,11 @@ static int look(struct work *w, MYSQL *there, const char *secret, bool *ret_firs
                 return r;
         row = result ? mysql_fetch_row(result) : NULL;
         if (!row)
-                return work_fail(w, "somebody else asks %s for a copy in the name of %s", w->order.primary.name,
-                                 w->settings->node);
+                return work_fail(w, "somebody else asks %s for a copy in the name of %s",
+                                 w->order.primary.name, w->settings->node);
         if (*rows_text(result, row, "error"))
-                return work_fail(w, "%s says: %s", w->order.primary.name, rows_text(result, row, "error"));
+                return work_fail(w, "%s says: %s", w->order.primary.name,
+                                 rows_text(result, row, "error"));
         *ret_first = strcmp(rows_text(result, row, "before_it"), "0") == 0;
         return 0;
 }
@@ -90,15 +90,16 @@ static int ask(struct work *w, MYSQL *there, char secret[static SECRET_SIZE])
 {
         const struct member *self = settings_self(w->settings);
         unsigned port = w->settings->own->copy_port;
-        _cleanup_(closep)
-        int fd_door = -1;
+        _cleanup_(closep) int fd_door = -1;
         int r;
 
         r = transfer_make_secret(w, secret);
         if (r == 0)
                 r = fd_door = transfer_listen(w, self ? self->address : "", port);
         if (r >= 0)
-                r = sql_run(w, there, "REPLACE INTO " TABLE_COPIES " (member, port, secret) VALUES ('%s', %u, '%s')",
+                r = sql_run(w, there,
+                            "REPLACE INTO " TABLE_COPIES
+                            " (member, port, secret) VALUES ('%s', %u, '%s')",
                             w->settings->node, port, secret);
         return r < 0 ? r : await(w, there, fd_door, secret);
 }
@@ -113,7 +114,9 @@ static int receive(struct work *w, struct copy *c)
         if (r == 0 && c->part.type == TRANSFER_FAILED)
                 return work_fail(w, "%s cannot go on: %s", w->order.primary.name, c->part.bytes);
         size_print_rounded(c->done, done, sizeof(done));
-        return r < 0 ? work_fail_errno(w, r, "%s has stopped sending behind %s", w->order.primary.name, done) : 0;
+        return r < 0 ? work_fail_errno(w, r, "%s has stopped sending behind %s",
+                                       w->order.primary.name, done)
+                     : 0;
 }
 
 static int check_room(struct work *w, const char *dir, uint64_t size)
@@ -129,9 +132,11 @@ static int check_room(struct work *w, const char *dir, uint64_t size)
         size_print_rounded(room, free_text, sizeof(free_text));
         if (room < size + ROOM_SPARE)
                 return work_fail(
-                        w, "%s has %s, but only %s are free in %s (the existing data stay until the copy replicates)",
+                        w,
+                        "%s has %s, but only %s are free in %s (the existing data stay until the copy replicates)",
                         w->order.primary.name, size_text, free_text, dir);
-        work_log("info", "%s has %s; %s are free in %s", w->order.primary.name, size_text, free_text, dir);
+        work_log("info", "%s has %s; %s are free in %s", w->order.primary.name, size_text,
+                 free_text, dir);
         return 0;
 }
 
@@ -197,7 +202,8 @@ static int unpack(struct work *w, struct copy *c, const char *dir)
 }
 
 /* "SIZE GTIDS" */
-static int take_beginning(struct work *w, struct copy *c, const char *dir, char ret_before[static GTID_TEXT_SIZE])
+static int take_beginning(struct work *w, struct copy *c, const char *dir,
+                          char ret_before[static GTID_TEXT_SIZE])
 {
         char *gtids;
         int r;
@@ -207,19 +213,21 @@ static int take_beginning(struct work *w, struct copy *c, const char *dir, char 
                 return r;
         c->size = strtoull(c->part.bytes, &gtids, 10);
         if (c->part.type != TRANSFER_BEGIN || *gtids != ' ')
-                return work_fail(w, "%s sends what is no copy; does it run another version?", w->order.primary.name);
+                return work_fail(w, "%s sends what is no copy; does it run another version?",
+                                 w->order.primary.name);
         snprintf(ret_before, GTID_TEXT_SIZE, "%s", gtids + 1);
         return check_room(w, dir, c->size);
 }
 
-int clone_receive(struct work *w, MYSQL *there, const char *dir, char ret_before[static GTID_TEXT_SIZE])
+int clone_receive(struct work *w, MYSQL *there, const char *dir,
+                  char ret_before[static GTID_TEXT_SIZE])
 {
-        _cleanup_(freep)
-        struct copy *c = must_alloc(1, sizeof(*c));
+        _cleanup_(freep) struct copy *c = must_alloc(1, sizeof(*c));
         char secret[SECRET_SIZE] = "";
         int r;
 
-        (void)signal(SIGPIPE, SIG_IGN); /* a program that has ended is noticed by the write; cannot fail */
+        /* a program that has ended is noticed by the write; cannot fail */
+        (void)signal(SIGPIPE, SIG_IGN);
         r = c->fd = ask(w, there, secret);
         if (r >= 0) {
                 w->found->has_copied = true;
@@ -233,7 +241,8 @@ int clone_receive(struct work *w, MYSQL *there, const char *dir, char ret_before
         if (r < 0 && secret[0] != '\0') {
                 char sql[160];
 
-                snprintf(sql, sizeof(sql), "DELETE FROM " TABLE_COPIES " WHERE secret = '%s'", secret);
+                snprintf(sql, sizeof(sql), "DELETE FROM " TABLE_COPIES " WHERE secret = '%s'",
+                         secret);
                 (void)mysql_query(there, sql); /* the next request replaces it */
         }
         return r;

@@ -49,8 +49,7 @@ static int prepare(struct work *w, const char *dir)
 /* What was unpacked is on the disk before anything else gives way to it. */
 static int sync_all(struct work *w, const char *dir)
 {
-        _cleanup_(closep)
-        int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        _cleanup_(closep) int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
         return fd < 0 || syncfs(fd) < 0 ? work_fail_errno(w, -errno, "cannot sync %s", dir) : 0;
 }
@@ -78,7 +77,8 @@ static int make(struct work *w, MYSQL *there, const struct place *p)
         if (r == 0)
                 r = sync_all(w, p->made);
         if (r < 0)
-                (void)dir_remove(p->made); /* the first error is what matters; the next copy removes the rest */
+                /* the first error is what matters; the next copy removes the rest */
+                (void)dir_remove(p->made);
         return r;
 }
 
@@ -102,13 +102,16 @@ static int check_programs(struct work *w, MYSQL *there)
         if (r < 0)
                 return r;
         if (o.version / 100 != theirs / 100)
-                return work_fail(w, "%s has %s %u.%u, this machine has %s %u.%u", w->order.primary.name,
-                                 sql_dialect(there)->name, theirs / 10000, theirs / 100 % 100, o.dialect->name,
-                                 o.version / 10000, o.version / 100 % 100);
+                return work_fail(w, "%s has %s %u.%u, this machine has %s %u.%u",
+                                 w->order.primary.name, sql_dialect(there)->name, theirs / 10000,
+                                 theirs / 100 % 100, o.dialect->name, o.version / 10000,
+                                 o.version / 100 % 100);
         return !o.elsewhere
                        ? 0
-                       : work_fail(w, "a copy fills only the data directory: remove %s from the server's option files",
-                                   o.elsewhere);
+                       : work_fail(
+                                 w,
+                                 "a copy fills only the data directory: remove %s from the server's option files",
+                                 o.elsewhere);
 }
 
 /* One that was cut off on its last way. */
@@ -125,8 +128,7 @@ static int end_earlier(struct work *w, const struct place *p)
 /* The copy may not have what the server that it replaces acknowledges meanwhile. */
 static int stop_acknowledging(struct work *w)
 {
-        _cleanup_(sql_closep)
-        MYSQL *m = NULL;
+        _cleanup_(sql_closep) MYSQL *m = NULL;
 
         if (w->sync->id == 0 || sql_connect_here(w, &m) < 0)
                 return 0; /* there need not be one */
@@ -135,8 +137,7 @@ static int stop_acknowledging(struct work *w)
 
 int work_copy(struct work *w)
 {
-        _cleanup_(sql_closep)
-        MYSQL *there = NULL;
+        _cleanup_(sql_closep) MYSQL *there = NULL;
         struct place p;
         int r;
 

@@ -75,8 +75,7 @@ static int disown(const char *path, int fd)
         static const char instead[] = "# was written under the server_id: ";
         const size_t n = sizeof(words) - 1;
         FILE *f = fopen(path, "re");
-        _cleanup_(freep)
-        char *line = NULL;
+        _cleanup_(freep) char *line = NULL;
         size_t size = 0;
         ssize_t length;
         int r = 0;
@@ -110,8 +109,7 @@ static void add_table(char tables[static TABLES_SIZE], const char *name)
 static uint64_t count_rows(const char *path, char ret_tables[static TABLES_SIZE])
 {
         FILE *f = fopen(path, "re");
-        _cleanup_(freep)
-        char *line = NULL;
+        _cleanup_(freep) char *line = NULL;
         size_t size = 0;
         uint64_t n = 0;
         ssize_t length;
@@ -188,7 +186,8 @@ static int write_evidence(struct evidence *e, const char *path)
 static int save(struct evidence *e)
 {
         struct work *w = e->work;
-        char dir[PATH_SIZE], path[PATH_SIZE + NAME_TEXT_SIZE + 32], name[NAME_TEXT_SIZE], tables[TABLES_SIZE];
+        char dir[PATH_SIZE], path[PATH_SIZE + NAME_TEXT_SIZE + 32], name[NAME_TEXT_SIZE],
+                tables[TABLES_SIZE];
         uint64_t n_rows;
         int r;
 
@@ -205,7 +204,9 @@ static int save(struct evidence *e)
         if (!w->settings->keep_diverged)
                 return file_remove(path);
         n_rows = count_rows(path, tables);
-        work_log("warning", "saved in %s what only this server has: %" PRIu64 " transactions, %" PRIu64 " rows%s%s",
+        work_log("warning",
+                 "saved in %s what only this server has: %" PRIu64 " transactions, %" PRIu64
+                 " rows%s%s",
                  path, e->n, n_rows, n_rows > 0 ? " of " : "", tables);
         evidence_forget_old(w);
         return 0;
@@ -213,8 +214,7 @@ static int save(struct evidence *e)
 
 static int find_and_save(struct work *w)
 {
-        _cleanup_(sql_closep)
-        MYSQL *there = NULL;
+        _cleanup_(sql_closep) MYSQL *there = NULL;
         struct evidence e = { .work = w };
         struct gtid_set theirs;
         struct options o;
@@ -234,12 +234,14 @@ static int find_and_save(struct work *w)
         e.log = (struct log_place){ w->settings->data_dir, o.log_index };
         r = lost_find(&e.log, &theirs, &e.lost, &e.n);
         if (r == -EACCES) {
-                work_log("warning", "cannot save what only this server has: its binary log is encrypted");
+                work_log("warning",
+                         "cannot save what only this server has: its binary log is encrypted");
                 return 0;
         }
         if (r < 0)
-                return work_fail_errno(w, r,
-                                       "cannot find out what only this server has: its binary log cannot be read");
+                return work_fail_errno(
+                        w, r,
+                        "cannot find out what only this server has: its binary log cannot be read");
         return e.n == 0 ? 0 : save(&e);
 }
 

@@ -70,8 +70,7 @@ static int await_donor(struct work *w, const struct survey_answer *here,
 {
         struct instant late = instant_after(clock_now(), PATIENCE);
         struct gtid_set applied = donor->applied;
-        _cleanup_(sql_closep)
-        MYSQL *there = NULL;
+        _cleanup_(sql_closep) MYSQL *there = NULL;
         int r = sql_connect_member(w, donor->member, &there);
 
         while (r == 0 && !gtid_contains(&applied, &here->applied)) {
@@ -109,8 +108,7 @@ int work_fetch(struct work *w)
         struct survey_answer here, others[MEMBERS_MAX];
         const struct survey_answer *best = &here;
         char last_master[NAME_SIZE] = "";
-        _cleanup_(sql_closep)
-        MYSQL *m = NULL;
+        _cleanup_(sql_closep) MYSQL *m = NULL;
         size_t n;
         int r;
 

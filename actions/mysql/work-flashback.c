@@ -144,8 +144,7 @@ static int check_rights(struct work *w, MYSQL *m)
 static int compare(struct flashback *f)
 {
         struct work *w = f->work;
-        _cleanup_(sql_closep)
-        MYSQL *m = NULL;
+        _cleanup_(sql_closep) MYSQL *m = NULL;
         struct survey_answer here, there;
         int r;
 
@@ -205,8 +204,7 @@ static int run_script(struct flashback *f, int fd)
 static int undo(struct flashback *f)
 {
         struct work *w = f->work;
-        _cleanup_(closep)
-        int fd = -1;
+        _cleanup_(closep) int fd = -1;
         char path[PATH_SIZE];
         int r = 0;
 
@@ -240,8 +238,7 @@ static int finish(struct flashback *f)
 
 int work_flashback(struct work *w)
 {
-        _cleanup_(sql_closep)
-        MYSQL *m = NULL;
+        _cleanup_(sql_closep) MYSQL *m = NULL;
         struct flashback f = { .work = w };
         int r = sql_connect_here(w, &m);
 

@@ -38,7 +38,8 @@ static void state_rights(const char *account, const struct right *rights, unsign
         for (; right; right = next) {
                 size_t n = strlen(names);
 
-                snprintf(names + n, sizeof(names) - n, "%s%s", n > 0 ? ", " : "", right->names); /* fits */
+                /* fits */
+                snprintf(names + n, sizeof(names) - n, "%s%s", n > 0 ? ", " : "", right->names);
                 next = right_for(right + 1, version);
                 if (next && strcmp(right->on, next->on) == 0)
                         continue;
@@ -57,8 +58,7 @@ static void state_account(const char *account, const char *identified)
 static int quote_password(struct work *w, char ret[static QUOTED_SIZE])
 {
         char password[PASSWORD_SIZE];
-        _cleanup_(sql_closep)
-        MYSQL *m = mysql_init(NULL); /* goes nowhere */
+        _cleanup_(sql_closep) MYSQL *m = mysql_init(NULL); /* goes nowhere */
         int r;
 
         r = m ? password_read(w, password) : work_fail(w, "no memory");
@@ -94,7 +94,8 @@ int work_grants(struct work *w)
                 state("GRANT %s ON *.* TO %s;", rights->scheduler, account);
         snprintf(identified, sizeof(identified), "BY %s", quoted);
         for (size_t i = 0; i < s->n_members; i++) {
-                snprintf(account, sizeof(account), "'%s'@'%s'", s->replication_user, s->members[i].address);
+                snprintf(account, sizeof(account), "'%s'@'%s'", s->replication_user,
+                         s->members[i].address);
                 state_account(account, identified);
                 state_rights(account, rights->members, o.version);
                 state_rights(account, rights->monitor, o.version);

@@ -25,8 +25,7 @@ static int note_mastership(struct work *w, MYSQL *m)
 
 int work_open(struct work *w)
 {
-        _cleanup_(sql_closep)
-        MYSQL *m = NULL;
+        _cleanup_(sql_closep) MYSQL *m = NULL;
         bool is_changed = false;
         int r;
 

@@ -59,8 +59,8 @@ static void look_at_units(void)
         for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++) {
                 if (!advice_unit_is_enabled(units[i].name))
                         continue;
-                advice_find(VERDICT_WARNING, units[i].command, "%s is enabled: %s",
-                            units[i].name, units[i].why);
+                advice_find(VERDICT_WARNING, units[i].command, "%s is enabled: %s", units[i].name,
+                            units[i].why);
                 is_quiet = false;
         }
         if (is_quiet)
@@ -153,9 +153,11 @@ static void look_at_log_age(struct work *w, MYSQL *m)
         if (sql_get(w, m, sql_dialect(m)->log_seconds_sql, seconds, sizeof(seconds)) < 0)
                 advice_find_failure(w, VERDICT_WARNING, NULL);
         else if (strcmp(seconds, "0") != 0 && strtoul(seconds, NULL, 10) < LOG_SECONDS_MIN)
-                advice_find(VERDICT_WARNING, NULL,
-                            "the binary log is kept for %s s, and a standby that is away longer needs a new copy: "
-                            "raise binlog_expire_logs_seconds", seconds);
+                advice_find(
+                        VERDICT_WARNING, NULL,
+                        "the binary log is kept for %s s, and a standby that is away longer needs a new copy: "
+                        "raise binlog_expire_logs_seconds",
+                        seconds);
 }
 
 static void look_at_channel(struct work *w, MYSQL *m)
@@ -190,8 +192,7 @@ static void look_at_running(struct work *w, MYSQL *m, bool runs_events)
 
 static bool look_at_server(struct work *w, const struct dialect *d, bool runs_events)
 {
-        _cleanup_(sql_closep)
-        MYSQL *m = NULL;
+        _cleanup_(sql_closep) MYSQL *m = NULL;
         pid_t pids[CLUSTER_PROCESSES_MAX];
         struct place p;
         char command[COMMAND_SIZE];
@@ -252,7 +253,8 @@ int work_preflight(struct work *w)
         if (o.dialect)
                 admin_port_preflight(w, &o, runs);
         if (w->settings->may_flash_back && !d->rights->flashback)
-                advice_find(VERDICT_WARNING, NULL, "%s has no flashback: write rejoin = clone", d->name);
+                advice_find(VERDICT_WARNING, NULL, "%s has no flashback: write rejoin = clone",
+                            d->name);
         preflight_members(w, d, runs);
         return 0;
 }

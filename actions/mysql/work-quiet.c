@@ -164,10 +164,8 @@ static int shorten_end(struct work *w, MYSQL *m, bool is_still)
 int work_quiet(struct work *w)
 {
         const struct details *details = w->order.details;
-        _cleanup_(sql_closep)
-        MYSQL *m = NULL;
-        _cleanup_(sql_closep)
-        MYSQL *there = NULL;
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+        _cleanup_(sql_closep) MYSQL *there = NULL;
         struct gtid_set written = { 0 };
         bool is_still;
         int r;

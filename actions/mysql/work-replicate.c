@@ -26,8 +26,7 @@ static int start_applier(struct work *w, MYSQL *m, const struct replica *here)
 
 int work_freeze(struct work *w)
 {
-        _cleanup_(sql_closep)
-        MYSQL *m = NULL;
+        _cleanup_(sql_closep) MYSQL *m = NULL;
         struct replica here;
         int r;
 
@@ -51,8 +50,7 @@ int work_freeze(struct work *w)
 
 int work_unfreeze(struct work *w)
 {
-        _cleanup_(sql_closep)
-        MYSQL *m = NULL;
+        _cleanup_(sql_closep) MYSQL *m = NULL;
         int r;
 
         r = sql_connect_here(w, &m);
@@ -65,7 +63,8 @@ static int is_applied(struct work *w, MYSQL *m, const struct replica *here, bool
         int r = 0;
 
         if (here->received[0] != '\0') {
-                snprintf(sql, sizeof(sql), "SELECT %s('%s', 0.5)", sql_dialect(m)->wait, here->received);
+                snprintf(sql, sizeof(sql), "SELECT %s('%s', 0.5)", sql_dialect(m)->wait,
+                         here->received);
                 r = sql_get(w, m, sql, reached, sizeof(reached));
         }
         *ret = here->is_all_applied && strcmp(reached, "0") == 0;
@@ -75,8 +74,7 @@ static int is_applied(struct work *w, MYSQL *m, const struct replica *here, bool
 int work_apply(struct work *w)
 {
         struct instant late = instant_after(clock_now(), PATIENCE);
-        _cleanup_(sql_closep)
-        MYSQL *m = NULL;
+        _cleanup_(sql_closep) MYSQL *m = NULL;
         struct replica here;
         bool is_started = false, is_done = false;
         int r;
@@ -143,7 +141,8 @@ static int compare(struct work *w, MYSQL *here, MYSQL *there)
                 return 0;
         w->diverged = true;
         gtid_print(&surplus, text, sizeof(text));
-        return work_fail(w, "%llu transactions here are not on %s: %s", (unsigned long long)n, primary, text);
+        return work_fail(w, "%llu transactions here are not on %s: %s", (unsigned long long)n,
+                         primary, text);
 }
 
 /* A standby from before the bootstrap learns by its own replication whose data it has. */
@@ -162,8 +161,11 @@ static int await_identity(struct work *w, MYSQL *m)
         r = replica_run(w, m, "START REPLICA");
         while (r == 0 && id[0] == '\0') {
                 if (instant_reached(late, clock_now()) || !work_wait(w))
-                        return work_fail(w, "it replicates from %s, and the bootstrap of %s has not come that way yet; "
-                                            "if it never will, run: failoverctl clone", here.host, w->order.primary.name);
+                        return work_fail(
+                                w,
+                                "it replicates from %s, and the bootstrap of %s has not come that way yet; "
+                                "if it never will, run: failoverctl clone",
+                                here.host, w->order.primary.name);
                 r = replica_get_system_id(w, m, id);
         }
         return r;
@@ -174,7 +176,8 @@ static void apply_acknowledged(struct work *w, MYSQL *m)
 {
         char is_safe[8];
 
-        if (w->sync->id != 0 && sql_get(w, m, sql_dialect(m)->refuses_repeats_sql, is_safe, sizeof(is_safe)) == 0 &&
+        if (w->sync->id != 0 &&
+            sql_get(w, m, sql_dialect(m)->refuses_repeats_sql, is_safe, sizeof(is_safe)) == 0 &&
             strcmp(is_safe, "1") == 0 && work_apply(w) < 0)
                 work_log("warning", "%s", w->error);
 }
@@ -193,16 +196,15 @@ static bool follows(const struct work *w, const struct replica *here)
 {
         const struct member *primary = &w->order.primary;
 
-        return here->has_source && here->receives && here->applies && strcmp(here->host, primary->address) == 0 &&
-               here->port == primary->port && strcmp(here->user, w->settings->replication_user) == 0;
+        return here->has_source && here->receives && here->applies &&
+               strcmp(here->host, primary->address) == 0 && here->port == primary->port &&
+               strcmp(here->user, w->settings->replication_user) == 0;
 }
 
 int work_follow(struct work *w)
 {
-        _cleanup_(sql_closep)
-        MYSQL *here = NULL;
-        _cleanup_(sql_closep)
-        MYSQL *there = NULL;
+        _cleanup_(sql_closep) MYSQL *here = NULL;
+        _cleanup_(sql_closep) MYSQL *there = NULL;
         struct replica replica = { 0 };
         int r;
 

@@ -26,20 +26,22 @@ struct request {
 /* Returns 1, or 0 if there is none. */
 static int find_request(struct work *w, MYSQL *m, struct request *ret)
 {
-        _cleanup_(sql_freep)
-        MYSQL_RES *result = NULL;
+        _cleanup_(sql_freep) MYSQL_RES *result = NULL;
         const struct settings *s = w->settings;
         MYSQL_ROW row;
         int r;
 
-        r = sql_query(w, m, "SELECT member, port, secret FROM " TABLE_COPIES " WHERE error = '' ORDER BY since LIMIT 1",
+        r = sql_query(w, m,
+                      "SELECT member, port, secret FROM " TABLE_COPIES
+                      " WHERE error = '' ORDER BY since LIMIT 1",
                       &result);
         if (r < 0)
                 return r;
         row = result ? mysql_fetch_row(result) : NULL;
         if (!row)
                 return 0;
-        *ret = (struct request){ .port = (unsigned)strtoul(rows_text(result, row, "port"), NULL, 10) };
+        *ret = (struct request){ .port = (unsigned)strtoul(rows_text(result, row, "port"), NULL,
+                                                           10) };
         snprintf(ret->name, sizeof(ret->name), "%s", rows_text(result, row, "member"));
         snprintf(ret->secret, sizeof(ret->secret), "%s", rows_text(result, row, "secret"));
         for (size_t i = 0; i < s->n_members; i++)
@@ -55,15 +57,15 @@ static int refuse(struct work *w, MYSQL *m, const struct request *q)
 
         snprintf(error, sizeof(error), "%s", w->error);
         sql_quote(m, error, quoted, sizeof(quoted));
-        (void)sql_run(w, m, "UPDATE " TABLE_COPIES " SET error = %s WHERE secret = '%s'", quoted, q->secret);
+        (void)sql_run(w, m, "UPDATE " TABLE_COPIES " SET error = %s WHERE secret = '%s'", quoted,
+                      q->secret);
         return work_fail(w, "%s gets no copy: %.180s", q->name, error);
 }
 
 /* Of the files in @path that go into a copy: all of each database, and what InnoDB has beside them. */
 static uint64_t size_of(const char *path, bool is_database)
 {
-        _cleanup_(closedirp)
-        DIR *d = opendir(path);
+        _cleanup_(closedirp) DIR *d = opendir(path);
         char inside[PATH_SIZE + 256];
         struct dirent *entry;
         struct stat st;
@@ -75,8 +77,9 @@ static uint64_t size_of(const char *path, bool is_database)
                 snprintf(inside, sizeof(inside), "%s/%s", path, entry->d_name);
                 if (S_ISDIR(st.st_mode) && !is_database)
                         size += size_of(inside, true);
-                else if (S_ISREG(st.st_mode) && (is_database || strncmp(entry->d_name, "ibdata", 6) == 0 ||
-                                                 strncmp(entry->d_name, "undo", 4) == 0))
+                else if (S_ISREG(st.st_mode) &&
+                         (is_database || strncmp(entry->d_name, "ibdata", 6) == 0 ||
+                          strncmp(entry->d_name, "undo", 4) == 0))
                         size += (uint64_t)st.st_size;
         }
         return size;
@@ -91,7 +94,8 @@ static int send_beginning(struct work *w, MYSQL *m, int fd)
         r = sql_get(w, m, "SELECT @@global.gtid_binlog_state", gtids, sizeof(gtids));
         if (r < 0)
                 return r;
-        snprintf(text, sizeof(text), "%" PRIu64 " %s", size_of(w->settings->data_dir, false), gtids);
+        snprintf(text, sizeof(text), "%" PRIu64 " %s", size_of(w->settings->data_dir, false),
+                 gtids);
         r = transfer_send(fd, TRANSFER_BEGIN, text, strlen(text));
         return r < 0 ? work_fail_errno(w, r, "it does not take it") : 0;
 }
@@ -99,9 +103,11 @@ static int send_beginning(struct work *w, MYSQL *m, int fd)
 static int begin_backup(struct work *w, int fd_out, struct backup *ret)
 {
         const struct settings *s = w->settings;
-        char file[PATH_SIZE + 20], dir[PATH_SIZE + 20], socket[PATH_SIZE + 20], user[NAME_SIZE + 20];
+        char file[PATH_SIZE + 20], dir[PATH_SIZE + 20], socket[PATH_SIZE + 20],
+                user[NAME_SIZE + 20];
         char scratch[PATH_SIZE], target[PATH_SIZE + 20];
-        const char *args[] = { file, "--backup", "--stream=mbstream", dir, socket, user, target, NULL };
+        const char *args[] = { file,   "--backup", "--stream=mbstream", dir, socket, user,
+                               target, NULL };
 
         work_state_path(w, "sending", scratch); /* stays empty */
         if (mkdir(scratch, 0700) < 0 && errno != EEXIST)
@@ -111,14 +117,14 @@ static int begin_backup(struct work *w, int fd_out, struct backup *ret)
         snprintf(socket, sizeof(socket), "--socket=%s", s->own->socket);
         snprintf(user, sizeof(user), "--user=%s", s->user);
         snprintf(target, sizeof(target), "--target-dir=%s", scratch);
-        return backup_begin(w, "mariadb-backup", args + (s->own->config_file[0] != '\0' ? 0 : 1), -1, fd_out, ret);
+        return backup_begin(w, "mariadb-backup", args + (s->own->config_file[0] != '\0' ? 0 : 1),
+                            -1, fd_out, ret);
 }
 
 /* Until the program has said all. */
 static int pass_on(struct work *w, int fd_in, int fd_out)
 {
-        _cleanup_(freep)
-        char *bytes = malloc(TRANSFER_BYTES_MAX);
+        _cleanup_(freep) char *bytes = malloc(TRANSFER_BYTES_MAX);
         ssize_t n;
         int r = 0;
 
@@ -135,8 +141,7 @@ static int pass_on(struct work *w, int fd_in, int fd_out)
 
 static int send_data(struct work *w, int fd)
 {
-        _cleanup_(closep)
-        int fd_in = -1;
+        _cleanup_(closep) int fd_in = -1;
         struct backup b;
         int fds[2], r;
 
@@ -170,10 +175,8 @@ static int serve(struct work *w, MYSQL *m, const struct request *q, int fd)
 
 int work_send(struct work *w)
 {
-        _cleanup_(sql_closep)
-        MYSQL *m = NULL;
-        _cleanup_(closep)
-        int fd = -1;
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+        _cleanup_(closep) int fd = -1;
         struct request q = { 0 };
         int r;
 

@@ -60,7 +60,8 @@ int work_inspect(struct work *w)
         int r;
 
         if (!has_database(w) && place_is_unfinished(w))
-                return work_fail(w, "a copy was about to take the place of %s", w->settings->data_dir);
+                return work_fail(w, "a copy was about to take the place of %s",
+                                 w->settings->data_dir);
         f->absent = !has_database(w);
         if (f->absent)
                 return 0;
@@ -80,9 +81,9 @@ int work_inspect(struct work *w)
 static bool lets_in(const struct work *w)
 {
         struct sockaddr_un address = { .sun_family = AF_UNIX };
-        _cleanup_(closep)
-        int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-        int n = snprintf(address.sun_path, sizeof(address.sun_path), "%s", w->settings->own->socket);
+        _cleanup_(closep) int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        int n = snprintf(address.sun_path, sizeof(address.sun_path), "%s",
+                         w->settings->own->socket);
 
         return fd >= 0 && n < (int)sizeof(address.sun_path) &&
                connect(fd, (struct sockaddr *)&address, sizeof(address)) == 0;
@@ -91,9 +92,11 @@ static bool lets_in(const struct work *w)
 /* The data have no part in it: it was started beside another one, or with files that are wrong. */
 static bool tells_of_others(const char *words)
 {
-        static const char *const signs[] = { "lock aria control file", "Unable to lock ./", "another server running",
-                                             "Another process with pid", "socket lock file", "Address already in use",
-                                             "unknown variable", "unknown option", "Error while setting value" };
+        static const char *const signs[] = { "lock aria control file",   "Unable to lock ./",
+                                             "another server running",   "Another process with pid",
+                                             "socket lock file",         "Address already in use",
+                                             "unknown variable",         "unknown option",
+                                             "Error while setting value" };
 
         for (size_t i = 0; i < sizeof(signs) / sizeof(signs[0]); i++)
                 if (strstr(words, signs[i]))
@@ -104,10 +107,8 @@ static bool tells_of_others(const char *words)
 /* The last complaint of the server that was started last, in what stands behind @from in the log. */
 static void find_reason(struct work *w, const char *path, off_t from, char ret[static TEXT_SIZE])
 {
-        _cleanup_(closep)
-        int fd = open(path, O_RDONLY | O_CLOEXEC);
-        _cleanup_(buffer_done)
-        struct buffer text = { 0 };
+        _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);
+        _cleanup_(buffer_done) struct buffer text = { 0 };
         char *line, *rest;
 
         snprintf(ret, TEXT_SIZE, "see %.200s", path);
@@ -190,8 +191,7 @@ static int wait_for_server(struct work *w, pid_t pid, const char *log, off_t log
 static int start_directly(struct work *w)
 {
         char log[PATH_SIZE];
-        _cleanup_(closep)
-        int fd = -1;
+        _cleanup_(closep) int fd = -1;
         const struct dialect *d;
         struct stat st = { 0 };
         pid_t pid;
@@ -216,8 +216,7 @@ static int start_directly(struct work *w)
 static void free_socket(const struct work *w)
 {
         char path[PATH_SIZE + 8];
-        _cleanup_(freep)
-        char *text = NULL;
+        _cleanup_(freep) char *text = NULL;
         pid_t pid;
 
         snprintf(path, sizeof(path), "%s.lock", w->settings->own->socket);

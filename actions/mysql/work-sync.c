@@ -97,8 +97,7 @@ static void ask_for_log(MYSQL *there, const struct replica *here)
 static void repeat_acknowledgement(struct work *w, const struct replica *here)
 {
         struct member source = { .name = "the master", .port = (uint16_t)here->port };
-        _cleanup_(sql_closep)
-        MYSQL *there = NULL;
+        _cleanup_(sql_closep) MYSQL *there = NULL;
 
         memcpy(source.address, here->host, sizeof(source.address));
         if (here->source_file[0] != '\0' &&
@@ -134,8 +133,7 @@ static int synchronize_standby(struct work *w, MYSQL *m)
 int work_synchronize(struct work *w)
 {
         bool has_waited = w->sync_found.number > 0;
-        _cleanup_(sql_closep)
-        MYSQL *m = NULL;
+        _cleanup_(sql_closep) MYSQL *m = NULL;
         char is_standby[8];
         int r;
 

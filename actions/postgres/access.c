@@ -17,7 +17,8 @@
 /* The first one that is refused, or NULL. */
 static const struct session *find_refused(const struct agent *a)
 {
-        const struct session *const sessions[] = { a->server->watching, a->server->acting, a->server->background };
+        const struct session *const sessions[] = { a->server->watching, a->server->acting,
+                                                   a->server->background };
 
         for (size_t i = 0; i < sizeof(sessions) / sizeof(sessions[0]); i++)
                 if (session_refusal(sessions[i]) != REFUSAL_NONE)
@@ -39,16 +40,20 @@ static void on_done(struct agent *a, const struct work_result *result)
 
         a->server->access.worker = NULL;
         if (!result->ok && strcmp(a->server->access.error, result->error) != 0)
-                agent_log(a, "warning", "cannot check who may connect to the server: %s", result->error);
-        snprintf(a->server->access.error, sizeof(a->server->access.error), "%s", result->ok ? "" : result->error);
+                agent_log(a, "warning", "cannot check who may connect to the server: %s",
+                          result->error);
+        snprintf(a->server->access.error, sizeof(a->server->access.error), "%s",
+                 result->ok ? "" : result->error);
         if (result->found->dbname[0] != '\0' && strcmp(before, result->found->dbname) != 0) {
-                agent_log(a, "info", "failoverd now connects to the database %s, not %s", result->found->dbname,
-                          before);
-                snprintf(a->settings.own->dbname, sizeof(a->settings.own->dbname), "%s", result->found->dbname);
+                agent_log(a, "info", "failoverd now connects to the database %s, not %s",
+                          result->found->dbname, before);
+                snprintf(a->settings.own->dbname, sizeof(a->settings.own->dbname), "%s",
+                         result->found->dbname);
         }
         if (!result->ok) {
                 /* Once is what a drop of the database does to a check that is under way. */
-                a->server->access.again = instant_after(clock_now(), has_failed ? ACCESS_PAUSE_FAILED : ACCESS_PAUSE);
+                a->server->access.again = instant_after(
+                        clock_now(), has_failed ? ACCESS_PAUSE_FAILED : ACCESS_PAUSE);
                 return;
         }
         session_keep(a->server->acting);
@@ -57,8 +62,9 @@ static void on_done(struct agent *a, const struct work_result *result)
 
 static void take_rights(struct agent *a, const PGresult *result)
 {
-        a->server->access.is_wanted |= strcmp(PQgetvalue(result, 0, 0), a->settings.own->dbname) != 0 ||
-                               strcmp(PQgetvalue(result, 0, 1), "t") == 0;
+        a->server->access.is_wanted |= strcmp(PQgetvalue(result, 0, 0), a->settings.own->dbname) !=
+                                               0 ||
+                                       strcmp(PQgetvalue(result, 0, 1), "t") == 0;
 }
 
 /* Steps, too, wait for a session that is refused; else there is time. */
@@ -73,14 +79,16 @@ static bool is_due(const struct agent *a)
 void access_look(struct agent *a)
 {
         struct instant now = clock_now();
-        const struct work_order order = { .epoch = a->epoch.highest, .deadline = instant_after(now, ACCESS_LIMIT) };
+        const struct work_order order = { .epoch = a->epoch.highest,
+                                          .deadline = instant_after(now, ACCESS_LIMIT) };
 
-        if (!is_due(a) || a->server->access.worker || a->closing.active || a->watch.state != WATCH_ALIVE ||
-            a->watch.foreign || !instant_reached(a->server->access.again, now))
+        if (!is_due(a) || a->server->access.worker || a->closing.active ||
+            a->watch.state != WATCH_ALIVE || a->watch.foreign ||
+            !instant_reached(a->server->access.again, now))
                 return;
         a->server->access.again = instant_after(now, ACCESS_PAUSE);
         a->server->access.is_wanted = agent_work(a, work_access, &order, ACCESS_LIMIT, on_done,
-                                         &a->server->access.worker) < 0;
+                                                 &a->server->access.worker) < 0;
 }
 
 const struct question access_rights = {

@@ -5,7 +5,8 @@
 #include "actions/postgres/round.h"
 
 struct access {
-        bool is_wanted; /* members, rights or the database for our sessions may be others than they should */
+        /* members, rights or the database for our sessions may be others than they should */
+        bool is_wanted;
         struct process *worker;
         struct instant again; /* not looked after before */
         char error[TEXT_SIZE]; /* of the last time */

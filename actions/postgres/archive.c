@@ -29,7 +29,8 @@ static void on_kept(struct agent *a, const struct work_result *result)
         x->is_kept = result->ok && !result->found->wal_waits;
         x->lacks_room = !result->ok;
         x->n_looks++;
-        x->keep_at = instant_after(now, result->ok && x->n_looks < QUICK_LOOKS ? LOOK_AGAIN : LOOK_INTERVAL);
+        x->keep_at = instant_after(now, result->ok && x->n_looks < QUICK_LOOKS ? LOOK_AGAIN
+                                                                               : LOOK_INTERVAL);
         x->again = now;
         if (!result->ok)
                 agent_warn(a, x->warning, result->error);
@@ -55,7 +56,8 @@ static void on_archived(struct agent *a, const struct work_result *result)
 static bool may_keep(const struct agent *a)
 {
         return a->watch.state == WATCH_ALIVE && !a->watch.foreign && a->server->view.known &&
-               a->server->view.in_recovery && a->server->view.streaming && !a->promoting && !a->step;
+               a->server->view.in_recovery && a->server->view.streaming && !a->promoting &&
+               !a->step;
 }
 
 static void look_at_server(struct agent *a, const struct work_order *order, struct instant now)
@@ -63,7 +65,9 @@ static void look_at_server(struct agent *a, const struct work_order *order, stru
         struct archive *x = &a->server->archive;
 
         if (!x->keeper && !x->is_kept && may_keep(a) && instant_reached(x->keep_at, now))
-                (void)agent_work(a, work_keep_unarchived, order, USEC_INFINITY, on_kept, &x->keeper); /* else next time */
+                /* on failure, the next look tries again */
+                (void)agent_work(a, work_keep_unarchived, order, USEC_INFINITY, on_kept,
+                                 &x->keeper);
 }
 
 void archive_look(struct agent *a)
@@ -77,12 +81,14 @@ void archive_look(struct agent *a)
 
         look_at_server(a, &order, now);
         if (x->worker && instant_reached(instant_after(x->begun, SILENCE_MAX), now))
-                agent_warn(a, x->warning,
-                           "archive_command hangs: WAL that this server wrote as the primary is waiting for it");
+                agent_warn(
+                        a, x->warning,
+                        "archive_command hangs: WAL that this server wrote as the primary is waiting for it");
         if (x->worker || a->closing.active || !instant_reached(x->again, now))
                 return;
         x->begun = now;
-        (void)agent_work(a, work_archive, &order, USEC_INFINITY, on_archived, &x->worker); /* likewise */
+        /* likewise */
+        (void)agent_work(a, work_archive, &order, USEC_INFINITY, on_archived, &x->worker);
 }
 
 void archive_let_go(struct agent *a)
@@ -103,17 +109,19 @@ static void take_archive(struct agent *a, const PGresult *result)
         char text[TEXT_SIZE] = "";
 
         if (PQntuples(result) > 0)
-                snprintf(text, sizeof(text), "no WAL was archived for %s min: %s files are waiting for archive_command",
+                snprintf(text, sizeof(text),
+                         "no WAL was archived for %s min: %s files are waiting for archive_command",
                          PQgetvalue(result, 0, 0), PQgetvalue(result, 0, 1));
         agent_warn(a, a->server->archive_warning, text);
 }
 
 const struct question archive_late = {
         /* Without a row nothing waits for long. */
-        .before = "SELECT extract(epoch FROM now() - min(modification))::int / 60, count(*)"
-                  " FROM pg_ls_archive_statusdir() WHERE NOT pg_is_in_recovery() AND name LIKE '%.ready'"
-                  " HAVING min(modification) < now() - interval '1 min' AND coalesce((SELECT last_archived_time"
-                  " FROM pg_stat_archiver), '-infinity') < now() - interval '1 min'",
+        .before =
+                "SELECT extract(epoch FROM now() - min(modification))::int / 60, count(*)"
+                " FROM pg_ls_archive_statusdir() WHERE NOT pg_is_in_recovery() AND name LIKE '%.ready'"
+                " HAVING min(modification) < now() - interval '1 min' AND coalesce((SELECT last_archived_time"
+                " FROM pg_stat_archiver), '-infinity') < now() - interval '1 min'",
         .trouble = "cannot check the archive",
         .take = take_archive,
 };

@@ -16,11 +16,11 @@ static uint64_t segment_size(const char *wal)
 {
         const struct dirent *entry;
         struct stat st;
-        _cleanup_(closedirp)
-        DIR *d = opendir(wal);
+        _cleanup_(closedirp) DIR *d = opendir(wal);
 
         while (d && (entry = readdir(d)))
-                if (strspn(entry->d_name, "0123456789ABCDEF") == SEGMENT_NAME && entry->d_name[SEGMENT_NAME] == '\0' &&
+                if (strspn(entry->d_name, "0123456789ABCDEF") == SEGMENT_NAME &&
+                    entry->d_name[SEGMENT_NAME] == '\0' &&
                     fstatat(dirfd(d), entry->d_name, &st, 0) == 0 && st.st_size > 0)
                         return (uint64_t)st.st_size;
         return SEGMENT_DEFAULT;

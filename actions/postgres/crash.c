@@ -36,7 +36,8 @@ static void on_read(struct agent *a, const struct work_result *result)
 
         c->worker = NULL;
         if (!result->ok)
-                agent_log(a, "warning", "cannot find the end of the crashed primary's WAL: %s", result->error);
+                agent_log(a, "warning", "cannot find the end of the crashed primary's WAL: %s",
+                          result->error);
         else
                 c->end = result->found->control.recovery_end;
         status_send(a, false);
@@ -51,5 +52,6 @@ void crash_look(struct agent *a)
         if (c->timeline == 0 || c->is_read || a->server->view.known)
                 return;
         c->is_read = true;
-        (void)agent_work(a, work_find_end, &order, READ_LIMIT, on_read, &c->worker); /* without it, all may be lost */
+        /* without it, all may be lost */
+        (void)agent_work(a, work_find_end, &order, READ_LIMIT, on_read, &c->worker);
 }

@@ -113,11 +113,13 @@ void server_position(const struct agent *a, struct position *ret)
         const struct controldata *disk = &a->server->directory.control;
 
         if (a->watch.state == WATCH_ALIVE || a->watch.stuck)
-                *ret = (struct position){ .timeline = a->server->view.timeline, .lsn = a->server->view.lsn };
+                *ret = (struct position){ .timeline = a->server->view.timeline,
+                                          .lsn = a->server->view.lsn };
         else if (a->watch.inspected && controldata_is_clean(disk))
                 *ret = (struct position){ .timeline = disk->timeline, .lsn = disk->checkpoint };
         else
-                *ret = (struct position){ 0 }; /* without a clean end, there is WAL behind the last checkpoint */
+                /* without a clean end, there is WAL behind the last checkpoint */
+                *ret = (struct position){ 0 };
 }
 
 const char *server_trouble(const struct agent *a)

@@ -59,14 +59,14 @@ void escapes_note(struct work *w, const char *text)
 
 static void add_note(const struct work *w, char escape[static TEXT_SIZE])
 {
-        _cleanup_(freep)
-        char *text = NULL;
+        _cleanup_(freep) char *text = NULL;
         char path[PATH_SIZE];
         size_t n = strlen(escape);
         struct stat st;
 
         work_state_path(w, NOTE, path);
-        if (stat(path, &st) == 0 && (time_t)(clock_wall() / USEC_PER_SEC) < st.st_mtime + NOTE_SECONDS &&
+        if (stat(path, &st) == 0 &&
+            (time_t)(clock_wall() / USEC_PER_SEC) < st.st_mtime + NOTE_SECONDS &&
             file_read(path, &text) == 0)
                 snprintf(escape + n, TEXT_SIZE - n, "%s%s", n > 0 ? "; " : "", text);
 }
@@ -74,15 +74,16 @@ static void add_note(const struct work *w, char escape[static TEXT_SIZE])
 /* Where the last look has ended; this one ends at the end of @log. The first one reads nothing. */
 static off_t move_mark(const struct work *w, const struct stat *log)
 {
-        _cleanup_(freep)
-        char *before = NULL;
+        _cleanup_(freep) char *before = NULL;
         char path[PATH_SIZE], now[48], *rest;
         off_t from = log->st_size;
 
         work_state_path(w, LOG_MARK, path);
         snprintf(now, sizeof(now), "%ju %jd", (uintmax_t)log->st_ino, (intmax_t)log->st_size);
         if (file_read(path, &before) == 0)
-                from = strtoumax(before, &rest, 10) == log->st_ino ? (off_t)strtoimax(rest, NULL, 10) : 0;
+                from = strtoumax(before, &rest, 10) == log->st_ino
+                               ? (off_t)strtoimax(rest, NULL, 10)
+                               : 0;
         if (!before || strcmp(before, now) != 0)
                 (void)file_write(path, now, 0600); /* else the same is read again */
         if (from > log->st_size)
@@ -101,7 +102,8 @@ static bool tells_of_cancel(const struct work *w, const char *path)
                 return false;
         if (fseeko(log, move_mark(w, &st), SEEK_SET) == 0)
                 while (!found && ftello(log) < st.st_size && fgets(line, sizeof(line), log))
-                        found = strstr(line, "canceling wait for synchronous replication due to") != NULL;
+                        found = strstr(line, "canceling wait for synchronous replication due to") !=
+                                NULL;
         (void)fclose(log); /* read only */
         return found;
 }
@@ -110,7 +112,10 @@ static bool tells_of_cancel(const struct work *w, const char *path)
 static int look_at_log(struct work *w, PGconn *conn)
 {
         char name[TEXT_SIZE], path[PATH_SIZE + TEXT_SIZE];
-        int r = work_ask(w, conn, "SELECT coalesce(pg_current_logfile(), '/proc/' || pg_backend_pid() || '/fd/2')", name);
+        int r = work_ask(
+                w, conn,
+                "SELECT coalesce(pg_current_logfile(), '/proc/' || pg_backend_pid() || '/fd/2')",
+                name);
 
         if (r < 0)
                 return r;

@@ -57,7 +57,8 @@ static void on_done(struct agent *a, const struct work_result *result)
                 f->restarts++;
                 agent_log(a, "info", "restarting the standby with %s",
                           f->is_short ? "as much as its primary has" : "what its own files say");
-                step_begin_own(a, &step_renew, a->server->view.frozen ? NULL : find_member(a, f->upstream));
+                step_begin_own(a, &step_renew,
+                               a->server->view.frozen ? NULL : find_member(a, f->upstream));
         }
 }
 
@@ -66,7 +67,8 @@ bool fitness_find_upstream(const struct agent *a, struct member *ret)
         for (size_t i = 0; a->server->view.streaming && i < a->settings.n_members; i++) {
                 const struct member *m = &a->settings.members[i];
 
-                if (strcmp(m->address, a->server->view.upstream) != 0 || m->port != a->server->view.upstream_port)
+                if (strcmp(m->address, a->server->view.upstream) != 0 ||
+                    m->port != a->server->view.upstream_port)
                         continue;
                 *ret = *m;
                 return true;
@@ -78,12 +80,14 @@ void fitness_look(struct agent *a)
 {
         struct instant now = clock_now();
         struct fitness *f = &a->server->fitness;
-        struct work_order order = { .epoch = a->epoch.highest, .deadline = instant_after(now, LOOK_LIMIT) };
+        struct work_order order = { .epoch = a->epoch.highest,
+                                    .deadline = instant_after(now, LOOK_LIMIT) };
 
         if (a->server->view.known && !a->server->view.in_recovery)
                 fitness_forget(a);
         if (a->watch.state != WATCH_ALIVE || a->watch.foreign || !a->server->view.known ||
-            !a->server->view.in_recovery || a->promoting || a->closing.active || a->step || f->worker)
+            !a->server->view.in_recovery || a->promoting || a->closing.active || a->step ||
+            f->worker)
                 return;
         order.has_primary = fitness_find_upstream(a, &order.primary);
         if (a->server->view.paused != f->was_paused ||
@@ -95,7 +99,8 @@ void fitness_look(struct agent *a)
         if (order.has_primary)
                 snprintf(f->upstream, sizeof(f->upstream), "%s", order.primary.name);
         f->again = instant_after(now, a->server->view.paused ? LOOK_AGAIN : LOOK_INTERVAL);
-        (void)agent_work(a, work_fitness, &order, LOOK_LIMIT, on_done, &f->worker); /* else next time */
+        /* else next time */
+        (void)agent_work(a, work_fitness, &order, LOOK_LIMIT, on_done, &f->worker);
 }
 
 void fitness_forget(struct agent *a)

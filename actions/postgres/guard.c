@@ -11,14 +11,16 @@
 
 #include "actions/postgres/server.h"
 
-#define GUARD_LIMIT (60 * USEC_PER_SEC) /* for the server to get so far; then it is looked at anew */
+/* for the server to get so far; then it is looked at anew */
+#define GUARD_LIMIT (60 * USEC_PER_SEC)
 #define GUARD_GRACE (30 * USEC_PER_SEC) /* for the disk behind that */
 #define GUARD_PAUSE USEC_PER_SEC /* behind one that could not be written */
 #define LEAVE_LIMIT (100 * USEC_PER_MSEC) /* a successor waits for us, see lock.c */
 
 static bool is_primary(const struct agent *a)
 {
-        return a->watch.state == WATCH_ALIVE && a->server->view.known && !a->server->view.in_recovery;
+        return a->watch.state == WATCH_ALIVE && a->server->view.known &&
+               !a->server->view.in_recovery;
 }
 
 static bool stands(const struct agent *a)
@@ -48,10 +50,12 @@ static void on_done(struct agent *a, const struct work_result *result)
         a->server->guard.worker = NULL;
         a->server->guard.again = instant_after(clock_now(), GUARD_PAUSE);
         if (!result->ok)
-                agent_log(a, "error", "if somebody else starts this server, it will be writable: %s",
+                agent_log(a, "error",
+                          "if somebody else starts this server, it will be writable: %s",
                           result->error);
         else if (!a->server->guard.notes)
-                (void)agent_work(a, work_guard_notes, &order, GUARD_GRACE, on_noted, &a->server->guard.notes);
+                (void)agent_work(a, work_guard_notes, &order, GUARD_GRACE, on_noted,
+                                 &a->server->guard.notes);
         step_poll(a);
 }
 
@@ -67,7 +71,8 @@ void guard_begin(struct agent *a)
         if (a->server->guard.worker)
                 return;
         a->server->guard.waits_for_removal = details.promoting;
-        r = agent_work(a, work_guard, &order, GUARD_LIMIT + GUARD_GRACE, on_done, &a->server->guard.worker);
+        r = agent_work(a, work_guard, &order, GUARD_LIMIT + GUARD_GRACE, on_done,
+                       &a->server->guard.worker);
         if (r == 0)
                 return;
         a->server->guard.again = instant_after(now, GUARD_PAUSE);
@@ -109,7 +114,8 @@ void guard_leave(struct agent *a)
         process_cancel(a->server->guard.worker);
         a->server->guard.worker = NULL;
         if (!a->locked || !is_primary(a) ||
-            agent_work(a, work_guard_plainly, &order, LEAVE_LIMIT, on_left, &a->server->guard.worker) < 0)
+            agent_work(a, work_guard_plainly, &order, LEAVE_LIMIT, on_left,
+                       &a->server->guard.worker) < 0)
                 agent_exit(a);
 }
 

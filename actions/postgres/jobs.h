@@ -39,9 +39,11 @@ struct findings {
         enum work_cause cause;
         bool wal_is_gone; /* the primary has not kept what this server needs next */
         bool cloned; /* the data directory is new, and the old one is kept beside it */
-        bool limits_low; /* the standby cannot replay on, because settings are lower than its primary's */
+        /* the standby cannot replay on, because settings are lower than its primary's */
+        bool limits_low;
         bool wal_waits; /* for the archive, or for a later look; nothing is wrong */
-        bool limits_hidden; /* our file keeps the server from what others have set and restarted it for */
+        /* our file keeps the server from what others have set and restarted it for */
+        bool limits_hidden;
         char doubt[TEXT_SIZE]; /* what speaks against a takeover by this standby */
         struct logical_findings logical;
         char unit[NAME_SIZE]; /* of Debian's service for it: VERSION-NAME, or empty */
@@ -87,7 +89,8 @@ work_job work_tidy; /* what is left of a clone, once the new server streams */
 work_job work_find_unit; /* Debian's service for a database that is ours */
 work_job work_keep_unarchived; /* takes WAL that the archive lacks away from a standby */
 work_job work_archive; /* archives it */
-work_job work_starters; /* keeps service managers from starting the server by themselves; never fails */
+/* keeps service managers from starting the server by themselves; never fails */
+work_job work_starters;
 work_job
         work_access; /* lets the members, and us, connect to the running server, if bootstrap has begun with that */
 work_job work_grants; /* prints the statements that make our roles */

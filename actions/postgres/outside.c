@@ -12,10 +12,8 @@
 
 static bool is_for(const char *path, const char *data_dir)
 {
-        _cleanup_(freep)
-        char *text = NULL;
-        _cleanup_(freep)
-        char *value = NULL;
+        _cleanup_(freep) char *text = NULL;
+        _cleanup_(freep) char *value = NULL;
 
         if (file_read(path, &text) < 0)
                 return false;
@@ -37,7 +35,8 @@ void outside_find(const struct settings *s)
         for (size_t i = 0; i < found.gl_pathc && s->own->config_file[0] == '\0'; i++)
                 if (strlen(found.gl_pathv[i]) < PATH_MAX_GIVEN &&
                     is_for(found.gl_pathv[i], s->data_dir))
-                        snprintf(s->own->config_file, sizeof(s->own->config_file), "%s", found.gl_pathv[i]);
+                        snprintf(s->own->config_file, sizeof(s->own->config_file), "%s",
+                                 found.gl_pathv[i]);
         s->own->config_is_found = s->own->config_file[0] != '\0';
         globfree(&found);
 }

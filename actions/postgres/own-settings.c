@@ -30,7 +30,8 @@ static unsigned find_version(const struct settings *s)
         return 0;
 }
 
-static int take_version(const json_t *config, const struct settings *s, struct own_settings *own, char *why)
+static int take_version(const json_t *config, const struct settings *s, struct own_settings *own,
+                        char *why)
 {
         uint64_t version = 0;
         int r;
@@ -60,7 +61,8 @@ static int read_own(const json_t *config, struct settings *s, char *why)
             take_version(config, s, own, why) < 0)
                 return -EINVAL;
         if (s->bin_dir[0] == '\0')
-                snprintf(s->bin_dir, sizeof(s->bin_dir), "/usr/lib/postgresql/%u/bin", own->facts->major);
+                snprintf(s->bin_dir, sizeof(s->bin_dir), "/usr/lib/postgresql/%u/bin",
+                         own->facts->major);
         if (own->socket_dir[0] == '\0')
                 snprintf(own->socket_dir, sizeof(own->socket_dir), "/var/run/postgresql");
         snprintf(own->dbname, sizeof(own->dbname), "postgres");

@@ -30,8 +30,7 @@ static void trim_lines(char *text)
 
 static int renew_copy(const char *text, const char *to)
 {
-        _cleanup_(freep)
-        char *before = NULL;
+        _cleanup_(freep) char *before = NULL;
 
         if (file_read(to, &before) == 0 && strcmp(before, text) == 0)
                 return 0;
@@ -40,10 +39,8 @@ static int renew_copy(const char *text, const char *to)
 
 void passfile_prepare(struct settings *s)
 {
-        _cleanup_(freep)
-        char *written = NULL;
-        _cleanup_(freep)
-        char *plain = NULL;
+        _cleanup_(freep) char *written = NULL;
+        _cleanup_(freep) char *plain = NULL;
         char copy[PATH_SIZE];
         struct stat st;
 
@@ -68,7 +65,9 @@ void passfile_describe_flaw(const struct settings *s, char ret[static TEXT_SIZE]
         if (stat(s->passfile, &st) < 0 || access(s->passfile, R_OK) < 0)
                 snprintf(ret, TEXT_SIZE, "cannot read %.150s: %.80s", s->passfile, strerror(errno));
         else if ((st.st_mode & S_IRWXO) != 0)
-                snprintf(ret, TEXT_SIZE, "other users can read the password file; run: chmod o= %.190s", s->passfile);
+                snprintf(ret, TEXT_SIZE,
+                         "other users can read the password file; run: chmod o= %.190s",
+                         s->passfile);
 }
 
 char *passfile_password(const struct settings *s, const struct member *m, const char *dbname)

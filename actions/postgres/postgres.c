@@ -55,7 +55,8 @@ static void look_at_starters(struct agent *a)
         const struct work_order order = { .epoch = a->epoch.highest };
 
         if (a->epoch.highest > 0)
-                (void)agent_work(a, work_starters, &order, STARTERS_LIMIT, on_starters, &a->server->starters);
+                (void)agent_work(a, work_starters, &order, STARTERS_LIMIT, on_starters,
+                                 &a->server->starters);
 }
 
 static void begin(struct agent *a)

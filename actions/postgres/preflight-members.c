@@ -27,21 +27,20 @@ static void clearp(PGresult **r)
 /* The command that makes our roles, and where. Returns @ret of @size bytes. */
 static const char *print_grants(const struct work *w, char *ret, size_t size)
 {
-        bool is_elsewhere = w->order.has_primary && strcmp(w->order.primary.name, w->settings->node) != 0;
+        bool is_elsewhere = w->order.has_primary &&
+                            strcmp(w->order.primary.name, w->settings->node) != 0;
 
-        snprintf(ret, size, "failoverctl grants %s | runuser -u %s -- psql%s%s", w->settings->service, w->settings->user,
-                 is_elsewhere ? " # on " : "", is_elsewhere ? w->order.primary.name : "");
+        snprintf(ret, size, "failoverctl grants %s | runuser -u %s -- psql%s%s",
+                 w->settings->service, w->settings->user, is_elsewhere ? " # on " : "",
+                 is_elsewhere ? w->order.primary.name : "");
         return ret;
 }
 
 static int log_in(struct work *w, const struct member *m, enum refusal *ret_refusal, PGconn **ret)
 {
-        _cleanup_(freep)
-        char *plain = work_conninfo(w, m, NULL);
-        _cleanup_(buffer_done)
-        struct buffer walsender = { 0 };
-        _cleanup_(finishp)
-        PGconn *conn = NULL;
+        _cleanup_(freep) char *plain = work_conninfo(w, m, NULL);
+        _cleanup_(buffer_done) struct buffer walsender = { 0 };
+        _cleanup_(finishp) PGconn *conn = NULL;
         char dbname[DBNAME_SIZE] = "postgres";
         int r;
 
@@ -77,10 +76,8 @@ static void tell_failure(struct work *w, const struct member *m, enum refusal re
 static void tell_rights(struct work *w, const struct member *m, PGconn *there)
 {
         const char *user = w->settings->replication_user;
-        _cleanup_(buffer_done)
-        struct buffer question = { 0 };
-        _cleanup_(clearp)
-        PGresult *result = NULL;
+        _cleanup_(buffer_done) struct buffer question = { 0 };
+        _cleanup_(clearp) PGresult *result = NULL;
         char command[TEXT_SIZE];
 
         work_put_access_question(&question, w->settings);
@@ -105,8 +102,7 @@ void preflight_members(struct work *w, bool runs_here)
         for (size_t i = 0; i < s->n_members; i++) {
                 const struct member *m = &s->members[i];
                 enum refusal refusal = REFUSAL_NONE;
-                _cleanup_(finishp)
-                PGconn *there = NULL;
+                _cleanup_(finishp) PGconn *there = NULL;
 
                 if (!runs_here && strcmp(m->name, s->node) == 0)
                         continue;

@@ -68,7 +68,8 @@ static void await_ending(struct agent *a, struct instant now)
 {
         struct readers *r = &a->server->readers;
 
-        while (r->n_ending > 0 && (instant_reached(r->ending_by, now) || proc_start(r->ending[r->n_ending - 1]) == 0))
+        while (r->n_ending > 0 &&
+               (instant_reached(r->ending_by, now) || proc_start(r->ending[r->n_ending - 1]) == 0))
                 r->n_ending--;
         if (r->n_ending == 0)
                 wake_recovery(a);
@@ -82,15 +83,18 @@ static void on_ended(const PGresult *result, int error, const char *why, void *u
 
         r->is_asking = false;
         if (error < 0 && a->promoting)
-                agent_log(a, "warning", "cannot find the sessions that the promotion may wait for: %s", why);
+                agent_log(a, "warning",
+                          "cannot find the sessions that the promotion may wait for: %s", why);
         r->in_the_way = result && strcmp(PQgetvalue(result, 0, 0), "t") == 0;
         if (r->in_the_way) {
                 n = (unsigned)strtoul(PQgetvalue(result, 0, 1), NULL, 10);
                 r->recovery = (pid_t)atoi(PQgetvalue(result, 0, 2));
         }
         if (n > 0) {
-                agent_log(a, "warning", "the promotion is waiting for sessions that read old rows: ended %u of them",
-                                        n);
+                agent_log(
+                        a, "warning",
+                        "the promotion is waiting for sessions that read old rows: ended %u of them",
+                        n);
                 r->max *= 2;
                 r->pause = PAUSE;
         }
@@ -120,12 +124,14 @@ void readers_end(struct agent *a)
 
         if (r->n_ending > 0)
                 await_ending(a, now);
-        if (!a->promoting || r->is_asking || r->n_ending > 0 || !instant_reached(r->at, now) || !has_looked_again(a))
+        if (!a->promoting || r->is_asking || r->n_ending > 0 || !instant_reached(r->at, now) ||
+            !has_looked_again(a))
                 return;
         session_ensure(a->server->background);
         if (!session_is_free(a->server->background))
                 return;
-        snprintf(sql, sizeof(sql), readers_sql, r->max, a->settings.own->facts->terminate_waits ? ", 100" : "");
+        snprintf(sql, sizeof(sql), readers_sql, r->max,
+                 a->settings.own->facts->terminate_waits ? ", 100" : "");
         r->is_asking = session_query(a->server->background, sql, QUERY_LIMIT, on_ended, a) == 0;
         r->at = instant_after(now, r->pause);
         r->pause = r->pause * 2 < PAUSE_MAX ? r->pause * 2 : PAUSE_MAX;

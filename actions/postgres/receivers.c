@@ -24,8 +24,7 @@ enum {
 
 static void put_name(struct buffer *b, const char *separator, const char *name)
 {
-        _cleanup_(freep)
-        char *quoted = text_sql_quote(name);
+        _cleanup_(freep) char *quoted = text_sql_quote(name);
 
         buffer_put_text(b, separator);
         buffer_put_text(b, quoted);
@@ -38,7 +37,9 @@ static void on_answer(const PGresult *result, int error, const char *why, void *
 
         r->is_asked = false;
         if (error < 0)
-                agent_log(a, "warning", "cannot find out who receives WAL, so the shutdown waits for all: %s", why);
+                agent_log(a, "warning",
+                          "cannot find out who receives WAL, so the shutdown waits for all: %s",
+                          why);
         for (int i = 0; result && i < PQntuples(result) && r->n < RECEIVERS_MAX; i++) {
                 struct receiver *one = &r->list[r->n++];
 
@@ -51,11 +52,11 @@ static void on_answer(const PGresult *result, int error, const char *why, void *
 void receivers_ask(struct agent *a, const char *target)
 {
         const struct settings *s = &a->settings;
-        _cleanup_(buffer_done)
-        struct buffer sql = { 0 };
+        _cleanup_(buffer_done) struct buffer sql = { 0 };
 
         receivers_forget(a);
-        if (a->watch.state != WATCH_ALIVE || !a->server->view.known || a->server->view.in_recovery || a->health.hung)
+        if (a->watch.state != WATCH_ALIVE || !a->server->view.known ||
+            a->server->view.in_recovery || a->health.hung)
                 return;
         buffer_put_text(&sql, "SELECT pid, application_name FROM pg_stat_replication"
                               " WHERE application_name NOT IN (");
@@ -66,8 +67,8 @@ void receivers_ask(struct agent *a, const char *target)
                 put_name(&sql, ",", s->members[i].name);
         buffer_put_text(&sql, ")");
         buffer_put_u8(&sql, '\0');
-        a->server->receivers.is_asked = session_query(a->server->acting, (const char *)sql.bytes, ASK_LIMIT, on_answer,
-                                                      a) == 0;
+        a->server->receivers.is_asked = session_query(a->server->acting, (const char *)sql.bytes,
+                                                      ASK_LIMIT, on_answer, a) == 0;
 }
 
 void receivers_forget(struct agent *a)
@@ -91,7 +92,8 @@ static void send_away(struct agent *a, const pid_t *pids, int n)
                 if (!one || !title_is(pids[i], "walsender"))
                         continue;
                 if (!one->is_sent_away)
-                        agent_log(a, "warning", "the shutdown does not wait for %s, which still receives WAL",
+                        agent_log(a, "warning",
+                                  "the shutdown does not wait for %s, which still receives WAL",
                                   one->name[0] ? one->name : "an unnamed program");
                 one->is_sent_away = true;
                 (void)kill(pids[i], SIGTERM); /* may have ended meanwhile */

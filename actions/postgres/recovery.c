@@ -13,7 +13,8 @@
 #include "system/proc.h"
 
 enum {
-        WORK_MIN = 25, /* in WORK_WINDOW, to count as progress: one that only looks for more WAL does less */
+        /* in WORK_WINDOW, to count as progress: one that only looks for more WAL does less */
+        WORK_MIN = 25,
         WAL_NAME = 24, /* characters in the name of a segment */
 };
 
@@ -85,12 +86,14 @@ static void describe(const struct agent *a, struct recovery *r, struct instant n
         if (r->command > 0 && instant_reached(instant_after(r->command_since, USEC_PER_SEC), now))
                 snprintf(r->text, sizeof(r->text), "recovery is waiting for restore_command");
         else if (a->promoting && a->server->readers.in_the_way)
-                snprintf(r->text, sizeof(r->text), "the promotion is waiting for sessions that read old rows");
+                snprintf(r->text, sizeof(r->text),
+                         "the promotion is waiting for sessions that read old rows");
         else if (r->segment[0] != '\0')
                 snprintf(r->text, sizeof(r->text), "recovery %s WAL file %s",
                          stands ? "is stuck at" : "is at", r->segment);
         else
-                snprintf(r->text, sizeof(r->text), "recovery %s", stands ? "is stuck" : "has begun");
+                snprintf(r->text, sizeof(r->text), "recovery %s",
+                         stands ? "is stuck" : "has begun");
 }
 
 /* People who wait see each change; the journal gets a line from time to time. */

@@ -31,7 +31,8 @@ static enum refusal refusal_of_code(const char *code)
                 enum refusal refusal;
         } table[] = {
                 { "3D000", REFUSAL_DATABASE }, /* invalid_catalog_name */
-                { "55000", REFUSAL_DATABASE }, /* object_not_in_prerequisite_state: datallowconn is false */
+                /* object_not_in_prerequisite_state: datallowconn is false */
+                { "55000", REFUSAL_DATABASE },
                 { "28", REFUSAL_ACCESS }, /* invalid_authorization_specification */
                 { "57P03", REFUSAL_NONE }, /* cannot_connect_now */
         };
@@ -51,7 +52,8 @@ enum refusal refusal_read(const PGconn *conn, char ret_text[static TEXT_SIZE])
         snprintf(line, sizeof(line), "%.*s", (int)strcspn(message, "\n"), message);
         code = find_code(line);
         rest = code ? code + CODE_SIZE + strlen(": ") : "";
-        snprintf(ret_text, TEXT_SIZE, "%.*s%s", code ? (int)(code - line) : (int)strlen(line), line, rest);
+        snprintf(ret_text, TEXT_SIZE, "%.*s%s", code ? (int)(code - line) : (int)strlen(line), line,
+                 rest);
         charset_make_plain(ret_text);
         if (code)
                 return refusal_of_code(code);

@@ -43,7 +43,8 @@ static bool ask(struct agent *a, const struct question *q)
         if (q->after)
                 buffer_put_text(&sql, q->after);
         buffer_put_u8(&sql, '\0');
-        ok = session_query(a->server->background, (const char *)sql.bytes, QUESTION_LIMIT, on_answer, a) == 0;
+        ok = session_query(a->server->background, (const char *)sql.bytes, QUESTION_LIMIT,
+                           on_answer, a) == 0;
         buffer_done(&sql);
         return ok;
 }
@@ -51,11 +52,11 @@ static bool ask(struct agent *a, const struct question *q)
 /* Whatever else wants the connection ends the round; a checkpoint then gets a new one. */
 static void ask_next(struct agent *a)
 {
-        while (a->server->round.next < QUESTIONS && questions[a->server->round.next]->is_for_standby &&
-               !a->server->view.in_recovery)
+        while (a->server->round.next < QUESTIONS &&
+               questions[a->server->round.next]->is_for_standby && !a->server->view.in_recovery)
                 a->server->round.next++;
-        if (a->server->round.next < QUESTIONS && a->server->view.known && !a->step && !a->server->checkpoint_wanted &&
-            ask(a, questions[a->server->round.next]))
+        if (a->server->round.next < QUESTIONS && a->server->view.known && !a->step &&
+            !a->server->checkpoint_wanted && ask(a, questions[a->server->round.next]))
                 return;
         a->server->round.next = QUESTIONS;
         session_reset(a->server->background);
@@ -65,7 +66,8 @@ static void ask_next(struct agent *a)
 
 void round_ready(struct agent *a)
 {
-        if (!a->server->round.is_due || !a->server->view.known || !session_is_free(a->server->background))
+        if (!a->server->round.is_due || !a->server->view.known ||
+            !session_is_free(a->server->background))
                 return;
         a->server->round.is_due = false;
         a->server->round.next = 0;

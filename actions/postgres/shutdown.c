@@ -62,14 +62,17 @@ static bool look_at_the_rest(struct agent *a)
         n = cluster_processes(&postgres_signs, a->watch.data_dir, pids);
         receivers_hurry(a, pids, n, has_checkpoint);
         /* Its command may take for ever. The data are final: an immediate shutdown loses nothing. */
-        s->archiver_alone = has_checkpoint && is_archiver_waited_for(pids, n) ? s->archiver_alone + 1 : 0;
+        s->archiver_alone = has_checkpoint && is_archiver_waited_for(pids, n)
+                                    ? s->archiver_alone + 1
+                                    : 0;
         return s->archiver_alone == ARCHIVER_ROUNDS;
 }
 
 /* A shutdown that has ended all who could write has these left. */
 static bool has_clients(const struct agent *a)
 {
-        static const char *const others[] = { "checkpointer", "walsender", "archiver", "logger", "stats collector" };
+        static const char *const others[] = { "checkpointer", "walsender", "archiver", "logger",
+                                              "stats collector" };
         pid_t pids[CLUSTER_PROCESSES_MAX];
         int n = cluster_processes(&postgres_signs, a->watch.data_dir, pids);
 

@@ -21,8 +21,7 @@ static const char *first_word(const char *text)
 
 char *startconf_manual(const char *text)
 {
-        _cleanup_(buffer_done)
-        struct buffer b = { 0 };
+        _cleanup_(buffer_done) struct buffer b = { 0 };
         const char *word = first_word(text);
         size_t n = strspn(word, "abcdefghijklmnopqrstuvwxyz");
 

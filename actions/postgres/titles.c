@@ -32,7 +32,8 @@ static bool is_logger(pid_t pid)
 
         proc_title(pid, title, sizeof(title));
         n = strlen(title);
-        return strncmp(title, "postgres: ", 10) == 0 && n > strlen(word) && strcmp(title + n - strlen(word), word) == 0;
+        return strncmp(title, "postgres: ", 10) == 0 && n > strlen(word) &&
+               strcmp(title + n - strlen(word), word) == 0;
 }
 
 void title_recovery(pid_t pid, char *ret, size_t size)

@@ -9,7 +9,8 @@ struct version_facts {
         unsigned major;
         bool rewind_config_file; /* pg_rewind --config-file */
         bool rewind_without_checkpoint; /* it sees the source's timeline before its checkpoint */
-        bool conninfo_dbname; /* primary_conninfo names a database: for slots that are kept on standbys */
+        /* primary_conninfo names a database: for slots that are kept on standbys */
+        bool conninfo_dbname;
         bool archive_library; /* may stand in the place of archive_command */
         bool terminate_waits; /* pg_terminate_backend() can wait for the end */
         const char *crash_sync; /* a setting by which a crashed server starts faster, or "" */

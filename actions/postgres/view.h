@@ -17,7 +17,8 @@ struct view {
         bool has_archive; /* WAL may come from there, too */
         bool frozen;
         bool paused; /* replay is, by hand or because a setting is too low */
-        bool has_more; /* WAL on its disk, perhaps: replay has not come to the end of that since the start */
+        /* WAL on its disk, perhaps: replay has not come to the end of that since the start */
+        bool has_more;
         char system_id[24];
         char upstream[ADDRESS_SIZE];
         uint16_t upstream_port;

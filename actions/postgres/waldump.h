@@ -7,7 +7,9 @@
 enum wal_record_type {
         WAL_OTHER,
         WAL_COMMIT, /* of @xid and @subxids, at @wall */
-        WAL_CHANGE, /* by @xid, of @n_rows in @relation; of none if it is locked to be altered, emptied or dropped */
+        /* by @xid, of @n_rows in @relation; of none if it is locked to be altered, emptied or
+         * dropped */
+        WAL_CHANGE,
         WAL_NEXT_XID, /* no transaction from @next on has written yet */
         WAL_NEXT_OID, /* the WAL_OIDS_AT_ONCE numbers below @next are given out from here on */
 };

@@ -43,8 +43,7 @@ static void clearp(PGresult **r)
 /* What stands in template1 would be in each new database, so there is no schema of ours in it. */
 void work_put_access_question(struct buffer *b, const struct settings *s)
 {
-        _cleanup_(freep)
-        char *name = text_sql_quote(s->replication_user);
+        _cleanup_(freep) char *name = text_sql_quote(s->replication_user);
 
         buffer_put_text(
                 b, "SELECT " WORK_DATABASE_SQL
@@ -88,10 +87,8 @@ static void put_schema_rights(struct buffer *b, const char *role)
 
 void work_put_rights(struct buffer *b, const struct settings *s)
 {
-        _cleanup_(freep)
-        char *role = text_sql_identifier(s->replication_user);
-        _cleanup_(freep)
-        char *database = text_sql_identifier(s->own->dbname);
+        _cleanup_(freep) char *role = text_sql_identifier(s->replication_user);
+        _cleanup_(freep) char *database = text_sql_identifier(s->own->dbname);
 
         buffer_put_text(b, "GRANT CONNECT ON DATABASE ");
         buffer_put_text(b, database);
@@ -105,27 +102,24 @@ void work_put_rights(struct buffer *b, const struct settings *s)
 
 static int give_rights(struct work *w, PGconn *conn)
 {
-        _cleanup_(buffer_done)
-        struct buffer b = { 0 };
-        _cleanup_(clearp)
-        PGresult *result = NULL;
+        _cleanup_(buffer_done) struct buffer b = { 0 };
+        _cleanup_(clearp) PGresult *result = NULL;
 
         buffer_put_text(&b, "SET client_min_messages = warning;\n");
         work_put_rights(&b, w->settings);
         buffer_put_u8(&b, '\0');
         result = PQexec(conn, (const char *)b.bytes);
         if (PQresultStatus(result) != PGRES_COMMAND_OK)
-                return work_fail(w, "cannot grant %s its privileges: %.180s", w->settings->replication_user,
-                                 PQresultErrorMessage(result));
-        work_log("info", "%s has its privileges in the database %s again", w->settings->replication_user,
-                 w->settings->own->dbname);
+                return work_fail(w, "cannot grant %s its privileges: %.180s",
+                                 w->settings->replication_user, PQresultErrorMessage(result));
+        work_log("info", "%s has its privileges in the database %s again",
+                 w->settings->replication_user, w->settings->own->dbname);
         return 0;
 }
 
 static int ask(struct work *w, PGconn *conn, PGresult **ret)
 {
-        _cleanup_(buffer_done)
-        struct buffer b = { 0 };
+        _cleanup_(buffer_done) struct buffer b = { 0 };
         PGresult *result;
 
         work_put_access_question(&b, w->settings);
@@ -134,22 +128,22 @@ static int ask(struct work *w, PGconn *conn, PGresult **ret)
         PQclear(*ret);
         *ret = result;
         if (PQresultStatus(result) != PGRES_TUPLES_OK)
-                return work_fail(w, "cannot read the privileges from the server: %.180s", PQresultErrorMessage(result));
+                return work_fail(w, "cannot read the privileges from the server: %.180s",
+                                 PQresultErrorMessage(result));
         return 0;
 }
 
 /* In the database that is to be used from now on, which may be another one than until now. */
 static int look_after_rights(struct work *w, PGconn *conn)
 {
-        _cleanup_(finishp)
-        PGconn *other = NULL;
-        _cleanup_(clearp)
-        PGresult *result = NULL;
+        _cleanup_(finishp) PGconn *other = NULL;
+        _cleanup_(clearp) PGresult *result = NULL;
         int r;
 
         r = ask(w, conn, &result);
         if (r == 0 && strcmp(PQgetvalue(result, 0, 0), PQdb(conn)) != 0) {
-                snprintf(w->settings->own->dbname, sizeof(w->settings->own->dbname), "%s", PQgetvalue(result, 0, 0));
+                snprintf(w->settings->own->dbname, sizeof(w->settings->own->dbname), "%s",
+                         PQgetvalue(result, 0, 0));
                 r = work_connect_locally(w, NULL, NULL, &other);
                 if (r == 0)
                         r = ask(w, other, &result);
@@ -157,7 +151,8 @@ static int look_after_rights(struct work *w, PGconn *conn)
         if (r == 0 && strcmp(PQgetvalue(result, 0, 1), "t") == 0)
                 r = give_rights(w, other ? other : conn);
         if (r == 0)
-                snprintf(w->found->dbname, sizeof(w->found->dbname), "%s", w->settings->own->dbname);
+                snprintf(w->found->dbname, sizeof(w->found->dbname), "%s",
+                         w->settings->own->dbname);
         return r;
 }
 
@@ -165,10 +160,8 @@ static int look_after_rights(struct work *w, PGconn *conn)
 
 static int renew_hba(struct work *w, PGconn *conn)
 {
-        _cleanup_(clearp)
-        PGresult *result = NULL;
-        _cleanup_(freep)
-        char *hba = NULL;
+        _cleanup_(clearp) PGresult *result = NULL;
+        _cleanup_(freep) char *hba = NULL;
         int r;
 
         r = work_get_setting(w, conn, "hba_file", &hba);
@@ -187,8 +180,7 @@ static int renew_hba(struct work *w, PGconn *conn)
 static int return_to_hba(struct work *w, PGconn **ret)
 {
         const char *const args[] = { "reload", "-D", w->settings->data_dir, NULL };
-        _cleanup_(freep)
-        char *hba = NULL;
+        _cleanup_(freep) char *hba = NULL;
         char ours[PATH_SIZE];
         int r;
 
@@ -200,8 +192,8 @@ static int return_to_hba(struct work *w, PGconn **ret)
                 r = work_return_to_hba(w, hba);
         if (r <= 0)
                 return r < 0 ? r : -EIO;
-        work_log("warning", "%s refused user %s, which failoverd needs: its lines were restored", hba,
-                 w->settings->user);
+        work_log("warning", "%s refused user %s, which failoverd needs: its lines were restored",
+                 hba, w->settings->user);
         r = work_run(w, "pg_ctl", args, NULL, NULL);
         for (unsigned i = 0; r == 0 && i < RELOAD_LOOKS && work_wait(w); i++)
                 if (work_connect_locally(w, NULL, NULL, ret) == 0)
@@ -212,8 +204,7 @@ static int return_to_hba(struct work *w, PGconn **ret)
 int work_access(struct work *w)
 {
         enum refusal refusal = REFUSAL_NONE;
-        _cleanup_(finishp)
-        PGconn *conn = NULL;
+        _cleanup_(finishp) PGconn *conn = NULL;
         int r;
 
         r = work_connect_locally(w, NULL, &refusal, &conn);

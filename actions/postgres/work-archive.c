@@ -21,7 +21,8 @@
 #include "system/clock.h"
 #include "system/files.h"
 
-#define KEPT "unarchived" /* in the state directory; below it a directory for each database system */
+/* in the state directory; below it a directory for each database system */
+#define KEPT "unarchived"
 #define MOMENT USEC_PER_SEC
 #define ARRIVING ".new" /* a copy that is not whole, or not ours yet */
 
@@ -68,12 +69,14 @@ static void find_places(const struct work *w, struct places *ret)
         work_state_path(w, name, ret->kept);
 }
 
-static void path_of(const char *dir, const char *name, const char *suffix, char ret[static FILE_PATH_SIZE])
+static void path_of(const char *dir, const char *name, const char *suffix,
+                    char ret[static FILE_PATH_SIZE])
 {
         snprintf(ret, FILE_PATH_SIZE, "%s/%s%s", dir, name, suffix);
 }
 
-static void mark_of(const char *dir, const char *name, const char *suffix, char ret[static FILE_PATH_SIZE])
+static void mark_of(const char *dir, const char *name, const char *suffix,
+                    char ret[static FILE_PATH_SIZE])
 {
         snprintf(ret, FILE_PATH_SIZE, "%s/archive_status/%s%s", dir, name, suffix);
 }
@@ -117,8 +120,7 @@ static int mark_done(const struct places *p, const char *name)
 
 static bool is_setting(struct work *w, const char *name, const char *wanted)
 {
-        _cleanup_(freep)
-        char *value = NULL;
+        _cleanup_(freep) char *value = NULL;
 
         return work_get_setting(w, NULL, name, &value) == 0 && strcmp(value, wanted) == 0;
 }
@@ -134,8 +136,7 @@ static bool is_left_to_us(struct work *w)
 
 static int find_command(struct work *w, char **ret)
 {
-        _cleanup_(freep)
-        char *library = NULL;
+        _cleanup_(freep) char *library = NULL;
         int r;
 
         if (is_setting(w, "archive_mode", "off"))
@@ -145,7 +146,8 @@ static int find_command(struct work *w, char **ret)
                 if (r < 0)
                         return r;
                 if (library[0] != '\0')
-                        return work_fail(w, "archive_library works only in a server; archive them by hand");
+                        return work_fail(
+                                w, "archive_library works only in a server; archive them by hand");
         }
         r = work_get_setting(w, NULL, "archive_command", ret);
         if (r == 0 && (*ret)[0] == '\0')
@@ -168,7 +170,8 @@ static int make_kept(const struct work *w, const struct places *p)
 
         work_state_path(w, KEPT, top);
         path_of(p->kept, "archive_status", "", marks);
-        if ((mkdir(top, 0700) < 0 && errno != EEXIST) || (mkdir(p->kept, 0700) < 0 && errno != EEXIST) ||
+        if ((mkdir(top, 0700) < 0 && errno != EEXIST) ||
+            (mkdir(p->kept, 0700) < 0 && errno != EEXIST) ||
             (mkdir(marks, 0700) < 0 && errno != EEXIST))
                 return -errno;
         return 0;
@@ -210,8 +213,7 @@ static int keep(const struct places *p, const char *name)
 /* An agent that ended between the two has left a copy that nobody else has any more. */
 static void finish_keeping(const struct places *p)
 {
-        _cleanup_(names_done)
-        struct names l = { 0 };
+        _cleanup_(names_done) struct names l = { 0 };
 
         names_read(p->kept, &l);
         for (int i = 0; i < l.n; i++) {
@@ -230,10 +232,10 @@ static void finish_keeping(const struct places *p)
  * Keeps what belongs to @h, and goes on behind what cannot be kept, but not behind @end. Returns how many files could
  * not.
  */
-static unsigned keep_all(struct work *w, const struct places *p, const struct history *h, struct instant end)
+static unsigned keep_all(struct work *w, const struct places *p, const struct history *h,
+                         struct instant end)
 {
-        _cleanup_(names_done)
-        struct names l = { 0 };
+        _cleanup_(names_done) struct names l = { 0 };
         unsigned n_kept = 0, n_lost = 0;
         int r;
 
@@ -242,7 +244,8 @@ static unsigned keep_all(struct work *w, const struct places *p, const struct hi
         for (int i = 0; i < l.n && !instant_reached(end, clock_now()); i++) {
                 const char *name = l.entries[i]->d_name;
 
-                if (!history_has_file(h, name, w->found->control.segment_size) || !is_waiting(w, p, name))
+                if (!history_has_file(h, name, w->found->control.segment_size) ||
+                    !is_waiting(w, p, name))
                         continue;
                 if (n_kept + n_lost == 0 && !is_left_to_us(w))
                         return 0;
@@ -254,8 +257,10 @@ static unsigned keep_all(struct work *w, const struct places *p, const struct hi
                 n_kept += r == 0;
         }
         if (n_kept > 0)
-                work_log("info", "this server has %u files of its WAL as the primary still to archive: they wait in %s",
-                         n_kept, p->kept);
+                work_log(
+                        "info",
+                        "this server has %u files of its WAL as the primary still to archive: they wait in %s",
+                        n_kept, p->kept);
         return n_lost;
 }
 
@@ -266,7 +271,8 @@ static unsigned save(struct work *w, const struct source *s, struct instant end)
 
         work_state_path(w, WORK_REWIND_MARK, mark);
         /* What a rewind has left that was cut off belongs to its source. */
-        if (!w->found->has_control || w->found->control.segment_size == 0 || s->is_other || file_exists(mark))
+        if (!w->found->has_control || w->found->control.segment_size == 0 || s->is_other ||
+            file_exists(mark))
                 return 0;
         find_places(w, &p);
         return keep_all(w, &p, &s->history, end);
@@ -283,17 +289,17 @@ void archive_save(struct work *w, const struct source *s)
         unsigned n_lost = save(w, s, INSTANT_FOREVER);
 
         if (n_lost > 0)
-                work_log("error",
-                         "%s: the archive will lack %u files of WAL, and no recovery can pass them; make a new base "
-                         "backup",
-                         w->error, n_lost);
+                work_log(
+                        "error",
+                        "%s: the archive will lack %u files of WAL, and no recovery can pass them; make a new base "
+                        "backup",
+                        w->error, n_lost);
         w->error[0] = '\0';
 }
 
 void archive_leave_to_source(struct work *w)
 {
-        _cleanup_(names_done)
-        struct names l = { 0 };
+        _cleanup_(names_done) struct names l = { 0 };
         struct places p;
 
         find_places(w, &p);
@@ -314,8 +320,7 @@ void archive_leave_to_source(struct work *w)
  */
 static void look_at_rest(struct work *w, const struct places *p, uint32_t timeline)
 {
-        _cleanup_(names_done)
-        struct names l = { 0 };
+        _cleanup_(names_done) struct names l = { 0 };
         bool is_ours = false;
         uint32_t other;
 
@@ -337,8 +342,7 @@ static void look_at_rest(struct work *w, const struct places *p, uint32_t timeli
 
 static int read_history(struct work *w, uint32_t timeline, struct history *ret)
 {
-        _cleanup_(freep)
-        char *text = NULL;
+        _cleanup_(freep) char *text = NULL;
         char name[32], path[PATH_SIZE];
         int r;
 
@@ -350,8 +354,7 @@ static int read_history(struct work *w, uint32_t timeline, struct history *ret)
 
 int work_keep_unarchived(struct work *w)
 {
-        _cleanup_(history_done)
-        struct history h = { 0 };
+        _cleanup_(history_done) struct history h = { 0 };
         struct places p;
         int r;
 
@@ -383,7 +386,8 @@ static void put_path(struct buffer *b, const char *data_dir, const char *path)
 }
 
 /* @command with what its placeholders stand for; others stay as they are. */
-static char *expand(const char *command, const char *data_dir, const struct places *p, const char *name)
+static char *expand(const char *command, const char *data_dir, const struct places *p,
+                    const char *name)
 {
         struct buffer b = { 0 };
         char path[FILE_PATH_SIZE];
@@ -424,11 +428,11 @@ static const char *last_words(char *output)
  */
 static int run_command(struct work *w, const char *data_dir, const char *command)
 {
-        static const char *const variables[ENVIRONMENT_MAX] = { "PATH", "HOME", "USER", "LOGNAME", "LC_ALL" };
+        static const char *const variables[ENVIRONMENT_MAX] = { "PATH", "HOME", "USER", "LOGNAME",
+                                                                "LC_ALL" };
         const char *args[3 + ENVIRONMENT_MAX + 4] = { "-i", "-C", data_dir };
         struct buffer environment[ENVIRONMENT_MAX] = { 0 };
-        _cleanup_(freep)
-        char *output = NULL;
+        _cleanup_(freep) char *output = NULL;
         size_t n = 3;
         int r;
 
@@ -480,10 +484,8 @@ static unsigned count_kept(const struct names *l)
 
 static int hand_over(struct work *w, const struct places *p, const struct names *l)
 {
-        _cleanup_(freep)
-        char *real = realpath(w->settings->data_dir, NULL);
-        _cleanup_(freep)
-        char *pattern = NULL;
+        _cleanup_(freep) char *real = realpath(w->settings->data_dir, NULL);
+        _cleanup_(freep) char *pattern = NULL;
         int r;
 
         if (!real)
@@ -493,8 +495,7 @@ static int hand_over(struct work *w, const struct places *p, const struct names 
                 return r;
         for (int i = 0; i < l->n && r == 0; i++) {
                 const char *name = l->entries[i]->d_name;
-                _cleanup_(freep)
-                char *command = NULL;
+                _cleanup_(freep) char *command = NULL;
 
                 if (!is_kept(name))
                         continue;
@@ -524,8 +525,7 @@ static bool is_any_kept(const struct work *w)
 
 int work_archive(struct work *w)
 {
-        _cleanup_(names_done)
-        struct names l = { 0 };
+        _cleanup_(names_done) struct names l = { 0 };
         char why[TEXT_SIZE];
         struct places p;
         unsigned n;
@@ -550,5 +550,6 @@ int work_archive(struct work *w)
         names_read(p.kept, &l);
         n = count_kept(&l);
         memcpy(why, w->error, sizeof(why));
-        return work_fail(w, "%u files of WAL are waiting for the archive in %.100s: %.120s", n, p.kept, why);
+        return work_fail(w, "%u files of WAL are waiting for the archive in %.100s: %.120s", n,
+                         p.kept, why);
 }

@@ -54,7 +54,8 @@ static PGconn *connect_verbosely(const char *conninfo)
         late = instant_after(clock_now(), limit_of(conn));
         PQsetErrorVerbosity(conn, PQERRORS_VERBOSE);
         while (status == PGRES_POLLING_READING || status == PGRES_POLLING_WRITING) {
-                struct pollfd fd = { .fd = PQsocket(conn), .events = status == PGRES_POLLING_READING ? POLLIN : POLLOUT };
+                struct pollfd fd = { .fd = PQsocket(conn),
+                                     .events = status == PGRES_POLLING_READING ? POLLIN : POLLOUT };
                 usec_t left = instant_until(late, clock_now());
 
                 if (left == 0)
@@ -66,13 +67,11 @@ static PGconn *connect_verbosely(const char *conninfo)
         return conn;
 }
 
-int work_connect(struct work *w, const char *whom, const char *conninfo, const char *dbname, enum refusal *ret_refusal,
-                 PGconn **ret)
+int work_connect(struct work *w, const char *whom, const char *conninfo, const char *dbname,
+                 enum refusal *ret_refusal, PGconn **ret)
 {
-        _cleanup_(buffer_done)
-        struct buffer whole = { 0 };
-        _cleanup_(finishp)
-        PGconn *conn = NULL;
+        _cleanup_(buffer_done) struct buffer whole = { 0 };
+        _cleanup_(finishp) PGconn *conn = NULL;
         enum refusal refusal;
         char why[TEXT_SIZE], flaw[TEXT_SIZE] = "";
 
@@ -90,16 +89,15 @@ int work_connect(struct work *w, const char *whom, const char *conninfo, const c
                 *ret_refusal = refusal;
         if (refusal == REFUSAL_ACCESS)
                 passfile_describe_flaw(w->settings, flaw);
-        return work_fail(w, "cannot connect to %s: %.180s%s%s", whom, why[0] ? why : "no answer in time",
-                         flaw[0] ? "; " : "", flaw);
+        return work_fail(w, "cannot connect to %s: %.180s%s%s", whom,
+                         why[0] ? why : "no answer in time", flaw[0] ? "; " : "", flaw);
 }
 
-static int find_database(struct work *w, const char *whom, const char *conninfo, char ret[static DBNAME_SIZE])
+static int find_database(struct work *w, const char *whom, const char *conninfo,
+                         char ret[static DBNAME_SIZE])
 {
-        _cleanup_(finishp)
-        PGconn *conn = NULL;
-        _cleanup_(clearp)
-        PGresult *result = NULL;
+        _cleanup_(finishp) PGconn *conn = NULL;
+        _cleanup_(clearp) PGresult *result = NULL;
         int r;
 
         r = work_connect(w, whom, conninfo, "template1", NULL, &conn);
@@ -107,13 +105,14 @@ static int find_database(struct work *w, const char *whom, const char *conninfo,
                 return r;
         result = PQexec(conn, "SELECT " WORK_DATABASE_SQL);
         if (PQresultStatus(result) != PGRES_TUPLES_OK)
-                return work_fail(w, "cannot list the databases of %s: %.150s", whom, PQresultErrorMessage(result));
+                return work_fail(w, "cannot list the databases of %s: %.150s", whom,
+                                 PQresultErrorMessage(result));
         snprintf(ret, DBNAME_SIZE, "%s", PQgetvalue(result, 0, 0));
         return 0;
 }
 
-int work_connect_any(struct work *w, const char *whom, const char *conninfo, char dbname[static DBNAME_SIZE],
-                     enum refusal *ret_refusal, PGconn **ret)
+int work_connect_any(struct work *w, const char *whom, const char *conninfo,
+                     char dbname[static DBNAME_SIZE], enum refusal *ret_refusal, PGconn **ret)
 {
         enum refusal refusal = REFUSAL_NONE;
         int r;

@@ -19,9 +19,9 @@
  * Connects to @dbname of the server that @conninfo, which names no database, leads to; @whom is that server in an
  * error. Returns 0, or fails the job, with the reason in @ret_refusal unless that is NULL.
  */
-int work_connect(struct work *w, const char *whom, const char *conninfo, const char *dbname, enum refusal *ret_refusal,
-                 PGconn **ret);
+int work_connect(struct work *w, const char *whom, const char *conninfo, const char *dbname,
+                 enum refusal *ret_refusal, PGconn **ret);
 
 /* Connects to @dbname, or finds out which database is used instead, and changes @dbname to that. */
-int work_connect_any(struct work *w, const char *whom, const char *conninfo, char dbname[static DBNAME_SIZE],
-                     enum refusal *ret_refusal, PGconn **ret);
+int work_connect_any(struct work *w, const char *whom, const char *conninfo,
+                     char dbname[static DBNAME_SIZE], enum refusal *ret_refusal, PGconn **ret);

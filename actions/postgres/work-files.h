@@ -61,7 +61,8 @@ enum archive_use {
  * Writes this node's settings into @dir, with @primary (NULL for nobody) as the one to follow, and
  * takes recovery settings out of postgresql.auto.conf, which is read later.
  */
-int work_write_replication_conf(struct work *w, const char *dir, const struct member *primary, enum archive_use archive);
+int work_write_replication_conf(struct work *w, const char *dir, const struct member *primary,
+                                enum archive_use archive);
 
 /* Writes @text as WORK_SYNC_CONF, and sees to it that the server reads that. */
 int work_write_sync_conf(struct work *w, const char *text);

@@ -42,10 +42,12 @@ static const char used_sql[] =
         "   UNION SELECT unnest(partcollation) FROM pg_partitioned_table) AS i (oid)"
         "  JOIN pg_collation c ON c.oid = i.oid"
         "  WHERE c.collprovider <> 'c' OR pg_collation_actual_version(c.oid) IS NOT NULL) AS u (p)";
-static const char own_old_sql[] = "(SELECT CASE WHEN datcollate !~* '^(C|POSIX)(\\.|$)' THEN 'c' END"
-                                  " FROM pg_database WHERE datname = current_database())";
-static const char own_sql[] = "(SELECT datlocprovider::text FROM pg_database WHERE datname = current_database()"
-                              " AND pg_database_collation_actual_version(oid) IS NOT NULL)";
+static const char own_old_sql[] =
+        "(SELECT CASE WHEN datcollate !~* '^(C|POSIX)(\\.|$)' THEN 'c' END"
+        " FROM pg_database WHERE datname = current_database())";
+static const char own_sql[] =
+        "(SELECT datlocprovider::text FROM pg_database WHERE datname = current_database()"
+        " AND pg_database_collation_actual_version(oid) IS NOT NULL)";
 
 /* Libraries of functions that are not where the server looks for them. */
 static const char missing_sql[] =
@@ -88,10 +90,8 @@ static int ask(struct work *w, PGconn *conn, const char *sql, PGresult **ret)
 static int look_at_database(struct work *w, const char *name, struct uses *uses)
 {
         bool old = w->settings->own->facts->major < VERSION_WITH_PROVIDERS;
-        _cleanup_(finishp)
-        PGconn *conn = NULL;
-        _cleanup_(clearp)
-        PGresult *result = NULL;
+        _cleanup_(finishp) PGconn *conn = NULL;
+        _cleanup_(clearp) PGresult *result = NULL;
         char sql[sizeof(used_sql) + sizeof(own_old_sql) + sizeof(own_sql)];
         int r;
 
@@ -112,8 +112,7 @@ static int look_at_database(struct work *w, const char *name, struct uses *uses)
 
 static int look_at_databases(struct work *w, PGconn *conn, struct uses *uses)
 {
-        _cleanup_(clearp)
-        PGresult *result = NULL;
+        _cleanup_(clearp) PGresult *result = NULL;
         char sql[sizeof(databases_sql) + 16];
         int r;
 
@@ -124,24 +123,25 @@ static int look_at_databases(struct work *w, PGconn *conn, struct uses *uses)
         return r;
 }
 
-static void compare_version(struct work *w, const char *library, const char *here, const char *there)
+static void compare_version(struct work *w, const char *library, const char *here,
+                            const char *there)
 {
         char text[TEXT_SIZE / 2];
 
         if (*here == '\0' || *there == '\0' || strcmp(here, there) == 0)
                 return;
-        snprintf(text, sizeof(text), "%s is %.20s here, and %.20s on the primary: a takeover needs REINDEX", library,
+        snprintf(text, sizeof(text),
+                 "%s is %.20s here, and %.20s on the primary: a takeover needs REINDEX", library,
                  here, there);
         add_doubt(w, text);
 }
 
 static int compare_libraries(struct work *w, PGconn *conn)
 {
-        const char *sql = w->settings->own->facts->major < VERSION_WITH_PROVIDERS ? versions_old_sql : versions_sql;
-        _cleanup_(clearp)
-        PGresult *here = NULL;
-        _cleanup_(clearp)
-        PGresult *there = NULL;
+        const char *sql = w->settings->own->facts->major < VERSION_WITH_PROVIDERS ? versions_old_sql
+                                                                                  : versions_sql;
+        _cleanup_(clearp) PGresult *here = NULL;
+        _cleanup_(clearp) PGresult *there = NULL;
         char text[TEXT_SIZE];
         struct uses uses = { 0 };
         int r;
@@ -196,8 +196,7 @@ static int compare_limits(struct work *w, PGconn *conn)
 
 static int look_whether_paused(struct work *w, PGconn *conn)
 {
-        _cleanup_(clearp)
-        PGresult *result = NULL;
+        _cleanup_(clearp) PGresult *result = NULL;
         int r;
 
         r = ask(w, conn, "SELECT pg_is_wal_replay_paused()", &result);
@@ -208,8 +207,7 @@ static int look_whether_paused(struct work *w, PGconn *conn)
 
 int work_fitness(struct work *w)
 {
-        _cleanup_(finishp)
-        PGconn *conn = NULL;
+        _cleanup_(finishp) PGconn *conn = NULL;
         int r;
 
         r = work_connect_locally(w, NULL, NULL, &conn);
@@ -223,8 +221,7 @@ int work_fitness(struct work *w)
 
 int work_limits(struct work *w)
 {
-        _cleanup_(finishp)
-        PGconn *conn = NULL;
+        _cleanup_(finishp) PGconn *conn = NULL;
         int r;
 
         r = work_connect_locally(w, NULL, NULL, &conn);
@@ -233,8 +230,7 @@ int work_limits(struct work *w)
 
 int work_hidden_limits(struct work *w)
 {
-        _cleanup_(finishp)
-        PGconn *conn = NULL;
+        _cleanup_(finishp) PGconn *conn = NULL;
         int r;
 
         r = work_connect_locally(w, NULL, NULL, &conn);

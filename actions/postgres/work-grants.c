@@ -12,10 +12,8 @@
 
 static void put_agent(struct buffer *b, const struct settings *s)
 {
-        _cleanup_(freep)
-        char *name = text_sql_quote(s->user);
-        _cleanup_(freep)
-        char *role = text_sql_identifier(s->user);
+        _cleanup_(freep) char *name = text_sql_quote(s->user);
+        _cleanup_(freep) char *role = text_sql_identifier(s->user);
         const char *const parts[] = {
                 "DO $role$ BEGIN IF NOT EXISTS (SELECT FROM pg_catalog.pg_roles WHERE rolname = ",
                 name,
@@ -42,10 +40,8 @@ static void state_lines(char *sql)
 
 int work_grants(struct work *w)
 {
-        _cleanup_(buffer_done)
-        struct buffer agent = { 0 };
-        _cleanup_(freep)
-        char *members = NULL;
+        _cleanup_(buffer_done) struct buffer agent = { 0 };
+        _cleanup_(freep) char *members = NULL;
         int r;
 
         r = work_make_role_sql(w, &members);

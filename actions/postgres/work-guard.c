@@ -29,8 +29,7 @@ static bool is_later(const struct timespec *a, const struct timespec *b)
  */
 static bool has_read_signals(struct work *w)
 {
-        _cleanup_(freep)
-        char *text = NULL;
+        _cleanup_(freep) char *text = NULL;
         char pid_path[PATH_SIZE], control_path[PATH_SIZE];
         struct stat pid_stat, control_stat;
         struct pidfile p;
@@ -54,7 +53,8 @@ static int put_link(const char *target, const char *path)
         char aside[PATH_SIZE + 32];
 
         snprintf(aside, sizeof(aside), "%s.failoverd-new", path);
-        if ((unlink(aside) < 0 && errno != ENOENT) || symlink(target, aside) < 0 || rename(aside, path) < 0)
+        if ((unlink(aside) < 0 && errno != ENOENT) || symlink(target, aside) < 0 ||
+            rename(aside, path) < 0)
                 return -errno;
         return file_sync_parent(path);
 }
@@ -72,8 +72,7 @@ bool work_is_guarded(struct work *w)
 
 bool work_finds_server(const struct work *w)
 {
-        _cleanup_(freep)
-        char *real = realpath(w->settings->data_dir, NULL);
+        _cleanup_(freep) char *real = realpath(w->settings->data_dir, NULL);
         pid_t pids[CLUSTER_PROCESSES_MAX];
 
         return real && cluster_processes(&postgres_signs, real, pids) > 0;
@@ -106,8 +105,10 @@ void work_let_servers_in(const struct work *w, const char *dir)
         struct stat st;
 
         work_state_path(w, WORK_REWIND_MARK, rewind);
-        if (!file_exists(rewind) && !place_is_unfinished(w) && stat(dir, &st) == 0 && (st.st_mode & S_IXOTH))
-                (void)chmod(dir, st.st_mode & 07776); /* the server complains about it if that fails */
+        if (!file_exists(rewind) && !place_is_unfinished(w) && stat(dir, &st) == 0 &&
+            (st.st_mode & S_IXOTH))
+                /* the server complains about it if that fails */
+                (void)chmod(dir, st.st_mode & 07776);
 }
 
 /* --- While a primary runs */

@@ -38,8 +38,7 @@ static void limit_names(const char *ret[static CONTROL_LIMITS + 1])
 void work_keep_limits(const char *conf, struct buffer *b)
 {
         const char *names[CONTROL_LIMITS + 1];
-        _cleanup_(freep)
-        char *lines = NULL;
+        _cleanup_(freep) char *lines = NULL;
 
         limit_names(names);
         lines = text_settings(conf, names);
@@ -55,10 +54,8 @@ struct raised {
 static struct raised find_raised(const char *conf, const char *name)
 {
         const char *const names[] = { name, NULL };
-        _cleanup_(freep)
-        char *line = text_settings(conf, names);
-        _cleanup_(freep)
-        char *value = text_setting_value(line, name);
+        _cleanup_(freep) char *line = text_settings(conf, names);
+        _cleanup_(freep) char *value = text_setting_value(line, name);
         const char *instead = strstr(line, INSTEAD);
 
         return (struct raised){
@@ -81,7 +78,8 @@ static int write_conf(struct work *w, const char *path, const char *text)
 }
 
 /* Appends the line for one limit, of which the administrator's files say @own; false if it needs none. */
-typedef bool choose(struct work *w, size_t limit, const struct raised *before, unsigned own, struct buffer *b);
+typedef bool choose(struct work *w, size_t limit, const struct raised *before, unsigned own,
+                    struct buffer *b);
 
 /* Lets @choice see what those files say, which ours does not hide then. Lists in @ret what it has put into ours. */
 static int put_limits(struct work *w, const char *before, choose *choice, struct buffer *b,
@@ -92,8 +90,7 @@ static int put_limits(struct work *w, const char *before, choose *choice, struct
         for (size_t i = 0; i < CONTROL_LIMITS; i++) {
                 const char *name = controldata_limits[i].setting;
                 struct raised raised = find_raised(before, name);
-                _cleanup_(freep)
-                char *value = NULL;
+                _cleanup_(freep) char *value = NULL;
                 int r;
 
                 r = work_get_setting(w, NULL, name, &value);
@@ -109,10 +106,8 @@ static int rewrite_limits(struct work *w, const char *path, const char *before, 
                           const char *ret[static CONTROL_LIMITS + 1])
 {
         const char *names[CONTROL_LIMITS + 1];
-        _cleanup_(buffer_done)
-        struct buffer b = { 0 };
-        _cleanup_(freep)
-        char *plain = NULL;
+        _cleanup_(buffer_done) struct buffer b = { 0 };
+        _cleanup_(freep) char *plain = NULL;
         int r = 0;
 
         limit_names(names);
@@ -141,8 +136,8 @@ static int read_conf(struct work *w, const char *dir, char path[static PATH_SIZE
         return r < 0 ? work_fail_errno(w, r, "cannot read %s", path) : 0;
 }
 
-static bool raise_for_standby(struct work *w, size_t limit, const struct raised *before, unsigned own,
-                              struct buffer *b)
+static bool raise_for_standby(struct work *w, size_t limit, const struct raised *before,
+                              unsigned own, struct buffer *b)
 {
         const char *name = controldata_limits[limit].setting;
         unsigned needed = w->found->control.limits[limit];
@@ -151,7 +146,8 @@ static bool raise_for_standby(struct work *w, size_t limit, const struct raised 
                 return false;
         put_limit(b, name, needed, own);
         if (before->value != needed)
-                work_log("info", "%s is %u here, and %u on the primary: raising it", name, own, needed);
+                work_log("info", "%s is %u here, and %u on the primary: raising it", name, own,
+                         needed);
         return true;
 }
 
@@ -159,8 +155,7 @@ int work_raise_limits(struct work *w, const char *dir)
 {
         const char *raised[CONTROL_LIMITS + 1] = { NULL };
         char path[PATH_SIZE + 64];
-        _cleanup_(freep)
-        char *before = NULL;
+        _cleanup_(freep) char *before = NULL;
         int r;
 
         r = read_conf(w, dir, path, &before);
@@ -169,8 +164,8 @@ int work_raise_limits(struct work *w, const char *dir)
         return r < 0 || !raised[0] ? r : work_clean_auto_conf(w, dir, raised);
 }
 
-static bool keep_for_primary(struct work *w, size_t limit, const struct raised *before, unsigned own,
-                             struct buffer *b)
+static bool keep_for_primary(struct work *w, size_t limit, const struct raised *before,
+                             unsigned own, struct buffer *b)
 {
         const char *name = controldata_limits[limit].setting;
 
@@ -181,7 +176,8 @@ static bool keep_for_primary(struct work *w, size_t limit, const struct raised *
                 put_limit(b, name, before->value, own);
                 return true;
         }
-        work_log("info", "%s is %u from now on, as the files here say, and was %u", name, own, before->value);
+        work_log("info", "%s is %u from now on, as the files here say, and was %u", name, own,
+                 before->value);
         return false;
 }
 
@@ -189,10 +185,8 @@ int work_review_limits(struct work *w, const char *dir)
 {
         const char *kept[CONTROL_LIMITS + 1] = { NULL }, *names[CONTROL_LIMITS + 1];
         char path[PATH_SIZE + 64];
-        _cleanup_(freep)
-        char *before = NULL;
-        _cleanup_(freep)
-        char *lines = NULL;
+        _cleanup_(freep) char *before = NULL;
+        _cleanup_(freep) char *lines = NULL;
         int r;
 
         r = read_conf(w, dir, path, &before);
@@ -211,11 +205,11 @@ static int ask_own(struct work *w, PGconn *conn, const char *name, unsigned *ret
 {
         static const char sql[] =
                 "SELECT setting FROM (SELECT setting, sourcefile FROM pg_file_settings WHERE lower(name) = $1"
-                "  AND sourcefile NOT LIKE '%/" WORK_REPLICATION_CONF "' ORDER BY seqno DESC LIMIT 1) AS f"
+                "  AND sourcefile NOT LIKE '%/" WORK_REPLICATION_CONF
+                "' ORDER BY seqno DESC LIMIT 1) AS f"
                 " WHERE setting <> current_setting($1)"
                 " AND (pg_stat_file(sourcefile)).modification < pg_postmaster_start_time()";
-        _cleanup_(clearp)
-        PGresult *result = PQexecParams(conn, sql, 1, NULL, &name, NULL, NULL, 0);
+        _cleanup_(clearp) PGresult *result = PQexecParams(conn, sql, 1, NULL, &name, NULL, NULL, 0);
 
         if (PQresultStatus(result) != PGRES_TUPLES_OK)
                 return work_fail(w, "the server says: %.180s", PQresultErrorMessage(result));
@@ -223,11 +217,11 @@ static int ask_own(struct work *w, PGconn *conn, const char *name, unsigned *ret
         return 0;
 }
 
-int work_find_hidden_limit(struct work *w, PGconn *conn, bool is_standby, char ret[static TEXT_SIZE])
+int work_find_hidden_limit(struct work *w, PGconn *conn, bool is_standby,
+                           char ret[static TEXT_SIZE])
 {
         char path[PATH_SIZE + 64];
-        _cleanup_(freep)
-        char *conf = NULL;
+        _cleanup_(freep) char *conf = NULL;
         int r;
 
         ret[0] = '\0';
@@ -239,8 +233,10 @@ int work_find_hidden_limit(struct work *w, PGconn *conn, bool is_standby, char r
 
                 if (raised.value != 0)
                         r = ask_own(w, conn, name, &own);
-                if (r == 0 && own != 0 && (is_standby ? own > raised.value : is_overruled(&raised, own)))
-                        snprintf(ret, TEXT_SIZE, "%s is %u here, and the files say %u", name, raised.value, own);
+                if (r == 0 && own != 0 &&
+                    (is_standby ? own > raised.value : is_overruled(&raised, own)))
+                        snprintf(ret, TEXT_SIZE, "%s is %u here, and the files say %u", name,
+                                 raised.value, own);
         }
         return r;
 }
@@ -251,15 +247,15 @@ int work_compare_limits(struct work *w, PGconn *conn, char ret[static TEXT_SIZE]
         for (size_t i = 0; i < CONTROL_LIMITS && ret[0] == '\0'; i++) {
                 const char *name = controldata_limits[i].setting;
                 unsigned needed = w->found->control.limits[i];
-                _cleanup_(freep)
-                char *value = NULL;
+                _cleanup_(freep) char *value = NULL;
                 int r;
 
                 r = work_get_setting(w, conn, name, &value);
                 if (r < 0)
                         return r;
                 if (strtoul(value, NULL, 10) < needed)
-                        snprintf(ret, TEXT_SIZE, "%s is %s here, and %u on the primary", name, value, needed);
+                        snprintf(ret, TEXT_SIZE, "%s is %s here, and %u on the primary", name,
+                                 value, needed);
         }
         return 0;
 }

@@ -26,4 +26,5 @@ int work_compare_limits(struct work *w, PGconn *conn, char ret[static TEXT_SIZE]
  * Puts into @ret the first one that others meant to change by a restart of the server at @conn, and that our file
  * has kept as it was, or nothing. A standby only gets more.
  */
-int work_find_hidden_limit(struct work *w, PGconn *conn, bool is_standby, char ret[static TEXT_SIZE]);
+int work_find_hidden_limit(struct work *w, PGconn *conn, bool is_standby,
+                           char ret[static TEXT_SIZE]);

@@ -13,13 +13,14 @@ static void clearp(PGresult **r)
         PQclear(*r);
 }
 
-int work_connect_locally(struct work *w, const char *dbname, enum refusal *ret_refusal, PGconn **ret)
+int work_connect_locally(struct work *w, const char *dbname, enum refusal *ret_refusal,
+                         PGconn **ret)
 {
-        static const char options[] = "-c search_path=pg_catalog -c synchronous_commit=local -c lc_messages=C"
-                                      " -c default_transaction_read_only=off";
+        static const char options[] =
+                "-c search_path=pg_catalog -c synchronous_commit=local -c lc_messages=C"
+                " -c default_transaction_read_only=off";
         const struct settings *s = w->settings;
-        _cleanup_(buffer_done)
-        struct buffer b = { 0 };
+        _cleanup_(buffer_done) struct buffer b = { 0 };
         char port[8];
 
         snprintf(port, sizeof(port), "%u", s->port);
@@ -30,8 +31,10 @@ int work_connect_locally(struct work *w, const char *dbname, enum refusal *ret_r
         text_conninfo_put(&b, "application_name", "failoverd");
         buffer_put_u8(&b, '\0');
         if (dbname)
-                return work_connect(w, "the server", (const char *)b.bytes, dbname, ret_refusal, ret);
-        return work_connect_any(w, "the server", (const char *)b.bytes, w->settings->own->dbname, ret_refusal, ret);
+                return work_connect(w, "the server", (const char *)b.bytes, dbname, ret_refusal,
+                                    ret);
+        return work_connect_any(w, "the server", (const char *)b.bytes, w->settings->own->dbname,
+                                ret_refusal, ret);
 }
 
 /* Before the value the server may log, as that a file of include_if_exists is missing. */
@@ -48,11 +51,11 @@ static void keep_last_line(char *output)
 
 int work_ask(struct work *w, PGconn *conn, const char *sql, char ret[static TEXT_SIZE])
 {
-        _cleanup_(clearp)
-        PGresult *result = PQexec(conn, sql);
+        _cleanup_(clearp) PGresult *result = PQexec(conn, sql);
 
         snprintf(ret, TEXT_SIZE, "%s", PQntuples(result) > 0 ? PQgetvalue(result, 0, 0) : "");
-        return PQresultStatus(result) == PGRES_TUPLES_OK ? 0 : work_fail(w, "%s", PQerrorMessage(conn));
+        return PQresultStatus(result) == PGRES_TUPLES_OK ? 0
+                                                         : work_fail(w, "%s", PQerrorMessage(conn));
 }
 
 int work_get_setting(struct work *w, PGconn *conn, const char *name, char **ret)
@@ -60,8 +63,7 @@ int work_get_setting(struct work *w, PGconn *conn, const char *name, char **ret)
         const struct settings *s = w->settings;
         char sql[64], config[PATH_SIZE + 32];
         const char *args[] = { "-C", name, "-D", s->data_dir, NULL, NULL, NULL };
-        _cleanup_(clearp)
-        PGresult *result = NULL;
+        _cleanup_(clearp) PGresult *result = NULL;
         int r;
 
         if (conn) {

@@ -9,7 +9,8 @@
  * Connects as the database's owner to @dbname, or with NULL to the one that our connections use. Messages are in
  * English, whatever the server speaks. Returns 0, or fails the job, with the reason in @ret_refusal unless NULL.
  */
-int work_connect_locally(struct work *w, const char *dbname, enum refusal *ret_refusal, PGconn **ret);
+int work_connect_locally(struct work *w, const char *dbname, enum refusal *ret_refusal,
+                         PGconn **ret);
 
 /* The first value of what @sql gives, cut if it is long; empty if there is none. Returns 0, or fails the job. */
 int work_ask(struct work *w, PGconn *conn, const char *sql, char ret[static TEXT_SIZE]);

@@ -12,7 +12,8 @@
 #include "system/files.h"
 #include "system/proc.h"
 
-#define NO_PROCESS "4194304" /* Linux has smaller numbers, PID_MAX_LIMIT, and at most as many digits */
+/* Linux has smaller numbers, PID_MAX_LIMIT, and at most as many digits */
+#define NO_PROCESS "4194304"
 
 enum {
         ZOMBIE_ROUNDS = 5, /* of work_wait(), for a dead server's parent to take notice */
@@ -21,8 +22,7 @@ enum {
 
 static pid_t first_line_pid(const char *path)
 {
-        _cleanup_(freep)
-        char *text = NULL;
+        _cleanup_(freep) char *text = NULL;
 
         return file_read(path, &text) < 0 ? 0 : (pid_t)labs(strtol(text, NULL, 10));
 }
@@ -69,8 +69,7 @@ static void release_stale_lock(struct work *w, const char *path, const char *dat
 
 void work_release_stale_locks(struct work *w)
 {
-        _cleanup_(freep)
-        char *real = realpath(w->settings->data_dir, NULL);
+        _cleanup_(freep) char *real = realpath(w->settings->data_dir, NULL);
         char path[PATH_SIZE + 64];
 
         work_path(w, "postmaster.pid", path);

@@ -52,8 +52,7 @@ static bool is_true(const PGresult *result, int row, int field)
 static int ask(struct work *w, PGconn *conn, const char *sql, const char *const *values,
                PGresult **ret)
 {
-        _cleanup_(clearp)
-        PGresult *result = NULL;
+        _cleanup_(clearp) PGresult *result = NULL;
         int n = 0;
 
         while (values && values[n])
@@ -69,12 +68,9 @@ static int ask(struct work *w, PGconn *conn, const char *sql, const char *const 
 /* By appending: a step may replace that file at this moment, and what it writes must not be undone. */
 static int include_settings(struct work *w, const char *settings_path)
 {
-        _cleanup_(buffer_done)
-        struct buffer line = { 0 };
-        _cleanup_(freep)
-        char *text = NULL;
-        _cleanup_(closep)
-        int fd = -1;
+        _cleanup_(buffer_done) struct buffer line = { 0 };
+        _cleanup_(freep) char *text = NULL;
+        _cleanup_(closep) int fd = -1;
         char path[PATH_SIZE];
 
         work_path(w, WORK_REPLICATION_CONF, path);
@@ -90,8 +86,7 @@ static int include_settings(struct work *w, const char *settings_path)
 
 static int write_settings(struct work *w, const char *settings)
 {
-        _cleanup_(freep)
-        char *old = NULL;
+        _cleanup_(freep) char *old = NULL;
         char path[PATH_SIZE];
         int r;
 
@@ -110,8 +105,7 @@ static int write_settings(struct work *w, const char *settings)
 /* Members that stream, and those that did a moment ago. No row if the administrator has set the list. */
 static int find_awaited(struct work *w, PGconn *conn, PGresult **ret)
 {
-        _cleanup_(buffer_done)
-        struct buffer sql = { 0 };
+        _cleanup_(buffer_done) struct buffer sql = { 0 };
         char patience[16];
 
         (void)snprintf(patience, sizeof(patience), "%d s", LOGICAL_PATIENCE_SEC);
@@ -133,8 +127,7 @@ static int find_awaited(struct work *w, PGconn *conn, PGresult **ret)
 
 static int hold_subscribers_back(struct work *w, PGconn *conn)
 {
-        _cleanup_(clearp)
-        PGresult *result = NULL;
+        _cleanup_(clearp) PGresult *result = NULL;
         char setting[(MEMBERS_MAX + 1) * SLOT_NAME_SIZE];
         const char *slots;
         int r;
@@ -167,8 +160,7 @@ static int drop_originals(struct work *w, PGconn *conn, const PGresult *survey)
                 "SELECT slot_name, pg_drop_replication_slot(slot_name) FROM (SELECT slot_name"
                 " FROM pg_replication_slots ours JOIN " THEIRS_SQL " USING (slot_name)"
                 " WHERE pg_is_in_recovery() AND failover AND NOT synced AND NOT ours.active OFFSET 0) s";
-        _cleanup_(clearp)
-        PGresult *result = NULL;
+        _cleanup_(clearp) PGresult *result = NULL;
         int r;
 
         r = ask(w, conn, sql, (const char *const[]){ PQgetvalue(survey, 0, SURVEY_SLOTS), NULL },
@@ -187,8 +179,7 @@ static int copy_slots(struct work *w, PGconn *conn)
                 " EXISTS (SELECT FROM pg_replication_slots WHERE synced),"
                 " (SELECT source = 'default' FROM pg_settings WHERE name = 'sync_replication_slots')";
         enum { CAN_COPY, HAS_COPIES, IS_UNSET };
-        _cleanup_(clearp)
-        PGresult *result = NULL;
+        _cleanup_(clearp) PGresult *result = NULL;
         int r;
 
         r = ask(w, conn, sql, NULL, &result);
@@ -221,8 +212,7 @@ static int judge_copies(struct work *w, PGconn *conn, const PGresult *survey)
         const char *const values[] = { PQgetvalue(survey, 0, SURVEY_SLOTS),
                                        PQgetvalue(survey, 0, SURVEY_AWAITED), NULL };
         struct findings *found = w->found;
-        _cleanup_(clearp)
-        PGresult *result = NULL;
+        _cleanup_(clearp) PGresult *result = NULL;
         bool needs_wal = false;
         int r;
 
@@ -245,10 +235,8 @@ static int judge_copies(struct work *w, PGconn *conn, const PGresult *survey)
 
 int work_logical(struct work *w)
 {
-        _cleanup_(finishp)
-        PGconn *conn = NULL;
-        _cleanup_(clearp)
-        PGresult *survey = NULL;
+        _cleanup_(finishp) PGconn *conn = NULL;
+        _cleanup_(clearp) PGresult *survey = NULL;
         int r;
 
         r = work_connect_locally(w, NULL, NULL, &conn);

@@ -68,8 +68,7 @@ static uint32_t own_timeline(const struct work *w)
 
 static bool read_history(struct search *s)
 {
-        _cleanup_(freep)
-        char *text = NULL;
+        _cleanup_(freep) char *text = NULL;
         char path[PATH_SIZE * 2];
 
         s->timeline = own_timeline(s->work);
@@ -289,12 +288,12 @@ static void tell_with_evidence(const struct search *s, struct loss *loss)
 
 static bool tell(struct work *w, const struct source *source, enum naming naming)
 {
-        _cleanup_(search_done)
-        struct search s = { .work = w,
-                            .deadline = instant_after(clock_now(), READ_LIMIT),
-                            .tables = { .work = w, .runs_here = naming == NAMES_OF_BOTH } };
-        _cleanup_(loss_done)
-        struct loss loss = { 0 };
+        _cleanup_(search_done) struct search s = {
+                .work = w,
+                .deadline = instant_after(clock_now(), READ_LIMIT),
+                .tables = { .work = w, .runs_here = naming == NAMES_OF_BOTH }
+        };
+        _cleanup_(loss_done) struct loss loss = { 0 };
         char name[NAME_SIZE];
 
         if (!has_own_wal(w, source) || !read_history(&s))
@@ -331,8 +330,7 @@ bool lost_tell_if_named(struct work *w, const struct source *s)
 
 int work_lost(struct work *w)
 {
-        _cleanup_(source_done)
-        struct source s = { 0 };
+        _cleanup_(source_done) struct source s = { 0 };
         int r;
 
         r = work_look(w, w->settings->data_dir);

@@ -39,8 +39,7 @@ static void clearp(PGresult **r)
 
 static int ask_truth(struct work *w, const char *sql, bool *ret)
 {
-        _cleanup_(clearp)
-        PGresult *result = NULL;
+        _cleanup_(clearp) PGresult *result = NULL;
         int r;
 
         r = source_ask(w, sql, 1, &result);
@@ -78,17 +77,14 @@ static char *content_of(const PGresult *files, int i)
 static int check_fit(struct work *w)
 {
         const struct settings *s = w->settings;
-        _cleanup_(clearp)
-        PGresult *files = NULL;
+        _cleanup_(clearp) PGresult *files = NULL;
         int r;
 
         r = source_ask(w, "SELECT path, content FROM " FUNCTION, 2, &files);
         for (int i = 0; r == 0 && i < PQntuples(files); i++) {
                 const char *path = PQgetvalue(files, i, 0);
-                _cleanup_(freep)
-                char *text = content_of(files, i);
-                _cleanup_(freep)
-                char *data_dir = text_setting_value(text, "data_directory");
+                _cleanup_(freep) char *text = content_of(files, i);
+                _cleanup_(freep) char *data_dir = text_setting_value(text, "data_directory");
 
                 if (!data_dir)
                         continue;
@@ -108,11 +104,10 @@ static int check_fit(struct work *w)
 /* What a database has left that was never a member: whoever emptied its directory wants nothing of it. */
 static bool is_of_nobody(const struct work *w, const char *config_file)
 {
-        _cleanup_(freep)
-        char *text = NULL;
+        _cleanup_(freep) char *text = NULL;
 
-        return w->settings->own->config_is_found && w->found->absent && file_read(config_file, &text) == 0 &&
-               !strstr(text, WORK_REPLICATION_CONF);
+        return w->settings->own->config_is_found && w->found->absent &&
+               file_read(config_file, &text) == 0 && !strstr(text, WORK_REPLICATION_CONF);
 }
 
 int work_outside_look(struct work *w, bool fresh, struct outside *ret)
@@ -153,8 +148,7 @@ end:
 
 static int write_one(struct work *w, const char *path, const char *text)
 {
-        _cleanup_(freep)
-        char *before = NULL;
+        _cleanup_(freep) char *before = NULL;
         char old[PATH_SIZE];
         int r;
 
@@ -177,8 +171,7 @@ static int write_one(struct work *w, const char *path, const char *text)
 /* An include_dir of an empty directory brings no file, and the server wants to see it. */
 static void make_include_dir(const char *path, const char *text)
 {
-        _cleanup_(freep)
-        char *name = text_setting_value(text, "include_dir");
+        _cleanup_(freep) char *name = text_setting_value(text, "include_dir");
         char copy[PATH_SIZE], inside[2 * PATH_SIZE];
 
         if (!name)
@@ -192,8 +185,7 @@ static void make_include_dir(const char *path, const char *text)
 
 int work_outside_bring(struct work *w, const struct outside *o)
 {
-        _cleanup_(clearp)
-        PGresult *files = NULL;
+        _cleanup_(clearp) PGresult *files = NULL;
         int r;
 
         if (!o->is_wanted)
@@ -201,8 +193,7 @@ int work_outside_bring(struct work *w, const struct outside *o)
         r = source_ask(w, "SELECT path, content FROM " FUNCTION, 2, &files);
         for (int i = 0; r == 0 && i < PQntuples(files); i++) {
                 const char *path = PQgetvalue(files, i, 0);
-                _cleanup_(freep)
-                char *text = content_of(files, i);
+                _cleanup_(freep) char *text = content_of(files, i);
 
                 if (strncmp(text, WORK_FILE_HEAD, strlen(WORK_FILE_HEAD)) == 0)
                         continue; /* this node has its own */
@@ -216,10 +207,8 @@ int work_outside_bring(struct work *w, const struct outside *o)
 
 int work_outside_admit(struct work *w, const struct outside *o)
 {
-        _cleanup_(freep)
-        char *text = NULL;
-        _cleanup_(freep)
-        char *hba = NULL;
+        _cleanup_(freep) char *text = NULL;
+        _cleanup_(freep) char *hba = NULL;
         int r;
 
         if (!o->is_outside)

@@ -164,10 +164,11 @@ static int take_wal(struct work *w, struct parts *ret)
                                          link)
                                : 0;
         if (target[0] != '/' || strlen(target) >= PATH_MAX_GIVEN)
-                return work_fail(w, "%s must be a link to an absolute path, and not a long one", link);
+                return work_fail(w, "%s must be a link to an absolute path, and not a long one",
+                                 link);
         if (access(target, W_OK | X_OK) < 0)
-                return work_fail_errno(w, -errno, "%s is a link to %s, which is not writable",
-                                       link, target);
+                return work_fail_errno(w, -errno, "%s is a link to %s, which is not writable", link,
+                                       target);
         *p = (struct part){ .name = "pg_wal", .is_wal = true };
         snprintf(p->dir, sizeof(p->dir), "%s", target);
         ret->n++;
@@ -176,8 +177,7 @@ static int take_wal(struct work *w, struct parts *ret)
 
 int parts_find(struct work *w, struct parts *ret)
 {
-        _cleanup_(clearp)
-        PGresult *result = NULL;
+        _cleanup_(clearp) PGresult *result = NULL;
         int r;
 
         ret->n = 0;
@@ -261,7 +261,8 @@ static void put_away(struct work *w, const char *link, char target[static SWAP_P
         if (*keep && !is_wal(link) && dir_remove(old) == 0) {
                 if (rename(from, old) == 0 && lead(link, old) == 0)
                         return;
-                work_log("info", "the previous content of %s was not kept: %s", target, strerror(errno));
+                work_log("info", "the previous content of %s was not kept: %s", target,
+                         strerror(errno));
         }
         if (dir_remove(from) < 0)
                 work_log("warning", "cannot remove %s: %s", from, strerror(errno));

@@ -51,8 +51,7 @@ static bool look_at_programs(const struct work *w)
 static void look_at_password(struct work *w)
 {
         const struct settings *s = w->settings;
-        _cleanup_(freep)
-        char *sql = NULL;
+        _cleanup_(freep) char *sql = NULL;
 
         if (work_make_role_sql(w, &sql) < 0)
                 advice_find_failure(w, VERDICT_MISSING, NULL);
@@ -96,8 +95,7 @@ static void look_at_settings(struct work *w, PGconn *conn)
 
 static bool is_true(PGconn *conn, const char *sql)
 {
-        _cleanup_(clearp)
-        PGresult *result = PQexec(conn, sql);
+        _cleanup_(clearp) PGresult *result = PQexec(conn, sql);
 
         return PQresultStatus(result) == PGRES_TUPLES_OK &&
                strcmp(PQgetvalue(result, 0, 0), "t") == 0;
@@ -126,13 +124,13 @@ static void look_at_rights(struct work *w, PGconn *conn)
         if (is_true(conn, "SELECT rolsuper FROM pg_catalog.pg_roles WHERE rolname = current_user"))
                 advice_find(VERDICT_OK, NULL, "%s has its rights here", s->user);
         else
-                advice_find(VERDICT_MISSING, NULL, "%s is no superuser here: " BY_ANOTHER, s->user, s->service);
+                advice_find(VERDICT_MISSING, NULL, "%s is no superuser here: " BY_ANOTHER, s->user,
+                            s->service);
 }
 
 static bool look_at_server(struct work *w)
 {
-        _cleanup_(finishp)
-        PGconn *conn = NULL;
+        _cleanup_(finishp) PGconn *conn = NULL;
         enum refusal refusal = REFUSAL_NONE;
 
         if (work_look(w, w->settings->data_dir) < 0) {
@@ -155,9 +153,10 @@ static bool look_at_server(struct work *w)
                 if (refusal == REFUSAL_NONE)
                         advice_find_failure(w, VERDICT_MISSING, NULL);
                 else
-                        advice_find(VERDICT_MISSING, NULL,
-                                    "%s; pg_hba.conf needs the line \"local all %s peer\", or " BY_ANOTHER, w->error,
-                                    w->settings->user, w->settings->service);
+                        advice_find(
+                                VERDICT_MISSING, NULL,
+                                "%s; pg_hba.conf needs the line \"local all %s peer\", or " BY_ANOTHER,
+                                w->error, w->settings->user, w->settings->service);
                 w->error[0] = '\0';
                 return true;
         }

@@ -49,9 +49,9 @@ static bool has_nothing_made(struct work *w, const char *database)
 {
         const struct settings *s = w->settings;
         char config[PATH_SIZE + 32];
-        const char *args[] = { "--single", "-D", s->data_dir, "-c", "lc_messages=C", database, NULL, NULL, NULL };
-        _cleanup_(freep)
-        char *output = NULL;
+        const char *args[] = { "--single", "-D", s->data_dir, "-c", "lc_messages=C",
+                               database,   NULL, NULL,        NULL };
+        _cleanup_(freep) char *output = NULL;
 
         if (s->own->config_file[0] != '\0') {
                 snprintf(config, sizeof(config), "config_file=%s", s->own->config_file);
@@ -59,7 +59,8 @@ static bool has_nothing_made(struct work *w, const char *database)
                 args[6] = config;
                 args[7] = database;
         }
-        return work_run(w, "postgres", args, count_made, &output) == 0 && strstr(output, "made = \"0\"");
+        return work_run(w, "postgres", args, count_made, &output) == 0 &&
+               strstr(output, "made = \"0\"");
 }
 
 /* Whether all that a copy would replace is what initdb makes. */
@@ -72,7 +73,8 @@ static bool is_fresh(struct work *w)
                 return false;
         work_let_servers_in(w, w->settings->data_dir); /* a rejoin was cut off */
         work_path(w, "standby.signal", signal);
-        fresh = file_remove(signal) == 0 && has_nothing_made(w, "postgres") && has_nothing_made(w, "template1");
+        fresh = file_remove(signal) == 0 && has_nothing_made(w, "postgres") &&
+                has_nothing_made(w, "template1");
         w->error[0] = '\0';
         return work_after_close(w) == 0 && fresh;
 }
@@ -104,13 +106,15 @@ static int look_at(struct work *w, const char *path, uint64_t bytes, struct targ
         if (stat(t.dir, &t.stat) < 0)
                 return work_fail_errno(w, -errno, "cannot look into %s", t.dir);
         if (access(t.dir, W_OK | X_OK) < 0)
-                return work_fail_errno(w, -errno, "%s cannot write in %s", w->settings->user, t.dir);
+                return work_fail_errno(w, -errno, "%s cannot write in %s", w->settings->user,
+                                       t.dir);
         *ret = t;
         return 0;
 }
 
 /* What is needed on the file system of @t is the sum of all that goes there. */
-static int check_target(struct work *w, const struct target *t, const struct target *all, size_t n, bool tell)
+static int check_target(struct work *w, const struct target *t, const struct target *all, size_t n,
+                        bool tell)
 {
         char size_text[32], free_text[32];
         uint64_t size = 0, room;
@@ -124,13 +128,14 @@ static int check_target(struct work *w, const struct target *t, const struct tar
         size_print_rounded(size, size_text, sizeof(size_text));
         size_print_rounded(room, free_text, sizeof(free_text));
         if (room < size + ROOM_SPARE)
-                return work_fail(w,
-                                 "%s has %s, but only %s are free in %s (the existing data stay until the copy "
-                                 "streams)",
-                                 w->order.primary.name, size_text, free_text, t->dir);
+                return work_fail(
+                        w,
+                        "%s has %s, but only %s are free in %s (the existing data stay until the copy "
+                        "streams)",
+                        w->order.primary.name, size_text, free_text, t->dir);
         if (tell)
-                work_log("info", "%s has %s; %s are free in %s", w->order.primary.name, size_text, free_text,
-                         t->dir);
+                work_log("info", "%s has %s; %s are free in %s", w->order.primary.name, size_text,
+                         free_text, t->dir);
         return 0;
 }
 
@@ -178,8 +183,7 @@ int work_ready_to_clone(struct work *w, bool tell, struct source *ret_source,
 
 int work_check_clone(struct work *w)
 {
-        _cleanup_(source_done)
-        struct source s = { 0 };
+        _cleanup_(source_done) struct source s = { 0 };
         struct parts parts;
         struct outside o;
 

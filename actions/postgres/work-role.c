@@ -19,8 +19,7 @@ static char *take(struct buffer *b)
 static int take_password(struct work *w, const struct member *m, const char *dbname, char **found)
 {
         const struct settings *s = w->settings;
-        _cleanup_(freep)
-        char *password = passfile_password(s, m, dbname);
+        _cleanup_(freep) char *password = passfile_password(s, m, dbname);
 
         if (!password && strcmp(m->name, s->node) == 0)
                 return 0; /* nobody connects to himself for replication */
@@ -38,8 +37,7 @@ static int take_password(struct work *w, const struct member *m, const char *dbn
 static int find_password(struct work *w, char **ret)
 {
         const struct settings *s = w->settings;
-        _cleanup_(freep)
-        char *found = NULL;
+        _cleanup_(freep) char *found = NULL;
         char flaw[TEXT_SIZE];
         int r = 0;
 
@@ -61,16 +59,11 @@ static int find_password(struct work *w, char **ret)
 
 int work_make_role_sql(struct work *w, char **ret)
 {
-        _cleanup_(freep)
-        char *name = text_sql_quote(w->settings->replication_user);
-        _cleanup_(freep)
-        char *role = text_sql_identifier(w->settings->replication_user);
-        _cleanup_(freep)
-        char *password = NULL;
-        _cleanup_(freep)
-        char *quoted = NULL;
-        _cleanup_(buffer_done)
-        struct buffer b = { 0 };
+        _cleanup_(freep) char *name = text_sql_quote(w->settings->replication_user);
+        _cleanup_(freep) char *role = text_sql_identifier(w->settings->replication_user);
+        _cleanup_(freep) char *password = NULL;
+        _cleanup_(freep) char *quoted = NULL;
+        _cleanup_(buffer_done) struct buffer b = { 0 };
         int r;
 
         r = find_password(w, &password);

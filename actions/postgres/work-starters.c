@@ -31,12 +31,9 @@ static int write_as_owner(const char *path, const char *text)
 static void make_manual(struct work *w, const char *dir)
 {
         char path[PATH_SIZE + 16];
-        _cleanup_(freep)
-        char *real = NULL;
-        _cleanup_(freep)
-        char *text = NULL;
-        _cleanup_(freep)
-        char *changed = NULL;
+        _cleanup_(freep) char *real = NULL;
+        _cleanup_(freep) char *text = NULL;
+        _cleanup_(freep) char *changed = NULL;
         int r;
 
         (void)w;
@@ -64,14 +61,10 @@ static void make_manual(struct work *w, const char *dir)
 
 static bool is_for(const char *config_file, const char *data_dir)
 {
-        _cleanup_(freep)
-        char *text = NULL;
-        _cleanup_(freep)
-        char *value = NULL;
-        _cleanup_(freep)
-        char *real = NULL;
-        _cleanup_(freep)
-        char *ours = realpath(data_dir, NULL);
+        _cleanup_(freep) char *text = NULL;
+        _cleanup_(freep) char *value = NULL;
+        _cleanup_(freep) char *real = NULL;
+        _cleanup_(freep) char *ours = realpath(data_dir, NULL);
 
         if (file_read(config_file, &text) < 0)
                 return false;
@@ -105,8 +98,7 @@ static void look_at_units(const struct work *w)
                 return;
         for (size_t i = 0; i < found.gl_pathc; i++) {
                 const char *name = strrchr(found.gl_pathv[i], '/') + 1;
-                _cleanup_(freep)
-                char *text = NULL;
+                _cleanup_(freep) char *text = NULL;
 
                 if (file_read(found.gl_pathv[i], &text) == 0 &&
                     startconf_unit_starts(text, w->settings->data_dir))
@@ -130,7 +122,8 @@ static void name_unit(struct work *w, const char *dir)
 {
         const char *name = strrchr(dir, '/') + 1;
 
-        snprintf(w->found->unit, sizeof(w->found->unit), "%u-%.50s", w->settings->own->facts->major, name);
+        snprintf(w->found->unit, sizeof(w->found->unit), "%u-%.50s", w->settings->own->facts->major,
+                 name);
 }
 
 int work_find_unit(struct work *w)

@@ -34,7 +34,8 @@ static char *value_of(const struct work *w)
                 for (unsigned i = 0; i < wanted->n_standbys; i++) {
                         if (strcmp(wanted->standbys[i], w->settings->node) == 0)
                                 continue;
-                        snprintf(text, sizeof(text), "%s\"%.63s\"", n++ > 0 ? ", " : "", wanted->standbys[i]);
+                        snprintf(text, sizeof(text), "%s\"%.63s\"", n++ > 0 ? ", " : "",
+                                 wanted->standbys[i]);
                         buffer_put_text(&b, text);
                 }
                 buffer_put_text(&b, n > 0 ? ")" : NOBODY ")");
@@ -46,11 +47,11 @@ static char *value_of(const struct work *w)
 static int write_setting(struct work *w, const char *value)
 {
         static const char *const names[] = { SETTING, NULL };
-        _cleanup_(buffer_done)
-        struct buffer b = { 0 };
+        _cleanup_(buffer_done) struct buffer b = { 0 };
         int r;
 
-        buffer_put_text(&b, WORK_FILE_HEAD ", by the option `replication` of the service; changes here are lost.\n");
+        buffer_put_text(&b, WORK_FILE_HEAD
+                        ", by the option `replication` of the service; changes here are lost.\n");
         text_setting_put(&b, SETTING, value);
         buffer_put_u8(&b, '\0');
         r = work_write_sync_conf(w, (const char *)b.bytes);
@@ -67,8 +68,7 @@ static int reload(struct work *w, PGconn *conn)
 /* Returns 1 if a session that begins now has @value: then the postmaster has told all its children. */
 static int connect_and_compare(struct work *w, const char *value, PGconn **conn)
 {
-        _cleanup_(freep)
-        char *now = NULL;
+        _cleanup_(freep) char *now = NULL;
         int r;
 
         PQfinish(TAKE_PTR(*conn));
@@ -84,7 +84,8 @@ static int change(struct work *w, const char *value, PGconn **conn)
 
         while (r == 0 && (r = connect_and_compare(w, value, conn)) == 0)
                 if (!work_wait(w))
-                        return work_fail(w, "the server keeps another " SETTING ": see pg_file_settings for a later "
+                        return work_fail(w, "the server keeps another " SETTING
+                                            ": see pg_file_settings for a later "
                                             "line that sets it, or for an error");
         return r < 0 ? r : 0;
 }
@@ -95,8 +96,9 @@ static int change(struct work *w, const char *value, PGconn **conn)
  */
 static int await_checkpointer(struct work *w, PGconn *conn)
 {
-        static const char sql[] = "SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer' AND"
-                                  " coalesce(wait_event, '') IN ('CheckpointerMain', 'CheckpointWriteDelay', '')";
+        static const char sql[] =
+                "SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer' AND"
+                " coalesce(wait_event, '') IN ('CheckpointerMain', 'CheckpointWriteDelay', '')";
         char pid[TEXT_SIZE];
 
         for (unsigned n_seen = 0; n_seen < 2;) {
@@ -114,7 +116,10 @@ static int await_checkpointer(struct work *w, PGconn *conn)
 static int read_position(struct work *w, PGconn *conn)
 {
         char lsn[TEXT_SIZE];
-        int r = work_ask(w, conn, "SELECT CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() END", lsn);
+        int r = work_ask(
+                w, conn,
+                "SELECT CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() END",
+                lsn);
 
         w->sync_found.lsn = 0;
         if (r == 0)
@@ -130,7 +135,9 @@ static int prompt_standbys(struct work *w, PGconn *conn)
 {
         char answer[TEXT_SIZE];
 
-        return work_ask(w, conn, "SELECT set_config('synchronous_commit', 'off', true) || txid_current()", answer);
+        return work_ask(w, conn,
+                        "SELECT set_config('synchronous_commit', 'off', true) || txid_current()",
+                        answer);
 }
 
 /* Enough standbys have all WAL on disk, and a commit waits all the same: so it waits for their replay. */
@@ -153,8 +160,7 @@ static int find_delay(struct work *w, PGconn *conn)
 /* What the administrator's files say counts again. */
 static int hand_back(struct work *w)
 {
-        _cleanup_(finishp)
-        PGconn *conn = NULL;
+        _cleanup_(finishp) PGconn *conn = NULL;
         char path[PATH_SIZE];
         int r;
 
@@ -169,10 +175,8 @@ static int hand_back(struct work *w)
 
 int work_synchronize(struct work *w)
 {
-        _cleanup_(freep)
-        char *value = value_of(w);
-        _cleanup_(finishp)
-        PGconn *conn = NULL;
+        _cleanup_(freep) char *value = value_of(w);
+        _cleanup_(finishp) PGconn *conn = NULL;
         bool has_waited = w->sync_found.number > 0, is_changed;
         int r;
 

@@ -62,8 +62,7 @@ static void connect_to(struct tables *t, struct catalog *c, const char *dbname)
 {
         struct work w = *t->work;
         const struct member *primary = &w.order.primary;
-        _cleanup_(freep)
-        char *conninfo = work_conninfo(&w, primary, NULL);
+        _cleanup_(freep) char *conninfo = work_conninfo(&w, primary, NULL);
 
         PQfinish(c->conn);
         c->conn = NULL;

@@ -14,7 +14,8 @@ struct catalog {
 
 struct tables {
         struct work *work;
-        bool runs_here; /* the server that has written the WAL can be asked, and not only order.primary */
+        /* the server that has written the WAL can be asked, and not only order.primary */
+        bool runs_here;
         uint32_t first_own_oid,
                 n_own_oids; /* given out behind the fork: on the primary they are other tables */
         bool has_unknown; /* some have no name */

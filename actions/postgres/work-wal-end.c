@@ -35,8 +35,7 @@ int work_find_end(struct work *w)
 {
         char from[LSN_SIZE], timeline[16], folder[PATH_SIZE];
         const char *const args[] = { "-z", "-p", folder, "-t", timeline, "-s", from, NULL };
-        _cleanup_(freep)
-        char *output = NULL;
+        _cleanup_(freep) char *output = NULL;
         uint64_t end;
 
         work_path(w, "pg_wal", folder);
@@ -46,7 +45,8 @@ int work_find_end(struct work *w)
         (void)work_run(w, "pg_waldump", args, NULL, &output);
         if (!output)
                 return -EIO;
-        end = strstr(output, "could not find a valid record") ? w->order.details->lsn : last_position(output);
+        end = strstr(output, "could not find a valid record") ? w->order.details->lsn
+                                                              : last_position(output);
         if (end < w->order.details->lsn)
                 return -EIO;
         w->error[0] = '\0';

@@ -264,8 +264,7 @@ static bool is_end_of_wal(const struct work *w, const struct wal_span *span, con
 
 bool wal_read(struct work *w, const struct wal_span *span, const struct wal_reader *reader)
 {
-        _cleanup_(freep)
-        char *line = NULL;
+        _cleanup_(freep) char *line = NULL;
         bool is_understood = true, is_at_end = false;
         size_t size = 0;
         int status = -1;

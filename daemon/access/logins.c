@@ -132,8 +132,7 @@ enum login logins_hash(struct logins *l, const struct password *p,
 
 static bool is_in_group(const struct passwd *user)
 {
-        _cleanup_(freep)
-        char *room = must_malloc(ENTRY_SIZE);
+        _cleanup_(freep) char *room = must_malloc(ENTRY_SIZE);
         struct group entry, *group = NULL;
         gid_t groups[GROUPS_MAX];
         int n = GROUPS_MAX;
@@ -151,8 +150,7 @@ static bool is_in_group(const struct passwd *user)
 static void look_up(struct job *job)
 {
         struct lookup *u = (struct lookup *)job;
-        _cleanup_(freep)
-        char *room = must_malloc(ENTRY_SIZE);
+        _cleanup_(freep) char *room = must_malloc(ENTRY_SIZE);
         struct passwd entry, *user = NULL;
 
         (void)getpwuid_r(u->uid, &entry, room, ENTRY_SIZE, &user); /* or it has only a number */

@@ -101,8 +101,7 @@ static void on_written(struct call *c, const struct node_effect *answer)
 /* Takes the answer of @e, which is sent when the new policy has replaced the one that it was made from. */
 static void swap(struct api *a, struct http_request *r, struct edit *e)
 {
-        _cleanup_(freep)
-        char *text = json_dumps(e->policy, JSON_COMPACT | JSON_SORT_KEYS);
+        _cleanup_(freep) char *text = json_dumps(e->policy, JSON_COMPACT | JSON_SORT_KEYS);
         const struct store_key_command command = {
                 .action = STORE_SET,
                 .path = GATE_POLICY_KEY,

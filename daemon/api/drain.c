@@ -76,9 +76,9 @@ static bool take_within(struct http_request *r, const char *text, usec_t *ret)
         if (!text)
                 return true;
         if (number_parse(text, &msec) < 0 || msec == 0 || msec > WITHIN_MAX / USEC_PER_MSEC) {
-                api_reply_error(r, HTTP_BADREQUEST,
-                                "within_ms takes a number of milliseconds up to an hour, not \"%s\"",
-                                text);
+                api_reply_error(
+                        r, HTTP_BADREQUEST,
+                        "within_ms takes a number of milliseconds up to an hour, not \"%s\"", text);
                 return false;
         }
         *ret = msec * USEC_PER_MSEC;

@@ -17,7 +17,8 @@ struct health_question {
         const struct conf_service *service;
         bool has_leader; /* of the cluster */
         bool is_current;
-        bool has_lag; /* how far it is behind the master, @lag, is known: in bytes, or transactions */
+        /* how far it is behind the master, @lag, is known: in bytes, or transactions */
+        bool has_lag;
         uint64_t lag;
         /* Of the request. */
         bool limits_lag;

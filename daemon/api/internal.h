@@ -130,7 +130,8 @@ json_t *api_access(struct api *a);
 void api_keep_saying(struct api_sayings *s, const json_t *message);
 
 /* What @m needs to join; false if it has joined already, and @r has been answered. */
-bool api_joining(struct api *a, struct http_request *r, const struct member *m, struct joining *ret);
+bool api_joining(struct api *a, struct http_request *r, const struct member *m,
+                 struct joining *ret);
 void api_join_token(struct api *a, struct http_request *r, const struct member *m);
 void api_backup(struct api *a, struct http_request *r);
 void api_drain(struct api *a, struct http_request *r, const struct form *form);

@@ -13,7 +13,8 @@
 
 enum {
         KEYS_CAUSE_SIZE = 96,
-        KEYS_PIECE = 64 * 1024, /* bytes, and one value more, of an answer that are made at a time */
+        /* bytes, and one value more, of an answer that are made at a time */
+        KEYS_PIECE = 64 * 1024,
 };
 
 enum keys_method {

@@ -100,8 +100,7 @@ static void certify(struct api *a, struct http_request *r, const struct member *
                                              .gets_ca_key = m->kind == MEMBER_FULL,
                                              .days = TLS_LIFETIME_DAYS };
         const struct address from = http_client_address(r);
-        _cleanup_(tls_bundle_done)
-        struct tls_bundle b = { 0 };
+        _cleanup_(tls_bundle_done) struct tls_bundle b = { 0 };
         char problem[TLS_PROBLEM_SIZE], address[ADDRESS_SIZE];
 
         if (tls_authority_issue(a->conf, &subject, &b, problem) < 0) {

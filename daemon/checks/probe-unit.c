@@ -9,8 +9,7 @@
 
 static int get(sd_bus *bus, const char *unit, const char *property, char **ret)
 {
-        _cleanup_(freep)
-        char *path = NULL;
+        _cleanup_(freep) char *path = NULL;
         int r = sd_bus_path_encode("/org/freedesktop/systemd1/unit", unit, &path);
 
         if (r < 0)
@@ -26,8 +25,7 @@ static bool is_active(const char *state)
 
 struct result probe_unit(const struct probe *p)
 {
-        _cleanup_(sd_bus_close_unrefp)
-        sd_bus *bus = NULL;
+        _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;
         char *state = NULL, *load = NULL;
         struct result result;
         int r = sd_bus_open_system(&bus);

@@ -108,10 +108,8 @@ static char *print_details(const struct lost *l)
 void lost_record(struct engine *e, json_t *message)
 {
         bool is_repeated = message_is_true(message, "again");
-        _cleanup_(freep)
-        char *text = NULL;
-        _cleanup_(freep)
-        char *details = NULL;
+        _cleanup_(freep) char *text = NULL;
+        _cleanup_(freep) char *details = NULL;
         struct lost l;
 
         if (!read_message(message, &l) ||

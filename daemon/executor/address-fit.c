@@ -10,7 +10,8 @@
 
 #include "daemon/executor/internal.h"
 
-void slot_object(const struct address_slot *a, char ret[static REASON_SIZE], const char *format, ...)
+void slot_object(const struct address_slot *a, char ret[static REASON_SIZE], const char *format,
+                 ...)
 {
         char text[ADDRESS_SIZE];
         va_list ap;
@@ -29,8 +30,9 @@ bool slot_fits(struct address_slot *a, char ret_problem[static REASON_SIZE])
         int r;
 
         if (slot_choose_interface(a) == -ENETUNREACH) {
-                slot_object(a, ret_problem, "no interface of this machine is on its network; set \"interface\" in "
-                                            "the vip block");
+                slot_object(a, ret_problem,
+                            "no interface of this machine is on its network; set \"interface\" in "
+                            "the vip block");
                 return false;
         }
         r = netlink_link_get(slot_netlink(a), interface, &link);

@@ -43,7 +43,8 @@ static int save(const struct holding *h, json_t *file)
 
         for (size_t i = 0; r == 0 && i < s->addresses.n; i++)
                 if (s->addresses.list[i]->is_ours)
-                        r = json_array_append_new(ours, json_string(slot_print(s->addresses.list[i], text)));
+                        r = json_array_append_new(
+                                ours, json_string(slot_print(s->addresses.list[i], text)));
         if (r == 0)
                 r = json_object_set_new(file, "addresses", json_boolean(s->addresses.wanted));
         if (r == 0)
@@ -64,7 +65,8 @@ static void load(struct holding *h, const json_t *file)
         for (size_t i = 0; i < s->addresses.n; i++)
                 json_array_foreach(ours, at, name)
                         if (json_is_string(name) &&
-                            strcmp(json_string_value(name), slot_print(s->addresses.list[i], text)) == 0)
+                            strcmp(json_string_value(name),
+                                   slot_print(s->addresses.list[i], text)) == 0)
                                 s->addresses.list[i]->is_ours = true;
 }
 

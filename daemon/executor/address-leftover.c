@@ -30,18 +30,16 @@ static void remove_stale(struct executor *x, const struct vip *vip)
 
         address_print(&vip->address, text, sizeof(text));
         if (r < 0)
-                (void)log_error(r, "cannot remove %s from %s, left over from a previous run",
-                                text, vip->interface);
+                (void)log_error(r, "cannot remove %s from %s, left over from a previous run", text,
+                                vip->interface);
         else
-                log_info("removed %s from %s, left over from a previous run", text,
-                         vip->interface);
+                log_info("removed %s from %s, left over from a previous run", text, vip->interface);
 }
 
 /* Addresses that carry our mark, wherever they came from. */
 static void remove_marked(struct executor *x)
 {
-        _cleanup_(freep)
-        struct vip *vips = NULL;
+        _cleanup_(freep) struct vip *vips = NULL;
         size_t n = 0;
         int r = netlink_vip_list_ours(x->netlink, &vips, &n);
 
@@ -64,10 +62,11 @@ static void remove_configured(struct service *s)
                 if (netlink_vip_get(slot_netlink(a), &a->vip, &state) < 0)
                         continue;
                 if (state.foreign)
-                        (void)log_warning(0,
-                                          "somebody else has set %s of %s on this machine: until it is removed, this "
-                                          "machine cannot serve it",
-                                          slot_print(a, text), s->conf->name);
+                        (void)log_warning(
+                                0,
+                                "somebody else has set %s of %s on this machine: until it is removed, this "
+                                "machine cannot serve it",
+                                slot_print(a, text), s->conf->name);
                 if (state.present || state.stray)
                         remove_stale(s->executor, &a->vip);
         }

@@ -94,10 +94,9 @@ int addresses_change(struct service *s, const struct conf_service *next, char *r
         for (size_t i = 0; is_same && i < next->n_vips; i++)
                 is_same = find_same(s, next->vips[i]) != NULL;
         if (!is_same && s->grip > GRIP_HELD) {
-                (void)snprintf(
-                        ret_error, size,
-                        "service \"%s\" and its addresses are being released: try again",
-                        s->conf->name);
+                (void)snprintf(ret_error, size,
+                               "service \"%s\" and its addresses are being released: try again",
+                               s->conf->name);
                 return -EBUSY;
         }
         for (size_t i = 0; r == 0 && i < next->n_vips; i++)
@@ -108,7 +107,8 @@ int addresses_change(struct service *s, const struct conf_service *next, char *r
 static void take_next(struct service *s)
 {
         struct address_slot *list[CONF_VIPS_MAX];
-        struct slots before = { list, s->addresses.n }, now = { s->addresses.list, s->addresses.n_next };
+        struct slots before = { list, s->addresses.n },
+                     now = { s->addresses.list, s->addresses.n_next };
 
         memcpy(list, s->addresses.list, sizeof(list));
         memcpy(s->addresses.list, s->addresses.next, sizeof(list));

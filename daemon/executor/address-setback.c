@@ -38,14 +38,17 @@ static void look_after(struct address_slot *a, usec_t wait)
         const struct timeval tv = timeval_of(wait);
 
         if (event_add(a->retry, &tv) < 0)
-                (void)log_warning(0, "cannot arm the next try for an address of %s", a->service->conf->name);
+                (void)log_warning(0, "cannot arm the next try for an address of %s",
+                                  a->service->conf->name);
 }
 
 void slot_look_later(struct address_slot *a)
 {
         struct instant now = clock_now();
 
-        look_after(a, instant_reached(a->again, now) ? PROBLEM_LOOK : instant_until(a->again, now) + USEC_PER_MSEC);
+        look_after(a, instant_reached(a->again, now)
+                              ? PROBLEM_LOOK
+                              : instant_until(a->again, now) + USEC_PER_MSEC);
 }
 
 void removal_note(struct address_slot *a)
@@ -69,7 +72,8 @@ bool setback_allows_restore(struct address_slot *a)
 {
         struct instant now = clock_now(), *oldest = &a->restores[a->n_restores % RESTORES_MAX];
 
-        if (a->n_restores >= RESTORES_MAX && !instant_reached(instant_after(*oldest, RESTORES_WINDOW), now))
+        if (a->n_restores >= RESTORES_MAX &&
+            !instant_reached(instant_after(*oldest, RESTORES_WINDOW), now))
                 return false;
         *oldest = now;
         a->n_restores++;

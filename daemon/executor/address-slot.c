@@ -82,7 +82,9 @@ int slot_choose_interface(struct address_slot *a)
 
         if (a->finds_interface)
                 r = netlink_interface_for(slot_netlink(a), &a->vip.address, a->vip.interface);
-        return r == -ENETUNREACH && a->vip.interface[0] != '\0' && addresses_are_served(a->service) ? 0 : r;
+        return r == -ENETUNREACH && a->vip.interface[0] != '\0' && addresses_are_served(a->service)
+                       ? 0
+                       : r;
 }
 
 int slot_renew(struct address_slot *a)
@@ -117,11 +119,13 @@ int slot_connect(struct address_slot *a)
                 a->has_route = false;
                 return 0;
         }
-        r = netlink_address_is_connected(slot_netlink(a), a->vip.interface, &a->vip.address, &is_connected);
+        r = netlink_address_is_connected(slot_netlink(a), a->vip.interface, &a->vip.address,
+                                         &is_connected);
         if (r < 0)
                 return r;
         if (!is_connected)
-                r = netlink_route_set(slot_netlink(a), &a->vip, a->prefix, slot_lifetime(a->service));
+                r = netlink_route_set(slot_netlink(a), &a->vip, a->prefix,
+                                      slot_lifetime(a->service));
         else if (a->has_route)
                 r = netlink_route_remove(slot_netlink(a), &a->vip, a->prefix);
         a->has_route = !is_connected;
@@ -166,7 +170,8 @@ int slot_remove(struct address_slot *a)
 
         (void)event_del(a->announce); /* it exists */
         if (a->has_route && a->vip.interface[0] != '\0' && a->prefix < a->vip.prefix_len)
-                (void)netlink_route_remove(slot_netlink(a), &a->vip, a->prefix); /* or it ends by itself */
+                /* on failure, the route ends by itself */
+                (void)netlink_route_remove(slot_netlink(a), &a->vip, a->prefix);
         r = a->is_ours ? netlink_vip_remove_all(slot_netlink(a), &a->vip)
                        : netlink_vip_remove(slot_netlink(a), &a->vip);
         if (r == 0)

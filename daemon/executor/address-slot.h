@@ -26,9 +26,11 @@ struct address_slot {
         unsigned prefix; /* as configured: that of its network */
         bool finds_interface; /* none is configured */
         struct vip vip; /* with the prefix of a host, always */
-        char problem[REASON_SIZE]; /* why nobody reaches it here, or could if it was here; empty: all is well */
+        /* why nobody reaches it here, or could if it was here; empty: all is well */
+        char problem[REASON_SIZE];
         bool is_here; /* on this host, as last seen */
-        bool is_ours; /* set by us under this hold: whatever others make of it, it goes with the lease */
+        /* set by us under this hold: whatever others make of it, it goes with the lease */
+        bool is_ours;
         bool is_reached; /* by its clients, as far as this host can know */
         bool has_route; /* to its network, by us; also if an earlier life may have made one */
         bool is_touched; /* something has happened that concerns it */
@@ -109,7 +111,8 @@ void slot_take_away(struct address_slot *a);
 void slot_announce_anew(struct address_slot *a);
 
 /* Words for the error @r of what was to be done to the address. */
-void slot_describe_failure(const struct address_slot *a, const char *what, int r, char *ret, size_t size);
+void slot_describe_failure(const struct address_slot *a, const char *what, int r, char *ret,
+                           size_t size);
 
 /* address-fit.c */
 
@@ -117,7 +120,8 @@ void slot_describe_failure(const struct address_slot *a, const char *what, int r
 bool slot_fits(struct address_slot *a, char ret_problem[static REASON_SIZE]);
 
 /* Words a problem. It begins with "address", by which the others know it: see fit() in election/failover/rank.c. */
-__attribute__((format(printf, 3, 4))) void slot_object(const struct address_slot *a, char ret[static REASON_SIZE],
+__attribute__((format(printf, 3, 4))) void slot_object(const struct address_slot *a,
+                                                       char ret[static REASON_SIZE],
                                                        const char *format, ...);
 
 /* address-setback.c: an address that does not stay, or cannot be set, is tried again later each time. */

@@ -22,8 +22,9 @@ struct addresses {
         struct address_slot *next[CONF_VIPS_MAX]; /* between addresses_change() and its end */
         size_t n_next;
         bool wanted;
-        bool present; /* in place, and reached there: as the engine was told, */
-        char problem[REASON_SIZE]; /* and why not, or why they could not be; empty: nothing is in the way */
+        bool present; /* in place, and reached there: as the engine was told */
+        /* why they are not present, or why they could not be; empty: nothing is in the way */
+        char problem[REASON_SIZE];
         bool is_foreign_told; /* the log knows that one cannot be removed */
         void (*look)(struct service *s); /* when one of them has a reason by itself */
 };

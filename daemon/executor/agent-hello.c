@@ -114,18 +114,25 @@ static bool is_for(const char *provider, const char *variable)
                 const char *provider;
                 const char *variable;
         } prefixes[] = {
-                { "aws", "AWS_" },      { "hetzner", "HCLOUD_" }, { "digitalocean", "DIGITALOCEAN_" },
-                { "openstack", "OS_" }, { "gcp", "GOOGLE_" },     { "azure-ip", "AZURE_" },
-                { "", "HTTPS_PROXY=" }, { "", "NO_PROXY=" },
+                { "aws", "AWS_" },
+                { "hetzner", "HCLOUD_" },
+                { "digitalocean", "DIGITALOCEAN_" },
+                { "openstack", "OS_" },
+                { "gcp", "GOOGLE_" },
+                { "azure-ip", "AZURE_" },
+                { "", "HTTPS_PROXY=" },
+                { "", "NO_PROXY=" },
         };
 
         for (size_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++)
-                if (strstr(provider, prefixes[i].provider) == provider && strstr(variable, prefixes[i].variable) == variable)
+                if (strstr(provider, prefixes[i].provider) == provider &&
+                    strstr(variable, prefixes[i].variable) == variable)
                         return true;
         return false;
 }
 
-json_t *agent_hello_elastic(const struct conf *conf, const struct conf_service *s, const struct conf_elastic_ip *e)
+json_t *agent_hello_elastic(const struct conf *conf, const struct conf_service *s,
+                            const struct conf_elastic_ip *e)
 {
         json_t *tables = json_array(), *environment = json_object();
         json_t *config = json_pack("{s:O}", "route_tables", tables);
@@ -138,8 +145,10 @@ json_t *agent_hello_elastic(const struct conf *conf, const struct conf_service *
                 const char *equals = strchr(*v, '=');
 
                 if (equals && is_for(e->provider, *v))
-                        (void)json_object_setn_new(environment, *v, (size_t)(equals - *v), json_string(equals + 1));
+                        (void)json_object_setn_new(environment, *v, (size_t)(equals - *v),
+                                                   json_string(equals + 1));
         }
-        return json_pack("{s:s, s:s, s:s, s:I, s:o, s:o}", "type", "hello", "service", s->name, "node", conf->node.name,
-                         "ttl_usec", (json_int_t)s->ttl, "config", config, "environment", environment);
+        return json_pack("{s:s, s:s, s:s, s:I, s:o, s:o}", "type", "hello", "service", s->name,
+                         "node", conf->node.name, "ttl_usec", (json_int_t)s->ttl, "config", config,
+                         "environment", environment);
 }

@@ -23,4 +23,5 @@ json_t *agent_hello_make(const struct hello *h);
 json_t *agent_hello(const struct agent *a);
 
 /* For failoverd-cloud. It has the credentials of our own environment in it. */
-json_t *agent_hello_elastic(const struct conf *conf, const struct conf_service *s, const struct conf_elastic_ip *e);
+json_t *agent_hello_elastic(const struct conf *conf, const struct conf_service *s,
+                            const struct conf_elastic_ip *e);

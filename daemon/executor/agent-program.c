@@ -16,7 +16,8 @@ size_t agent_program_split(const char *command, struct agent_program *ret)
         size_t n = 0;
 
         (void)snprintf(ret->text, sizeof(ret->text), "%s", command); /* fits */
-        for (char *word = strtok_r(ret->text, " \t", &rest); word; word = strtok_r(NULL, " \t", &rest)) {
+        for (char *word = strtok_r(ret->text, " \t", &rest); word;
+             word = strtok_r(NULL, " \t", &rest)) {
                 assert(n < CONF_WORDS_MAX);
                 ret->argv[n++] = word;
         }
@@ -53,19 +54,22 @@ static int print_directory(const struct conf_node *node, char ret[static CONF_VA
         return 0;
 }
 
-int agent_program_find(const struct conf_node *node, const struct conf_database *database, struct agent_program *ret)
+int agent_program_find(const struct conf_node *node, const struct conf_database *database,
+                       struct agent_program *ret)
 {
         int r;
 
         if (!conf_database_is_ours(database))
                 return agent_program_split(database->command, ret) > 0 ? 0 : -ENOENT;
-        r = agent_program_find_own(node, database->observed_by ? database->observed_by : database->kind, ret);
+        r = agent_program_find_own(
+                node, database->observed_by ? database->observed_by : database->kind, ret);
         ret->argv[1] = database->observed_by ? "observe" : NULL;
         ret->argv[2] = NULL;
         return r;
 }
 
-int agent_program_find_own(const struct conf_node *node, const char *kind, struct agent_program *ret)
+int agent_program_find_own(const struct conf_node *node, const char *kind,
+                           struct agent_program *ret)
 {
         char directory[CONF_VALUE_MAX];
         int r;

@@ -17,7 +17,8 @@ int agent_program_find(const struct conf_node *node, const struct conf_database 
                        struct agent_program *ret);
 
 /* The same for failoverd-@kind. */
-int agent_program_find_own(const struct conf_node *node, const char *kind, struct agent_program *ret);
+int agent_program_find_own(const struct conf_node *node, const char *kind,
+                           struct agent_program *ret);
 
 /*
  * Only the words of @command, a value of the configuration: they are separated by blanks, without any quoting, as in all

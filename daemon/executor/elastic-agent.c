@@ -198,8 +198,7 @@ static void on_timer(void *userdata)
 int elastic_agent_new(struct service *s, const struct conf_elastic_ip *conf,
                       const struct elastic_events *events, struct elastic_agent **ret)
 {
-        _cleanup_(freep)
-        struct elastic_agent *a = must_alloc(1, sizeof(*a));
+        _cleanup_(freep) struct elastic_agent *a = must_alloc(1, sizeof(*a));
         int r;
 
         *a = (struct elastic_agent){ .service = s,

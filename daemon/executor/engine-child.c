@@ -139,7 +139,8 @@ static usec_t pause_of(struct executor *x)
                 summary_tell(x);
                 systemd_notify("READY=1"); /* whoever waits for that would wait for ever */
         }
-        return e->n_failed_starts < ENGINE_FAILURES_MAX ? child_backoff(&e->child) : ENGINE_PATIENCE;
+        return e->n_failed_starts < ENGINE_FAILURES_MAX ? child_backoff(&e->child)
+                                                        : ENGINE_PATIENCE;
 }
 
 static void on_ended(struct child *c, int status, void *userdata)

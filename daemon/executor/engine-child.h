@@ -18,7 +18,8 @@ struct executor;
 struct engine_events {
         void (*begun)(struct executor *x); /* it was started, and has been told nothing yet */
         void (*said)(struct executor *x, const char *type, json_t *message);
-        void (*ended)(struct executor *x); /* another one is started, unless the executor is stopping */
+        /* another one is started, unless the executor is stopping */
+        void (*ended)(struct executor *x);
 };
 
 struct engine_child {

@@ -49,9 +49,9 @@ static json_t *holds_of(const struct executor *x)
 /* All that a new engine must know. */
 void engine_greet(struct executor *x)
 {
-        executor_tell_engine(x, json_pack("{s:s, s:s, s:o, s:O}", "type", "hello", "boot_id",
-                                          x->boot_id, "holds", holds_of(x), "received",
-                                          x->received));
+        executor_tell_engine(x,
+                             json_pack("{s:s, s:s, s:o, s:O}", "type", "hello", "boot_id",
+                                       x->boot_id, "holds", holds_of(x), "received", x->received));
         for (size_t i = 0; i < x->n_services; i++) {
                 struct service *s = &x->services[i];
 
@@ -166,13 +166,13 @@ static const struct {
         bool of_service;
         void (*take)(struct executor *x, struct service *s, json_t *message);
 } messages[] = {
-        { "hold", true, on_hold },          { "run", true, on_run },
-        { "sync", true, on_sync },
-        { "release", true, on_release },    { "cancel", true, on_cancel },
-        { "state", true, on_state },        { "ready", false, on_ready },
-        { "handler", false, on_handler },   { "alive", false, on_alive },
-        { "reloaded", false, on_reloaded }, { "members", false, on_members },
-        { "received", false, on_received }, { "check", true, on_check },
+        { "hold", true, on_hold },        { "run", true, on_run },
+        { "sync", true, on_sync },        { "release", true, on_release },
+        { "cancel", true, on_cancel },    { "state", true, on_state },
+        { "ready", false, on_ready },     { "handler", false, on_handler },
+        { "alive", false, on_alive },     { "reloaded", false, on_reloaded },
+        { "members", false, on_members }, { "received", false, on_received },
+        { "check", true, on_check },
 };
 
 void engine_said(struct executor *x, const char *type, json_t *message)
@@ -184,8 +184,8 @@ void engine_said(struct executor *x, const char *type, json_t *message)
                 if (strcmp(messages[i].type, type) != 0)
                         continue;
                 if (messages[i].of_service && !s)
-                        (void)log_warning(0, "refused \"%s\" for the unknown service \"%s\"",
-                                          type, name ? name : "");
+                        (void)log_warning(0, "refused \"%s\" for the unknown service \"%s\"", type,
+                                          name ? name : "");
                 else
                         messages[i].take(x, s, message);
                 return;

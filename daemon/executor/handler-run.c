@@ -101,7 +101,8 @@ static void finish(struct run *run)
         bool has_only_errors = run->output.n == 0 && run->errors.n > 0;
         const struct child_output *output = has_only_errors ? &run->errors : &run->output;
         char reason[REASON_SIZE];
-        const struct run_end end = { describe_end(run, reason), reason, output->bytes, output->n, has_only_errors };
+        const struct run_end end = { describe_end(run, reason), reason, output->bytes, output->n,
+                                     has_only_errors };
 
         close_output(run);
         (void)event_del(run->timer); /* it exists */
@@ -248,7 +249,8 @@ static int start_child(struct run *run, const json_t *message, int input, const 
                                      grace,
                                      "/bin/sh",
                                      "-c",
-                                     hides_command(run) ? "eval \"$" COMMAND_VARIABLE "\"" : run->command,
+                                     hides_command(run) ? "eval \"$" COMMAND_VARIABLE "\""
+                                                        : run->command,
                                      NULL };
         char **environment = environment_of(run, message);
         const struct child_script script = { .input = input,
@@ -322,7 +324,9 @@ bool run_is_idle(const struct run *run)
 
 void run_configure(struct run *run, const struct run_command *command)
 {
-        static const char *const kinds[] = { [RUN_HANDLER] = "handler", [RUN_PLUGIN] = "check", [RUN_HOOK] = "hook" };
+        static const char *const kinds[] = {
+                [RUN_HANDLER] = "handler", [RUN_PLUGIN] = "check", [RUN_HOOK] = "hook"
+        };
 
         run->kind = command->kind;
         (void)snprintf(run->name, sizeof(run->name), "%s", command->name); /* fits */
@@ -332,8 +336,9 @@ void run_configure(struct run *run, const struct run_command *command)
         run->user_error = geteuid() == 0 ? user_lookup(command->user, &run->user)
                                          : user_self(&run->user);
         if (run->user_error < 0)
-                (void)log_error(run->user_error, "cannot look up the user \"%s\": %s %s will not run",
-                                command->user, kinds[run->kind], run->name);
+                (void)log_error(run->user_error,
+                                "cannot look up the user \"%s\": %s %s will not run", command->user,
+                                kinds[run->kind], run->name);
 }
 
 void run_free(struct run *run)
@@ -366,9 +371,10 @@ struct run *run_new(struct event_base *base, int priority, const struct run_comm
         *run = (struct run){
                 .base = base, .priority = priority, .on_ended = on_ended, .userdata = userdata
         };
-        run->output = run->errors = (struct child_output){
-                .keeps_first = command->kind == RUN_PLUGIN, .on_read = finish_if_over, .userdata = run
-        };
+        run->output = run->errors = (struct child_output){ .keeps_first = command->kind ==
+                                                                          RUN_PLUGIN,
+                                                           .on_read = finish_if_over,
+                                                           .userdata = run };
         run->child = (struct child){ .pid_fd = -1,
                                      .priority = priority,
                                      .leads_group = true,

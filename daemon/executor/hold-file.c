@@ -18,16 +18,18 @@ enum {
 
 static void print_name(const struct service *s, char ret[static NOTE_NAME_SIZE])
 {
-        (void)snprintf(ret, NOTE_NAME_SIZE, "%s.hold", s->conf->name); /* fits: names are shorter than NAME_SIZE */
+        /* fits: names are shorter than NAME_SIZE */
+        (void)snprintf(ret, NOTE_NAME_SIZE, "%s.hold", s->conf->name);
 }
 
 static json_t *content_of(const struct service *s)
 {
         const struct hold *hold = &s->hold;
-        json_t *file = json_pack("{s:s, s:I, s:I, s:I, s:I, s:I, s:s}", "service", s->conf->name, "epoch",
-                                 (json_int_t)hold->epoch, "incarnation", (json_int_t)hold->incarnation, "demote_at",
-                                 (json_int_t)hold->demote_at.usec, "close_by", (json_int_t)hold->close_by.usec, "ttl",
-                                 (json_int_t)hold->ttl, "boot_id", s->executor->boot_id);
+        json_t *file = json_pack(
+                "{s:s, s:I, s:I, s:I, s:I, s:I, s:s}", "service", s->conf->name, "epoch",
+                (json_int_t)hold->epoch, "incarnation", (json_int_t)hold->incarnation, "demote_at",
+                (json_int_t)hold->demote_at.usec, "close_by", (json_int_t)hold->close_by.usec,
+                "ttl", (json_int_t)hold->ttl, "boot_id", s->executor->boot_id);
 
         if (file && holdings_save(s, file) == 0)
                 return file;
@@ -56,7 +58,8 @@ void hold_file_remove(struct service *s)
                 return;
         print_name(s, name);
         if (unlinkat(s->executor->run_fd, name, 0) < 0 && errno != ENOENT)
-                (void)log_warning(-errno, "cannot remove %s/%s", s->executor->conf->node.run_dir, name);
+                (void)log_warning(-errno, "cannot remove %s/%s", s->executor->conf->node.run_dir,
+                                  name);
         else
                 s->has_hold_file = false;
 }

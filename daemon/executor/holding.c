@@ -83,9 +83,9 @@ void holdings_describe(const struct service *s, char *ret, size_t size)
         ret[0] = '\0';
         for (size_t i = 0; i < s->holdings.n; i++) {
                 const struct holding *h = s->holdings.list[i];
-                int r = h->kind->may_serve(h)
-                                ? snprintf(ret + n, size - n, "%s%s", n > 0 ? ", and " : "", h->kind->remains)
-                                : 0;
+                int r = h->kind->may_serve(h) ? snprintf(ret + n, size - n, "%s%s",
+                                                         n > 0 ? ", and " : "", h->kind->remains)
+                                              : 0;
 
                 if (r < 0 || (size_t)r >= size - n)
                         return; /* cut */

@@ -24,7 +24,8 @@ enum let_go {
 
 /* Functions that have nothing to do may be NULL where that is said. */
 struct holding_kind {
-        const char *remains; /* what may be so when the time is over: "an address may still be here" */
+        /* what may be so when the time is over: "an address may still be here" */
+        const char *remains;
 
         /* There is a newer hold. */
         void (*held)(struct holding *h);

@@ -14,9 +14,11 @@ static void warn(const struct executor *x)
 
         conf_compare_members(x->conf, x->places, x->n_places, &changes);
         for (size_t i = 0; i < changes.n; i++)
-                (void)log_warning(0, "%s. The cluster's value applies. Correct the files or, if they are right, run: "
-                                     "%s", changes.list[i].text,
-                                  changes.list[i].advice);
+                (void)log_warning(
+                        0,
+                        "%s. The cluster's value applies. Correct the files or, if they are right, run: "
+                        "%s",
+                        changes.list[i].text, changes.list[i].advice);
         conf_changes_done(&changes);
 }
 

@@ -33,10 +33,9 @@ static void print_complaint(const struct conf_complaint *c, char *ret, size_t si
 static int read_files(struct executor *x, struct conf **ret, char *why, size_t size)
 {
         struct conf_complaint complaint;
-        _cleanup_(conf_freep)
-        struct conf *next = NULL;
-        _cleanup_(freep)
-        char *path = realpath(x->config->path, NULL); /* a link may lead elsewhere now */
+        _cleanup_(conf_freep) struct conf *next = NULL;
+        /* a link may lead elsewhere now */
+        _cleanup_(freep) char *path = realpath(x->config->path, NULL);
         int r = conf_load(path ? path : x->config->path, &next, &complaint);
 
         if (r < 0) {
@@ -98,7 +97,8 @@ static void take(struct executor *x, struct conf *next)
                 for (size_t j = 0; j < x->services[i].n_agents; j++)
                         agent_configure(x->services[i].agents[j]);
                 if (hooks_configure(&x->services[i]) < 0)
-                        (void)log_error(0, "cannot prepare the hooks of %s", x->services[i].conf->name);
+                        (void)log_error(0, "cannot prepare the hooks of %s",
+                                        x->services[i].conf->name);
         }
         hand_on(x);
 }

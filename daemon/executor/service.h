@@ -45,7 +45,8 @@ struct service {
 
         struct hooks *hooks; /* NULL: it never had any */
 
-        char role[ROLE_SIZE]; /* by the engine, for people; "": it has not changed since the engine began */
+        /* by the engine, for people; "": it has not changed since the engine began */
+        char role[ROLE_SIZE];
 
         /* How letting go ended, until an engine knows. */
         bool closed_untold;

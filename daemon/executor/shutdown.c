@@ -10,7 +10,8 @@
 #include "daemon/executor/internal.h"
 #include "daemon/executor/steps.h"
 
-#define CLOSE_LIMIT (60 * USEC_PER_SEC) /* the agent makes it an immediate shutdown after half of that */
+/* the agent makes it an immediate shutdown after half of that */
+#define CLOSE_LIMIT (60 * USEC_PER_SEC)
 
 /* An agent refuses what is older than anything it has seen, also before our start. */
 static uint64_t newest_epoch(const struct agent *a)

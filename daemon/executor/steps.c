@@ -13,10 +13,11 @@
 void steps_answer(struct service *s, const struct step *step, const char *error, usec_t took)
 {
         executor_tell_engine(s->executor,
-                             json_pack("{s:s, s:s, s:I, s:I, s:b, s:s, s:I, s:i, s:i}", "type", "done", "service",
-                                       s->conf->name, "id", (json_int_t)step->id, "epoch", (json_int_t)step->epoch,
-                                       "ok", (int)(error[0] == '\0'), "error", error, "took_usec", (json_int_t)took,
-                                       "timeline", 0, "lsn", 0));
+                             json_pack("{s:s, s:s, s:I, s:I, s:b, s:s, s:I, s:i, s:i}", "type",
+                                       "done", "service", s->conf->name, "id", (json_int_t)step->id,
+                                       "epoch", (json_int_t)step->epoch, "ok",
+                                       (int)(error[0] == '\0'), "error", error, "took_usec",
+                                       (json_int_t)took, "timeline", 0, "lsn", 0));
 }
 
 static bool is_of_engine(const struct step *step)
@@ -48,9 +49,10 @@ void steps_add(struct steps *q, const struct step *step, json_t *args)
         assert(q->n < STEPS_MAX);
         q->n++;
         *added = *step;
-        added->message = json_pack("{s:s, s:I, s:I, s:s, s:I, s:o}", "type", "run", "id", (json_int_t)step->id,
-                                   "epoch", (json_int_t)step->epoch, "step", step->name, "deadline",
-                                   (json_int_t)step->deadline.usec, "args", args ? args : json_object());
+        added->message = json_pack("{s:s, s:I, s:I, s:s, s:I, s:o}", "type", "run", "id",
+                                   (json_int_t)step->id, "epoch", (json_int_t)step->epoch, "step",
+                                   step->name, "deadline", (json_int_t)step->deadline.usec, "args",
+                                   args ? args : json_object());
 }
 
 void steps_add_ours(struct steps *q, const struct step *step, json_t *args)
@@ -108,7 +110,8 @@ void steps_cancel(struct steps *q, uint64_t id)
                 return;
         }
         /* The agent ends it at its deadline at the latest, or for a demotion, and answers then. */
-        log_debug("step %s of %s was cancelled, and ends by itself", step->name, q->service->conf->name);
+        log_debug("step %s of %s was cancelled, and ends by itself", step->name,
+                  q->service->conf->name);
 }
 
 bool steps_has(const struct steps *q, const char *name)
@@ -167,7 +170,8 @@ void steps_check(struct steps *q, struct instant now)
 
                 if (instant_reached(instant_after(step->deadline, grace), now))
                         fail(q, step,
-                             step->is_sent ? "the agent did not answer in time" : "the agent is not running");
+                             step->is_sent ? "the agent did not answer in time"
+                                           : "the agent is not running");
                 else
                         i++;
         }

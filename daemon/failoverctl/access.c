@@ -26,8 +26,7 @@ typedef void printer(const struct ctl *c, const struct subject *s, const json_t 
 static enum ctl_exit ask(struct ctl *c, const struct subject *s, enum ctl_method method,
                          json_t *body, printer *print)
 {
-        _cleanup_(freep)
-        char *text = json_dumps(body, JSON_COMPACT);
+        _cleanup_(freep) char *text = json_dumps(body, JSON_COMPACT);
         enum ctl_exit exit_status = CTL_YES;
         char url[CTL_URL_SIZE] = "";
         struct ctl_answer a;

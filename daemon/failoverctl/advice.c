@@ -26,7 +26,8 @@ struct question {
         struct ctl *c;
         const char *word;
         const struct conf_service *service;
-        const struct conf_elastic_ip *elastic; /* whose agent is asked; NULL: that of the database */
+        /* whose agent is asked; NULL: that of the database */
+        const struct conf_elastic_ip *elastic;
         json_t *lines; /* what the program has said */
 };
 
@@ -46,8 +47,9 @@ static void name_master(struct ctl *c, const char *service, json_t *hello)
         json_array_foreach(json_object_get(a.body, "services"), i, o) {
                 if (strcmp(ctl_string(o, "name"), service) != 0)
                         continue;
-                (void)json_object_set_new(hello, "is_master", /* or unknown */
-                                          json_boolean(strcmp(ctl_string(o, "holder"), c->conf->node.name) == 0));
+                (void)json_object_set_new(
+                        hello, "is_master", /* or unknown */
+                        json_boolean(strcmp(ctl_string(o, "holder"), c->conf->node.name) == 0));
                 json_array_foreach(json_object_get(hello, "members"), k, member) {
                         if (strcmp(ctl_string(o, "holder"), ctl_string(member, "name")) == 0)
                                 (void)json_object_set(hello, "primary",
@@ -61,12 +63,13 @@ static void name_master(struct ctl *c, const char *service, json_t *hello)
 static int write_hello(const struct question *q)
 {
         struct conf_place places[MEMBERS_MAX];
-        json_t *hello = q->elastic ? agent_hello_elastic(q->c->conf, q->service, q->elastic) : agent_hello_make(
-                &(struct hello){ .conf = q->c->conf,
-                                 .service = q->service,
-                                 .database = q->service->database,
-                                 .places = places,
-                                 .n_places = member_list_read(q->c->conf, places) });
+        json_t *hello = q->elastic ? agent_hello_elastic(q->c->conf, q->service, q->elastic)
+                                   : agent_hello_make(&(struct hello){
+                                             .conf = q->c->conf,
+                                             .service = q->service,
+                                             .database = q->service->database,
+                                             .places = places,
+                                             .n_places = member_list_read(q->c->conf, places) });
         int fd = memfd_create("hello", MFD_CLOEXEC), r = 0;
 
         if (hello)
@@ -182,7 +185,8 @@ static enum ctl_exit ask(const struct question *q)
         assert(q->elastic || database);
         r = user_lookup(q->elastic ? q->elastic->user : database->user, &user);
         if (r < 0 && q->elastic) {
-                fprintf(stderr, "failoverctl: the user \"%s\" of elastic IP %s does not exist here: run systemd-sysusers\n",
+                fprintf(stderr,
+                        "failoverctl: the user \"%s\" of elastic IP %s does not exist here: run systemd-sysusers\n",
                         q->elastic->user, q->elastic->address);
                 return CTL_NO;
         }
@@ -333,17 +337,20 @@ enum ctl_exit ctl_preflight(struct ctl *c)
         if (exit_status != CTL_YES)
                 return exit_status;
         if (q.service->observer)
-                find(&q, "warn", "this database is only observed: \"failoverctl status\" says what is in the way");
+                find(&q, "warn",
+                     "this database is only observed: \"failoverctl status\" says what is in the way");
         else if (!q.service->database || !is_here(&q))
                 find(&q, "ok",
-                     q.service->n_elastic_ips > 0 && is_here(&q) ? "this service has no database"
-                     : "this machine has no database of this service: there is nothing to check");
+                     q.service->n_elastic_ips > 0 && is_here(&q)
+                             ? "this service has no database"
+                             : "this machine has no database of this service: there is nothing to check");
         else if (!conf_database_is_ours(q.service->database))
                 find(&q, "warn",
                      "the agent of this service is not one of failoverd's own, and cannot check anything");
         else
                 exit_status = ask(&q);
-        for (size_t i = 0; exit_status == CTL_YES && is_here(&q) && i < q.service->n_elastic_ips; i++) {
+        for (size_t i = 0; exit_status == CTL_YES && is_here(&q) && i < q.service->n_elastic_ips;
+             i++) {
                 q.elastic = q.service->elastic_ips[i];
                 exit_status = ask(&q);
         }

@@ -119,7 +119,8 @@ struct ctl_options {
         struct ctl_strings deletes; /* keys of tags */
         struct ctl_strings nodes;
         uint64_t relays;
-        const char *warning, *critical, *host, *port, *timeout_result; /* of the monitoring plugin */
+        /* of the monitoring plugin */
+        const char *warning, *critical, *host, *port, *timeout_result;
         const char *user, *token_file;
         const char *to;
         const char *value_before; /* --swap-with-value, --with-value */
@@ -371,7 +372,8 @@ enum ctl_exit ctl_preflight(struct ctl *c);
 enum ctl_exit ctl_grants(struct ctl *c);
 enum ctl_exit ctl_history(struct ctl *c);
 /* Asks for the history of the service that is named, or of the only one, and lets @show print it. */
-enum ctl_exit ctl_show_history(struct ctl *c, void (*show)(const struct ctl *c, const json_t *body));
+enum ctl_exit ctl_show_history(struct ctl *c,
+                               void (*show)(const struct ctl *c, const json_t *body));
 enum ctl_exit ctl_lost(struct ctl *c);
 enum ctl_exit ctl_why_not(struct ctl *c);
 enum ctl_exit ctl_can_failover(struct ctl *c);

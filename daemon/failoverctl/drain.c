@@ -192,7 +192,8 @@ static enum ctl_exit drain(struct draining *d)
 
         /* The core is through with it a little earlier than we, who want to say how it ended. */
         (void)snprintf(url, sizeof(url), "/v1/drain?within_ms=%" PRIu64 "%s",
-                       (d->timeout - d->timeout / 10) / USEC_PER_MSEC, d->c->options.for_stop ? "&stop=true" : "");
+                       (d->timeout - d->timeout / 10) / USEC_PER_MSEC,
+                       d->c->options.for_stop ? "&stop=true" : "");
         ask_here(d, CTL_POST, url, &a);
         if (a.status == 202) {
                 d->number = ctl_number(a.body, "number");

@@ -20,7 +20,8 @@ static uint64_t written_by(const json_t *node)
         if (ctl_has(node, "gtid"))
                 return strtoull(ctl_string(node, "lsn"), NULL, 10) * TRANSACTION;
         if (strcmp(ctl_string(node, "database"), "absent") != 0)
-                (void)sscanf(ctl_string(node, "lsn"), "%X/%X", &high, &low); /* unknown is nothing */
+                /* unknown is nothing */
+                (void)sscanf(ctl_string(node, "lsn"), "%X/%X", &high, &low);
         return (uint64_t)high << 32 | low;
 }
 

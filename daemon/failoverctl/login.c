@@ -64,8 +64,7 @@ static bool take_token(const char *text, const char *source, struct ctl_login *r
 
 static bool read_token(const char *path, struct ctl_login *ret)
 {
-        _cleanup_(freep)
-        char *text = NULL;
+        _cleanup_(freep) char *text = NULL;
         int r = file_read_plain(path, &text);
 
         if (r < 0)

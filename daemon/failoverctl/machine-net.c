@@ -43,13 +43,15 @@ static const char *interface_of(const struct ifaddrs *list, const struct address
 }
 
 /* The bits of the prefix of the network in which @interface has its own address near @a; 0 if there is none. */
-static unsigned prefix_near(const struct ifaddrs *list, const char *interface, const struct address *a)
+static unsigned prefix_near(const struct ifaddrs *list, const char *interface,
+                            const struct address *a)
 {
         for (const struct ifaddrs *i = list; i; i = i->ifa_next) {
                 const uint8_t *mask;
                 unsigned n = 0;
 
-                if (strcmp(i->ifa_name, interface) != 0 || !i->ifa_netmask || !is_near(i->ifa_addr, i->ifa_netmask, a))
+                if (strcmp(i->ifa_name, interface) != 0 || !i->ifa_netmask ||
+                    !is_near(i->ifa_addr, i->ifa_netmask, a))
                         continue;
                 mask = bytes_of(i->ifa_netmask);
                 while (n < address_size(a) * 8 && (mask[n / 8] & (0x80 >> n % 8)))
@@ -70,9 +72,9 @@ static void look_at_vip(struct machine *m, const struct ifaddrs *list, const cha
 
         address_print(&v->address, text, sizeof(text));
         if (flaw)
-                machine_find(m, MACHINE_WRONG, "%s: %s is %s, according to interface %s; choose another address",
-                                               service, text, flaw,
-                             interface);
+                machine_find(m, MACHINE_WRONG,
+                             "%s: %s is %s, according to interface %s; choose another address",
+                             service, text, flaw, interface);
         else if (!interface)
                 machine_find(
                         m, MACHINE_WRONG,

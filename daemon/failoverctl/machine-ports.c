@@ -68,7 +68,8 @@ static void find_holder(uint64_t inode, char ret[static NAME_SIZE])
                         continue;
                 proc_read_link(pid, "exe", program, sizeof(program));
                 /* "/usr/sbin/failoverd (deleted)" was replaced by a newer one. */
-                (void)snprintf(ret, NAME_SIZE, "%.*s", (int)strcspn(basename(program), " "), basename(program));
+                (void)snprintf(ret, NAME_SIZE, "%.*s", (int)strcspn(basename(program), " "),
+                               basename(program));
         }
         if (proc)
                 (void)closedir(proc); /* read only */

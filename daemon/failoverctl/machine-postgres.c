@@ -81,8 +81,8 @@ static void look_at_programs(struct machine *m, const struct database *d)
                 machine_find(m, MACHINE_WRONG, "%s: %s is missing; run: apt install postgresql-%u",
                              d->service, path, d->version);
         else if (r < 0 || sscanf(said, "postgres (PostgreSQL) %u", &version) != 1)
-                machine_find(m, MACHINE_UNKNOWN, "%s: cannot find out the version of %s%s%s", d->service,
-                             path, r < 0 ? ": " : "", r < 0 ? strerror(-r) : "");
+                machine_find(m, MACHINE_UNKNOWN, "%s: cannot find out the version of %s%s%s",
+                             d->service, path, r < 0 ? ": " : "", r < 0 ? strerror(-r) : "");
         else
                 machine_find(m, version == d->version ? MACHINE_GOOD : MACHINE_WRONG,
                              "%s: %s is version %u%s", d->service, path, version,
@@ -108,10 +108,12 @@ static void look_at_data(struct machine *m, const struct database *d)
         }
         (void)snprintf(parent, sizeof(parent), "%s", dir);
         if (stat(dirname(parent), &st) == 0 && st.st_uid == d->user->pw_uid)
-                machine_find(m, MACHINE_GOOD, "%s: %s can be created by bootstrap --initdb or clone",
-                             d->service, dir);
+                machine_find(m, MACHINE_GOOD,
+                             "%s: %s can be created by bootstrap --initdb or clone", d->service,
+                             dir);
         else
-                machine_find(m, MACHINE_WRONG, "%s: %s cannot be created by user %s; run: install -d -o %s %s",
+                machine_find(m, MACHINE_WRONG,
+                             "%s: %s cannot be created by user %s; run: install -d -o %s %s",
                              d->service, dir, d->conf->database.user, d->conf->database.user,
                              parent);
 }
@@ -121,8 +123,9 @@ static bool reads_passfile(const struct passwd *user, const struct stat *st)
 {
         if ((st->st_mode & S_IRWXO) != 0)
                 return false;
-        return st->st_uid == user->pw_uid ? (st->st_mode & S_IRUSR) != 0
-                                          : st->st_gid == user->pw_gid && (st->st_mode & S_IRGRP) != 0;
+        return st->st_uid == user->pw_uid
+                       ? (st->st_mode & S_IRUSR) != 0
+                       : st->st_gid == user->pw_gid && (st->st_mode & S_IRGRP) != 0;
 }
 
 /* The first line whose password ends with a blank, as it may by a slip; 0: none. */
@@ -164,8 +167,9 @@ static void look_at_passfile(struct machine *m, const struct database *d)
                         d->service, path, d->conf->database.user, d->conf->database.user, path,
                         path);
         else if (find_blank_at_end(path) > 0)
-                machine_find(m, MACHINE_UNKNOWN, "%s: passfile %s:%u: the password ends with a blank; remove it "
-                                                 "unless it is intended",
+                machine_find(m, MACHINE_UNKNOWN,
+                             "%s: passfile %s:%u: the password ends with a blank; remove it "
+                             "unless it is intended",
                              d->service, path, find_blank_at_end(path));
         else
                 machine_find(m, MACHINE_GOOD, "%s: passfile %s is usable", d->service, path);

@@ -13,7 +13,8 @@
 #include "election/base/memory.h"
 
 #define CLOCK_SOURCE "/sys/devices/system/clocksource/clocksource0/current_clocksource"
-#define STORE_SPARE (UINT64_C(64) << 20) /* beside six snapshots; docs/data-directory.md has the rule */
+/* beside six snapshots; docs/data-directory.md has the rule */
+#define STORE_SPARE (UINT64_C(64) << 20)
 
 void machine_done(struct machine *m)
 {
@@ -65,8 +66,9 @@ static void look_at_user(struct machine *m)
 
         for (size_t i = 0; found && i < sizeof(dirs) / sizeof(dirs[0]); i++) {
                 if (conf_way_is_closed(dirs[i], found->pw_uid, found->pw_gid, closed)) {
-                        machine_find(m, MACHINE_WRONG, "user %s cannot access %s; run: chmod o+x %s",
-                                                       user, dirs[i], closed);
+                        machine_find(m, MACHINE_WRONG,
+                                     "user %s cannot access %s; run: chmod o+x %s", user, dirs[i],
+                                     closed);
                         return;
                 }
         }
@@ -74,8 +76,8 @@ static void look_at_user(struct machine *m)
                 machine_find(m, MACHINE_GOOD, "user %s exists", user);
         else
                 machine_find(m, MACHINE_WRONG,
-                             "the engine's user \"%s\" does not exist; run: useradd --system %s", user,
-                             user);
+                             "the engine's user \"%s\" does not exist; run: useradd --system %s",
+                             user, user);
 }
 
 /* Leases count on a clock that runs as fast as those of the others. */
@@ -143,25 +145,29 @@ static void look_at_cloud_file(struct machine *m, const struct conf_elastic_ip *
         if (path[0] == '\0')
                 return;
         if (stat(path, &st) < 0)
-                machine_find(m, errno == EACCES ? MACHINE_UNKNOWN : MACHINE_WRONG, "elastic IP %s: %s: %s", e->address,
-                             path, strerror(errno));
+                machine_find(m, errno == EACCES ? MACHINE_UNKNOWN : MACHINE_WRONG,
+                             "elastic IP %s: %s: %s", e->address, path, strerror(errno));
         else if (!S_ISREG(st.st_mode))
                 machine_find(m, MACHINE_WRONG, "elastic IP %s: %s is not a file", e->address, path);
         else if (!conf_file_is_closed(path, S_IROTH, e->user, closed))
-                machine_find(m, MACHINE_GOOD, "elastic IP %s: user %s can read %s", e->address, e->user, path);
+                machine_find(m, MACHINE_GOOD, "elastic IP %s: user %s can read %s", e->address,
+                             e->user, path);
         else if (strcmp(closed, path) != 0)
-                machine_find(m, MACHINE_WRONG, "elastic IP %s: user %s cannot read %s; run: chmod o+x %s", e->address,
+                machine_find(m, MACHINE_WRONG,
+                             "elastic IP %s: user %s cannot read %s; run: chmod o+x %s", e->address,
                              e->user, path, closed);
         else
-                machine_find(m, MACHINE_WRONG,
-                             "elastic IP %s: user %s cannot read %s; run: chgrp $(id -g %s) %s && chmod ug+r %s",
-                             e->address, e->user, path, e->user, path, path);
+                machine_find(
+                        m, MACHINE_WRONG,
+                        "elastic IP %s: user %s cannot read %s; run: chgrp $(id -g %s) %s && chmod ug+r %s",
+                        e->address, e->user, path, e->user, path, path);
 }
 
 static void look_at_elastic_ip(struct machine *m, const struct conf_elastic_ip *e)
 {
         if (!getpwnam(e->user)) {
-                machine_find(m, MACHINE_WRONG, "elastic IP %s: user \"%s\" does not exist; run: useradd --system %s",
+                machine_find(m, MACHINE_WRONG,
+                             "elastic IP %s: user \"%s\" does not exist; run: useradd --system %s",
                              e->address, e->user, e->user);
                 return;
         }
@@ -201,8 +207,10 @@ static void look_at_commands(struct machine *m)
                 if (conf_service_has_member(s, conf->self))
                         look_at_scripts(m, s);
                 /* That of another agent is looked at whenever the configuration is read. */
-                if (s->database && conf_database_is_ours(s->database) && conf_service_has_member(s, conf->self))
-                        conf_each_setting(s->database, look_at_setting, &(struct command_search){ m, s });
+                if (s->database && conf_database_is_ours(s->database) &&
+                    conf_service_has_member(s, conf->self))
+                        conf_each_setting(s->database, look_at_setting,
+                                          &(struct command_search){ m, s });
         }
 }
 

@@ -23,8 +23,7 @@
 
 static int open_private(sd_bus **ret)
 {
-        _cleanup_(sd_bus_unrefp)
-        sd_bus *bus = NULL;
+        _cleanup_(sd_bus_unrefp) sd_bus *bus = NULL;
         int r = sd_bus_new(&bus);
 
         if (r >= 0)
@@ -55,8 +54,7 @@ static int get_text(sd_bus *bus, const char *path, const char *interface, const 
 /* The type of the job that the unit waits for; NULL if there is none. */
 static int get_job_type(sd_bus *bus, const char *unit, char **ret)
 {
-        _cleanup_(sd_bus_message_unrefp)
-        sd_bus_message *answer = NULL;
+        _cleanup_(sd_bus_message_unrefp) sd_bus_message *answer = NULL;
         const char *job;
         uint32_t id;
         int r;
@@ -75,8 +73,7 @@ static int get_job_type(sd_bus *bus, const char *unit, char **ret)
  */
 static int ask_restart(sd_bus *bus, const char *unit, bool *ret)
 {
-        _cleanup_(freep)
-        char *job = NULL, *state = NULL;
+        _cleanup_(freep) char *job = NULL, *state = NULL;
         int r = get_job_type(bus, unit, &job);
 
         if (r >= 0)
@@ -89,10 +86,8 @@ static int ask_restart(sd_bus *bus, const char *unit, bool *ret)
 
 static int ask(const char *unit, struct manager_intent *ret)
 {
-        _cleanup_(sd_bus_unrefp)
-        sd_bus *bus = NULL;
-        _cleanup_(freep)
-        char *path = NULL, *state = NULL;
+        _cleanup_(sd_bus_unrefp) sd_bus *bus = NULL;
+        _cleanup_(freep) char *path = NULL, *state = NULL;
         struct manager_intent intent = { 0 };
         uint64_t timeout;
         int r = open_bus(&bus);
@@ -117,8 +112,7 @@ static int ask(const char *unit, struct manager_intent *ret)
 int manager_ask(struct manager_intent *ret)
 {
         usec_t began = ctl_now();
-        _cleanup_(freep)
-        char *unit = NULL;
+        _cleanup_(freep) char *unit = NULL;
         int r;
 
         *ret = (struct manager_intent){ 0 };
@@ -131,11 +125,11 @@ int manager_ask(struct manager_intent *ret)
 
 void manager_forget_failure(const char *unit)
 {
-        _cleanup_(sd_bus_unrefp)
-        sd_bus *bus = NULL;
+        _cleanup_(sd_bus_unrefp) sd_bus *bus = NULL;
 
         if (geteuid() != 0 || sd_booted() <= 0 || open_bus(&bus) < 0)
                 return;
         /* Of a unit that is not loaded there is nothing to forget. */
-        (void)sd_bus_call_method(bus, SERVICE, PATH, SERVICE ".Manager", "ResetFailedUnit", NULL, NULL, "s", unit);
+        (void)sd_bus_call_method(bus, SERVICE, PATH, SERVICE ".Manager", "ResetFailedUnit", NULL,
+                                 NULL, "s", unit);
 }

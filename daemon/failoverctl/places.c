@@ -17,7 +17,8 @@ bool ctl_load_conf(struct ctl *c)
         c->is_config_refused = true;
         if (conf_load(CTL_RUN_DIR_USUAL "/failoverd.conf", &c->conf, &ignored) < 0) {
                 if (r == -EACCES)
-                        fputs("failoverctl: run this as root, or name a member with --endpoint ADDRESS\n", stderr);
+                        fputs("failoverctl: run this as root, or name a member with --endpoint ADDRESS\n",
+                              stderr);
                 return false;
         }
         fputs("failoverctl: using the configuration that failoverd is running with\n", stderr);

@@ -49,9 +49,10 @@ static bool take_state(struct plugin *p, const char *text, enum plugin_state *re
                 if (strcasecmp(text, plugin_state_name(*ret)) == 0 ||
                     (text[0] == '0' + (int)*ret && text[1] == '\0'))
                         return true;
-        plugin_find(p, PLUGIN_UNKNOWN,
-                    "the result of a time-out is ok, warning, critical, unknown or 0 to 3, not \"%s\"",
-                    text);
+        plugin_find(
+                p, PLUGIN_UNKNOWN,
+                "the result of a time-out is ok, warning, critical, unknown or 0 to 3, not \"%s\"",
+                text);
         return false;
 }
 
@@ -139,8 +140,7 @@ static void print_details(const struct plugin *p)
 
 enum ctl_exit ctl_plugin(struct ctl *c)
 {
-        _cleanup_(plugin_done)
-        struct plugin p = { 0 };
+        _cleanup_(plugin_done) struct plugin p = { 0 };
         const struct ctl_options *o = &c->options;
         enum plugin_state when_late, state;
 

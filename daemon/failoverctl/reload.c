@@ -15,7 +15,9 @@
 
 struct reloading {
         struct ctl *c;
-        bool is_quiet; /* the service manager has started us: our output goes to the journal, where all that is already */
+        /* the service manager has started us: our output goes to the journal, where all that is
+         * already */
+        bool is_quiet;
         json_t *changes; /* all that was told, as arrays */
         json_t *warnings;
         const char *error; /* why it was refused; belongs to @last */
@@ -92,8 +94,7 @@ static int talk(struct reloading *r, int fd)
         static const char question[] = "{\"type\":\"reload\"}\n";
         usec_t timeout = r->c->options.timeout ? r->c->options.timeout : RELOAD_TIMEOUT;
         const struct timeval tv = timeval_of(timeout);
-        _cleanup_(freep)
-        char *line = NULL;
+        _cleanup_(freep) char *line = NULL;
         bool is_complete = false;
         FILE *answer;
         size_t size = 0;

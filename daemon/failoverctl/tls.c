@@ -99,8 +99,7 @@ static bool is_well(const json_t *answer)
 
 static enum ctl_exit run(struct ctl *c, const struct verb *verb)
 {
-        _cleanup_(ctl_answer_done)
-        struct ctl_answer a = { 0 };
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
         char path[CTL_URL_SIZE] = "";
 
         ctl_url_append(path, verb->path, true);

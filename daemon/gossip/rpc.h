@@ -33,7 +33,8 @@ enum gossip_rpc_verdict {
         GOSSIP_RPC_LATER, /* ask again in a moment */
 };
 
-typedef enum gossip_rpc_verdict gossip_rpc_guard(void *userdata, const struct gossip_rpc_attempt *attempt);
+typedef enum gossip_rpc_verdict gossip_rpc_guard(void *userdata,
+                                                 const struct gossip_rpc_attempt *attempt);
 
 /* Listens at @at; clients must know @key if it is not "". @guard is asked about each command. */
 struct gossip_rpc *gossip_rpc_new(struct event_base *base, const struct endpoint *at,

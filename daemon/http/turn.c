@@ -11,7 +11,8 @@
 #include "system/clock.h"
 
 #define TURNS_MAX (2 * USEC_PER_MSEC) /* for all of them, in one turn of the loop */
-#define OUTPUT_ENOUGH (HTTP_OUTPUT_MAX / 2) /* bytes that wait for clients: none is asked for more */
+/* bytes that wait for clients: none is asked for more */
+#define OUTPUT_ENOUGH (HTTP_OUTPUT_MAX / 2)
 
 enum {
         PATIENCE_USEC = 5000, /* until it is looked again whether clients have taken some */
@@ -22,7 +23,8 @@ static void arm(struct http *h, bool at_once)
         const struct timeval wait = { .tv_usec = at_once ? 0 : PATIENCE_USEC };
 
         if (!evtimer_pending(h->turns, NULL))
-                (void)evtimer_add(h->turns, &wait); /* without memory, the next one who waits does it */
+                /* without memory, the next one who waits does it */
+                (void)evtimer_add(h->turns, &wait);
 }
 
 void turn_wait(struct connection *c)

@@ -32,7 +32,8 @@ struct conn {
         struct peer *peer; /* NULL: it has not introduced itself */
         bool is_ours; /* we connected */
         enum conn_state state;
-        bool is_outdated; /* what the other side has on its disk is an older copy, so it is refused */
+        /* what the other side has on its disk is an older copy, so it is refused */
+        bool is_outdated;
         uint64_t named; /* the last milestone of our log in our greeting */
         struct address from; /* of one that was accepted */
         struct address own; /* our end of one that we made */
@@ -59,7 +60,8 @@ struct peer {
         struct pace handshakes; /* from its address */
         struct conn *in; /* what it sends comes here */
         struct conn *aside; /* it has come from where the list does not have it */
-        struct endpoint elsewhere; /* where it lived or comes from, in place of the list's; or port 0 */
+        /* where it lived or comes from, in place of the list's; or port 0 */
+        struct endpoint elsewhere;
         unsigned n_tries; /* to connect */
         struct endpoint tried; /* the last time */
         struct event *retry;

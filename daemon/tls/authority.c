@@ -128,14 +128,10 @@ static bool describe_subject(X509V3_CTX *ctx, const struct tls_subject *s)
 
 int tls_authority_create(const struct conf *conf, char problem[static TLS_PROBLEM_SIZE])
 {
-        _cleanup_(certificates_freep)
-        STACK_OF(X509) *cas = NULL;
-        _cleanup_(tls_bundle_done)
-        struct tls_bundle bundle = { 0 };
-        _cleanup_(EVP_PKEY_freep)
-        EVP_PKEY *key = private_key_new();
-        _cleanup_(X509_freep)
-        X509 *ca = X509_new();
+        _cleanup_(certificates_freep) STACK_OF(X509) *cas = NULL;
+        _cleanup_(tls_bundle_done) struct tls_bundle bundle = { 0 };
+        _cleanup_(EVP_PKEY_freep) EVP_PKEY *key = private_key_new();
+        _cleanup_(X509_freep) X509 *ca = X509_new();
         X509V3_CTX ctx = { 0 };
         int r;
 
@@ -189,12 +185,9 @@ static int authority_read(struct authority *a, const struct conf *conf,
 int tls_authority_issue(const struct conf *conf, const struct tls_subject *subject,
                         struct tls_bundle *ret, char problem[static TLS_PROBLEM_SIZE])
 {
-        _cleanup_(authority_done)
-        struct authority a = { 0 };
-        _cleanup_(EVP_PKEY_freep)
-        EVP_PKEY *key = NULL;
-        _cleanup_(X509_freep)
-        X509 *c = X509_new();
+        _cleanup_(authority_done) struct authority a = { 0 };
+        _cleanup_(EVP_PKEY_freep) EVP_PKEY *key = NULL;
+        _cleanup_(X509_freep) X509 *c = X509_new();
         X509V3_CTX ctx = { 0 };
         int r;
 

@@ -53,8 +53,7 @@ static BIO *bio_new(const char *text)
 
 static int bio_read(const char *path, BIO **ret, char problem[static TLS_PROBLEM_SIZE])
 {
-        _cleanup_(freep)
-        char *text = NULL;
+        _cleanup_(freep) char *text = NULL;
         struct stat st;
         int r;
 
@@ -83,10 +82,8 @@ static bool is_at_end(void)
 int certificates_read(const char *path, STACK_OF(X509) * *ret,
                       char problem[static TLS_PROBLEM_SIZE])
 {
-        _cleanup_(certificates_freep)
-        STACK_OF(X509) *list = sk_X509_new_null();
-        _cleanup_(BIO_freep)
-        BIO *bio = NULL;
+        _cleanup_(certificates_freep) STACK_OF(X509) *list = sk_X509_new_null();
+        _cleanup_(BIO_freep) BIO *bio = NULL;
         int r = bio_read(path, &bio, problem);
 
         if (r < 0)
@@ -102,8 +99,7 @@ int certificates_read(const char *path, STACK_OF(X509) * *ret,
 
 int private_key_read(const char *path, EVP_PKEY **ret, char problem[static TLS_PROBLEM_SIZE])
 {
-        _cleanup_(BIO_freep)
-        BIO *bio = NULL;
+        _cleanup_(BIO_freep) BIO *bio = NULL;
         int r = bio_read(path, &bio, problem);
 
         if (r < 0)
@@ -117,8 +113,7 @@ int private_key_read(const char *path, EVP_PKEY **ret, char problem[static TLS_P
 
 int revocations_read(const char *path, X509_STORE *into, char problem[static TLS_PROBLEM_SIZE])
 {
-        _cleanup_(BIO_freep)
-        BIO *bio = NULL;
+        _cleanup_(BIO_freep) BIO *bio = NULL;
         int r = bio_read(path, &bio, problem);
         unsigned n = 0;
 
@@ -146,8 +141,7 @@ EVP_PKEY *private_key_new(void)
 
 EVP_PKEY *public_key_parse(const char *pem)
 {
-        _cleanup_(BIO_freep)
-        BIO *bio = bio_new(pem);
+        _cleanup_(BIO_freep) BIO *bio = bio_new(pem);
 
         return PEM_read_bio_PUBKEY(bio, NULL, NULL, NO_PASSPHRASE);
 }
@@ -164,8 +158,7 @@ static char *bio_text(BIO *bio)
 
 char *certificate_print(const X509 *c)
 {
-        _cleanup_(BIO_freep)
-        BIO *bio = bio_new("");
+        _cleanup_(BIO_freep) BIO *bio = bio_new("");
 
         must_succeed(PEM_write_bio_X509(bio, c));
         return bio_text(bio);
@@ -173,8 +166,7 @@ char *certificate_print(const X509 *c)
 
 char *certificates_print(const STACK_OF(X509) * list)
 {
-        _cleanup_(BIO_freep)
-        BIO *bio = bio_new("");
+        _cleanup_(BIO_freep) BIO *bio = bio_new("");
 
         for (int i = 0; i < sk_X509_num(list); i++)
                 must_succeed(PEM_write_bio_X509(bio, sk_X509_value(list, i)));
@@ -183,8 +175,7 @@ char *certificates_print(const STACK_OF(X509) * list)
 
 char *private_key_print(const EVP_PKEY *key)
 {
-        _cleanup_(BIO_freep)
-        BIO *bio = bio_new("");
+        _cleanup_(BIO_freep) BIO *bio = bio_new("");
 
         must_succeed(PEM_write_bio_PrivateKey(bio, key, NULL, NULL, 0, NULL, NULL));
         return bio_text(bio);
@@ -192,8 +183,7 @@ char *private_key_print(const EVP_PKEY *key)
 
 char *public_key_print(const EVP_PKEY *key)
 {
-        _cleanup_(BIO_freep)
-        BIO *bio = bio_new("");
+        _cleanup_(BIO_freep) BIO *bio = bio_new("");
 
         must_succeed(PEM_write_bio_PUBKEY(bio, key));
         return bio_text(bio);

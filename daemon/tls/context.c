@@ -26,8 +26,7 @@ static SSL_CTX *context_new(void)
 
 static int load_trust(SSL_CTX *c, const struct conf *conf, char problem[static TLS_PROBLEM_SIZE])
 {
-        _cleanup_(certificates_freep)
-        STACK_OF(X509) *cas = NULL;
+        _cleanup_(certificates_freep) STACK_OF(X509) *cas = NULL;
         X509_STORE *store = SSL_CTX_get_cert_store(c);
         int r = certificates_read(conf_tls_path(conf, CONF_TLS_CA).s, &cas, problem);
 
@@ -51,12 +50,9 @@ static int load_identity(SSL_CTX *c, const struct conf *conf, char problem[stati
 {
         const struct conf_path path = conf_tls_path(conf, CONF_TLS_CERT);
         const struct conf_path key_path = conf_tls_path(conf, CONF_TLS_KEY);
-        _cleanup_(certificates_freep)
-        STACK_OF(X509) *chain = NULL;
-        _cleanup_(EVP_PKEY_freep)
-        EVP_PKEY *key = NULL;
-        _cleanup_(X509_freep)
-        X509 *own = NULL;
+        _cleanup_(certificates_freep) STACK_OF(X509) *chain = NULL;
+        _cleanup_(EVP_PKEY_freep) EVP_PKEY *key = NULL;
+        _cleanup_(X509_freep) X509 *own = NULL;
         int r;
 
         r = certificates_read(path.s, &chain, problem);
@@ -106,8 +102,7 @@ static int verify_own(const struct tls *t, SSL_CTX *c, int64_t *ret_expires,
 int context_load(const struct tls *t, SSL_CTX **ret, int64_t *ret_expires,
                  char problem[static TLS_PROBLEM_SIZE])
 {
-        _cleanup_(SSL_CTX_freep)
-        SSL_CTX *c = context_new();
+        _cleanup_(SSL_CTX_freep) SSL_CTX *c = context_new();
         int r;
 
         r = load_identity(c, t->conf, problem);

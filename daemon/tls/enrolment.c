@@ -42,10 +42,8 @@ static int connect_to(const struct endpoint *to)
 /* A connection with the issuer, and with nobody else. */
 static int reach(const struct tls_invitation *i, SSL **ret, char problem[static TLS_PROBLEM_SIZE])
 {
-        _cleanup_(SSL_CTX_freep)
-        SSL_CTX *context = SSL_CTX_new(TLS_client_method());
-        _cleanup_(SSL_freep)
-        SSL *ssl = SSL_new(context);
+        _cleanup_(SSL_CTX_freep) SSL_CTX *context = SSL_CTX_new(TLS_client_method());
+        _cleanup_(SSL_freep) SSL *ssl = SSL_new(context);
         char where[ADDRESS_SIZE], fingerprint[DIGEST_TEXT_SIZE];
         int fd = connect_to(&i->issuer);
 
@@ -72,12 +70,9 @@ static int reach(const struct tls_invitation *i, SSL **ret, char problem[static 
 /* Returns the body of the answer, or NULL. In HTTP/1.0 that is all from the head to the end. */
 static json_t *post(SSL *ssl, const json_t *question)
 {
-        _cleanup_(freep)
-        char *body = json_dumps(question, JSON_COMPACT);
-        _cleanup_(freep)
-        char *answer = must_alloc(ANSWER_MAX + 1, 1);
-        _cleanup_(freep)
-        char *request = NULL;
+        _cleanup_(freep) char *body = json_dumps(question, JSON_COMPACT);
+        _cleanup_(freep) char *answer = must_alloc(ANSWER_MAX + 1, 1);
+        _cleanup_(freep) char *request = NULL;
         const char *behind_head;
         size_t n = 0, n_more;
 
@@ -102,10 +97,8 @@ static char *copy(const char *text)
 static int ask(SSL *ssl, const struct tls_invitation *i, struct tls_bundle *ret,
                char problem[static TLS_PROBLEM_SIZE])
 {
-        _cleanup_(EVP_PKEY_freep)
-        EVP_PKEY *key = private_key_new();
-        _cleanup_(freep)
-        char *public_key = public_key_print(key);
+        _cleanup_(EVP_PKEY_freep) EVP_PKEY *key = private_key_new();
+        _cleanup_(freep) char *public_key = public_key_print(key);
         json_auto_t *question = json_pack("{s:s, s:s, s:s}", "member", i->name, "secret", i->secret,
                                           "public_key", public_key);
         json_auto_t *answer = post(ssl, question);
@@ -127,8 +120,7 @@ int tls_enrol(const struct tls_invitation *i, struct tls_bundle *ret,
               char problem[static TLS_PROBLEM_SIZE])
 {
         const struct instant end = instant_after(clock_now(), PATIENCE);
-        _cleanup_(SSL_freep)
-        SSL *ssl = NULL;
+        _cleanup_(SSL_freep) SSL *ssl = NULL;
         int r;
 
         (void)signal(SIGPIPE, SIG_IGN); /* cannot fail for this signal */

@@ -47,8 +47,7 @@ static int record_write(const char *path, const struct tls_invitation *i)
 {
         struct record record = { .made = clock_wall(),
                                  .end = instant_after(clock_now(), LIFETIME) };
-        _cleanup_(closep)
-        int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+        _cleanup_(closep) int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 
         if (fd < 0)
                 return -errno;
@@ -61,8 +60,7 @@ int tls_invite(const struct conf *conf, const char *name, struct tls_invitation 
 {
         const struct conf_member *self = conf_member_by_id(conf, conf->self);
         struct tls_invitation i = { .issuer = { self->address, self->api_port } };
-        _cleanup_(certificates_freep)
-        STACK_OF(X509) *own = NULL;
+        _cleanup_(certificates_freep) STACK_OF(X509) *own = NULL;
         uint8_t secret[TLS_SECRET_SIZE / 2];
         char path[PATH_MAX];
         int r;
@@ -85,8 +83,7 @@ int tls_invite(const struct conf *conf, const char *name, struct tls_invitation 
 bool tls_invitation_redeem(const struct conf *conf, const struct tls_invitation *i)
 {
         uint8_t digest[SHA256_DIGEST_LENGTH];
-        _cleanup_(closep)
-        int fd = -1;
+        _cleanup_(closep) int fd = -1;
         struct record record;
         char path[PATH_MAX];
 

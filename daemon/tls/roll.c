@@ -33,8 +33,7 @@ static bool insert(struct roll *roll, const char *word)
 
 void roll_init(struct roll *roll, const char *dir, const char *name)
 {
-        _cleanup_(freep)
-        char *text = NULL;
+        _cleanup_(freep) char *text = NULL;
         int r;
 
         roll->words = NULL;
@@ -53,8 +52,7 @@ void roll_done(struct roll *roll)
 
 bool roll_add(struct roll *roll, const char *word)
 {
-        _cleanup_(closep)
-        int fd = -1;
+        _cleanup_(closep) int fd = -1;
 
         if (!insert(roll, word))
                 return false;

@@ -22,7 +22,8 @@ struct tls_session {
         char problem[TLS_PROBLEM_SIZE]; /* "": it has not failed */
 
         /* Of the other side's certificate, if it has shown one. */
-        X509 *certificate; /* OpenSSL's, once it is open: asking for each record misses the caches */
+        /* OpenSSL's, once it is open: asking for each record misses the caches */
+        X509 *certificate;
         uint64_t generation; /* in which it was verified */
         int64_t expires;
         char name[COMMON_NAME_SIZE];

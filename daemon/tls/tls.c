@@ -81,8 +81,7 @@ static void stamp_file(struct buffer *stamp, const char *path)
 /* Returns whether anything has changed since the last time. */
 static bool restamp(struct tls *t)
 {
-        _cleanup_(buffer_done)
-        struct buffer before = t->stamp;
+        _cleanup_(buffer_done) struct buffer before = t->stamp;
         const struct conf *conf = t->conf;
 
         t->stamp = (struct buffer){ 0 };

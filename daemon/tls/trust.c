@@ -14,8 +14,7 @@ static int excuse(int ok, X509_STORE_CTX *ctx)
 
 int trust_verify(const struct trust_question *q, int64_t *ret_expires)
 {
-        _cleanup_(X509_STORE_CTX_freep)
-        X509_STORE_CTX *ctx = X509_STORE_CTX_new();
+        _cleanup_(X509_STORE_CTX_freep) X509_STORE_CTX *ctx = X509_STORE_CTX_new();
         char serial[TLS_SERIAL_SIZE];
 
         must_succeed(ctx && X509_STORE_CTX_init(ctx, SSL_CTX_get_cert_store(q->context),

@@ -10,7 +10,8 @@
 /* All lengths count from the stamp of the renewal: the reading of the lease clock before it was
  * sent, not after it was answered. */
 struct lease_chain {
-        usec_t holder_valid; /* the holder believes in its lease so long: TTL less twice the drift */
+        /* the holder believes in its lease so long: TTL less twice the drift */
+        usec_t holder_valid;
         usec_t guard; /* for wake-ups and rounding, at the end of the validity */
         usec_t end; /* all acting is over: holder_valid less guard */
         usec_t demote; /* the soft demotion begins; 0 if the TTL has no room for the demotion */

@@ -22,7 +22,8 @@ static int complain(const struct text *t, const char *what)
 {
         size_t n = strcspn(t->item, ",\r\n");
 
-        (void)snprintf(t->error, GTID_ERROR_SIZE, "\"%.*s\": %s", n < 80 ? (int)n : 80, t->item, what);
+        (void)snprintf(t->error, GTID_ERROR_SIZE, "\"%.*s\": %s", n < 80 ? (int)n : 80, t->item,
+                       what);
         return -EINVAL;
 }
 
@@ -70,8 +71,9 @@ static int parse_mariadb(struct text *t, struct gtid_set *s)
         struct gtid_range r = { 0 };
         uint64_t domain, server;
 
-        if (!take_number(t, UINT32_MAX, &domain) || !take(t, '-') || !take_number(t, UINT32_MAX, &server) ||
-            !take(t, '-') || !take_number(t, UINT64_MAX - 1, &r.last))
+        if (!take_number(t, UINT32_MAX, &domain) || !take(t, '-') ||
+            !take_number(t, UINT32_MAX, &server) || !take(t, '-') ||
+            !take_number(t, UINT64_MAX - 1, &r.last))
                 return complain(t, "not a GTID of MariaDB, as 0-1-270, nor one of MySQL");
         gtid_set_mariadb_source(&r, (uint32_t)domain, (uint32_t)server);
         return add(t, s, GTID_MARIADB, &r);
@@ -121,7 +123,8 @@ static bool take_interval(struct text *t, struct gtid_range *ret)
         if (!take_number(t, INT64_MAX - 1, &ret->first) || ret->first == 0)
                 return false;
         ret->last = ret->first;
-        return !take(t, '-') || (take_number(t, INT64_MAX - 1, &ret->last) && ret->last >= ret->first);
+        return !take(t, '-') ||
+               (take_number(t, INT64_MAX - 1, &ret->last) && ret->last >= ret->first);
 }
 
 /* A UUID with its intervals; a tag is for those behind it. */
@@ -175,7 +178,8 @@ int gtid_parse(const char *text, struct gtid_set *ret, char ret_error[static GTI
         return 0;
 }
 
-static void append(char *text, size_t size, const char *format, ...) __attribute__((format(printf, 3, 4)));
+static void append(char *text, size_t size, const char *format, ...)
+        __attribute__((format(printf, 3, 4)));
 
 static void append(char *text, size_t size, const char *format, ...)
 {
@@ -190,7 +194,8 @@ static void append(char *text, size_t size, const char *format, ...)
 static void print_uuid(const uint8_t uuid[static 16], char *ret, size_t size)
 {
         for (unsigned i = 0; i < 16; i++)
-                append(ret, size, "%s%02x", i == 4 || i == 6 || i == 8 || i == 10 ? "-" : "", uuid[i]);
+                append(ret, size, "%s%02x", i == 4 || i == 6 || i == 8 || i == 10 ? "-" : "",
+                       uuid[i]);
 }
 
 static void print_mariadb(const struct gtid_range *r, char *ret, size_t size)
@@ -201,7 +206,8 @@ static void print_mariadb(const struct gtid_range *r, char *ret, size_t size)
         append(ret, size, "%" PRIu64, r->last);
 }
 
-static void print_mysql(const struct gtid_range *r, const struct gtid_range *before, char *ret, size_t size)
+static void print_mysql(const struct gtid_range *r, const struct gtid_range *before, char *ret,
+                        size_t size)
 {
         if (!before || memcmp(r->source, before->source, sizeof(r->source)) != 0)
                 print_uuid(r->source, ret, size);

@@ -5,12 +5,14 @@
 
 uint32_t gtid_domain(const struct gtid_range *r)
 {
-        return (uint32_t)r->source[0] << 24 | (uint32_t)r->source[1] << 16 | (uint32_t)r->source[2] << 8 | r->source[3];
+        return (uint32_t)r->source[0] << 24 | (uint32_t)r->source[1] << 16 |
+               (uint32_t)r->source[2] << 8 | r->source[3];
 }
 
 uint32_t gtid_server(const struct gtid_range *r)
 {
-        return (uint32_t)r->source[4] << 24 | (uint32_t)r->source[5] << 16 | (uint32_t)r->source[6] << 8 | r->source[7];
+        return (uint32_t)r->source[4] << 24 | (uint32_t)r->source[5] << 16 |
+               (uint32_t)r->source[6] << 8 | r->source[7];
 }
 
 void gtid_set_mariadb_source(struct gtid_range *r, uint32_t domain, uint32_t server)
@@ -243,17 +245,20 @@ static uint64_t last_common(const struct gtid_set *a, const struct gtid_set *b, 
 }
 
 /* The highest number below @r->last that another server has in its domain, but at least @common. */
-static uint64_t last_of_others(const struct gtid_set *s, const struct gtid_range *r, uint64_t common)
+static uint64_t last_of_others(const struct gtid_set *s, const struct gtid_range *r,
+                               uint64_t common)
 {
         uint64_t highest = common;
 
         for (struct gtid_cursor c = gtid_begin(s); gtid_next(&c);)
-                if (gtid_domain(&c.range) == gtid_domain(r) && c.range.last < r->last && c.range.last > highest)
+                if (gtid_domain(&c.range) == gtid_domain(r) && c.range.last < r->last &&
+                    c.range.last > highest)
                         highest = c.range.last;
         return highest;
 }
 
-static uint64_t subtract_mariadb(const struct gtid_set *a, const struct gtid_set *b, struct writer *w)
+static uint64_t subtract_mariadb(const struct gtid_set *a, const struct gtid_set *b,
+                                 struct writer *w)
 {
         uint64_t n = 0, common = 0;
         uint32_t domain = 0;
@@ -296,7 +301,8 @@ static uint64_t subtract_mysql(const struct gtid_set *a, const struct gtid_set *
                 while (more && ((order = gtid_compare_sources(&other.range, &c.range)) < 0 ||
                                 (order == 0 && other.range.last < first)))
                         more = gtid_next(&other);
-                while (more && first <= c.range.last && gtid_compare_sources(&other.range, &c.range) == 0 &&
+                while (more && first <= c.range.last &&
+                       gtid_compare_sources(&other.range, &c.range) == 0 &&
                        other.range.first <= c.range.last) {
                         if (other.range.first > first)
                                 n += put_part(w, c.range, first, other.range.first - 1);
@@ -398,7 +404,8 @@ size_t gtid_encode(const struct gtid_set *s, uint8_t *ret, size_t max)
 
 static bool is_tag(const char *tag)
 {
-        return tag[strspn(tag, "abcdefghijklmnopqrstuvwxyz0123456789_")] == '\0' && (tag[0] < '0' || tag[0] > '9');
+        return tag[strspn(tag, "abcdefghijklmnopqrstuvwxyz0123456789_")] == '\0' &&
+               (tag[0] < '0' || tag[0] > '9');
 }
 
 /* Whether a server of that kind could have it: MariaDB's has only the last one of each source, MySQL's begin with 1. */
@@ -406,7 +413,8 @@ static bool is_possible(enum gtid_kind kind, const struct gtid_range *r)
 {
         if (kind == GTID_MARIADB)
                 return r->first == 0 && r->last < UINT64_MAX;
-        return r->first > 0 && r->last < INT64_MAX && is_tag(r->tag) && (kind == GTID_MYSQL || r->tag[0] == '\0');
+        return r->first > 0 && r->last < INT64_MAX && is_tag(r->tag) &&
+               (kind == GTID_MYSQL || r->tag[0] == '\0');
 }
 
 /* Whether these are ranges in their order, and the bytes that we would write for them. */
@@ -418,7 +426,8 @@ static bool is_whole(const struct gtid_set *s)
         struct writer w = writer_of(&again, s->kind, s->partial);
 
         for (bool is_first = true; gtid_next(&c); is_first = false) {
-                if (!is_possible(s->kind, &c.range) || (!is_first && !comes_before(&before, &c.range)))
+                if (!is_possible(s->kind, &c.range) ||
+                    (!is_first && !comes_before(&before, &c.range)))
                         return false;
                 put_range(&w, &c.range);
                 before = c.range;

@@ -20,23 +20,28 @@ enum gtid_kind {
         GTID_NONE, /* an empty set, or none */
         GTID_MARIADB,
         GTID_MYSQL,
-        GTID_MYSQL_DIGESTS, /* MySQL's, where a digest of 48 bits stands for UUID and tag: for comparisons */
+        /* MySQL's, where a digest of 48 bits stands for UUID and tag: for comparisons */
+        GTID_MYSQL_DIGESTS,
 };
 
 enum {
         GTID_TAG_SIZE = 33, /* with the final NUL */
         GTID_SET_BYTES_MAX = 900, /* coded; thirty UUIDs, or three hundred gaps */
-        GTID_RANGE_BYTES_MAX = 80, /* one more than that has its place until something is left out */
+        /* one more than that has its place until something is left out */
+        GTID_RANGE_BYTES_MAX = 80,
         GTID_RANGES_MAX = 2000, /* that gtid_parse() reads */
         GTID_ERROR_SIZE = 160, /* of its complaint, with the final NUL */
-        GTID_TEXT_SIZE = 4096, /* enough to print all but the most ragged sets, with the final NUL */
+        /* enough to print all but the most ragged sets, with the final NUL */
+        GTID_TEXT_SIZE = 4096,
 };
 
 /* Transactions of one source, from @first to @last. */
 struct gtid_range {
-        uint8_t source[16]; /* MySQL: the UUID. MariaDB: domain and server, 32 bits each, the highest byte first */
+        /* MySQL: the UUID. MariaDB: domain and server, 32 bits each, the highest byte first */
+        uint8_t source[16];
         char tag[GTID_TAG_SIZE]; /* MySQL only */
-        uint64_t first; /* 0: MariaDB's, and nobody knows which of those before @last are of this server */
+        /* 0: MariaDB's, and nobody knows which of those before @last are of this server */
+        uint64_t first;
         uint64_t last;
 };
 
@@ -44,7 +49,8 @@ struct gtid_set {
         enum gtid_kind kind;
         bool partial; /* what is not in it may be there all the same */
         size_t n;
-        uint8_t bytes[GTID_SET_BYTES_MAX + GTID_RANGE_BYTES_MAX]; /* ranges in their order; see gtid_next() */
+        /* ranges in their order; see gtid_next() */
+        uint8_t bytes[GTID_SET_BYTES_MAX + GTID_RANGE_BYTES_MAX];
 };
 
 /*

@@ -33,7 +33,7 @@ void *must_realloc(void *p, size_t size);
 #define MUST_GROW(array, n, n_max)                                                                 \
         do {                                                                                       \
                 if ((n) == (n_max)) {                                                              \
-                        (n_max) = (n_max) ? (n_max)*2 : 8;                                         \
+                        (n_max) = (n_max) ? (n_max) * 2 : 8;                                       \
                         (array) = must_resize((array), (n_max), sizeof(*(array)));                 \
                 }                                                                                  \
         } while (0)

@@ -8,7 +8,8 @@
 
 #include "election/failover/failover-internal.h"
 
-#define REPORT_AGE (2 * USEC_PER_SEC) /* a master tells its set by its last look, which is not older than this */
+/* a master tells its set by its last look, which is not older than this */
+#define REPORT_AGE (2 * USEC_PER_SEC)
 #define REPORT_LOOKS 2 /* and so many intervals */
 
 static bool is_over(const struct failover_report *own)
@@ -22,9 +23,8 @@ static bool can_compare(const struct failover *f, const struct failover_view *v)
 
         /* A master at which nobody can look only seems to stand still. */
         return v->lease == FAILOVER_LEASE_THEIRS && care_master_serves(f, v) && master->healthy &&
-               own->role == FAILOVER_ROLE_STANDBY &&
-               position_counts_transactions(&own->position) && position_counts_transactions(&master->position) &&
-               !master->position.gtids.partial;
+               own->role == FAILOVER_ROLE_STANDBY && position_counts_transactions(&own->position) &&
+               position_counts_transactions(&master->position) && !master->position.gtids.partial;
 }
 
 /* @n_strays of them stand for more. */
@@ -33,7 +33,8 @@ static void describe(struct failover_errant *e, const struct gtid_set *surplus, 
         char gtids[FAILOVER_REASON_SIZE - 80]; /* behind the longest number */
 
         gtid_print(surplus, gtids, sizeof(gtids));
-        (void)snprintf(e->text, sizeof(e->text), "has %s%" PRIu64 " transaction%s that the master does not have: %s",
+        (void)snprintf(e->text, sizeof(e->text),
+                       "has %s%" PRIu64 " transaction%s that the master does not have: %s",
                        n_strays > 0 ? "at least " : "", e->n, e->n == 1 ? "" : "s", gtids);
 }
 
@@ -43,7 +44,8 @@ static void describe(struct failover_errant *e, const struct gtid_set *surplus, 
  * never heard of it, so only what has come while we looked counts, and of that the last one is known. Returns how many
  * are new in @surplus.
  */
-static uint64_t add_strays(struct failover_errant *e, const struct gtid_set *master, struct gtid_set *surplus)
+static uint64_t add_strays(struct failover_errant *e, const struct gtid_set *master,
+                           struct gtid_set *surplus)
 {
         struct gtid_set strays = { 0 };
         uint64_t n = 0;
@@ -52,7 +54,8 @@ static uint64_t add_strays(struct failover_errant *e, const struct gtid_set *mas
                 return 0;
         for (struct gtid_cursor c = gtid_begin(&e->marked); gtid_next(&c);) {
                 struct gtid_range last = c.range;
-                bool has_come = e->before.kind == GTID_MARIADB && !e->before.partial && !gtid_knows(&e->before, &last);
+                bool has_come = e->before.kind == GTID_MARIADB && !e->before.partial &&
+                                !gtid_knows(&e->before, &last);
 
                 if (gtid_knows(master, &last) || !(has_come || gtid_knows(&e->strays, &last)))
                         continue;
@@ -73,7 +76,8 @@ static void compare(struct failover *f, const struct failover_view *v)
         bool was_suspected = e->is_suspected, was_certain = e->n > 0;
         const struct gtid_set *master = &v->reports[v->holder].position.gtids;
         struct gtid_set surplus;
-        uint64_t n = gtid_subtract(&e->marked, master, &surplus), n_strays = add_strays(e, master, &surplus);
+        uint64_t n = gtid_subtract(&e->marked, master, &surplus),
+                 n_strays = add_strays(e, master, &surplus);
 
         n += n_strays;
         e->is_suspected = n > 0;

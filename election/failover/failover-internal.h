@@ -9,13 +9,15 @@ enum {
 };
 
 #define FAILOVER_STEP_LIMIT (60 * USEC_PER_SEC) /* of a clean stop */
-#define FAILOVER_HARD_STOP_LIMIT (10 * USEC_PER_SEC) /* of one that saves nothing; then the executor kills */
+/* of one that saves nothing; then the executor kills */
+#define FAILOVER_HARD_STOP_LIMIT (10 * USEC_PER_SEC)
 /* Of a promotion, restart or start: whether recovery goes on, only the hands can see, and give up if not. */
 #define FAILOVER_RECOVERY_LIMIT (USEC_PER_SEC * 3600 * 24)
 #define FAILOVER_ADDRESS_LIMIT (2 * USEC_PER_SEC) /* of one change of addresses */
 #define FAILOVER_FREEZE_LIMIT (2 * USEC_PER_SEC)
 #define FAILOVER_REJOIN_LIMIT (600 * USEC_PER_SEC) /* a rewind, or a copy of a small database */
-#define FAILOVER_CHECKPOINT_LIMIT (3600 * USEC_PER_SEC) /* before a restart: nobody misses anything meanwhile */
+/* before a restart: nobody misses anything meanwhile */
+#define FAILOVER_CHECKPOINT_LIMIT (3600 * USEC_PER_SEC)
 #define FAILOVER_CLONE_LIMIT (24 * 3600 * USEC_PER_SEC)
 #define FAILOVER_SWITCH_LIMIT (10 * USEC_PER_SEC) /* until the target has everything */
 #define FAILOVER_ORDER_PATIENCE (2 * USEC_PER_SEC) /* with a target that is rejoining */
@@ -34,7 +36,8 @@ enum {
 /* Each hand-over that came to nothing doubles the wait, up to this one. */
 #define FAILOVER_ADDRESS_PATIENCE_MAX (60 * USEC_PER_SEC)
 #define FAILOVER_UPGRADE_PAUSE (5 * USEC_PER_SEC) /* for standbys that are restarted first */
-#define FAILOVER_RESUME_PAUSE USEC_PER_SEC /* until the agent has seen what was done to the database in a pause */
+/* until the agent has seen what was done to the database in a pause */
+#define FAILOVER_RESUME_PAUSE USEC_PER_SEC
 #define FAILOVER_LAG_MAX ((uint64_t)16 << 20) /* bytes behind, for a switchover to begin */
 #define FAILOVER_LAG_TRANSACTIONS_MAX 10000 /* or transactions */
 
@@ -74,13 +77,15 @@ enum master_event {
 /* How far a restart is that the operator wants of the database here. */
 enum restart_stage {
         RESTART_NONE,
-        RESTART_PREPARING, /* a checkpoint is made, and the configuration looked at, while all goes on */
+        /* a checkpoint is made, and the configuration looked at, while all goes on */
+        RESTART_PREPARING,
         RESTART_CLOSING,
         RESTART_STARTING, /* of a standby; a master has a plan */
 };
 
 struct failover_hooks {
-        bool owes_before_promote, owes_after_promote; /* on the way to being master, or back to it */
+        /* on the way to being master, or back to it */
+        bool owes_before_promote, owes_after_promote;
         struct instant deadline; /* of those that were begun last */
         char bar[FAILOVER_REASON_SIZE]; /* why this node is no candidate; empty: it is one */
         struct instant barred_until;
@@ -116,7 +121,8 @@ struct failover_standby {
 /* See sync.c. */
 struct failover_sync {
         uint64_t campaign_lsn; /* with which this node asked for the lease */
-        uint64_t new_epoch; /* the mastership that this process has begun, until a standby follows */
+        /* the mastership that this process has begun, until a standby follows */
+        uint64_t new_epoch;
         uint64_t doubted; /* the version of the record at which the last standby was lost; or 0 */
         uint64_t written_over; /* the version that the last write replaces */
         struct instant written_at;
@@ -139,17 +145,22 @@ struct failover {
         node_id target; /* of the hand-over; nobody: it closes for whoever comes next */
         uint64_t drain_tried; /* the drain for which a hand-over was begun */
         struct instant recovers_since; /* the master's own database; NEVER: it does not */
-        struct instant unaddressed_until; /* then it is handed over, because nobody reaches it; NEVER: all is well */
+        /* then it is handed over, because nobody reaches it; NEVER: all is well */
+        struct instant unaddressed_until;
         usec_t address_patience; /* the next wait of that kind */
-        struct instant addresses_again; /* they could not be set, and are asked for again then; NEVER: they were */
-        struct instant unhealthy_until; /* then it is handed over, because its health is lost; NEVER: all is well */
+        /* they could not be set, and are asked for again then; NEVER: they were */
+        struct instant addresses_again;
+        /* then it is handed over, because its health is lost; NEVER: all is well */
+        struct instant unhealthy_until;
         usec_t health_patience; /* the next wait of that kind, */
         struct instant health_calm_at; /* which is the first one again from here on */
         usec_t red_patience; /* how long it is master before red checks move the service */
-        struct instant tried_at[MEMBERS_MAX + 1]; /* as the master; NEVER: not since the last one that was green */
+        /* as the master; NEVER: not since the last one that was green */
+        struct instant tried_at[MEMBERS_MAX + 1];
         bool is_told_ill; /* the journal has it, */
         struct instant ill_told_at; /* for the last time since then */
-        struct instant upgrade_at; /* a hand-over for new programs is not tried before; NEVER: no need */
+        /* a hand-over for new programs is not tried before; NEVER: no need */
+        struct instant upgrade_at;
         bool was_paused; /* at the last look */
         struct instant resumed_at; /* the service was paused until then */
         bool is_ordered; /* the hand-over under way: somebody waits for its end */
@@ -176,9 +187,11 @@ struct failover {
         enum failover_step care_paused; /* because of this one */
         unsigned care_failures;
         struct instant position_at; /* the next question how far it is comes then at the earliest */
-        struct instant rejoin_at; /* one that was closed is started for its master then at the earliest, */
-        unsigned closings; /* after so many times in a row */
-        struct instant apart_since; /* it should follow the master and does not; NEVER: all is well */
+        /* one that was closed is started for its master then at the earliest */
+        struct instant rejoin_at;
+        unsigned closings; /* how often it was closed in a row */
+        /* it should follow the master and does not; NEVER: all is well */
+        struct instant apart_since;
         struct failover_position marked; /* where the database was at marked_at */
         struct instant marked_at;
         bool is_ahead; /* of its master: that has lost what is here */
@@ -193,7 +206,8 @@ struct failover {
         struct instant turn_since; /* our rank among the candidates is */
         unsigned turn_rank; /* this one */
         uint64_t served_epoch; /* the last mastership that we have seen at work */
-        char waits[FAILOVER_REASON_SIZE]; /* for whom, and why, although we could take the lease; or empty */
+        /* for whom, and why, although we could take the lease; or empty */
+        char waits[FAILOVER_REASON_SIZE];
 
         struct failover_effect effects[FAILOVER_EFFECTS_MAX];
         size_t n_effects;
@@ -234,7 +248,8 @@ bool care_master_serves(const struct failover *f, const struct failover_view *v)
 void care_clone(struct failover *f, const struct failover_view *v);
 void care_bootstrap(struct failover *f, const struct failover_view *v, enum failover_bootstrap how);
 
-void care_run(struct failover *f, const struct failover_view *v, enum failover_step step, usec_t limit, node_id peer);
+void care_run(struct failover *f, const struct failover_view *v, enum failover_step step,
+              usec_t limit, node_id peer);
 
 /* sync.c */
 enum sync_claim {
@@ -252,9 +267,11 @@ node_set standbys_all(const struct failover *f);
 void standbys_watch(struct failover *f, const struct failover_view *v);
 struct sync_order standbys_choose(const struct failover *f, const struct failover_view *v);
 /* So many of @among that any @number of them, which is not 0, are where the policy wants a commit. */
-node_set standbys_by_site(const struct failover *f, const struct failover_view *v, node_set among, unsigned number);
+node_set standbys_by_site(const struct failover *f, const struct failover_view *v, node_set among,
+                          unsigned number);
 /* How many of @among follow this node and have reached @lsn. */
-unsigned standbys_count_at(const struct failover *f, const struct failover_view *v, node_set among, uint64_t lsn);
+unsigned standbys_count_at(const struct failover *f, const struct failover_view *v, node_set among,
+                           uint64_t lsn);
 
 /* quorum.c: whether @node has every acknowledged commit. There is a record. */
 bool quorum_admits(const struct failover_config *c, const struct failover_view *v, node_id node,
@@ -281,7 +298,8 @@ usec_t health_longer(usec_t patience);
 void hooks_promotion(struct failover *f, const struct failover_view *v);
 bool hooks_are_due(const struct failover *f, enum failover_step step);
 /* Their step is started; returns its deadline. */
-struct instant hooks_begin(struct failover *f, const struct failover_view *v, enum failover_step step);
+struct instant hooks_begin(struct failover *f, const struct failover_view *v,
+                           enum failover_step step);
 /* before_promote has failed: others have their turn. */
 void hooks_bar(struct failover *f, const struct failover_view *v, const char *why);
 void hooks_look(struct failover *f, const struct failover_view *v);
@@ -292,9 +310,11 @@ void restart_begin(struct failover *f, const struct failover_view *v);
 bool restart_is_ready(const struct failover *f);
 void restart_close(struct failover *f, const struct failover_view *v);
 /* The state changes: that is its end, one way or the other. */
-void restart_moved(struct failover *f, const struct failover_view *v, const struct failover_effect *moved);
+void restart_moved(struct failover *f, const struct failover_view *v,
+                   const struct failover_effect *moved);
 /* On a standby: a step of care has ended. Returns whether the restart goes on with another one. */
-bool restart_step_ended(struct failover *f, const struct failover_view *v, bool ok, const char *text);
+bool restart_step_ended(struct failover *f, const struct failover_view *v, bool ok,
+                        const char *text);
 /* If there is one, it ends without success. */
 void restart_fail(struct failover *f, const char *text);
 
@@ -319,14 +339,16 @@ bool target_find_for_elastic(const struct failover *f, const struct failover_vie
 
 /* rank.c */
 /* As failover_rank(), for a hand-over: that gives its target everything, synchronous standby or not. */
-unsigned rank_targets(const struct failover_config *c, const struct failover_view *v, struct failover_verdict *ret);
+unsigned rank_targets(const struct failover_config *c, const struct failover_view *v,
+                      struct failover_verdict *ret);
 bool rank_finds_other(const struct failover *f, const struct failover_view *v, node_id *ret);
 bool rank_is_fresh(const struct failover_config *c, const struct failover_view *v, node_id node);
 /*
  * Of a service without a database: who looks at its health there finds it bad. Such a node is not handed the service,
  * but it takes a free lease if nobody else does: addresses that lead to it are better than none.
  */
-bool rank_is_unhealthy(const struct failover_config *c, const struct failover_view *v, node_id node);
+bool rank_is_unhealthy(const struct failover_config *c, const struct failover_view *v,
+                       node_id node);
 bool rank_is_eligible(const struct failover_config *c, const struct failover_view *v, node_id node);
 
 /* An order counts for the mastership that it names, and the time until the next one. */

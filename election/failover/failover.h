@@ -117,7 +117,8 @@ enum failover_color {
 
 struct failover_checks {
         enum failover_color color;
-        char problem[FAILOVER_REASON_SIZE]; /* the first check that is red, or else does not vote; or empty */
+        /* the first check that is red, or else does not vote; or empty */
+        char problem[FAILOVER_REASON_SIZE];
 };
 
 /* For both roles, so that a node is never judged by the checks of the one that it has just left. */
@@ -155,12 +156,15 @@ bool failover_elastic_fails(const struct failover_elastic *e);
 struct failover_report {
         bool known; /* ever heard */
         struct instant heard; /* by this node's clock */
-        uint64_t wall, heard_wall; /* when it was sent and heard, by each one's wall clock; 0: unknown. For people only */
+        /* when it was sent and heard, by each one's wall clock; 0: unknown. For people only */
+        uint64_t wall, heard_wall;
         enum failover_state state;
         enum failover_database_state database;
         enum failover_database_role role;
         bool healthy;
-        bool unhealthy; /* of this node only; neither this nor healthy: nobody has looked at it, or not often enough */
+        /* of this node only; neither this nor healthy: nobody has looked at it, or not often
+         * enough */
+        bool unhealthy;
         struct failover_checks checks;
         bool writable;
         bool streaming;
@@ -169,7 +173,8 @@ struct failover_report {
         bool clean; /* when down: shut down cleanly */
         bool outdated; /* runs programs that were replaced: a restart is due */
         bool closed; /* nothing of ours serves: no address, no writable database */
-        enum failover_disk disk; /* of this node only; the others hear that it is not healthy, and why */
+        /* of this node only; the others hear that it is not healthy, and why */
+        enum failover_disk disk;
         bool drained; /* gives the service away, or all: it takes nothing over now */
         uint64_t round; /* log index that freed the lease for which it froze */
         uint64_t epoch; /* of the mastership that it acts for, or knows */
@@ -179,7 +184,8 @@ struct failover_report {
         node_id upstream; /* from whom it streams, or nobody */
         uint32_t priority; /* higher is preferred among equals */
         char site[NAME_SIZE]; /* where its machine stands, or empty */
-        char escape[FAILOVER_REASON_SIZE]; /* how commits there can escape synchronous replication, or empty */
+        /* how commits there can escape synchronous replication, or empty */
+        char escape[FAILOVER_REASON_SIZE];
         char reason[FAILOVER_REASON_SIZE]; /* why it is not healthy, or cannot have the addresses */
 };
 
@@ -234,7 +240,8 @@ struct failover_view {
         struct instant valid_until; /* OURS: act only before */
         struct instant demote_at; /* OURS: closing begins here at the latest */
         bool has_addresses; /* they are here */
-        bool has_address_problem; /* the hands know what is wrong with the addresses here, and try again; perhaps: */
+        /* the hands know what is wrong with the addresses here, and try again; perhaps: */
+        bool has_address_problem;
         bool unaddressed; /* clients do not reach this node at them */
         bool is_in_turn; /* OURS: nobody has had the lease since this process asked for it */
         struct sync_record sync;
@@ -254,7 +261,8 @@ enum failover_event_type {
         FAILOVER_EVENT_CLOSED, /* the hands have let go by themselves; @ok if it is proved */
         FAILOVER_EVENT_BOOTSTRAP, /* the operator makes this node the first master */
         FAILOVER_EVENT_CLONE, /* the operator wants a copy of the master here */
-        FAILOVER_EVENT_RESTART, /* he wants the database here restarted; see failover_restart_objection() */
+        /* he wants the database here restarted; see failover_restart_objection() */
+        FAILOVER_EVENT_RESTART,
 };
 
 struct failover_event {
@@ -272,9 +280,11 @@ enum failover_effect_type {
         FAILOVER_RUN, /* a step: @step, @id, @deadline, @mode, @bootstrap, @peer */
         FAILOVER_CANCEL, /* step @id is no longer wanted */
         FAILOVER_REPORT, /* tell the others about us at once */
-        FAILOVER_RECORD, /* @record replaces the version that it names; one without members removes it */
+        /* @record replaces the version that it names; one without members removes it */
+        FAILOVER_RECORD,
         FAILOVER_END_ORDER, /* the operator's order is done or refused: @text says which */
-        FAILOVER_RESTARTED, /* the restart that was ordered here has ended: @ok, @took without the database, @text */
+        /* the restart that was ordered here has ended: @ok, @took without the database, @text */
+        FAILOVER_RESTARTED,
         FAILOVER_HISTORY, /* a change of master is complete: @text is why, @took how long */
         FAILOVER_MOVED, /* state changed from @from to @to because of @text */
         FAILOVER_NOTE, /* @text for the journal */
@@ -313,19 +323,22 @@ struct failover_config {
         bool has_address;
         bool automatic; /* otherwise only an operator makes a master */
         bool crash_restart; /* a crashed database is started again here, rather than moved */
-        bool health_failover; /* a master whose health is lost gives the service to another node by itself */
+        /* a master whose health is lost gives the service to another node by itself */
+        bool health_failover;
         bool upgrade_restart; /* a database whose programs were replaced is restarted by itself */
         uint64_t max_loss; /* bytes */
         uint64_t max_lost_transactions; /* instead, where they have names */
         struct sync_policy sync;
         char site[NAME_SIZE];
         uint32_t priority;
-        usec_t health_interval; /* between two looks at the database, by which its position is known */
+        /* between two looks at the database, by which its position is known */
+        usec_t health_interval;
         usec_t ttl;
         usec_t report_interval;
         usec_t demote_soft;
         usec_t demote_hard;
-        usec_t hook_limits[FAILOVER_STEPS]; /* how long the hooks of a step may take together; 0: it has none */
+        /* how long the hooks of a step may take together; 0: it has none */
+        usec_t hook_limits[FAILOVER_STEPS];
 };
 
 /* What is known of a node whose database accepts writes without the lease. All zero at first. */

@@ -12,27 +12,30 @@
 #define RED_PATIENCE (10 * USEC_PER_SEC) /* with red checks, the second time */
 #define PATIENCE_MAX (300 * USEC_PER_SEC)
 #define TOLD_INTERVAL (60 * USEC_PER_SEC) /* trouble that comes and goes is told once in it */
-#define CALM (3600 * USEC_PER_SEC) /* without a move, until the next one is as if there had been none */
+/* without a move, until the next one is as if there had been none */
+#define CALM (3600 * USEC_PER_SEC)
 
 bool health_is_good(const struct failover *f, const struct failover_view *v)
 {
         const struct failover_report *own = own_report(f, v);
 
-        return (!f->config.has_database || own->database == FAILOVER_DATABASE_RUNNING) && !own->unhealthy &&
-               own->checks.color != FAILOVER_RED && !v->unaddressed;
+        return (!f->config.has_database || own->database == FAILOVER_DATABASE_RUNNING) &&
+               !own->unhealthy && own->checks.color != FAILOVER_RED && !v->unaddressed;
 }
 
 void health_tell(struct failover *f, const struct failover_view *v)
 {
         const struct failover_report *own = own_report(f, v);
-        struct instant next = f->ill_told_at.usec ? instant_after(f->ill_told_at, TOLD_INTERVAL) : v->now;
+        struct instant next = f->ill_told_at.usec ? instant_after(f->ill_told_at, TOLD_INTERVAL)
+                                                  : v->now;
 
         if (f->state != FAILOVER_MASTER || !own->unhealthy) {
                 if (f->is_told_ill && f->state == FAILOVER_MASTER)
                         failover_note(f, "the service is healthy again");
                 f->is_told_ill = false;
         } else if (!f->is_told_ill && instant_reached(next, v->now)) {
-                failover_note(f, "the service is unhealthy: %s", own->reason[0] ? own->reason : "its agent names no reason");
+                failover_note(f, "the service is unhealthy: %s",
+                              own->reason[0] ? own->reason : "its agent names no reason");
                 f->is_told_ill = true;
                 f->ill_told_at = v->now;
         } else if (!f->is_told_ill) {
@@ -80,7 +83,8 @@ static node_id find_green(const struct failover *f, const struct failover_view *
 
                 if (found != NODE_NOBODY && f->tried_at[node].usec >= f->tried_at[found].usec)
                         continue;
-                if (v->reports[node].checks.color <= FAILOVER_GREEN && target_is_fit(f, v, node, why_not))
+                if (v->reports[node].checks.color <= FAILOVER_GREEN &&
+                    target_is_fit(f, v, node, why_not))
                         found = node;
         }
         return found;
@@ -114,7 +118,8 @@ bool health_yields(struct failover *f, const struct failover_view *v, node_id *r
         /* The report is of the state in which this event found us, and so are its checks. */
         if (f->state != FAILOVER_MASTER || own->state != FAILOVER_MASTER)
                 return false;
-        if (own->checks.color != FAILOVER_RED || v->paused || !f->config.automatic || !f->config.health_failover)
+        if (own->checks.color != FAILOVER_RED || v->paused || !f->config.automatic ||
+            !f->config.health_failover)
                 return false;
         target = find_green(f, v);
         if (target == NODE_NOBODY)

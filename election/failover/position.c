@@ -25,7 +25,8 @@ static bool sets_decide(const struct failover_position *a, const struct failover
         return have_sets(a, b) && !a->gtids.partial && !b->gtids.partial;
 }
 
-uint64_t position_missing(const struct failover_position *standby, const struct failover_position *master)
+uint64_t position_missing(const struct failover_position *standby,
+                          const struct failover_position *master)
 {
         uint64_t fewer = standby->lsn < master->lsn ? master->lsn - standby->lsn : 0, named;
 
@@ -36,8 +37,8 @@ uint64_t position_missing(const struct failover_position *standby, const struct 
         return master->gtids.partial && fewer > named ? fewer : named;
 }
 
-enum position_relation position_compare(const struct failover_position *a, const struct failover_position *b,
-                                        uint64_t *ret_distance)
+enum position_relation position_compare(const struct failover_position *a,
+                                        const struct failover_position *b, uint64_t *ret_distance)
 {
         uint64_t missing = position_missing(a, b), more = position_missing(b, a);
 
@@ -73,11 +74,13 @@ bool position_counts_transactions(const struct failover_position *p)
         return p->gtids.kind != GTID_NONE;
 }
 
-void position_print_distance(const struct failover_position *p, uint64_t distance, char ret[static POSITION_TEXT_SIZE])
+void position_print_distance(const struct failover_position *p, uint64_t distance,
+                             char ret[static POSITION_TEXT_SIZE])
 {
         const char *unit = position_counts_transactions(p) ? "transaction" : "byte";
 
-        (void)snprintf(ret, POSITION_TEXT_SIZE, "%" PRIu64 " %s%s", distance, unit, distance == 1 ? "" : "s");
+        (void)snprintf(ret, POSITION_TEXT_SIZE, "%" PRIu64 " %s%s", distance, unit,
+                       distance == 1 ? "" : "s");
 }
 
 bool position_update(struct failover_position *p, const struct failover_position *reported)
@@ -97,29 +100,36 @@ void position_print(const struct failover_position *p, char ret[static POSITION_
         if (p->lsn != 0 && position_counts_transactions(p))
                 (void)snprintf(ret, POSITION_TEXT_SIZE, "%" PRIu64, p->lsn);
         else if (p->lsn != 0)
-                (void)snprintf(ret, POSITION_TEXT_SIZE, "%" PRIX64 "/%" PRIX64, p->lsn >> 32, p->lsn & UINT32_MAX);
+                (void)snprintf(ret, POSITION_TEXT_SIZE, "%" PRIX64 "/%" PRIX64, p->lsn >> 32,
+                               p->lsn & UINT32_MAX);
 }
 
 /* The two have sets. */
-static void explain_sets(const struct failover_position *p, const struct failover_position *last, char *ret, size_t size)
+static void explain_sets(const struct failover_position *p, const struct failover_position *last,
+                         char *ret, size_t size)
 {
         char lacks[POSITION_TEXT_SIZE], has[POSITION_TEXT_SIZE];
 
         position_print_distance(p, position_missing(p, last), lacks);
         position_print_distance(p, position_missing(last, p), has);
-        (void)snprintf(ret, size, "lacks %s of the last master, and has %s that it did not have", lacks, has);
+        (void)snprintf(ret, size, "lacks %s of the last master, and has %s that it did not have",
+                       lacks, has);
 }
 
-void position_explain(const struct failover_position *p, const struct failover_position *last, char *ret, size_t size)
+void position_explain(const struct failover_position *p, const struct failover_position *last,
+                      char *ret, size_t size)
 {
         if (p->system_id != last->system_id)
-                (void)snprintf(ret, size, "a different database: its system id is %" PRIu64 ", the service's is %" PRIu64,
+                (void)snprintf(ret, size,
+                               "a different database: its system id is %" PRIu64
+                               ", the service's is %" PRIu64,
                                p->system_id, last->system_id);
         else if (sets_decide(p, last))
                 explain_sets(p, last, ret, size);
         else
-                (void)snprintf(ret, size, "timeline %" PRIu64 " is older than the last master's, %" PRIu64, p->timeline,
-                               last->timeline);
+                (void)snprintf(ret, size,
+                               "timeline %" PRIu64 " is older than the last master's, %" PRIu64,
+                               p->timeline, last->timeline);
 }
 
 void position_encode(const struct failover_position *p, uint8_t ret[static POSITION_BYTES])

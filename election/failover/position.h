@@ -22,7 +22,8 @@ struct failover_position {
         uint64_t system_id; /* 0: unknown */
         uint64_t timeline;
         uint64_t lsn; /* flushed, in bytes, or the number of transactions; 0: unknown */
-        struct gtid_set gtids; /* those transactions; none if they have no names, or nobody has said it */
+        /* those transactions; none if they have no names, or nobody has said it */
+        struct gtid_set gtids;
 };
 
 enum position_relation {
@@ -41,8 +42,8 @@ enum position_relation {
  * How @a stands to @b; @ret_distance, unless NULL, is by how much it is behind or ahead, in bytes or transactions, or
  * else 0. Of two on one timeline that both have transactions of their own, each is behind.
  */
-enum position_relation position_compare(const struct failover_position *a, const struct failover_position *b,
-                                        uint64_t *ret_distance);
+enum position_relation position_compare(const struct failover_position *a,
+                                        const struct failover_position *b, uint64_t *ret_distance);
 
 /* Whether neither has diverged from the other. */
 bool position_is_on_line(const struct failover_position *a, const struct failover_position *b);
@@ -57,13 +58,15 @@ int position_order(const struct failover_position *a, const struct failover_posi
  * How many bytes, or transactions, of @master a standby at @standby lacks that follows it. It has its master's history,
  * also while it still names the timeline before.
  */
-uint64_t position_missing(const struct failover_position *standby, const struct failover_position *master);
+uint64_t position_missing(const struct failover_position *standby,
+                          const struct failover_position *master);
 
 /* Whether distances from @p are transactions, and no bytes. */
 bool position_counts_transactions(const struct failover_position *p);
 
 /* A distance from @p for people: "1 transaction", "300 bytes". */
-void position_print_distance(const struct failover_position *p, uint64_t distance, char ret[static POSITION_TEXT_SIZE]);
+void position_print_distance(const struct failover_position *p, uint64_t distance,
+                             char ret[static POSITION_TEXT_SIZE]);
 
 /* Whether it says how far the data are. Whose they are, position_missing() need not know. */
 bool position_says_how_far(const struct failover_position *p);
@@ -78,7 +81,8 @@ bool position_update(struct failover_position *p, const struct failover_position
 void position_print(const struct failover_position *p, char ret[static POSITION_TEXT_SIZE]);
 
 /* Why data at @p cannot go on from the last master's @last, on another timeline or of another system: for people. */
-void position_explain(const struct failover_position *p, const struct failover_position *last, char *ret, size_t size);
+void position_explain(const struct failover_position *p, const struct failover_position *last,
+                      char *ret, size_t size);
 
 /* Its numbers, without the set. */
 void position_encode(const struct failover_position *p, uint8_t ret[static POSITION_BYTES]);

@@ -8,7 +8,8 @@
 #include "election/failover/failover-internal.h"
 
 /* Whether @other has nothing that @node lacks. While there is a master: whether it could say so afterwards. */
-static bool vouches(const struct failover_config *c, const struct failover_view *v, node_id other, node_id node)
+static bool vouches(const struct failover_config *c, const struct failover_view *v, node_id other,
+                    node_id node)
 {
         const struct failover_report *r = &v->reports[other];
         const struct failover_position *position = &v->reports[node].position;
@@ -23,7 +24,8 @@ static bool vouches(const struct failover_config *c, const struct failover_view 
         return r->frozen && r->round == v->freed && position_missing(position, &r->position) == 0;
 }
 
-static void name_doubtful(const struct failover_config *c, node_set doubtful, char ret[static FAILOVER_REASON_SIZE])
+static void name_doubtful(const struct failover_config *c, node_set doubtful,
+                          char ret[static FAILOVER_REASON_SIZE])
 {
         const char *separator = "acknowledged commits may be only on ";
 
@@ -33,7 +35,8 @@ static void name_doubtful(const struct failover_config *c, node_set doubtful, ch
 
                 if (!node_set_has(doubtful, node))
                         continue;
-                (void)snprintf(ret + n, FAILOVER_REASON_SIZE - n, "%s%s", separator, failover_member(c, node));
+                (void)snprintf(ret + n, FAILOVER_REASON_SIZE - n, "%s%s", separator,
+                               failover_member(c, node));
                 separator = " and ";
         }
 }
@@ -45,13 +48,15 @@ bool quorum_admits(const struct failover_config *c, const struct failover_view *
         node_set doubtful = 0;
 
         if (!node_set_has(r->members, node)) {
-                (void)snprintf(ret_why_not, FAILOVER_REASON_SIZE,
-                               "not a synchronous standby: it may lack commits that %s has acknowledged",
-                               failover_member(c, r->master));
+                (void)snprintf(
+                        ret_why_not, FAILOVER_REASON_SIZE,
+                        "not a synchronous standby: it may lack commits that %s has acknowledged",
+                        failover_member(c, r->master));
                 return false;
         }
         if (v->reports[node].position.lsn < r->floor) {
-                (void)snprintf(ret_why_not, FAILOVER_REASON_SIZE, "it lacks commits that may have been acknowledged");
+                (void)snprintf(ret_why_not, FAILOVER_REASON_SIZE,
+                               "it lacks commits that may have been acknowledged");
                 return false;
         }
         for (node_id other = 1; other <= (node_id)MEMBERS_MAX; other++)

@@ -18,7 +18,9 @@ static const char *trouble_of(const struct failover_report *own)
         case FAILOVER_DATABASE_HUNG:
         case FAILOVER_DATABASE_DOWN:
         case FAILOVER_DATABASE_CRASHED:
-                return own->disk == FAILOVER_DISK_WELL ? NULL : "its disk accepts no writes: it would not start again";
+                return own->disk == FAILOVER_DISK_WELL
+                               ? NULL
+                               : "its disk accepts no writes: it would not start again";
         case FAILOVER_DATABASE_ABSENT:
                 return "there is no database here yet";
         case FAILOVER_DATABASE_STARTING:
@@ -36,7 +38,8 @@ static const char *trouble_of(const struct failover_report *own)
 /* Nobody misses a standby but when the master is lost. */
 static bool may_be_needed(const struct failover *f, const struct failover_view *v)
 {
-        return f->state != FAILOVER_MASTER && !v->paused && (v->doubted || !care_master_serves(f, v));
+        return f->state != FAILOVER_MASTER && !v->paused &&
+               (v->doubted || !care_master_serves(f, v));
 }
 
 const char *failover_restart_objection(const struct failover *f, const struct failover_view *v)
@@ -58,7 +61,8 @@ static struct failover_effect *end(struct failover *f, const char *text)
 {
         struct failover_effect *e = failover_add(f, FAILOVER_RESTARTED);
 
-        failover_text(e, "%s%s", f->restart == RESTART_PREPARING ? "nothing was shut down: " : "", text);
+        failover_text(e, "%s%s", f->restart == RESTART_PREPARING ? "nothing was shut down: " : "",
+                      text);
         f->restart = RESTART_NONE;
         return e;
 }
@@ -80,9 +84,11 @@ static void succeed(struct failover *f, const struct failover_view *v, const cha
                       (unsigned)(took % USEC_PER_SEC / USEC_PER_MSEC));
 }
 
-void restart_moved(struct failover *f, const struct failover_view *v, const struct failover_effect *moved)
+void restart_moved(struct failover *f, const struct failover_view *v,
+                   const struct failover_effect *moved)
 {
-        if (f->restart == RESTART_CLOSING && moved->from == FAILOVER_RESTARTING && moved->to == FAILOVER_MASTER)
+        if (f->restart == RESTART_CLOSING && moved->from == FAILOVER_RESTARTING &&
+            moved->to == FAILOVER_MASTER)
                 succeed(f, v, "clients were without the database");
         else
                 restart_fail(f, moved->text);
@@ -138,7 +144,8 @@ bool restart_is_ready(const struct failover *f)
         return f->restart == RESTART_PREPARING && f->state == FAILOVER_MASTER && f->plan_done;
 }
 
-bool restart_step_ended(struct failover *f, const struct failover_view *v, bool ok, const char *text)
+bool restart_step_ended(struct failover *f, const struct failover_view *v, bool ok,
+                        const char *text)
 {
         if (f->restart == RESTART_NONE)
                 return false;

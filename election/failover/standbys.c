@@ -28,10 +28,12 @@ static bool follows(const struct failover *f, const struct failover_view *v, nod
 {
         const struct failover_report *r = &v->reports[node];
 
-        return is_standby(f, v, node) && r->streaming && r->upstream == f->config.self && r->epoch == v->epoch;
+        return is_standby(f, v, node) && r->streaming && r->upstream == f->config.self &&
+               r->epoch == v->epoch;
 }
 
-unsigned standbys_count_at(const struct failover *f, const struct failover_view *v, node_set among, uint64_t lsn)
+unsigned standbys_count_at(const struct failover *f, const struct failover_view *v, node_set among,
+                           uint64_t lsn)
 {
         unsigned n = 0;
 
@@ -55,10 +57,12 @@ static void begin_watching(struct failover *f, const struct failover_view *v)
 {
         for (node_id node = 1; node <= (node_id)MEMBERS_MAX; node++) {
                 bool is_awaited = is_standby(f, v, node) ||
-                                  (f->sync.new_epoch != v->epoch && node_set_has(v->sync.order.standbys, node));
+                                  (f->sync.new_epoch != v->epoch &&
+                                   node_set_has(v->sync.order.standbys, node));
 
-                f->sync.standbys[node] =
-                        (struct failover_standby){ .until = is_awaited ? patience_ends(f, v) : INSTANT_NEVER };
+                f->sync.standbys[node] = (struct failover_standby){
+                        .until = is_awaited ? patience_ends(f, v) : INSTANT_NEVER
+                };
         }
         f->sync.is_watching = true;
 }
@@ -66,12 +70,14 @@ static void begin_watching(struct failover *f, const struct failover_view *v)
 /* Commits would stand still until one that is far behind has caught up: it has to be near, or where we just were. */
 static bool is_near(const struct failover *f, const struct failover_view *v, node_id node)
 {
-        const struct failover_position *own = &own_report(f, v)->position, *theirs = &v->reports[node].position;
+        const struct failover_position *own = &own_report(f, v)->position,
+                                       *theirs = &v->reports[node].position;
         uint64_t goal = f->sync.standbys[node].goal;
 
         return (goal != 0 && theirs->lsn >= goal) ||
-               position_missing(theirs, own) <=
-                       (position_counts_transactions(own) ? FAILOVER_LAG_TRANSACTIONS_MAX : FAILOVER_LAG_MAX);
+               position_missing(theirs, own) <= (position_counts_transactions(own)
+                                                         ? FAILOVER_LAG_TRANSACTIONS_MAX
+                                                         : FAILOVER_LAG_MAX);
 }
 
 static void watch(struct failover *f, const struct failover_view *v, node_id node)
@@ -85,7 +91,8 @@ static void watch(struct failover *f, const struct failover_view *v, node_id nod
                 s->lsn = lsn;
                 s->goal = own;
                 f->sync.new_epoch = 0;
-        } else if (s->keeps_up && rank_is_fresh(&f->config, v, node) && !v->reports[node].streaming &&
+        } else if (s->keeps_up && rank_is_fresh(&f->config, v, node) &&
+                   !v->reports[node].streaming &&
                    v->reports[node].database != FAILOVER_DATABASE_UNKNOWN) {
                 s->until = instant_earlier(s->until, instant_after(v->now, RECONNECT_GRACE));
         }
@@ -106,12 +113,14 @@ void standbys_watch(struct failover *f, const struct failover_view *v)
 
 /* --- The choice */
 
-static node_set at_other_sites(const struct failover *f, const struct failover_view *v, node_set among)
+static node_set at_other_sites(const struct failover *f, const struct failover_view *v,
+                               node_set among)
 {
         node_set set = 0;
 
         for (node_id node = 1; node <= (node_id)MEMBERS_MAX; node++)
-                if (v->reports[node].site[0] != '\0' && strcmp(v->reports[node].site, f->config.site) != 0)
+                if (v->reports[node].site[0] != '\0' &&
+                    strcmp(v->reports[node].site, f->config.site) != 0)
                         set |= node_set_of(node);
         return set & among;
 }
@@ -128,7 +137,8 @@ static uint64_t merit_of(const struct failover *f, const struct failover_view *v
         return merit << 1 | node_set_has(v->sync.order.standbys, node);
 }
 
-static node_set best_of(const struct failover *f, const struct failover_view *v, node_set among, unsigned n)
+static node_set best_of(const struct failover *f, const struct failover_view *v, node_set among,
+                        unsigned n)
 {
         while (node_set_count(among) > n) {
                 node_id worst = NODE_NOBODY;
@@ -142,7 +152,8 @@ static node_set best_of(const struct failover *f, const struct failover_view *v,
         return among;
 }
 
-node_set standbys_by_site(const struct failover *f, const struct failover_view *v, node_set among, unsigned number)
+node_set standbys_by_site(const struct failover *f, const struct failover_view *v, node_set among,
+                          unsigned number)
 {
         node_set far = at_other_sites(f, v, among);
 
@@ -152,7 +163,8 @@ node_set standbys_by_site(const struct failover *f, const struct failover_view *
 }
 
 /* Those that keep up, and those that are chosen and still awaited. @ret_awaits: somebody may yet come. */
-static node_set find_usable(const struct failover *f, const struct failover_view *v, bool *ret_awaits)
+static node_set find_usable(const struct failover *f, const struct failover_view *v,
+                            bool *ret_awaits)
 {
         node_set usable = 0;
 
@@ -163,7 +175,8 @@ static node_set find_usable(const struct failover *f, const struct failover_view
                 if (!node_set_has(standbys_all(f), node) || instant_reached(s->until, v->now))
                         continue;
                 *ret_awaits = true;
-                if (node_set_has(v->sync.order.standbys, node) || (s->keeps_up && follows(f, v, node)))
+                if (node_set_has(v->sync.order.standbys, node) ||
+                    (s->keeps_up && follows(f, v, node)))
                         usable |= node_set_of(node);
         }
         return usable;
@@ -188,6 +201,8 @@ struct sync_order standbys_choose(const struct failover *f, const struct failove
         if (p->mode == SYNC_STRICT && node_set_count(standbys_by_site(f, v, set, number)) < number)
                 set |= v->sync.order.standbys & standbys_all(f);
         set = standbys_by_site(f, v, set, number);
-        return (struct sync_order){ .standbys = p->any || p->is_nameless ? set : best_of(f, v, set, number),
+        return (struct sync_order){ .standbys = p->any || p->is_nameless
+                                                        ? set
+                                                        : best_of(f, v, set, number),
                                     .number = number };
 }

@@ -10,11 +10,13 @@
 #include "election/failover/failover-internal.h"
 
 #define WRITE_RETRY (200 * USEC_PER_MSEC)
-#define FLOOR_INTERVAL (30 * USEC_PER_SEC) /* the floor follows, and so tells a restored backup from a standby */
+/* the floor follows, and so tells a restored backup from a standby */
+#define FLOOR_INTERVAL (30 * USEC_PER_SEC)
 
 bool sync_relies_on(const struct sync_record *r, node_id node)
 {
-        return r->copies > 0 && r->copies == r->order.number && node_set_has(r->order.standbys, node);
+        return r->copies > 0 && r->copies == r->order.number &&
+               node_set_has(r->order.standbys, node);
 }
 
 struct sync_order sync_order_for(const struct sync_record *r, node_id node)
@@ -23,7 +25,9 @@ struct sync_order sync_order_for(const struct sync_record *r, node_id node)
 
         if (!sync_exists(r) || r->master == node)
                 return r->order;
-        return (struct sync_order){ .id = r->order.id, .standbys = is_left_out ? 0 : node_set_of(node), .number = 1 };
+        return (struct sync_order){ .id = r->order.id,
+                                    .standbys = is_left_out ? 0 : node_set_of(node),
+                                    .number = 1 };
 }
 
 static unsigned least(unsigned a, unsigned b)
@@ -36,7 +40,8 @@ static void write_record(struct failover *f, const struct failover_view *v, stru
 {
         struct failover_sync *s = &f->sync;
 
-        if (s->written_over != v->sync.order.id || instant_reached(instant_after(s->written_at, WRITE_RETRY), v->now)) {
+        if (s->written_over != v->sync.order.id ||
+            instant_reached(instant_after(s->written_at, WRITE_RETRY), v->now)) {
                 next.order.id = v->sync.order.id;
                 failover_add(f, FAILOVER_RECORD)->record = next;
                 s->written_over = v->sync.order.id;
@@ -77,7 +82,8 @@ static struct sync_record alone(const struct failover *f, const struct failover_
                                      .members = node_set_of(f->config.self) };
 }
 
-static struct sync_record widened(const struct failover *f, struct sync_record r, struct sync_order order)
+static struct sync_record widened(const struct failover *f, struct sync_record r,
+                                  struct sync_order order)
 {
         r.order = order;
         r.members |= members_under(f, &order);
@@ -85,7 +91,8 @@ static struct sync_record widened(const struct failover *f, struct sync_record r
         return r;
 }
 
-static struct sync_record narrowed(const struct failover *f, struct sync_record r, const struct sync_answer *answer)
+static struct sync_record narrowed(const struct failover *f, struct sync_record r,
+                                   const struct sync_answer *answer)
 {
         r.members = members_under(f, &r.order);
         r.copies = least(r.order.number, answer->number);
@@ -96,18 +103,21 @@ static struct sync_record narrowed(const struct failover *f, struct sync_record 
 /* --- Before the promotion */
 
 /* A database that knows its standbys waits for nobody until it is seen who follows: others may have other histories. */
-static struct sync_order first_order(const struct failover *f, const struct failover_view *v, unsigned copies)
+static struct sync_order first_order(const struct failover *f, const struct failover_view *v,
+                                     unsigned copies)
 {
         const struct sync_policy *p = &f->config.sync;
         unsigned number = p->mode == SYNC_STRICT ? p->number : copies;
 
         if (number == 0 || !p->is_nameless)
                 return (struct sync_order){ .number = number };
-        return (struct sync_order){ .standbys = standbys_by_site(f, v, standbys_all(f), number), .number = number };
+        return (struct sync_order){ .standbys = standbys_by_site(f, v, standbys_all(f), number),
+                                    .number = number };
 }
 
 /* The members stay, so that another one can take over if the promotion fails. */
-static struct sync_record claimed(const struct failover *f, const struct failover_view *v, struct sync_record r)
+static struct sync_record claimed(const struct failover *f, const struct failover_view *v,
+                                  struct sync_record r)
 {
         r.epoch = v->epoch;
         r.master = f->config.self;
@@ -123,7 +133,8 @@ void sync_campaign(struct failover *f, const struct failover_view *v)
 
 static bool is_off(const struct failover *f, const struct failover_view *v)
 {
-        return !f->config.has_database || (!sync_exists(&v->sync) && f->config.sync.mode == SYNC_ASYNC);
+        return !f->config.has_database ||
+               (!sync_exists(&v->sync) && f->config.sync.mode == SYNC_ASYNC);
 }
 
 enum sync_claim sync_claim(struct failover *f, const struct failover_view *v)
@@ -176,7 +187,8 @@ static void narrow(struct failover *f, const struct failover_view *v)
         const struct sync_record *r = &v->sync;
         struct sync_record next = narrowed(f, *r, &v->sync_answer);
         bool is_floor_due = r->copies > 0 && r->floor < own_report(f, v)->position.lsn &&
-                            instant_reached(instant_after(f->sync.written_at, FLOOR_INTERVAL), v->now);
+                            instant_reached(instant_after(f->sync.written_at, FLOOR_INTERVAL),
+                                            v->now);
 
         if (!is_answered(v) || standbys_count_at(f, v, r->order.standbys, next.floor) < next.copies)
                 return;

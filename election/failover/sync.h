@@ -41,12 +41,14 @@ struct sync_policy {
         unsigned number; /* of standbys that a commit waits for: */
         bool any; /* the fastest of all; otherwise chosen ones */
         bool spans_sites; /* one of them is at another site than the master */
-        bool is_nameless; /* the database takes an acknowledgement from any standby that sends one */
+        /* the database takes an acknowledgement from any standby that sends one */
+        bool is_nameless;
 };
 
 /* Commits wait for @number of @standbys: for ever if there are fewer, and not at all if it is 0. */
 struct sync_order {
-        uint64_t id; /* the version of the record; 0: there is none, and all this is the administrator's */
+        /* the version of the record; 0: there is none, and all this is the administrator's */
+        uint64_t id;
         node_set standbys;
         unsigned number;
 };
@@ -69,7 +71,8 @@ struct sync_record {
         node_set members; /* with the master */
         unsigned copies; /* 0: there is no promise */
         uint64_t floor; /* an lsn */
-        uint64_t since; /* microseconds since 1970 at which the promise began or ended: for people */
+        /* microseconds since 1970 at which the promise began or ended: for people */
+        uint64_t since;
 };
 
 static inline bool sync_exists(const struct sync_record *r)

@@ -22,8 +22,9 @@ static bool is_fit(const struct failover *f, const struct failover_view *v,
         const struct failover_report *own = own_report(f, v), *r = &v->reports[verdict->node];
         const char *name = failover_member(&f->config, verdict->node);
         uint64_t missing = position_missing(&r->position, &own->position);
-        uint64_t missing_max = position_counts_transactions(&own->position) ? FAILOVER_LAG_TRANSACTIONS_MAX
-                                                                            : FAILOVER_LAG_MAX;
+        uint64_t missing_max = position_counts_transactions(&own->position)
+                                       ? FAILOVER_LAG_TRANSACTIONS_MAX
+                                       : FAILOVER_LAG_MAX;
         char distance[POSITION_TEXT_SIZE];
 
         if (verdict->node == f->config.self)
@@ -33,11 +34,13 @@ static bool is_fit(const struct failover *f, const struct failover_view *v,
         if (order_forces(v, verdict->node))
                 return true;
         if (rank_is_unhealthy(&f->config, v, verdict->node))
-                return object(ret_why_not, "the service is unhealthy on %s%s%s", name, r->reason[0] ? ": " : "",
-                              r->reason);
-        if (order_is_current(v, FAILOVER_ORDER_SWITCHOVER) && own->elastic.state != FAILOVER_ELASTIC_NOT_HELD &&
+                return object(ret_why_not, "the service is unhealthy on %s%s%s", name,
+                              r->reason[0] ? ": " : "", r->reason);
+        if (order_is_current(v, FAILOVER_ORDER_SWITCHOVER) &&
+            own->elastic.state != FAILOVER_ELASTIC_NOT_HELD &&
             r->elastic.state == FAILOVER_ELASTIC_UNKNOWN)
-                return object(ret_why_not, "%s could not move the elastic IP: %s", name, r->elastic.reason);
+                return object(ret_why_not, "%s could not move the elastic IP: %s", name,
+                              r->elastic.reason);
         if (!f->config.has_database)
                 return true;
         if (!r->streaming || r->upstream != f->config.self)
@@ -89,7 +92,8 @@ bool target_is_rejoining(const struct failover *f, const struct failover_view *v
         for (unsigned i = 0; i < f->config.n_members; i++) {
                 node_id node = f->config.members[i];
 
-                if ((target == NODE_NOBODY || target == node) && rank_is_fresh(&f->config, v, node) &&
+                if ((target == NODE_NOBODY || target == node) &&
+                    rank_is_fresh(&f->config, v, node) &&
                     strcmp(v->reports[node].reason, FAILOVER_REJOINING) == 0)
                         return true;
         }
@@ -103,7 +107,8 @@ bool target_find_for_elastic(const struct failover *f, const struct failover_vie
         char why_not[FAILOVER_REASON_SIZE];
 
         for (unsigned i = 0; i < n; i++) {
-                if (failover_elastic_works(&v->reports[verdicts[i].node].elastic) && is_fit(f, v, &verdicts[i], why_not)) {
+                if (failover_elastic_works(&v->reports[verdicts[i].node].elastic) &&
+                    is_fit(f, v, &verdicts[i], why_not)) {
                         *ret = verdicts[i].node;
                         return true;
                 }

@@ -113,7 +113,8 @@ enum gossip_event_type {
         GOSSIP_DOUBT, /* somebody has a reason to think that the member @name is gone: look */
 
         /* Orders; GOSSIP_ANSWERED with @request follows, 0 for none. */
-        GOSSIP_JOIN, /* by @endpoints; answered with how many were contacted. @replay: and hears old events */
+        /* by @endpoints; answered with how many were contacted. @replay: and hears old events */
+        GOSSIP_JOIN,
         GOSSIP_SEEDS, /* from now on @endpoints are where we look for members that we miss */
         GOSSIP_CLOSE, /* from now on the members @names are watched closely */
         GOSSIP_LEAVE, /* for good; answered when everybody was told */
@@ -205,7 +206,8 @@ enum gossip_evidence {
 
 enum gossip_effect_type {
         GOSSIP_SEND, /* @bytes as a datagram to @peer */
-        GOSSIP_CONNECT, /* send @bytes to @peer on a new connection @stream; GOSSIP_REPLIED follows */
+        /* send @bytes to @peer on a new connection @stream; GOSSIP_REPLIED follows */
+        GOSSIP_CONNECT,
         GOSSIP_REPLY, /* send @bytes on the connection @stream and close it; none: only close */
         GOSSIP_ANSWERED, /* @request: @ok, @count; or @text says why not */
         GOSSIP_ACKED, /* @request: the member @name has heard the query */

@@ -164,7 +164,8 @@ enum raft_effect_type {
                                * truncation, installed; once after the start as well */
         RAFT_SNAPSHOT_WANTED, /* @peer needs what the log no longer has: send it the newest snapshot,
                                * then feed SNAPSHOT_SENT. Told once, and again after a failure */
-        RAFT_INSTALLED, /* the state is now the snapshot's, up to @index; COMMITTED goes on behind it */
+        /* the state is now the snapshot's, up to @index; COMMITTED goes on behind it */
+        RAFT_INSTALLED,
         RAFT_APPENDED, /* entries @first to @last are new in the log */
         RAFT_PROPOSED, /* the commands became entries @first to @last */
         RAFT_REFUSED, /* @refused, that is a proposal, read, transfer, change or installation:

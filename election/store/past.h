@@ -17,7 +17,8 @@ struct tree;
 
 enum {
         PAST_BYTES_MAX = 128 * 1024 * 1024, /* of single keys that are kept for listings */
-        PAST_NODES_FREE = 100000, /* beside the nodes of a tree twice as large as a listing found it */
+        /* beside the nodes of a tree twice as large as a listing found it */
+        PAST_NODES_FREE = 100000,
 };
 
 /* In the order of their ends. */

@@ -11,7 +11,8 @@
 
 enum {
         LOOKED_AT = 16, /* nodes that one step looks at, or moves */
-        ORDERED_MAX = 8 << 20, /* keys that all listings sort together; then only the oldest one goes on */
+        /* keys that all listings sort together; then only the oldest one goes on */
+        ORDERED_MAX = 8 << 20,
 };
 
 struct store_scan *store_scan_new(struct store *s, const struct store_node *node,
@@ -62,7 +63,7 @@ void scans_step_over(struct store_scan *scans, const struct store_node *n)
 {
         struct store_scan *i;
 
-        DL_FOREACH (scans, i)
+        DL_FOREACH(scans, i)
                 for (size_t k = 0; k < i->n_levels; k++)
                         if (i->levels[k].next == n)
                                 move_to(&i->levels[k], n->next);

@@ -49,7 +49,8 @@ int main(void)
         size_t size = 0;
 
         while (getline(&line, &size, stdin) > 0) {
-                char *rest = line, *operation = strsep(&rest, "\t\n"), *a = strsep(&rest, "\t\n"), *b = strsep(&rest, "\t\n");
+                char *rest = line, *operation = strsep(&rest, "\t\n"), *a = strsep(&rest, "\t\n"),
+                     *b = strsep(&rest, "\t\n");
                 struct gtid_set first, second;
 
                 if (!a || !b)

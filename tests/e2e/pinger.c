@@ -50,7 +50,7 @@ static uint16_t checksum(const struct request *r)
         for (size_t i = 0; i < sizeof(*r) / 2; i++)
                 sum += words[i];
         sum = (sum >> 16) + (sum & 0xffff);
-        return (uint16_t) ~(sum + (sum >> 16));
+        return (uint16_t)~(sum + (sum >> 16));
 }
 
 static void ask(int fd, uint64_t number)

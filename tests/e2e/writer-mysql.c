@@ -52,7 +52,8 @@ static uint64_t now_usec(void)
 static void failed(struct writer *w, const char *text)
 {
         if (!w->failing && !ended) /* what was under way when we were told to end has not failed */
-                printf("error %llu %.*s\n", (unsigned long long)now_usec(), (int)strcspn(text, "\n"), text);
+                printf("error %llu %.*s\n", (unsigned long long)now_usec(),
+                       (int)strcspn(text, "\n"), text);
         w->failing = true;
 }
 
@@ -64,7 +65,8 @@ static int wait_for(struct writer *w, int waits, uint64_t deadline)
                                               ((waits & MYSQL_WAIT_WRITE) ? POLLOUT : 0)) };
         uint64_t now = now_usec();
 
-        if (now < deadline && !ended && (poll(&p, 1, (int)((deadline - now) / 1000 + 1)) > 0 || errno == EINTR))
+        if (now < deadline && !ended &&
+            (poll(&p, 1, (int)((deadline - now) / 1000 + 1)) > 0 || errno == EINTR))
                 return waits;
         (void)shutdown(p.fd, SHUT_RDWR); /* it may not be connected yet */
         return waits;
@@ -85,9 +87,11 @@ static bool connect_to(struct writer *w, uint64_t deadline)
         w->connection = mysql_init(NULL);
         if (!w->connection || mysql_options(w->connection, MYSQL_OPT_NONBLOCK, 0) != 0)
                 return false;
-        waits = mysql_real_connect_start(&connected, w->connection, w->host, "app", NULL, "test", w->port, w->socket, 0);
+        waits = mysql_real_connect_start(&connected, w->connection, w->host, "app", NULL, "test",
+                                         w->port, w->socket, 0);
         while (waits != 0)
-                waits = mysql_real_connect_cont(&connected, w->connection, wait_for(w, waits, deadline));
+                waits = mysql_real_connect_cont(&connected, w->connection,
+                                                wait_for(w, waits, deadline));
         if (!connected)
                 give_up(w);
         return connected;
@@ -120,9 +124,11 @@ static void attempt(struct writer *w)
                 return;
         }
         w->connect_usec = CONNECT_USEC;
-        (void)snprintf(sql, sizeof(sql), "INSERT INTO ledger (n) VALUES (%llu)", (unsigned long long)w->next);
+        (void)snprintf(sql, sizeof(sql), "INSERT INTO ledger (n) VALUES (%llu)",
+                       (unsigned long long)w->next);
         if (run(w, sql, deadline)) {
-                printf("ack %llu %llu\n", (unsigned long long)w->next, (unsigned long long)now_usec());
+                printf("ack %llu %llu\n", (unsigned long long)w->next,
+                       (unsigned long long)now_usec());
                 w->failing = false;
         }
         /* A number is tried once: what was not acknowledged may be there or not. */

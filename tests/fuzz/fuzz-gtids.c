@@ -17,7 +17,8 @@ static void require(bool truth)
 
 static bool is_same(const struct gtid_set *a, const struct gtid_set *b)
 {
-        return a->kind == b->kind && a->partial == b->partial && a->n == b->n && memcmp(a->bytes, b->bytes, a->n) == 0;
+        return a->kind == b->kind && a->partial == b->partial && a->n == b->n &&
+               memcmp(a->bytes, b->bytes, a->n) == 0;
 }
 
 static struct gtid_set read_text(const uint8_t *bytes, size_t n)
@@ -36,7 +37,8 @@ static void look_at(const struct gtid_set *s)
         char text[16 * GTID_TEXT_SIZE], error[GTID_ERROR_SIZE];
         struct gtid_set back;
 
-        require(gtid_decode(coded, gtid_encode(s, coded, sizeof(coded)), &back) && is_same(s, &back));
+        require(gtid_decode(coded, gtid_encode(s, coded, sizeof(coded)), &back) &&
+                is_same(s, &back));
         require(gtid_decode(few, gtid_encode(s, few, sizeof(few)), &back));
         require(back.partial || gtid_count(&back) == gtid_count(s));
         require(gtid_subtract(s, s, &back) == 0 && back.n == 0);

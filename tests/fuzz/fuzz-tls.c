@@ -61,8 +61,7 @@ static void require(bool truth)
 static void certify(void)
 {
         const struct tls_subject subject = { .name = "a", .address = &member.address, .days = 9 };
-        _cleanup_(tls_bundle_done)
-        struct tls_bundle bundle = { 0 };
+        _cleanup_(tls_bundle_done) struct tls_bundle bundle = { 0 };
         char problem[TLS_PROBLEM_SIZE];
 
         require(dir_remove(conf_tls_path(member.conf, CONF_TLS_DIR).s) == 0);
@@ -162,8 +161,7 @@ static void visit(struct event_base *base, struct reader *in)
                                      how & VISITS_MEMBERS ? MEMBERS_PORT : API_PORT };
         const uint64_t n_before = tls_status(member.tls)->n_handshakes;
         const struct linger at_once = { .l_onoff = 1 };
-        _cleanup_(SSL_freep)
-        SSL *ssl = SSL_new(member.visitors);
+        _cleanup_(SSL_freep) SSL *ssl = SSL_new(member.visitors);
         int fd = tcp_connect(&member.address, &to, USEC_PER_SEC);
 
         require(fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof(at_once)) == 0);

@@ -25,7 +25,8 @@ static inline struct failover_report standby(node_id upstream, uint64_t lsn)
                                          .healthy = true,
                                          .streaming = upstream != NODE_NOBODY,
                                          .upstream = upstream,
-                                         .position = { .system_id = 7, .timeline = 1, .lsn = lsn } };
+                                         .position = {
+                                                 .system_id = 7, .timeline = 1, .lsn = lsn } };
 }
 
 static inline struct failover_report primary(uint64_t epoch, uint64_t lsn)
@@ -41,11 +42,13 @@ static inline struct failover_report primary(uint64_t epoch, uint64_t lsn)
 
 static inline void look(struct world *w)
 {
-        failover_step(w->f, &(struct failover_event){ .type = FAILOVER_EVENT_VIEW }, &w->view, &w->effects);
+        failover_step(w->f, &(struct failover_event){ .type = FAILOVER_EVENT_VIEW }, &w->view,
+                      &w->effects);
 }
 
 /* The step of that kind that was begun last, or NULL. */
-static inline const struct failover_effect *find_step(const struct world *w, enum failover_step step)
+static inline const struct failover_effect *find_step(const struct world *w,
+                                                      enum failover_step step)
 {
         for (size_t i = 0; i < w->effects.n; i++) {
                 if (w->effects.list[i].type == FAILOVER_RUN && w->effects.list[i].step == step)
@@ -55,13 +58,15 @@ static inline const struct failover_effect *find_step(const struct world *w, enu
 }
 
 /* That step ends at @position, which may be unknown. */
-static inline void end_step_at(struct world *w, enum failover_step step, bool ok, struct failover_position position)
+static inline void end_step_at(struct world *w, enum failover_step step, bool ok,
+                               struct failover_position position)
 {
         const struct failover_effect *run = find_step(w, step);
 
         assert_non_null(run);
         failover_step(w->f,
-                      &(struct failover_event){ .type = ok ? FAILOVER_EVENT_STEP_DONE : FAILOVER_EVENT_STEP_FAILED,
+                      &(struct failover_event){ .type = ok ? FAILOVER_EVENT_STEP_DONE
+                                                           : FAILOVER_EVENT_STEP_FAILED,
                                                 .id = run->id,
                                                 .position = position },
                       &w->view, &w->effects);
@@ -69,5 +74,6 @@ static inline void end_step_at(struct world *w, enum failover_step step, bool ok
 
 static inline void end_step(struct world *w, enum failover_step step, bool ok, uint64_t lsn)
 {
-        end_step_at(w, step, ok, (struct failover_position){ .system_id = 7, .timeline = 1, .lsn = lsn });
+        end_step_at(w, step, ok,
+                    (struct failover_position){ .system_id = 7, .timeline = 1, .lsn = lsn });
 }

@@ -70,7 +70,8 @@ struct database {
         node_id upstream;
         uint64_t timeline;
         uint64_t lsn;
-        uint64_t errant[MEMBERS_MAX + 1]; /* transactions that somebody wrote on that member, though it was a standby */
+        /* transactions that somebody wrote on that member, though it was a standby */
+        uint64_t errant[MEMBERS_MAX + 1];
 };
 
 struct hands_step {

@@ -11,8 +11,11 @@ static void take_up(struct sim *s, struct machine *m, size_t service)
         struct database *d = &m->hands[service].database;
 
         d->in_force = d->ordered;
-        d->answer = (struct sync_answer){ .id = d->ordered.id, .number = d->ordered.number, .lsn = d->lsn };
-        STORY(s, m, "its commits wait for %u of the set %#x", d->ordered.number, d->ordered.standbys);
+        d->answer = (struct sync_answer){ .id = d->ordered.id,
+                                          .number = d->ordered.number,
+                                          .lsn = d->lsn };
+        STORY(s, m, "its commits wait for %u of the set %#x", d->ordered.number,
+              d->ordered.standbys);
 }
 
 static void order_arrives(struct sim *s, struct occurrence *o)
@@ -28,10 +31,12 @@ static void order_arrives(struct sim *s, struct occurrence *o)
 
 void commits_order(struct sim *s, struct machine *m, const struct node_effect *e)
 {
-        usec_t delay_max = s->faults_stopped || sim_chance(s, 500) ? 20 * USEC_PER_MSEC : 4 * s->plan.step_max;
+        usec_t delay_max = s->faults_stopped || sim_chance(s, 500) ? 20 * USEC_PER_MSEC
+                                                                   : 4 * s->plan.step_max;
 
         m->hands[e->service].database.ordered = e->sync;
-        sim_plan_at(s, s->now + sim_between(s, 0, delay_max), order_arrives, m)->service = e->service;
+        sim_plan_at(s, s->now + sim_between(s, 0, delay_max), order_arrives, m)->service =
+                e->service;
 }
 
 void commits_open(struct sim *s, struct machine *m, size_t service)
@@ -48,23 +53,27 @@ void commits_open(struct sim *s, struct machine *m, size_t service)
         if (database_has_all(s, service, d, acknowledged))
                 return;
         if (!s->is_forced[service])
-                sim_fail(s, "%s opens with timeline %" PRIu64 ", %" PRIu64 ", and %" PRIu64 ", %" PRIu64
-                         " was acknowledged", sim_node_name(s, m->id), d->timeline, d->lsn, acknowledged->timeline,
+                sim_fail(s,
+                         "%s opens with timeline %" PRIu64 ", %" PRIu64 ", and %" PRIu64
+                         ", %" PRIu64 " was acknowledged",
+                         sim_node_name(s, m->id), d->timeline, d->lsn, acknowledged->timeline,
                          acknowledged->lsn);
         acknowledged->lsn = 0;
 }
 
-static unsigned count_copies(const struct sim *s, const struct machine *m, size_t service, uint64_t lsn)
+static unsigned count_copies(const struct sim *s, const struct machine *m, size_t service,
+                             uint64_t lsn)
 {
         const struct database *master = &m->hands[service].database;
         unsigned n = 0;
 
         for (node_id id = 1; id <= (node_id)s->plan.n_candidates; id++) {
                 const struct database *d = &s->machines[id].hands[service].database;
-                const struct sync_order *order = s->plan.sync.is_nameless ? &d->in_force : &master->in_force;
+                const struct sync_order *order = s->plan.sync.is_nameless ? &d->in_force
+                                                                          : &master->in_force;
 
-                n += id != m->id && node_set_has(order->standbys, id) && d->streaming && d->upstream == m->id &&
-                     d->timeline == master->timeline && d->lsn >= lsn;
+                n += id != m->id && node_set_has(order->standbys, id) && d->streaming &&
+                     d->upstream == m->id && d->timeline == master->timeline && d->lsn >= lsn;
         }
         return n;
 }
@@ -81,14 +90,20 @@ void commits_acknowledge(struct sim *s, size_t service)
         for (node_id id = 1; id <= (node_id)s->plan.n_candidates; id++) {
                 uint64_t lsn = s->machines[id].hands[service].database.lsn;
 
-                if (lsn > d->lsn || lsn <= acknowledged->lsn || lsn <= s->timeline_fork[service][d->timeline] ||
+                if (lsn > d->lsn || lsn <= acknowledged->lsn ||
+                    lsn <= s->timeline_fork[service][d->timeline] ||
                     count_copies(s, m, service, lsn) < d->in_force.number)
                         continue;
-                if (s->plan.sync.mode == SYNC_STRICT && count_copies(s, m, service, lsn) < s->plan.sync.number)
-                        sim_fail(s, "%s acknowledges a commit with too few copies", sim_node_name(s, m->id));
-                *acknowledged = (struct database){ .system_id = d->system_id, .timeline = d->timeline, .lsn = lsn };
+                if (s->plan.sync.mode == SYNC_STRICT &&
+                    count_copies(s, m, service, lsn) < s->plan.sync.number)
+                        sim_fail(s, "%s acknowledges a commit with too few copies",
+                                 sim_node_name(s, m->id));
+                *acknowledged = (struct database){ .system_id = d->system_id,
+                                                   .timeline = d->timeline,
+                                                   .lsn = lsn };
                 s->acknowledged_at[service] = s->now;
-                *(d->in_force.number > 0 ? &s->tally.commits_protected : &s->tally.commits_alone) += 1;
+                *(d->in_force.number > 0 ? &s->tally.commits_protected
+                                         : &s->tally.commits_alone) += 1;
         }
 }
 
@@ -100,5 +115,6 @@ bool commits_are_protected(const struct sim *s, size_t service)
         if (s->plan.sync.mode == SYNC_ASYNC)
                 return true;
         node_service_view(m->engine.node, service, machine_clock(s, m), &v);
-        return v.sync.copies == s->plan.sync.number && s->acknowledged_at[service] > s->accepting_since[service];
+        return v.sync.copies == s->plan.sync.number &&
+               s->acknowledged_at[service] > s->accepting_since[service];
 }

@@ -449,7 +449,8 @@ struct sim {
         struct link_state links[MEMBERS_MAX + 1][MEMBERS_MAX + 1];
         struct node_service_config services[SIM_SERVICES_MAX];
         bool faults_stopped;
-        usec_t calm_since; /* all was at rest, and nothing but the loss of a master has happened since; 0: not so */
+        /* all was at rest, and nothing but the loss of a master has happened since; 0: not so */
+        usec_t calm_since;
         usec_t lost_at; /* that loss */
         usec_t waited_until; /* when a candidate last waited for it to come back */
         bool over; /* at rest, or a violation */

@@ -16,9 +16,9 @@
 #include "system/files.h"
 #include "tests/lib/scratch.h"
 
-#define HELLO                                                                                                          \
-        "{\"node\":\"db1\",\"state_dir\":\"/s\",\"config\":{\"data_dir\":\"/d\",\"user\":\"x\"},"                      \
-        "\"members\":[{\"name\":\"db1\",\"address\":\"10.0.0.1\"},{\"name\":\"db2\",\"address\":\"10.0.0.2\"}],"       \
+#define HELLO                                                                                                    \
+        "{\"node\":\"db1\",\"state_dir\":\"/s\",\"config\":{\"data_dir\":\"/d\",\"user\":\"x\"},"                \
+        "\"members\":[{\"name\":\"db1\",\"address\":\"10.0.0.1\"},{\"name\":\"db2\",\"address\":\"10.0.0.2\"}]," \
         "\"primary\":{\"name\":\"db2\",\"address\":\"10.0.0.2\"}}\n"
 
 static int read_own(const json_t *config, struct settings *s, char *why)
@@ -47,7 +47,9 @@ static int grants(struct work *w)
 }
 
 static const struct settings_kind kind = { .port = 4711, .read_own = read_own };
-static const struct database database = { .name = "test", .settings = &kind, .grants = grants, .preflight = preflight };
+static const struct database database = {
+        .name = "test", .settings = &kind, .grants = grants, .preflight = preflight
+};
 static const struct database silent = { .name = "silent", .settings = &kind };
 
 /* Returns the exit status, and the lines in @ret. */
@@ -78,8 +80,9 @@ static void findings_have_a_verdict_and_what_to_run(void **state)
 
         (void)state;
         assert_int_equal(ask(&database, "preflight", HELLO, &said), 0);
-        assert_string_equal(said, "{\"verdict\":\"ok\",\"text\":\"2 members\",\"run\":\"\"}\n"
-                                  "{\"verdict\":\"missing\",\"text\":\"no?line\",\"run\":\"mend db2\"}\n");
+        assert_string_equal(
+                said, "{\"verdict\":\"ok\",\"text\":\"2 members\",\"run\":\"\"}\n"
+                      "{\"verdict\":\"missing\",\"text\":\"no?line\",\"run\":\"mend db2\"}\n");
         free(said);
 }
 
@@ -89,13 +92,15 @@ static void failure_is_told_behind_what_was_said(void **state)
 
         (void)state;
         assert_int_equal(ask(&database, "grants", HELLO, &said), 1);
-        assert_string_equal(said, "{\"statement\":\"CREATE USER 'x';\"}\n{\"error\":\"no password\"}\n");
+        assert_string_equal(said,
+                            "{\"statement\":\"CREATE USER 'x';\"}\n{\"error\":\"no password\"}\n");
         free(said);
 }
 
 static void bad_hello_is_an_error(void **state)
 {
-        static const char *const hellos[] = { "", "no JSON", "[]", "{}", "{\"node\":\"db1\",\"config\":{}}" };
+        static const char *const hellos[] = { "", "no JSON", "[]", "{}",
+                                              "{\"node\":\"db1\",\"config\":{}}" };
 
         (void)state;
         for (size_t i = 0; i < sizeof(hellos) / sizeof(hellos[0]); i++) {

@@ -260,7 +260,8 @@ static void on_message(struct link *l, const char *type, json_t *object, void *u
         if (strcmp(type, "status") == 0) {
                 snprintf(r->state, sizeof(r->state), "%s", text_of(object, "state"));
                 r->n_unsure += message_is_true(object, "unsure");
-                r->is_ill = !message_is_true(object, "healthy") && !message_is_true(object, "unsure");
+                r->is_ill = !message_is_true(object, "healthy") &&
+                            !message_is_true(object, "unsure");
         }
         if (strcmp(type, "ack") == 0 && json_is_true(json_object_get(object, "ok")))
                 r->n_acks++;
@@ -335,7 +336,8 @@ static void start_server(struct rig *r, bool is_stubborn)
         snprintf(path, sizeof(path), "%s/pid", data);
         r->pid = fork();
         if (r->pid == 0) {
-                if (is_stubborn && (signal(SIGTERM, SIG_IGN) == SIG_ERR || signal(SIGQUIT, SIG_IGN) == SIG_ERR))
+                if (is_stubborn &&
+                    (signal(SIGTERM, SIG_IGN) == SIG_ERR || signal(SIGQUIT, SIG_IGN) == SIG_ERR))
                         _exit(1);
                 if (chdir(data) < 0)
                         _exit(1);
@@ -391,7 +393,8 @@ static int setup(void **state)
 
         *state = r;
         r->base = event_base_new();
-        if (scratch_new(r->dir) < 0 || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, r->fds) < 0)
+        if (scratch_new(r->dir) < 0 ||
+            socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, r->fds) < 0)
                 return -1;
         snprintf(data, sizeof(data), "%s/data", r->dir);
         if (mkdir(data, 0700) < 0 ||
@@ -529,11 +532,14 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test_setup_teardown(hold_that_ends_closes_any_server, setup, teardown),
-                cmocka_unit_test_setup_teardown(server_that_does_not_end_is_killed, setup, teardown),
+                cmocka_unit_test_setup_teardown(server_that_does_not_end_is_killed, setup,
+                                                teardown),
                 cmocka_unit_test_setup_teardown(promotion_needs_a_hold, setup, teardown),
-                cmocka_unit_test_setup_teardown(step_that_the_database_lacks_is_not_known, setup, teardown),
+                cmocka_unit_test_setup_teardown(step_that_the_database_lacks_is_not_known, setup,
+                                                teardown),
                 cmocka_unit_test_setup_teardown(demotion_closes_the_server, setup, teardown),
-                cmocka_unit_test_setup_teardown(server_that_fails_most_of_the_time_is_ill, setup, teardown),
+                cmocka_unit_test_setup_teardown(server_that_fails_most_of_the_time_is_ill, setup,
+                                                teardown),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -42,10 +42,13 @@ static void set_is_printed_as_it_was_read_but_in_order(void **state)
                 { " \n,", "", 0 },
                 { "0-1-270", "0-1-270", 270 },
                 { "1-2-3,0-9-8,0-1-270", "0-1-270,0-9-8,1-2-3", 273 },
-                { "0-1-5,0-1-270,0-1-9", "0-1-270", 270 }, /* what a server wrote and what it received, one behind the other */
-                { "4294967295-4294967295-18446744073709551614", "4294967295-4294967295-18446744073709551614", UINT64_MAX - 1 },
+                /* what a server wrote and what it received, one behind the other */
+                { "0-1-5,0-1-270,0-1-9", "0-1-270", 270 },
+                { "4294967295-4294967295-18446744073709551614",
+                  "4294967295-4294967295-18446744073709551614", UINT64_MAX - 1 },
                 { A ":1-5", A ":1-5", 5 },
-                { "3E11FA47-71CA-11E1-9E33-C80AA9429562 : 1-5 : 7,\n" B ":3", A ":1-5:7," B ":3", 7 },
+                { "3E11FA47-71CA-11E1-9E33-C80AA9429562 : 1-5 : 7,\n" B ":3", A ":1-5:7," B ":3",
+                  7 },
                 { A ":7-9:1-3:4-6", A ":1-9", 9 },
                 { A ":1-5," A ":4-8,", A ":1-8", 8 },
                 { A ":1-5:blue:1-3:Red_2:9", A ":1-5:blue:1-3:red_2:9", 9 },
@@ -68,18 +71,22 @@ static void complaint_shows_what_is_wrong(void **state)
                 const char *text, *error;
         } cases[] = {
                 { "0-1", "\"0-1\": not a GTID of MariaDB, as 0-1-270, nor one of MySQL" },
-                { "0-1-5,0-4294967296-1", "\"0-4294967296-1\": not a GTID of MariaDB, as 0-1-270, nor one of MySQL" },
-                { "0-1-18446744073709551616", "\"0-1-18446744073709551616\": not a GTID of MariaDB, as 0-1-270, nor one of MySQL" },
+                { "0-1-5,0-4294967296-1",
+                  "\"0-4294967296-1\": not a GTID of MariaDB, as 0-1-270, nor one of MySQL" },
+                { "0-1-18446744073709551616",
+                  "\"0-1-18446744073709551616\": not a GTID of MariaDB, as 0-1-270, nor one of MySQL" },
                 { "0-1-5 0-1-6", "\"0-1-5 0-1-6\": a comma is missing behind it" },
                 { "0-1-5," A ":1", "\"0-1-5\": does not begin with a UUID and a colon" },
                 { "3e11:1", "\"3e11:1\": does not begin with a UUID and a colon" },
                 { A ":0", "\"" A ":0\": not an interval of numbers from 1, as 5 or 1-4" },
                 { A ":5-4", "\"" A ":5-4\": not an interval of numbers from 1, as 5 or 1-4" },
                 { A ":", "\"" A ":\": not an interval of numbers from 1, as 5 or 1-4" },
-                { A ":9223372036854775807", "\"" A ":9223372036854775807\": not an interval of numbers from 1, as 5 or 1-4" },
+                { A ":9223372036854775807",
+                  "\"" A ":9223372036854775807\": not an interval of numbers from 1, as 5 or 1-4" },
                 { A ":tag", "\"" A ":tag\": no interval behind a tag" },
                 { A ":a23456789012345678901234567890123:1",
-                  "\"" A ":a23456789012345678901234567890123:1\": a tag has at most 32 characters" },
+                  "\"" A
+                  ":a23456789012345678901234567890123:1\": a tag has at most 32 characters" },
         };
 
         (void)state;
@@ -154,7 +161,8 @@ static void set_that_does_not_fit_keeps_the_highest_numbers_and_is_never_contain
         assert_int_equal(gtid_count(&small), 500);
         assert_true(all.partial);
         assert_true(all.n <= GTID_SET_BYTES_MAX && all.n > GTID_SET_BYTES_MAX / 2);
-        gtid_add(&last, GTID_MYSQL, &(struct gtid_range){ .source = { 7 }, .first = 9991, .last = 9995 });
+        gtid_add(&last, GTID_MYSQL,
+                 &(struct gtid_range){ .source = { 7 }, .first = 9991, .last = 9995 });
         assert_true(gtid_contains(&all, &last));
         assert_false(gtid_contains(&all, &all));
         gtid_print(&all, text, sizeof(text));
@@ -183,7 +191,8 @@ static void text_that_does_not_fit_is_cut_behind_a_whole_part(void **state)
 
 static void coded_set_is_read_again(void **state)
 {
-        static const char *const texts[] = { "", "0-1-270,7-4294967295-18446744073709551614", A ":1-5:7:red:9-10," B ":3" };
+        static const char *const texts[] = { "", "0-1-270,7-4294967295-18446744073709551614",
+                                             A ":1-5:7:red:9-10," B ":3" };
         uint8_t bytes[1 + GTID_SET_BYTES_MAX];
 
         (void)state;
@@ -194,7 +203,8 @@ static void coded_set_is_read_again(void **state)
                 assert_true(gtid_decode(bytes, n, &back));
                 expect_text(&back, texts[i]);
                 assert_false(back.partial);
-                for (size_t k = 0; k < n; k++) /* each piece is a set or not, and nothing is read beyond */
+                /* each piece is a set or not, and nothing is read beyond */
+                for (size_t k = 0; k < n; k++)
                         (void)gtid_decode(bytes, k, &back);
         }
 }
@@ -218,10 +228,14 @@ static void little_room_is_for_the_highest_numbers(void **state)
 /* Of many servers, of which each was the master for a while, the record of a lease has room for the digests. */
 static void set_with_digests_is_compared_with_one_that_has_all(void **state)
 {
-        struct gtid_set s = set_of(A ":1-500," B ":1-70000:red:5,5e11fa47-71ca-11e1-9e33-c80aa9429562:1-3,"
+        struct gtid_set s = set_of(A ":1-500," B
+                                     ":1-70000:red:5,5e11fa47-71ca-11e1-9e33-c80aa9429562:1-3,"
                                      "6e11fa47-71ca-11e1-9e33-c80aa9429562:1-3000000,"
                                      "7e11fa47-71ca-11e1-9e33-c80aa9429562:1-3000000:3000005"),
-                        less = set_of(A ":1-500," B ":1-69990:red:5-6,5e11fa47-71ca-11e1-9e33-c80aa9429562:1-3"), back;
+                        less = set_of(A
+                                      ":1-500," B
+                                      ":1-69990:red:5-6,5e11fa47-71ca-11e1-9e33-c80aa9429562:1-3"),
+                        back;
         uint8_t bytes[104];
         size_t n = gtid_encode(&s, bytes, sizeof(bytes));
 
@@ -240,8 +254,9 @@ static void set_with_digests_is_compared_with_one_that_has_all(void **state)
 static void bytes_of_a_set_are_for_ever(void **state)
 {
         static const uint8_t mariadb[] = { 1, 0, 1, 0, 0x8e, 2 };
-        static const uint8_t mysql[] = { 2,    1,    0x3e, 0x11, 0xfa, 0x47, 0x71, 0xca, 0x11, 0xe1, 0x9e, 0x33, 0xc8,
-                                         0x0a, 0xa9, 0x42, 0x95, 0x62, 1,    4,    0,    2,    0 };
+        static const uint8_t mysql[] = { 2,    1,    0x3e, 0x11, 0xfa, 0x47, 0x71, 0xca,
+                                         0x11, 0xe1, 0x9e, 0x33, 0xc8, 0x0a, 0xa9, 0x42,
+                                         0x95, 0x62, 1,    4,    0,    2,    0 };
         struct gtid_set s = set_of("0-1-270");
         uint8_t bytes[64];
 
@@ -265,7 +280,8 @@ static void bytes_that_are_no_set_are_refused(void **state)
                 { { 1, 0, 1, 0 }, 4 }, /* cut off */
                 { { 1, 0, 1, 0, 5, 0, 1, 0, 6 }, 9 }, /* the same server twice */
                 { { 1, 0, 2, 0, 5, 0, 1, 0, 6 }, 9 }, /* not in their order */
-                { { 1, 0x80, 0x80, 0x80, 0x80, 0x80, 1, 1, 0, 5 }, 10 }, /* a domain of more than 32 bits */
+                /* a domain of more than 32 bits */
+                { { 1, 0x80, 0x80, 0x80, 0x80, 0x80, 1, 1, 0, 5 }, 10 },
                 { { 2, 34, 0 }, 3 }, /* too long a tag */
         };
         struct gtid_set s;
@@ -281,7 +297,8 @@ int main(void)
                 cmocka_unit_test(set_is_printed_as_it_was_read_but_in_order),
                 cmocka_unit_test(complaint_shows_what_is_wrong),
                 cmocka_unit_test(difference_names_what_the_other_one_lacks),
-                cmocka_unit_test(set_that_does_not_fit_keeps_the_highest_numbers_and_is_never_contained),
+                cmocka_unit_test(
+                        set_that_does_not_fit_keeps_the_highest_numbers_and_is_never_contained),
                 cmocka_unit_test(text_that_does_not_fit_is_cut_behind_a_whole_part),
                 cmocka_unit_test(coded_set_is_read_again),
                 cmocka_unit_test(little_room_is_for_the_highest_numbers),

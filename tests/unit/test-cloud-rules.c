@@ -10,7 +10,7 @@
 #include "actions/cloud/mandate.h"
 #include "actions/cloud/pace.h"
 
-#define SEC(n) ((n)*USEC_PER_SEC)
+#define SEC(n) ((n) * USEC_PER_SEC)
 #define AT(n) ((struct instant){ SEC(n) })
 
 static void a_change_needs_this_epoch_and_the_margin(void **state)

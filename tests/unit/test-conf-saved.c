@@ -54,10 +54,8 @@ static char *meaning_of(struct tempdir *s, const void *bytes, size_t n)
 
 static void assert_means(struct tempdir *s, const void *bytes, size_t n, const char *clean)
 {
-        _cleanup_(freep)
-        char *expected = meaning_of(s, clean, strlen(clean));
-        _cleanup_(freep)
-        char *found = meaning_of(s, bytes, n);
+        _cleanup_(freep) char *expected = meaning_of(s, clean, strlen(clean));
+        _cleanup_(freep) char *found = meaning_of(s, bytes, n);
 
         assert_string_equal(found, expected);
 }
@@ -80,12 +78,10 @@ static char *replace(const char *text, const char *old, const char *new)
 static void line_ends_and_marks_mean_nothing(void **state)
 {
         static const char *const ends[] = { "\r\n", "\r", "\r\r\n", "\n\n" };
-        _cleanup_(freep)
-        char *marked = replace("\xef\xbb\xbf" CLEAN, "\n", "\r\n");
+        _cleanup_(freep) char *marked = replace("\xef\xbb\xbf" CLEAN, "\n", "\r\n");
 
         for (size_t i = 0; i < sizeof(ends) / sizeof(ends[0]); i++) {
-                _cleanup_(freep)
-                char *text = replace(CLEAN, "\n", ends[i]);
+                _cleanup_(freep) char *text = replace(CLEAN, "\n", ends[i]);
 
                 assert_means(*state, text, strlen(text), CLEAN);
         }
@@ -129,10 +125,8 @@ static void utf16_is_read_with_and_without_a_mark(void **state)
 
 static void latin1_is_read_and_named(void **state)
 {
-        _cleanup_(freep)
-        char *first = replace(CLEAN, "ü", "\xfc");
-        _cleanup_(freep)
-        char *text = replace(first, "ö", "\xf6");
+        _cleanup_(freep) char *first = replace(CLEAN, "ü", "\xfc");
+        _cleanup_(freep) char *text = replace(first, "ö", "\xf6");
         struct conf *conf = load(*state, first, strlen(first));
 
         assert_int_equal(conf->n_warnings, 0); /* only a comment */
@@ -234,8 +228,8 @@ int main(void)
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test_setup_teardown(line_ends_and_marks_mean_nothing, tempdir_setup,
                                                 tempdir_teardown),
-                cmocka_unit_test_setup_teardown(utf16_is_read_with_and_without_a_mark, tempdir_setup,
-                                                tempdir_teardown),
+                cmocka_unit_test_setup_teardown(utf16_is_read_with_and_without_a_mark,
+                                                tempdir_setup, tempdir_teardown),
                 cmocka_unit_test_setup_teardown(latin1_is_read_and_named, tempdir_setup,
                                                 tempdir_teardown),
                 cmocka_unit_test_setup_teardown(what_was_typed_is_what_was_meant, tempdir_setup,

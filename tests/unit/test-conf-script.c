@@ -21,7 +21,8 @@ static const struct {
         const char *flaw; /* NULL: none */
 } cases[] = {
         { "#!/bin/sh\ntrue\n", 15, 0755, "%s now", NULL },
-        { "#!/bin/sh\r\ntrue\r\n", 17, 0755, "%s now", "has line ends of Windows: sed -i 's/\\r$//' /" },
+        { "#!/bin/sh\r\ntrue\r\n", 17, 0755, "%s now",
+          "has line ends of Windows: sed -i 's/\\r$//' /" },
         { "#!/bin/sh\r\ntrue\r\n", 17, 0755, "PATH=/x exec \"%s\"", "has line ends of Windows" },
         { "#!/bin/sh\r\ntrue\r\n", 17, 0644, "bash %s", "has line ends of Windows" },
         { "\xef\xbb\xbf#!/bin/sh\n", 13, 0755, "%s", "begins with a byte-order mark: sed -i" },
@@ -37,7 +38,8 @@ static const struct {
         { "", 0, 0755, "python3.11 -u %s-none", "-none does not exist" },
         { "", 0, 0755, "/bin/sh -c true %s-none", NULL },
         { "", 0, 0755, "echo x | sh >%s-none", NULL },
-        { "#!/usr/bin/nosuch -u\n", 21, 0755, "%s", " needs /usr/bin/nosuch, which does not exist" },
+        { "#!/usr/bin/nosuch -u\n", 21, 0755, "%s",
+          " needs /usr/bin/nosuch, which does not exist" },
         { "#!/usr/bin/nosuch\n", 18, 0755, "/bin/sh %s", NULL },
         { "#!/bin/sh\ntrue\n", 15, 0750, "%s", "user nobody cannot run /" },
         { "#!/bin/sh\ntrue\n", 15, 0640, "/bin/sh %s", "user nobody cannot read /" },

@@ -19,9 +19,11 @@ static void print_setting(const struct conf_setting *s, void *userdata)
         FILE *file = userdata;
 
         if (s->form == CONF_TEXT || s->form == CONF_WORDS)
-                fprintf(file, "%s %s\"%s\"\n", s->name, s->form == CONF_WORDS ? "words " : "", s->text);
+                fprintf(file, "%s %s\"%s\"\n", s->name, s->form == CONF_WORDS ? "words " : "",
+                        s->text);
         else
-                fprintf(file, "%s %s%" PRIu64 "\n", s->name, s->form == CONF_TRUTH ? "truth " : "", s->number);
+                fprintf(file, "%s %s%" PRIu64 "\n", s->name, s->form == CONF_TRUTH ? "truth " : "",
+                        s->number);
 }
 
 /* The settings of the database that @block gives a service, a line for each. */
@@ -34,8 +36,10 @@ static char *settings_of(const char *block)
         size_t n = 0;
         FILE *file;
 
-        (void)snprintf(text, sizeof(text),
-                       "node \"a\" { } cluster \"c\" { member \"a\" { address = ::1 } } service \"s\" { %s }", block);
+        (void)snprintf(
+                text, sizeof(text),
+                "node \"a\" { } cluster \"c\" { member \"a\" { address = ::1 } } service \"s\" { %s }",
+                block);
         tempdir_make(&dir);
         tempdir_write_text(&dir, "c.conf", text);
         if (conf_load(tempdir_path(&dir, "c.conf", path), &conf, &complaint) < 0)
@@ -51,7 +55,8 @@ static char *settings_of(const char *block)
 
 static void the_agent_of_postgres_is_told_all_of_its_block(void **state)
 {
-        char *list = settings_of("postgres { data_dir = /d  version = 15  start_command = \"/bin/a b\"  rejoin = clone }");
+        char *list = settings_of(
+                "postgres { data_dir = /d  version = 15  start_command = \"/bin/a b\"  rejoin = clone }");
 
         (void)state;
         assert_string_equal(list, "data_dir \"/d\"\n"
@@ -78,7 +83,8 @@ static void the_agent_of_postgres_is_told_all_of_its_block(void **state)
 
 static void any_other_agent_is_told_the_same_way(void **state)
 {
-        char *list = settings_of("agent { command = \"/bin/true --fast\"  user = root  port = 6379 }");
+        char *list = settings_of(
+                "agent { command = \"/bin/true --fast\"  user = root  port = 6379 }");
 
         (void)state;
         assert_string_equal(list, "command words \"/bin/true --fast\"\n"

@@ -1,8 +1,8 @@
 /* Which program is started as an agent: ours by the kind of the database, others by their command. */
 #include <errno.h>
+#include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
-#include <setjmp.h>
 #include <string.h>
 
 #include <cmocka.h>

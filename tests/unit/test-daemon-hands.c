@@ -32,7 +32,8 @@ static void expect_gtids(const struct hands_event *e, const char *expected)
 
 static void position_is_a_number_and_may_have_the_names_of_transactions(void **state)
 {
-        struct hands_event e = event_of("status", "{\"service\":\"orders\",\"system_id\":\"7\",\"timeline\":2,\"lsn\":5}");
+        struct hands_event e = event_of(
+                "status", "{\"service\":\"orders\",\"system_id\":\"7\",\"timeline\":2,\"lsn\":5}");
 
         (void)state;
         assert_int_equal(e.status.position.system_id, 7);
@@ -43,21 +44,25 @@ static void position_is_a_number_and_may_have_the_names_of_transactions(void **s
         e = event_of("status", "{\"service\":\"orders\",\"lsn\":5,\"gtid\":\"0-2-5,\\n0-1-3\"}");
         expect_gtids(&e, "0-1-3,0-2-5");
         assert_string_equal(e.status.reason, "");
-        e = event_of("done", "{\"service\":\"orders\",\"id\":3,\"ok\":true,\"lsn\":5,\"gtid\":\"0-1-5\"}");
+        e = event_of("done",
+                     "{\"service\":\"orders\",\"id\":3,\"ok\":true,\"lsn\":5,\"gtid\":\"0-1-5\"}");
         expect_gtids(&e, "0-1-5");
 }
 
 /* Whoever writes an agent finds it in `status`; a reason that the agent gives is worth more. */
 static void names_that_cannot_be_read_are_a_reason_and_the_number_counts(void **state)
 {
-        struct hands_event e = event_of("status", "{\"service\":\"orders\",\"healthy\":true,\"lsn\":5,\"gtid\":\"0-1\"}");
+        struct hands_event e = event_of(
+                "status", "{\"service\":\"orders\",\"healthy\":true,\"lsn\":5,\"gtid\":\"0-1\"}");
 
         (void)state;
         expect_gtids(&e, "");
         assert_int_equal(e.status.position.lsn, 5);
         assert_true(e.status.healthy);
-        assert_string_equal(e.status.reason, "its agent sends a wrong gtid: \"0-1\": not a GTID of MariaDB, as 0-1-270, "
-                                             "nor one of MySQL");
+        assert_string_equal(
+                e.status.reason,
+                "its agent sends a wrong gtid: \"0-1\": not a GTID of MariaDB, as 0-1-270, "
+                "nor one of MySQL");
         e = event_of("status", "{\"service\":\"orders\",\"reason\":\"slow\",\"gtid\":\"0-1\"}");
         assert_string_equal(e.status.reason, "slow");
 }

@@ -88,7 +88,8 @@ static bool contains(const char *line, const char *number)
         for (const char *at = strstr(line, number); at; at = strstr(at + 1, number)) {
                 char behind = at[strlen(number)];
 
-                if (!(at > line && at[-1] >= '0' && at[-1] <= '9') && !(behind >= '0' && behind <= '9'))
+                if (!(at > line && at[-1] >= '0' && at[-1] <= '9') &&
+                    !(behind >= '0' && behind <= '9'))
                         return true;
         }
         return false;
@@ -113,8 +114,7 @@ static void the_documents_have_the_limits_of_the_code(void **state)
         (void)state;
         for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]); i++) {
                 char path[64], row[128], number[32], *line;
-                _cleanup_(freep)
-                char *text = NULL;
+                _cleanup_(freep) char *text = NULL;
 
                 (void)snprintf(path, sizeof(path), "docs/%s", limits[i].file);
                 (void)snprintf(row, sizeof(row), "\n| %s", limits[i].row);
@@ -122,7 +122,8 @@ static void the_documents_have_the_limits_of_the_code(void **state)
                 text = read_whole_file(path);
                 line = strstr(text, row);
                 if (!line) {
-                        fail_msg("%s should have a row \"| %s …\" with %s", path, limits[i].row, number);
+                        fail_msg("%s should have a row \"| %s …\" with %s", path, limits[i].row,
+                                 number);
                         return;
                 }
                 line[1 + strcspn(line + 1, "\n")] = '\0';

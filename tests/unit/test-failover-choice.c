@@ -205,7 +205,8 @@ static void position_is_asked_for_at_once_and_then_in_turns(void **state)
         for (unsigned i = 0; i < 3; i++) {
                 end_step(&w, FAILOVER_STEP_POSITION, true, 5000);
                 assert_null(find_step(&w, FAILOVER_STEP_POSITION));
-                assert_int_equal(instant_until(failover_deadline(w.f), w.view.now), 20 * USEC_PER_MSEC);
+                assert_int_equal(instant_until(failover_deadline(w.f), w.view.now),
+                                 20 * USEC_PER_MSEC);
                 pass(&w, 20 * USEC_PER_MSEC);
         }
         assert_non_null(find_step(&w, FAILOVER_STEP_POSITION));

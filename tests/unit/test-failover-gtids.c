@@ -29,7 +29,9 @@ static struct failover_position with(uint64_t timeline, const char *gtids)
 /* The lease is free, and the last master had @gtids. */
 static struct failover_view free_lease_behind(const char *gtids)
 {
-        struct failover_view v = { .now = { USEC_PER_SEC }, .lease = FAILOVER_LEASE_FREE, .has_recorded = true };
+        struct failover_view v = { .now = { USEC_PER_SEC },
+                                   .lease = FAILOVER_LEASE_FREE,
+                                   .has_recorded = true };
 
         v.recorded = with(2, gtids);
         for (unsigned id = SELF; id <= THIRD; id++)
@@ -77,8 +79,9 @@ static void other_transactions_make_up_for_nothing(void **state)
         assert_string_equal(verdict_of(verdicts, SELF)->reason,
                             "20 transactions behind the last master, max_lost_transactions is 10");
         /* Of an older history, */
-        assert_string_equal(verdict_of(verdicts, OTHER)->reason,
-                            "lacks 1 transaction of the last master, and has 6 transactions that it did not have");
+        assert_string_equal(
+                verdict_of(verdicts, OTHER)->reason,
+                "lacks 1 transaction of the last master, and has 6 transactions that it did not have");
         /* and of a later one. */
         assert_true(verdict_of(verdicts, THIRD)->eligible);
 }
@@ -101,7 +104,9 @@ enum { EPOCH = 4 };
 /* OTHER is master, and this node a standby that has looked at its database just now. */
 static void follow(struct world *w, const char *own, const char *master)
 {
-        *w = (struct world){ .view = { .now = { USEC_PER_SEC }, .lease = FAILOVER_LEASE_THEIRS, .holder = OTHER,
+        *w = (struct world){ .view = { .now = { USEC_PER_SEC },
+                                       .lease = FAILOVER_LEASE_THEIRS,
+                                       .holder = OTHER,
                                        .epoch = EPOCH } };
         w->f = failover_new(&config, w->view.now);
         w->view.reports[SELF] = standby(OTHER, 0);
@@ -141,8 +146,9 @@ static void transactions_that_the_master_never_had_are_named_when_found_twice(vo
         expect_errant(&w, 2, "has 2 transactions that the master does not have: 0-2-17..18");
         assert_int_equal(w.effects.n, 2);
         assert_non_null(find_step(&w, FAILOVER_STEP_REJOIN));
-        assert_string_equal(w.effects.list[0].text,
-                            "the database here has 2 transactions that the master does not have: 0-2-17..18");
+        assert_string_equal(
+                w.effects.list[0].text,
+                "the database here has 2 transactions that the master does not have: 0-2-17..18");
         hear(&w, "0-1-20"); /* said once */
         assert_int_equal(w.effects.n, 0);
         /* It stays true without a master, and ends when somebody has removed them. */
@@ -233,8 +239,9 @@ static void standby_with_transactions_of_its_own_comes_behind_all_others(void **
         assert_int_equal(verdicts[1].node, THIRD);
         assert_int_equal(verdicts[2].node, OTHER);
         assert_true(verdicts[2].eligible);
-        assert_string_equal(verdicts[2].reason,
-                            "fit, but has 2 transactions that the master does not have: 0-2-101..102");
+        assert_string_equal(
+                verdicts[2].reason,
+                "fit, but has 2 transactions that the master does not have: 0-2-101..102");
 }
 
 /* As many transactions as the last master had are not enough, if they are others: it is waited for. */
@@ -250,7 +257,8 @@ static void last_master_with_other_transactions_is_waited_for(void **state)
         w.view.reports[SELF].position = with(2, "0-1-98,0-2-100");
         w.view.reports[OTHER].database = w.view.reports[THIRD].database = FAILOVER_DATABASE_DOWN;
         look(&w);
-        assert_string_equal(failover_waits(w.f), "waits for db2, the last master, which has more data");
+        assert_string_equal(failover_waits(w.f),
+                            "waits for db2, the last master, which has more data");
         failover_free(w.f);
 }
 
@@ -263,7 +271,8 @@ int main(void)
                 cmocka_unit_test(transactions_that_the_master_never_had_are_named_when_found_twice),
                 cmocka_unit_test(transactions_are_found_when_the_master_has_passed_their_numbers),
                 cmocka_unit_test(master_need_not_know_who_wrote_before_it_was_copied),
-                cmocka_unit_test(standby_that_is_newer_than_the_report_of_its_master_has_nothing_more),
+                cmocka_unit_test(
+                        standby_that_is_newer_than_the_report_of_its_master_has_nothing_more),
                 cmocka_unit_test(standby_with_transactions_of_its_own_comes_behind_all_others),
                 cmocka_unit_test(last_master_with_other_transactions_is_waited_for),
         };

@@ -31,7 +31,8 @@ static void feed(struct world *w, struct failover_event event)
                 if (effects.list[i].type == FAILOVER_RUN)
                         id = effects.list[i].id;
                 if (effects.list[i].type == FAILOVER_NOTE)
-                        (void)snprintf(w->notes + strlen(w->notes), sizeof(w->notes) - strlen(w->notes), "%s\n",
+                        (void)snprintf(w->notes + strlen(w->notes),
+                                       sizeof(w->notes) - strlen(w->notes), "%s\n",
                                        effects.list[i].text);
         }
         if (id != 0 && failover_state(w->f) != FAILOVER_SWITCHING)
@@ -63,19 +64,31 @@ static void begin(struct world *w, bool has_database)
         const struct failover_position position = { .system_id = 7, .timeline = 1, .lsn = 5000 };
 
         *w = (struct world){ 0 };
-        w->config = (struct failover_config){ .self = 1, .members = { 1, 2 }, .n_members = 2,
-                                              .names = { NULL, "db1", "db2" }, .has_database = has_database,
-                                              .has_address = true, .automatic = true, .health_failover = true,
-                                              .ttl = SECONDS(3), .report_interval = SECONDS(1) };
-        w->view = (struct failover_view){ .now = { SECONDS(100) }, .lease = FAILOVER_LEASE_OURS, .holder = 1,
-                                          .epoch = 20, .demote_at = { SECONDS(102) } };
+        w->config = (struct failover_config){ .self = 1,
+                                              .members = { 1, 2 },
+                                              .n_members = 2,
+                                              .names = { NULL, "db1", "db2" },
+                                              .has_database = has_database,
+                                              .has_address = true,
+                                              .automatic = true,
+                                              .health_failover = true,
+                                              .ttl = SECONDS(3),
+                                              .report_interval = SECONDS(1) };
+        w->view = (struct failover_view){ .now = { SECONDS(100) },
+                                          .lease = FAILOVER_LEASE_OURS,
+                                          .holder = 1,
+                                          .epoch = 20,
+                                          .demote_at = { SECONDS(102) } };
         for (node_id id = 1; id <= 2; id++)
-                w->view.reports[id] = (struct failover_report){ .known = true, .database = FAILOVER_DATABASE_RUNNING,
-                                                                .role = id == 1 ? FAILOVER_ROLE_PRIMARY
-                                                                                : FAILOVER_ROLE_STANDBY,
-                                                                .healthy = true, .streaming = id == 2,
-                                                                .upstream = id == 2 ? 1 : NODE_NOBODY,
-                                                                .position = position };
+                w->view.reports[id] = (struct failover_report){
+                        .known = true,
+                        .database = FAILOVER_DATABASE_RUNNING,
+                        .role = id == 1 ? FAILOVER_ROLE_PRIMARY : FAILOVER_ROLE_STANDBY,
+                        .healthy = true,
+                        .streaming = id == 2,
+                        .upstream = id == 2 ? 1 : NODE_NOBODY,
+                        .position = position
+                };
         w->f = failover_new(&w->config, w->view.now);
         pass(w, SECONDS(2));
         assert_int_equal(failover_state(w->f), FAILOVER_MASTER);
@@ -115,9 +128,11 @@ static void trouble_that_stays_is_handed_over_without_a_checkpoint(void **state)
         w.view.now = instant_after(w.view.now, SECONDS(2));
         w.view.demote_at = instant_after(w.view.now, SECONDS(2));
         w.view.reports[2].heard = w.view.now;
-        failover_step(w.f, &(struct failover_event){ .type = FAILOVER_EVENT_VIEW }, &w.view, &effects);
+        failover_step(w.f, &(struct failover_event){ .type = FAILOVER_EVENT_VIEW }, &w.view,
+                      &effects);
         for (size_t i = 0; i < effects.n; i++)
-                assert_true(effects.list[i].type != FAILOVER_RUN || effects.list[i].step == FAILOVER_STEP_ADDRESS_REMOVE);
+                assert_true(effects.list[i].type != FAILOVER_RUN ||
+                            effects.list[i].step == FAILOVER_STEP_ADDRESS_REMOVE);
         expect(&w, FAILOVER_SWITCHING);
 }
 
@@ -135,7 +150,9 @@ static void trouble_is_told_once_and_its_end_too(void **state)
         assert_string_equal(w.notes, "the service is unhealthy: it refuses connections\n");
         find_healthy(&w, 1, true);
         pass(&w, SECONDS(100));
-        assert_string_equal(w.notes, "the service is unhealthy: it refuses connections\nthe service is healthy again\n");
+        assert_string_equal(
+                w.notes,
+                "the service is unhealthy: it refuses connections\nthe service is healthy again\n");
         expect(&w, FAILOVER_MASTER);
 }
 
@@ -253,7 +270,8 @@ static void each_attempt_waits_longer(void **state)
                 while (failover_state(w.f) == FAILOVER_MASTER)
                         pass(&w, SECONDS(1));
                 waited = instant_until(w.view.now, since);
-                assert_true(waited + SECONDS(3) >= (before * 2 < SECONDS(300) ? before * 2 : SECONDS(300)));
+                assert_true(waited + SECONDS(3) >=
+                            (before * 2 < SECONDS(300) ? before * 2 : SECONDS(300)));
                 assert_true(waited <= SECONDS(302));
                 before = waited;
                 /* The target is lost before anything was closed, and so the service stays. */

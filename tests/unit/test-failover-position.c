@@ -12,12 +12,14 @@ static const struct failover_position here = { .system_id = 7, .timeline = 2, .l
 
 static struct failover_position at(uint64_t system_id, uint64_t timeline, uint64_t lsn)
 {
-        return (struct failover_position){ .system_id = system_id, .timeline = timeline, .lsn = lsn };
+        return (struct failover_position){ .system_id = system_id,
+                                           .timeline = timeline,
+                                           .lsn = lsn };
 }
 
 /* Both ways: what is behind from here is ahead from there. */
-static void expect(struct failover_position other, enum position_relation relation, enum position_relation back,
-                   uint64_t distance)
+static void expect(struct failover_position other, enum position_relation relation,
+                   enum position_relation back, uint64_t distance)
 {
         uint64_t found = 1;
 
@@ -41,7 +43,8 @@ static void position_is_the_same_behind_or_ahead_on_one_timeline(void **state)
 /* More bytes do not make an old timeline the better one, and no distance is made up. */
 static void other_timelines_have_diverged_and_the_later_one_goes_on(void **state)
 {
-        const struct failover_position older = at(7, 1, 9000), newer = at(7, 3, 4000), earlier = at(7, 2, 1);
+        const struct failover_position older = at(7, 1, 9000), newer = at(7, 3, 4000),
+                                       earlier = at(7, 2, 1);
 
         (void)state;
         expect(older, POSITION_DIVERGED, POSITION_DIVERGED, 0);
@@ -67,7 +70,8 @@ static void standby_lacks_what_its_master_has_more(void **state)
         const struct failover_position master = at(7, 3, 5600);
 
         (void)state;
-        assert_int_equal(position_missing(&here, &master), 600); /* which it follows, and has not said so yet */
+        /* which it follows, and has not said so yet */
+        assert_int_equal(position_missing(&here, &master), 600);
         assert_int_equal(position_missing(&master, &here), 0);
         assert_int_equal(position_missing(&here, &here), 0);
 }
@@ -115,7 +119,8 @@ static void half_a_position_is_not_known(void **state)
         (void)state;
         assert_true(position_is_known(&here));
         assert_false(position_is_known(&(struct failover_position){ .timeline = 2, .lsn = 5000 }));
-        assert_false(position_is_known(&(struct failover_position){ .system_id = 7, .timeline = 2 }));
+        assert_false(
+                position_is_known(&(struct failover_position){ .system_id = 7, .timeline = 2 }));
 }
 
 static void position_is_printed_as_the_database_does(void **state)
@@ -134,8 +139,9 @@ static void position_is_printed_as_the_database_does(void **state)
 /* These bytes are in logs and snapshots, and members of other versions send them. */
 static void bytes_of_a_position_are_for_ever(void **state)
 {
-        static const uint8_t expected[POSITION_BYTES] = { 8, 7, 6, 5, 4, 3, 2, 1, 3, 0, 0, 0,
-                                                          0, 0, 0, 0, 0x60, 0, 0, 0x2a, 1, 0, 0, 0 };
+        static const uint8_t expected[POSITION_BYTES] = {
+                8, 7, 6, 5, 4, 3, 2, 1, 3, 0, 0, 0, 0, 0, 0, 0, 0x60, 0, 0, 0x2a, 1, 0, 0, 0
+        };
         const struct failover_position p = at(0x0102030405060708, 3, 0x12A000060);
         struct reader r = reader_of(expected, sizeof(expected));
         uint8_t bytes[POSITION_BYTES];
@@ -187,7 +193,8 @@ static void transactions_with_names_are_compared_one_by_one(void **state)
 
                 assert_int_equal(position_compare(&own, &other, &distance), cases[i].relation);
                 assert_int_equal(distance, cases[i].distance);
-                assert_int_equal(position_is_on_line(&own, &other), cases[i].relation != POSITION_DIVERGED);
+                assert_int_equal(position_is_on_line(&own, &other),
+                                 cases[i].relation != POSITION_DIVERGED);
         }
 }
 
@@ -207,7 +214,8 @@ static void each_is_behind_when_both_have_transactions_of_their_own(void **state
 /* As if nobody knew the names: by their number, and only on one timeline. */
 static void partial_set_decides_nothing(void **state)
 {
-        struct failover_position a = with(2, "0-1-100"), b = with(2, "0-1-90"), later = with(3, "0-1-100,0-2-101");
+        struct failover_position a = with(2, "0-1-100"), b = with(2, "0-1-90"),
+                                 later = with(3, "0-1-100,0-2-101");
         uint64_t distance;
 
         (void)state;

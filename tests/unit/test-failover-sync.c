@@ -25,12 +25,13 @@ static struct failover_view after_the_master(void)
                                    .freed = FREED,
                                    .has_recorded = true,
                                    .recorded = primary(5, 9000).position,
-                                   .sync = { .order = { .id = 1, .standbys = ONE | TWO, .number = 1 },
-                                             .epoch = 5,
-                                             .master = 3,
-                                             .members = ONE | TWO | THREE,
-                                             .copies = 1,
-                                             .floor = 100 } };
+                                   .sync = {
+                                           .order = { .id = 1, .standbys = ONE | TWO, .number = 1 },
+                                           .epoch = 5,
+                                           .master = 3,
+                                           .members = ONE | TWO | THREE,
+                                           .copies = 1,
+                                           .floor = 100 } };
 
         v.reports[1] = standby(NODE_NOBODY, 500);
         v.reports[1].frozen = true;
@@ -64,7 +65,8 @@ static bool writes(struct world *w)
 
 static void answer(struct world *w)
 {
-        w->view.sync_answer = (struct sync_answer){ .id = w->view.sync.order.id, .number = 1, .lsn = 600 };
+        w->view.sync_answer =
+                (struct sync_answer){ .id = w->view.sync.order.id, .number = 1, .lsn = 600 };
 }
 
 static void win_the_lease(struct world *w, const struct failover_config *c, bool is_in_turn)
@@ -111,7 +113,8 @@ static void data_from_a_backup_need_an_operator(void **state)
         (void)state;
         v.sync.floor = 501;
         assert_false(best(&v).eligible);
-        v.order = (struct failover_order){ .type = FAILOVER_ORDER_FAILOVER, .epoch = 5, .target = 2 };
+        v.order =
+                (struct failover_order){ .type = FAILOVER_ORDER_FAILOVER, .epoch = 5, .target = 2 };
         assert_true(best(&v).eligible);
         assert_int_equal(best(&v).node, 2);
 }

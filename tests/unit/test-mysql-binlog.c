@@ -45,7 +45,8 @@ static void last_file_tells_whether_it_was_closed(void **state)
         write_log(state, "log.000002", 1);
         assert_true(is_open(state, "./log.000001\n./log.000002\n"));
         assert_true(is_open(state, "log.000002"));
-        snprintf(index, sizeof(index), "/nowhere\n%s\n\n", tempdir_path(*state, "log.000002", path));
+        snprintf(index, sizeof(index), "/nowhere\n%s\n\n",
+                 tempdir_path(*state, "log.000002", path));
         assert_true(is_open(state, index));
 }
 
@@ -86,9 +87,12 @@ static void closed_log_says_what_is_in_it(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test_setup_teardown(last_file_tells_whether_it_was_closed, tempdir_setup, tempdir_teardown),
-                cmocka_unit_test_setup_teardown(log_that_is_not_there_is_not_open, tempdir_setup, tempdir_teardown),
-                cmocka_unit_test_setup_teardown(closed_log_says_what_is_in_it, tempdir_setup, tempdir_teardown),
+                cmocka_unit_test_setup_teardown(last_file_tells_whether_it_was_closed,
+                                                tempdir_setup, tempdir_teardown),
+                cmocka_unit_test_setup_teardown(log_that_is_not_there_is_not_open, tempdir_setup,
+                                                tempdir_teardown),
+                cmocka_unit_test_setup_teardown(closed_log_says_what_is_in_it, tempdir_setup,
+                                                tempdir_teardown),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

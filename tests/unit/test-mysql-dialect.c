@@ -45,12 +45,16 @@ static void server_is_known_by_its_version(void **state)
 static void program_is_known_by_its_first_line(void **state)
 {
         (void)state;
-        assert_string_equal(name_of(dialect_of_program("/usr/sbin/mariadbd  Ver 10.11.19-MariaDB-0+deb12u1 for "
-                                                       "debian-linux-gnu on x86_64 (Debian 12)\n")),
-                            "MariaDB");
         assert_string_equal(
-                name_of(dialect_of_program("/opt/my  Ver/mysqld  Ver 9.6.0 for Linux on x86_64 (Source)\n")), "MySQL");
-        assert_string_equal(name_of(dialect_of_program("mysqld  Ver 5.7.44 for Linux on x86_64\n")), "none");
+                name_of(dialect_of_program("/usr/sbin/mariadbd  Ver 10.11.19-MariaDB-0+deb12u1 for "
+                                           "debian-linux-gnu on x86_64 (Debian 12)\n")),
+                "MariaDB");
+        assert_string_equal(
+                name_of(dialect_of_program(
+                        "/opt/my  Ver/mysqld  Ver 9.6.0 for Linux on x86_64 (Source)\n")),
+                "MySQL");
+        assert_string_equal(name_of(dialect_of_program("mysqld  Ver 5.7.44 for Linux on x86_64\n")),
+                            "none");
         assert_string_equal(name_of(dialect_of_program("")), "none");
         assert_string_equal(name_of(dialect_of_program("mysqld  Ver ")), "none");
 }

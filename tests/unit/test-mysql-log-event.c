@@ -18,11 +18,12 @@ enum {
 };
 
 #define UUID "1e48e923-ff30-11f1-85ac-02fc00000001"
-#define UUID_BYTES 0x1e, 0x48, 0xe9, 0x23, 0xff, 0x30, 0x11, 0xf1, 0x85, 0xac, 0x02, 0xfc, 0, 0, 0, 1
-#define EVENT(type, bytes)                                                                                             \
-        &(struct log_event)                                                                                            \
-        {                                                                                                              \
-                type, 7, reader_of(bytes, sizeof(bytes))                                                               \
+#define UUID_BYTES                                                                                 \
+        0x1e, 0x48, 0xe9, 0x23, 0xff, 0x30, 0x11, 0xf1, 0x85, 0xac, 0x02, 0xfc, 0, 0, 0, 1
+#define EVENT(type, bytes)                                                                         \
+        &(struct log_event)                                                                        \
+        {                                                                                          \
+                type, 7, reader_of(bytes, sizeof(bytes))                                           \
         }
 
 static void expect_gtid(struct log_event *e, const char *expected)
@@ -41,14 +42,18 @@ static void expect_gtid(struct log_event *e, const char *expected)
 static void transaction_has_its_name(void **state)
 {
         static const uint8_t plain[] = { 0, UUID_BYTES, 6, 0, 0, 0, 0, 0, 0, 0, 2, 1, 0, 0 };
-        static const uint8_t tagged[] = { 0x02, 0x70, 0x00, 0x00, 0x00, 0x02, 0x3c, 0x90, 0xa5, 0x03, 0x46,
-                                          0xfd, 0x03, 0x60, 0x22, 0xc5, 0x03, 0x15, 0x02, 0xb1, 0x02, 0x04,
-                                          0xf1, 0x03, 0x00, 0x00, 0x00, 0x02, 0x04, 0x08, 0x06, 0x08, 'b',
-                                          'l',  'u',  'e',  0x08, 0x04, 0x0a, 0x08, 0x0c, 0x7f };
-        static const uint8_t high[] = { 0x02, 0x70, 0x00, 0x00, 0x00, 0x02, 0x22, 0x44, 0x66, 0x88, 0xfd, 0x03, 0x60,
-                                        0x22, 0xc5, 0x03, 0x15, 0x02, 0xb1, 0x02, 0x04, 0xf1, 0x03, 0x00, 0x00, 0x00,
-                                        0x02, 0x04, 0x03, 0x17, 0x11, 0x06, 0x06, 'r',  'e',  'd',  0x08, 0x04 };
-        static const uint8_t mariadb[] = { 5, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0 };
+        static const uint8_t tagged[] = { 0x02, 0x70, 0x00, 0x00, 0x00, 0x02, 0x3c, 0x90, 0xa5,
+                                          0x03, 0x46, 0xfd, 0x03, 0x60, 0x22, 0xc5, 0x03, 0x15,
+                                          0x02, 0xb1, 0x02, 0x04, 0xf1, 0x03, 0x00, 0x00, 0x00,
+                                          0x02, 0x04, 0x08, 0x06, 0x08, 'b',  'l',  'u',  'e',
+                                          0x08, 0x04, 0x0a, 0x08, 0x0c, 0x7f };
+        static const uint8_t high[] = { 0x02, 0x70, 0x00, 0x00, 0x00, 0x02, 0x22, 0x44, 0x66, 0x88,
+                                        0xfd, 0x03, 0x60, 0x22, 0xc5, 0x03, 0x15, 0x02, 0xb1, 0x02,
+                                        0x04, 0xf1, 0x03, 0x00, 0x00, 0x00, 0x02, 0x04, 0x03, 0x17,
+                                        0x11, 0x06, 0x06, 'r',  'e',  'd',  0x08, 0x04 };
+        static const uint8_t mariadb[] = {
+                5, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0
+        };
 
         (void)state;
         expect_gtid(EVENT(GTID, plain), UUID ":6");
@@ -62,11 +67,13 @@ static void files_before_are_a_set(void **state)
         static const uint8_t none[] = { 0, 0, 0, 0, 0, 0, 0, 0 };
         static const uint8_t plain[] = { 1, 0, 0, 0, 0, 0, 0, 0, UUID_BYTES, 1, 0, 0, 0, 0, 0, 0, 0,
                                          1, 0, 0, 0, 0, 0, 0, 0, 6,          0, 0, 0, 0, 0, 0, 0 };
-        static const uint8_t tagged[] = { 1, 2, 0,          0, 0,   0,   0,   1,   UUID_BYTES, 0, 1, 0, 0, 0, 0, 0,
-                                          0, 0, 1,          0, 0,   0,   0,   0,   0,          0, 7, 0, 0, 0, 0, 0,
-                                          0, 0, UUID_BYTES, 8, 'b', 'l', 'u', 'e', 1,          0, 0, 0, 0, 0, 0, 0,
-                                          1, 0, 0,          0, 0,   0,   0,   0,   3,          0, 0, 0, 0, 0, 0, 0 };
-        static const uint8_t mariadb[] = { 1, 0, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0, 18, 0, 0, 0, 0, 0, 0, 0 };
+        static const uint8_t tagged[] = { 1,   2, 0, 0, 0, 0, 0, 1, UUID_BYTES, 0, 1,   0,   0,
+                                          0,   0, 0, 0, 0, 1, 0, 0, 0,          0, 0,   0,   0,
+                                          7,   0, 0, 0, 0, 0, 0, 0, UUID_BYTES, 8, 'b', 'l', 'u',
+                                          'e', 1, 0, 0, 0, 0, 0, 0, 0,          1, 0,   0,   0,
+                                          0,   0, 0, 0, 3, 0, 0, 0, 0,          0, 0,   0 };
+        static const uint8_t mariadb[] = { 1, 0, 0,  0, 0, 0, 0, 0, 3, 0,
+                                           0, 0, 18, 0, 0, 0, 0, 0, 0, 0 };
         const struct {
                 struct log_event *event;
                 const char *expected;
@@ -93,7 +100,8 @@ static void files_before_are_a_set(void **state)
 static void damaged_event_is_refused(void **state)
 {
         static const uint8_t bytes[64] = { 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff };
-        static const uint8_t types[] = { GTID, GTID_TAGGED, MARIADB_GTID, PREVIOUS_GTIDS, MARIADB_GTID_LIST };
+        static const uint8_t types[] = { GTID, GTID_TAGGED, MARIADB_GTID, PREVIOUS_GTIDS,
+                                         MARIADB_GTID_LIST };
 
         (void)state;
         for (size_t i = 0; i < sizeof(types); i++) {
@@ -102,7 +110,8 @@ static void damaged_event_is_refused(void **state)
                         struct gtid_set set = { 0 };
                         struct gtid_range gtid;
 
-                        assert_false(i < 3 ? log_event_get_gtid(&e, &gtid) : log_event_add_before(&e, &set));
+                        assert_false(i < 3 ? log_event_get_gtid(&e, &gtid)
+                                           : log_event_add_before(&e, &set));
                 }
         }
         assert_false(log_event_add_before(EVENT(PREVIOUS_GTIDS, bytes), &(struct gtid_set){ 0 }));

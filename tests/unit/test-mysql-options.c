@@ -13,22 +13,23 @@
 #include "actions/mysql/own-settings.h"
 #include "tests/lib/tempdir.h"
 
-#define MARIADB "mariadbd  Ver 10.11.19-MariaDB-0+deb12u1 for debian-linux-gnu on x86_64 (Debian 12)\n"
+#define MARIADB                                                                                    \
+        "mariadbd  Ver 10.11.19-MariaDB-0+deb12u1 for debian-linux-gnu on x86_64 (Debian 12)\n"
 #define MYSQL "mysqld  Ver 8.4.2 for Linux on x86_64 (Source distribution)\n"
 #define NONE "(No default value)\n"
 
-#define MARIADB_GOOD                                                                                                   \
-        "log-bin                     mysql-bin\n"                                                                      \
-        "log-bin-index               " NONE "log-slave-updates           TRUE\n"                                       \
-        "read-only                   TRUE\n"                                                                           \
+#define MARIADB_GOOD                                                                               \
+        "log-bin                     mysql-bin\n"                                                  \
+        "log-bin-index               " NONE "log-slave-updates           TRUE\n"                   \
+        "read-only                   TRUE\n"                                                       \
         "server-id                   1\n"
-#define MYSQL_GOOD                                                                                                     \
-        "enforce-gtid-consistency    ON\n"                                                                             \
-        "gtid-mode                   ON\n"                                                                             \
-        "log-bin                     binlog\n"                                                                         \
-        "log-bin-index               binlog.index\n"                                                                   \
-        "log-replica-updates         TRUE\n"                                                                           \
-        "super-read-only             TRUE\n"                                                                           \
+#define MYSQL_GOOD                                                                                 \
+        "enforce-gtid-consistency    ON\n"                                                         \
+        "gtid-mode                   ON\n"                                                         \
+        "log-bin                     binlog\n"                                                     \
+        "log-bin-index               binlog.index\n"                                               \
+        "log-replica-updates         TRUE\n"                                                       \
+        "super-read-only             TRUE\n"                                                       \
         "server-id                   12\n"
 
 /* Reads what a program says that prints @output. */
@@ -73,12 +74,16 @@ static void missing_option_is_named(void **state)
         static const struct {
                 const char *output, *missing;
         } cases[] = {
-                { MARIADB "read-only  FALSE\nlog-bin  a\nlog-slave-updates  TRUE\n", "read_only = ON" },
-                { MARIADB "read-only  TRUE\nlog-bin  " NONE "log-slave-updates  TRUE\n", "log_bin" },
-                { MARIADB "read-only  TRUE\nlog-bin  a\nlog-slave-updates  FALSE\n", "log_slave_updates = ON" },
+                { MARIADB "read-only  FALSE\nlog-bin  a\nlog-slave-updates  TRUE\n",
+                  "read_only = ON" },
+                { MARIADB "read-only  TRUE\nlog-bin  " NONE "log-slave-updates  TRUE\n",
+                  "log_bin" },
+                { MARIADB "read-only  TRUE\nlog-bin  a\nlog-slave-updates  FALSE\n",
+                  "log_slave_updates = ON" },
                 { MYSQL "super-read-only  FALSE\n" MYSQL_GOOD, "super_read_only = ON" },
                 { MYSQL "gtid-mode  OFF_PERMISSIVE\n" MYSQL_GOOD, "gtid_mode = ON" },
-                { MYSQL "enforce-gtid-consistency  FALSE\n" MYSQL_GOOD, "enforce_gtid_consistency = ON" },
+                { MYSQL "enforce-gtid-consistency  FALSE\n" MYSQL_GOOD,
+                  "enforce_gtid_consistency = ON" },
         };
 
         for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
@@ -108,7 +113,8 @@ static void data_elsewhere_are_named(void **state)
                 struct options o;
                 struct work w;
 
-                snprintf(output, sizeof(output), MYSQL MYSQL_GOOD "innodb-undo-directory  %s", cases[i].value);
+                snprintf(output, sizeof(output), MYSQL MYSQL_GOOD "innodb-undo-directory  %s",
+                         cases[i].value);
                 assert_int_equal(read_output(state, output, &w, &o), 0);
                 assert_int_equal(!o.elsewhere, !cases[i].elsewhere);
                 if (o.elsewhere)
@@ -129,10 +135,14 @@ static void unknown_program_is_refused(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test_setup_teardown(options_are_those_of_the_program, tempdir_setup, tempdir_teardown),
-                cmocka_unit_test_setup_teardown(missing_option_is_named, tempdir_setup, tempdir_teardown),
-                cmocka_unit_test_setup_teardown(data_elsewhere_are_named, tempdir_setup, tempdir_teardown),
-                cmocka_unit_test_setup_teardown(unknown_program_is_refused, tempdir_setup, tempdir_teardown),
+                cmocka_unit_test_setup_teardown(options_are_those_of_the_program, tempdir_setup,
+                                                tempdir_teardown),
+                cmocka_unit_test_setup_teardown(missing_option_is_named, tempdir_setup,
+                                                tempdir_teardown),
+                cmocka_unit_test_setup_teardown(data_elsewhere_are_named, tempdir_setup,
+                                                tempdir_teardown),
+                cmocka_unit_test_setup_teardown(unknown_program_is_refused, tempdir_setup,
+                                                tempdir_teardown),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -53,9 +53,12 @@ static void password_is_what_was_meant(void **state)
 
 static void file_without_a_password_is_refused(void **state)
 {
-        static const char *const texts[] = {
-                "", "\n", "  \nsecret\n", "[client]\n", "[client]\npassword\n", "[client]\npassword=\n"
-        };
+        static const char *const texts[] = { "",
+                                             "\n",
+                                             "  \nsecret\n",
+                                             "[client]\n",
+                                             "[client]\npassword\n",
+                                             "[client]\npassword=\n" };
         char password[PASSWORD_SIZE], text[PASSWORD_SIZE + 1] = { 0 };
         struct work w;
 
@@ -93,9 +96,12 @@ static void no_file_is_no_password(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test_setup_teardown(password_is_what_was_meant, tempdir_setup, tempdir_teardown),
-                cmocka_unit_test_setup_teardown(file_without_a_password_is_refused, tempdir_setup, tempdir_teardown),
-                cmocka_unit_test_setup_teardown(file_that_all_can_read_is_refused, tempdir_setup, tempdir_teardown),
+                cmocka_unit_test_setup_teardown(password_is_what_was_meant, tempdir_setup,
+                                                tempdir_teardown),
+                cmocka_unit_test_setup_teardown(file_without_a_password_is_refused, tempdir_setup,
+                                                tempdir_teardown),
+                cmocka_unit_test_setup_teardown(file_that_all_can_read_is_refused, tempdir_setup,
+                                                tempdir_teardown),
                 cmocka_unit_test(no_file_is_no_password),
         };
 

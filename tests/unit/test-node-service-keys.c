@@ -76,8 +76,9 @@ static void change_is_written_and_read(void **state)
 
 static void what_is_no_such_value_is_refused(void **state)
 {
-        static const char *const values[] = { NULL, "", "1", "switchover", "switchover 1", "switchover 1 10",
-                                              "restart 1 2" };
+        static const char *const values[] = {
+                NULL, "", "1", "switchover", "switchover 1", "switchover 1 10", "restart 1 2"
+        };
         struct failover_order order = { .epoch = 5 };
         struct service_result result;
         struct service_change change;

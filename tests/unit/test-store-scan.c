@@ -147,7 +147,8 @@ static void change_among_listings(struct store_rig *f, uint64_t seed)
                 if (u->scan && random_next(&random) % 8 == 0)
                         end(u);
                 else if (!u->scan)
-                        begin(u, f, store_get(f->store, "/d1", &n) == STORE_OK && i % 2 ? "/d1" : "/",
+                        begin(u, f,
+                              store_get(f->store, "/d1", &n) == STORE_OK && i % 2 ? "/d1" : "/",
                               (unsigned)(random_next(&random) % 4));
         }
         for (unsigned i = 0; i < SCANS; i++)
@@ -195,7 +196,8 @@ static void what_was_removed_is_not_found_while_its_memory_goes(void **state)
 
         for (int i = 0; i < 5000; i++) {
                 (void)snprintf(path, sizeof(path), "/d/e/%d", i);
-                store_rig_change(f, (struct store_key_command){ .path = path, .has_ttl = true, .ttl = 5 });
+                store_rig_change(
+                        f, (struct store_key_command){ .path = path, .has_ttl = true, .ttl = 5 });
         }
         store_rig_delete_tree(f, "/d");
         assert_true(store_release(f->store, 1));
@@ -221,14 +223,17 @@ static void directories_that_are_full_expire_one_by_one(void **state)
         for (int i = 0; i < 2; i++) {
                 char path[8];
 
-                store_rig_change(f, (struct store_key_command){
-                                            .path = full[i], .directory = true, .has_ttl = true, .ttl = 5 });
+                store_rig_change(
+                        f, (struct store_key_command){
+                                   .path = full[i], .directory = true, .has_ttl = true, .ttl = 5 });
                 (void)snprintf(path, sizeof(path), "%s/x", full[i]);
                 store_rig_set(f, path);
         }
-        assert_int_equal(store_leases_due(f->store, instant_after(f->now, 10), due, STORE_BATCH_MAX), 1);
+        assert_int_equal(
+                store_leases_due(f->store, instant_after(f->now, 10), due, STORE_BATCH_MAX), 1);
         store_rig_delete_tree(f, "/a/x");
-        assert_int_equal(store_leases_due(f->store, instant_after(f->now, 10), due, STORE_BATCH_MAX), 2);
+        assert_int_equal(
+                store_leases_due(f->store, instant_after(f->now, 10), due, STORE_BATCH_MAX), 2);
 }
 
 /* Whoever is slow does not make the others run out of memory. */
@@ -247,7 +252,8 @@ static void the_oldest_listing_is_lost_when_too_much_changes(void **state)
 
                 (void)snprintf(path, sizeof(path), "/a/%d", i);
                 store_rig_change(f, (struct store_key_command){ .path = path, .value = value });
-                store_rig_change(f, (struct store_key_command){ .path = path, .action = STORE_DELETE });
+                store_rig_change(
+                        f, (struct store_key_command){ .path = path, .action = STORE_DELETE });
         }
         young = scan_of(f, "/a", (struct store_listing){ 0 });
         assert_int_equal(store_scan_next(old, &v), STORE_SCAN_LOST);

@@ -72,8 +72,7 @@ static void write_that_ends_halfway_says_why(void **state)
 
 static void read_has_a_limit(void **state)
 {
-        _cleanup_(buffer_done)
-        struct buffer b = { 0 };
+        _cleanup_(buffer_done) struct buffer b = { 0 };
         char bytes[FILE_MAX];
         struct place *p = *state;
 
