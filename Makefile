@@ -132,6 +132,14 @@ $(BUILD)/unit/test-%: $(BUILD)/tests/unit/test-%.o $$(call archives,testlib $$(N
 	@echo "  LD   $@"
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(call pkg_libs,cmocka $(PKG_CONFIG_LIBS)) -lpthread -lm
 
+# Debian's own Python has the packages that tests import. TESTS="a b" selects tests by parts of their names.
+PYTHON ?= /usr/bin/python3
+PYTEST = $(PYTHON) -m pytest --build $(BUILD) $(if $(TESTS),-k '$(subst $() , or ,$(strip $(TESTS)))')
+SCRIPT = PYTHONPATH=tests:tests/e2e $(PYTHON)
+
+CHECKS += pytest
+CHECK_pytest = $(PYTEST) -n 3 -m "not long and not timing" && $(PYTEST) -m "timing and not long"
+
 -include packaging/*.mk tests/*/*.mk
 
 deps:

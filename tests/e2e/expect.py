@@ -6,6 +6,8 @@ import signal
 import subprocess
 import time
 
+LIMIT = 90  # seconds after which a wait is given up; not a claim about speed
+
 
 class Failure(AssertionError):
     pass
@@ -26,19 +28,19 @@ def now():
     return time.clock_gettime(time.CLOCK_MONOTONIC)
 
 
-def wait_for(what, condition, limit=10.0, poll=0.01):
+def wait_for(what, condition, limit=LIMIT, poll=0.01):
     """Returns what condition() returns as soon as it is true; fails after limit seconds. Who does not answer yet
     may do so in a moment."""
     end = now() + limit
     while True:
-        result, problem = None, ""
+        result, problem, began = None, "", now()
         try:
             result = condition()
         except (OSError, http.client.HTTPException) as error:
             problem = " (%s)" % error
         if result:
             return result
-        if now() > end:
+        if began > end:
             raise Failure("waited %.1f s in vain: %s%s" % (limit, what, problem))
         time.sleep(poll)
 

@@ -11,7 +11,7 @@ else
         packages="$packages clang clang-format clang-tidy flake8 libclang-rt-14-dev valgrind libcmocka-dev patch nftables
 postgresql-client curl openssl haproxy systemd debhelper lintian man-db bash-completion serf etcd-client python3-etcd python3-idna patroni
 prometheus nagios4-core libfaketime
-debootstrap systemd-container keepalived redis-server mypy mariadb-server mariadb-backup"
+debootstrap systemd-container keepalived redis-server mypy python3-pytest python3-pytest-xdist python3-pytest-timeout mariadb-server mariadb-backup"
 fi
 packages="$packages $*"
 

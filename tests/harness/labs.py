@@ -1,0 +1,115 @@
+"""Labs as fixtures. Building a lab takes seconds, so the tests of a file share one for as long as they pass."""
+
+import contextlib
+import inspect
+import os
+
+import pytest
+
+from harness import isolation
+
+FAILED = pytest.StashKey[bool]()
+
+
+def pytest_addoption(parser):
+    parser.addoption("--build", default="build", metavar="FOLDER", help="where the programs are (default: build)")
+    parser.addoption("--own-labs", action="store_true", help="give every test a new lab, as if it ran alone")
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport(item):
+    if (yield).get_result().failed:
+        item.stash[FAILED] = True
+
+
+def build_folder(config):
+    return os.path.join(config.rootpath, config.option.build)
+
+
+@pytest.fixture(scope="session")
+def build(pytestconfig):
+    """The absolute path of the folder with the programs."""
+    return build_folder(pytestconfig)
+
+
+class Bench:
+    """Holds the one lab that exists at a time."""
+
+    def __init__(self):
+        self.stack = contextlib.ExitStack()
+        self.recipe = self.lab = None
+
+    def get(self, make, arguments, on_disk):
+        if self.recipe != (make, arguments):
+            self.clear()
+            with contextlib.ExitStack() as stack:
+                stack.enter_context(isolation.sandbox(on_disk))
+                self.lab = stack.enter_context(contextlib.contextmanager(make)(**arguments))
+                self.stack = stack.pop_all()
+            self.recipe = make, arguments
+        return self.lab
+
+    def clear(self):
+        self.recipe = self.lab = None
+        self.stack.close()
+
+
+@pytest.fixture(scope="module")
+def bench():
+    held = Bench()
+    yield held
+    held.clear()
+
+
+@pytest.fixture
+def sandbox(bench):
+    """The temporary folder of a new sandbox, for a test or fixture that builds what it needs by itself."""
+    bench.clear()
+    with isolation.sandbox() as folder:
+        yield folder
+
+
+def lend(request, bench, make, arguments, on_disk):
+    alone = request.config.option.own_labs or request.node.get_closest_marker("own_lab")
+    if alone:
+        bench.clear()
+    lab = bench.get(make, arguments, on_disk)
+    yield lab
+
+    reusable = False
+    try:
+        if not request.node.stash.get(FAILED, False):
+            if not alone and hasattr(lab, "restore"):
+                lab.restore()
+            reusable = True
+    finally:
+        try:
+            if not reusable and hasattr(lab, "keep_logs"):
+                lab.keep_logs(request.node.name)
+        finally:
+            if alone or not reusable:
+                bench.clear()
+
+
+def shared_lab(make=None, *, on_disk=False):
+    """Decorates a generator that builds a lab, yields it and removes it. The result is a fixture:
+
+        @shared_lab
+        def lab(build, database):
+            with LABS[database](build=build) as lab:
+                lab.start()
+                yield lab
+
+    The generator runs in a sandbox, where tempfile.mkdtemp() gives it folders. Consecutive tests with equal arguments
+    get the same lab. After a test that passed, the lab's restore() must make it fit for the next one. After a failure,
+    its keep_logs(test) prints the evidence, and the next test gets a new lab. Both methods are optional."""
+    if make is None:
+        return lambda generator: shared_lab(generator, on_disk=on_disk)
+
+    def fixture(request, bench, **arguments):
+        yield from lend(request, bench, make, arguments, on_disk)
+
+    names = ["request", "bench", *inspect.signature(make).parameters]
+    fixture.__signature__ = inspect.Signature([inspect.Parameter(n, inspect.Parameter.KEYWORD_ONLY) for n in names])
+    fixture.__doc__ = make.__doc__
+    return pytest.fixture(fixture, name=make.__name__)

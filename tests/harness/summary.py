@@ -1,0 +1,19 @@
+"""Ends each run with the names of the skipped tests and the line "N passed, N failed"."""
+
+import pytest
+
+
+@pytest.hookimpl(hookwrapper=True, tryfirst=True)
+def pytest_sessionfinish(session):
+    yield
+    terminal = session.config.pluginmanager.get_plugin("terminalreporter")
+    if not terminal or hasattr(session.config, "workerinput") or session.config.option.collectonly:
+        return
+
+    def tests(*outcomes):
+        return {report.nodeid for outcome in outcomes for report in terminal.stats.get(outcome, [])}
+
+    for report in terminal.stats.get("skipped", []):
+        terminal.write_line("SKIPPED %s - %s" % (report.nodeid, report.longrepr[2].removeprefix("Skipped: ")))
+    failed = tests("failed", "error")
+    terminal.write_line("%d passed, %d failed" % (len(tests("passed") - failed), len(failed)))
