@@ -99,7 +99,8 @@ LINK_failoverd-$(1) := $(LIBS_$(1)) $(LIBS_agent)
 endef
 $(foreach database,$(DATABASES),$(eval $(call database_variables,$(database))))
 
-UNIT := $(patsubst tests/unit/%.c,$(BUILD)/unit/%,$(wildcard tests/unit/test-*.c))
+UNIT_SOURCES := $(wildcard tests/unit/*/test-*.c)
+UNIT := $(addprefix $(BUILD)/unit/,$(basename $(notdir $(UNIT_SOURCES))))
 
 .PHONY: all everything check list-checks demo deps clean help install unit lint
 all: $(addprefix $(BUILD)/,$(PROGRAMS))
@@ -125,9 +126,10 @@ $(BUILD)/%.o: %.c
 	@echo "  CC   $<"
 	$(Q)$(CC) $(CPPFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
 
-# tests/unit/test-ROOM-*.c is linked with what ROOM needs.
+# tests/unit/*/test-ROOM-*.c is linked with what ROOM needs.
 .SECONDEXPANSION:
-$(BUILD)/unit/test-%: $(BUILD)/tests/unit/test-%.o $$(call archives,testlib $$(NEEDS_$$(firstword $$(subst -, ,$$*))))
+unit_object = $(patsubst %.c,$(BUILD)/%.o,$(filter %/test-$(1).c,$(UNIT_SOURCES)))
+$(BUILD)/unit/test-%: $$(call unit_object,$$*) $$(call archives,testlib $$(NEEDS_$$(firstword $$(subst -, ,$$*))))
 	@mkdir -p $(@D)
 	@echo "  LD   $@"
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(call pkg_libs,cmocka $(PKG_CONFIG_LIBS)) -lpthread -lm

@@ -12,7 +12,7 @@
 #include "election/failover/master.h"
 #include "tests/lib/failover-rig.h"
 
-#define MISSING_RULES "tests/unit/failover-pairs-without-a-rule.txt"
+#define MISSING_RULES "tests/unit/failover/failover-pairs-without-a-rule.txt"
 
 static bool may_serve_writes(enum failover_state s)
 {

@@ -21,7 +21,7 @@
 #include "election/gossip/message.h"
 #include "election/gossip/packet.h"
 
-#define VECTORS "tests/unit/serf-vectors.txt"
+#define VECTORS "tests/unit/daemon/serf-vectors.txt"
 
 enum { PARTS_MAX = 16, VECTORS_MIN = 37, UNPACKED_MAX = 1 << 20, STREAM_HEAD = 5 };
 
