@@ -24,8 +24,5 @@ root=/var/cache/failoverd-tests/postgres-$version
 
 . "$here/tests/lib/suite.sh"
 need_root gcc make pkg-config libc6-dev uthash-dev "postgresql-$version"
-if [ ! -e "$root/usr/sbin/mkfs.ext4" ]; then # made before a test needed that
-        inside "$root" sh -c 'apt-get update && apt-get install -y --no-install-recommends e2fsprogs' >"$root.log" 2>&1
-fi
 export PG_VERSION="$version" PG_BIN="/usr/lib/postgresql/$version/bin"
 inside "$root" "$@"

@@ -20,11 +20,19 @@ make_root()
         echo 'create_main_cluster = false' >"$root.part/etc/postgresql-common/createcluster.conf"
         printf '#!/bin/sh\nexit 101\n' >"$root.part/usr/sbin/policy-rc.d" # no package starts its server
         chmod 755 "$root.part/usr/sbin/policy-rc.d"
-        export DEBIAN_FRONTEND=noninteractive LC_ALL=C
-        inside "$root.part" sh -c 'apt-get update && apt-get install -y --no-install-recommends "$@"' sh \
-                libevent-dev libmnl-dev libcurl4-openssl-dev libjansson-dev libconfuse-dev libpq-dev libmariadb-dev \
-                libsystemd-dev libpcre2-dev libssl-dev libexpat1-dev python3 iproute2 nftables procps e2fsprogs "$@" || return
         mv "$root.part" "$root"
+}
+
+# Installs what the build and the tests need, and the named packages, unless the folder has them already.
+install_packages()
+{
+        set -- libevent-dev libmnl-dev libcurl4-openssl-dev libjansson-dev libconfuse-dev libpq-dev libmariadb-dev \
+                libsystemd-dev libpcre2-dev libssl-dev libexpat1-dev iproute2 nftables procps e2fsprogs \
+                python3 python3-pytest python3-pytest-xdist python3-pytest-timeout "$@"
+        [ "$(cat "$root/etc/failoverd-test-packages" 2>/dev/null)" != "$*" ] || return 0
+        export DEBIAN_FRONTEND=noninteractive LC_ALL=C
+        inside "$root" sh -c 'apt-get update && apt-get install -y --no-install-recommends "$@"' sh "$@" || return
+        echo "$*" >"$root/etc/failoverd-test-packages"
 }
 
 # Runs a command in a tree, with this repository at /src.
@@ -55,17 +63,18 @@ inside()
                 exec "$@"' sh "$tree" "$here" "$@"
 }
 
-# Makes the folder with these packages, unless it is there.
+# Makes the folder unless it is there, and sees to it that it has these packages.
 need_root()
 (
         unset TMPDIR # the new system has no such folder
         mkdir -p "${root%/*}"
         exec 9>"$root.lock" # somebody else may be making it
         flock 9
-        [ ! -d "$root" ] || exit 0
-        rm -rf "$root.part"
-        echo "making $root, a Debian $suite"
-        if ! make_root "$@" >"$root.log" 2>&1; then
+        if [ ! -d "$root" ]; then
+                rm -rf "$root.part"
+                echo "making $root, a Debian $suite"
+        fi
+        if ! { { [ -d "$root" ] || make_root; } && install_packages "$@"; } >"$root.log" 2>&1; then
                 tail "$root.log"
                 exit 1
         fi
