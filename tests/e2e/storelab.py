@@ -1,6 +1,13 @@
-"""Three machines that run failoverd as a key store, for tests of the store and of its clients. The
-test lives in namespaces of its own (network, mounts, processes, shared memory): whatever happens to
-it, the kernel removes all that it started and made there."""
+"""Three machines that run failoverd as a key store, for tests of the store and of its clients. A lab needs a sandbox
+(harness/isolation.py), which a fixture provides:
+
+    @shared_lab
+    def lab(build):
+        with StoreLab(build) as lab:
+            lab.start()
+            yield lab
+
+restore() and the end of the "with" block fail if a log shows a crash or a sanitizer's report."""
 
 import argparse
 import contextlib
@@ -17,7 +24,7 @@ import time
 import traceback
 import urllib.parse
 
-from expect import kill_pids, now, run, wait_for
+from expect import LIMIT, equal, kill_pids, now, run, wait_for
 
 API, RAFT = 4001, 7001
 NETWORK = "10.79.0."
@@ -170,37 +177,52 @@ class Etcd(Machine):
 class StoreLab:
     """Three stores that know each other. The test stands on the bridge with them."""
 
-    def __init__(self, options, names=("n1", "n2", "n3"), kind=None):
-        self.options = options
-        self.build = os.path.abspath(options.build)
-        self.dir = options.inside
-        run("ip", "link", "set", "lo", "up")
+    def __init__(self, build, names=("n1", "n2", "n3"), kind=Store):
+        if isinstance(build, argparse.Namespace):  # from main_of_lab()
+            self.options = build
+            self.build, self.dir = os.path.abspath(build.build), build.inside
+            kind = Etcd if build.etcd and kind is Store else kind
+            run("ip", "link", "set", "lo", "up")
+        else:
+            self.build, self.dir = os.path.abspath(build), tempfile.mkdtemp()
+            os.chmod(self.dir, 0o755)
         run("ip", "link", "add", "br0", "type", "bridge")
         run("ip", "addr", "add", NETWORK + "1/24", "dev", "br0")
         run("ip", "link", "set", "br0", "up")
-        kind = kind or (Etcd if options.etcd else Store)
         self.machines = []
         self.stores = [self.add(kind, name, 11 + i) for i, name in enumerate(names)]
         for store in self.stores:
             store.configure()
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, failure, *_):
+        try:
+            if failure:
+                self.keep_logs(failure.__name__)
+            else:
+                self.check_logs()
+        finally:
+            self.close()
 
     def add(self, kind, name, number):
         machine = kind(self, name, number)
         self.machines.append(machine)
         return machine
 
-    def start(self, limit=30):
+    def start(self, limit=LIMIT):
         for store in self.stores:
             store.start()
         self.wait_ready(limit)
 
-    def wait_ready(self, limit=30, without=None):
+    def wait_ready(self, limit=LIMIT, without=None):
         """Every store takes writes, but for one that is away."""
         for store in self.stores:
             if store is not without:
                 wait_for("%s to take writes" % store.name, lambda s=store: takes_writes(s.address), limit, 0.1)
 
-    def leader(self, limit=10):
+    def leader(self, limit=LIMIT):
         def leaders():
             found = [s for s in self.stores if s.leads()]
             return found[0] if len(found) == 1 else None
@@ -248,11 +270,15 @@ class StoreLab:
             if not store.pids():
                 store.start()
         self.wait_ready()
+        self.check_logs()
 
     def faults(self):
         """Lines of the logs that no run may show."""
         signs = ("ERROR: ", "runtime error", "killed by signal 6", "killed by signal 11", "Assertion")
         return [line for s in self.stores for line in s.log().split("\n") if any(x in line for x in signs)]
+
+    def check_logs(self):
+        equal(self.faults()[:5], [], "faults in the logs")
 
     def close(self):
         for machine in self.machines:
