@@ -28,7 +28,7 @@ class Lab(marialab.Lab):
     make_node = Node
 
     def __init__(self, *args, **kwargs):
-        self.programs = mysqls.BIN or mysqls.find_programs("9")
+        self.programs = mysqls.programs()
         self.server = self.programs + "/mysqld"
         super().__init__(*args, **kwargs)
 
