@@ -11,7 +11,7 @@ fetch()
 {
         flock 9
         if ! cmp -s "$here/requirements.txt" "$cache/cloud/requirements.txt"; then
-                python3 -c 'import ensurepip' || "$here/../lib/deps.sh" --demo python3-venv || return
+                python3 -c 'import ensurepip' || "$here/../lib/deps.sh" demo python3-venv || return
                 python3 -m venv "$cache/cloud" || return
                 "$cache/cloud/bin/pip" install -q --no-compile -r "$here/requirements.txt" || return
                 cp "$here/requirements.txt" "$cache/cloud/"

@@ -1,44 +1,158 @@
 #!/bin/sh
-# Installs, by Debian's own package manager, what building and testing need and this machine lacks;
-# also the packages that are named. With --demo, only what `make demo` needs.
+# Installs the Debian packages that a tier needs and this machine lacks, and any that are named.
+#
+#     deps.sh build|demo|check|all [PACKAGE...]
+#
+# Each tier includes the ones before it. Without apt, it installs nothing and lists what is missing.
 set -eu
 
-packages="gcc make pkg-config libevent-dev libmnl-dev libcurl4-openssl-dev libjansson-dev libexpat1-dev libconfuse-dev libpq-dev libmariadb-dev
-libsystemd-dev libpcre2-dev libssl-dev uthash-dev python3 iproute2 procps util-linux postgresql"
-if [ "${1:-}" = --demo ]; then
-        shift
-else
-        packages="$packages clang clang-format clang-tidy flake8 libclang-rt-14-dev valgrind libcmocka-dev patch nftables
-postgresql-client curl openssl haproxy systemd debhelper lintian man-db bash-completion serf etcd-client python3-etcd python3-idna patroni
-prometheus nagios4-core libfaketime
-debootstrap systemd-container keepalived redis-server mypy python3-pytest python3-pytest-xdist python3-pytest-timeout mariadb-server mariadb-backup"
-fi
-packages="$packages $*"
+# Tier, Debian package, and how to find the same thing on another system.
+REQUIRED='
+build gcc                    program cc
+build make                   program make
+build pkgconf                program pkg-config
+build libc6-dev              header  stdio.h
+build uthash-dev             header  uthash.h
+build libconfuse-dev         library libconfuse
+build libcurl4-openssl-dev   library libcurl
+build libevent-dev           library libevent
+build libexpat1-dev          library expat
+build libjansson-dev         library jansson
+build libmariadb-dev         library libmariadb
+build libmnl-dev             library libmnl
+build libpcre2-dev           library libpcre2-8
+build libpq-dev              library libpq
+build libssl-dev             library openssl
+build libsystemd-dev         library libsystemd
+demo  iproute2               program ip
+demo  postgresql             program initdb
+demo  procps                 program pgrep
+demo  python3                program python3
+demo  util-linux             program unshare
+check clang-format-19        program clang-format-19
+check clang-tidy-19          program clang-tidy-19
+check flake8                 program flake8
+check libcmocka-dev          library cmocka
+check mypy                   program mypy
+check python3-pytest         module  pytest
+check python3-pytest-timeout module  pytest_timeout
+check python3-pytest-xdist   module  xdist
+'
 
-missing=
-for package in $packages; do
-        dpkg-query -W -f '${Status}\n' "$package" 2>/dev/null | grep -q '^install ok installed$' ||
-                missing="$missing $package"
-done
-[ -n "$missing" ] || exit 0
+# Tier, and packages that only some tests need. Those tests are skipped without them.
+OPTIONAL='
+check curl etcd-client mariadb-backup mariadb-server nftables openssl postgresql-client serf
+all   clang libclang-rt-dev valgrind patch git
+all   bash-completion debhelper lintian man-db
+all   debootstrap dbus-daemon e2fsprogs systemd systemd-container xz-utils
+all   haproxy keepalived patroni pgbouncer redis-server
+all   libfaketime monitoring-plugins-basic nagios4-core prometheus
+all   ca-certificates python3-etcd python3-idna python3-jeepney python3-venv
+'
+
+# The rows of a table that belong to the chosen tiers, without their first column.
+rows()
+{
+        printf '%s' "$1" | sed -nE "s/^($tiers) +//p"
+}
+
+is_present()
+{
+        case $1 in
+        program) PATH=$PATH:/usr/sbin:/sbin${PG_BIN:+:$PG_BIN} command -v "$2" ;;
+        header) echo "#include <$2>" | ${CC:-cc} -E - ;;
+        library) pkg-config --exists "$2" ;;
+        module) python3 -c "import $2" ;;
+        esac >/dev/null 2>&1
+}
+
+report_without_apt()
+{
+        missing=$(rows "$REQUIRED" | while read -r package kind name; do
+                is_present "$kind" "$name" || printf '  %-8s %-16s (Debian: %s)\n' "$kind" "$name" "$package"
+        done)
+        [ $# -eq 0 ] || echo "This system has no apt. Make sure that it has what Debian calls: $*" >&2
+        [ -n "$missing" ] || return 0
+        echo "This system has no apt. Install these with its own package manager (libraries go by their" >&2
+        echo "pkg-config names and need their development files; modules are Python's):" >&2
+        echo "$missing" >&2
+        return 1
+}
+
+# Prints those of the packages that are not installed, each behind a space.
+not_installed()
+{
+        installed=" $(dpkg-query -W -f '${db:Status-Status} ${Package}\n' | sed -n 's/^installed //p' | tr '\n' ' ')"
+        for package; do
+                case $installed in
+                *" $package "*) ;;
+                *) printf ' %s' "$package" ;;
+                esac
+        done
+}
+
+# The tests start servers of their own, so no package is to start one or to create a database.
+hold_back_servers()
+{
+        case "$* " in
+        *" postgresql "*)
+                if [ ! -e /etc/postgresql-common/createcluster.conf ]; then
+                        mkdir -p /etc/postgresql-common
+                        echo 'create_main_cluster = false' >/etc/postgresql-common/createcluster.conf
+                fi
+                ;;
+        esac
+        if [ ! -e /usr/sbin/policy-rc.d ]; then
+                trap 'rm -f /usr/sbin/policy-rc.d' EXIT
+                trap 'exit 1' HUP INT TERM
+                printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d
+                chmod 755 /usr/sbin/policy-rc.d
+        fi
+}
+
+case ${1:-} in
+build) tiers='build' ;;
+demo | --demo) tiers='build|demo' ;;
+check) tiers='build|demo|check' ;;
+all | '') tiers='build|demo|check|all' ;;
+etcd-server) tiers='build|demo' && set -- demo "$@" ;;
+*)
+        echo "usage: $0 build|demo|check|all [PACKAGE...]" >&2
+        exit 2
+        ;;
+esac
+[ $# -eq 0 ] || shift
+
+if ! command -v apt-get >/dev/null || ! command -v dpkg-query >/dev/null; then
+        report_without_apt "$@"
+        exit
+fi
+
+# shellcheck disable=SC2046 # lists of words
+required=$(not_installed $(rows "$REQUIRED" | cut -d ' ' -f 1) "$@") optional=$(not_installed $(rows "$OPTIONAL"))
+[ -n "$required$optional" ] || exit 0
 
 if [ "$(id -u)" -ne 0 ]; then
-        echo "these packages are missing, and only root can install them:$missing" >&2
-        exit 1
+        if [ -n "$required" ]; then
+                echo "These packages are missing, and only root can install them:$required$optional" >&2
+                exit 1
+        fi
+        echo "Only root can install these packages; tests that need them will be skipped:$optional" >&2
+        exit 0
 fi
-# The package would make and start a database of its own, which nobody here uses.
-if [ ! -e /etc/postgresql-common/createcluster.conf ]; then
-        mkdir -p /etc/postgresql-common
-        echo 'create_main_cluster = false' >/etc/postgresql-common/createcluster.conf
-fi
-# Nor does anybody need the servers that others start as soon as they are installed.
-if [ ! -e /usr/sbin/policy-rc.d ]; then
-        trap 'rm -f /usr/sbin/policy-rc.d' EXIT
-        printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d
-        chmod 755 /usr/sbin/policy-rc.d
-fi
-echo "installing:$missing"
-export DEBIAN_FRONTEND=noninteractive
+
 apt-get update -q
+wanted=$required
+for package in $optional; do
+        if LC_ALL=C apt-cache policy "$package" | grep -q '^ *Candidate: [^(]'; then
+                wanted="$wanted $package"
+        else
+                echo "This release has no package $package; tests that need it will be skipped." >&2
+        fi
+done
+[ -n "$wanted" ] || exit 0
+
+echo "installing:$wanted"
+hold_back_servers "$wanted"
 # shellcheck disable=SC2086 # a list of words
-apt-get install -y -q --no-install-recommends $missing
+DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends -o DPkg::Lock::Timeout=300 $wanted

@@ -8,7 +8,7 @@ make_root()
         keys=/usr/share/keyrings/debian-archive-keyring.gpg
         script=/usr/share/debootstrap/scripts/$suite
 
-        "$here/tests/lib/deps.sh" debootstrap
+        "$here/tests/lib/deps.sh" build debootstrap
         [ -e "$script" ] || script=/usr/share/debootstrap/scripts/sid
         debootstrap --variant=minbase --keyring="$keys" "$suite" "$root.part" "$mirror" "$script" || return
         cp /etc/resolv.conf "$root.part/etc/"
