@@ -9,7 +9,7 @@ import statistics
 from expect import kill_pids, now, run, wait_for
 from lab import SERVICE, VIP, Lab
 from synclab import LIMIT, POLL, configure, service, wait_for_writes, wait_protected
-from three import Three
+from threelab import Three
 
 FAULTS = {"server killed": lambda primary: kill_pids([primary.postmaster()]),
           "machine dead": lambda primary: primary.die(),

@@ -11,7 +11,7 @@ import signal
 import sys
 
 import marialab
-from adverse import firewall
+from pairlab import firewall
 from expect import check, equal, kill_pids, now, wait_for
 from lab import VIP, Writer
 from matrixlab import Machines, MariaDbMachines, MySqlMachines

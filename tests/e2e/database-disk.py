@@ -10,7 +10,7 @@ import os
 import sys
 
 from expect import check, equal, now, run, wait_for
-from faults import Observer, whole_again
+from observer import Observer, whole_again
 from lab import SERVICE, Lab, main_of_cluster
 from loopdisk import LoopDisk
 

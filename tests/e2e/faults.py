@@ -17,73 +17,14 @@ from expect import kill_pids, now, run, wait_for
 from lab import SERVICE, VIP, Lab
 from marialab import Lab as MariaLab
 from mysqllab import Lab as MySqlLab
+from observer import Observer, whole_again
 
 STOPPED_SECONDS = 20
 LABS = {"postgres": Lab, "mariadb": MariaLab, "mysql": MySqlLab}
 
 
-class Observer:
-    """Writers on each node's own socket, one through the address, and a look at the addresses."""
-
-    numbers = 10 ** 9
-
-    def __init__(self, lab, patience_msec=150):
-        self.lab = lab
-        self.local = {}
-        self.addresses = {}
-        for node in lab.databases():
-            Observer.numbers += 10 ** 8
-            self.local[node] = lab.write_on(node, Observer.numbers)
-            self.addresses[node] = lab.watch_address(node)
-        Observer.numbers += 10 ** 8
-        self.client = lab.write_by_address(Observer.numbers, patience_msec)
-        wait_for("the client's first write", lambda: self.client.last_ack() > 0, 20)
-
-    def stop(self):
-        for follower in [*self.local.values(), *self.addresses.values(), self.client]:
-            follower.stop()
-            if follower in self.lab.followers:
-                self.lab.followers.remove(follower)
-
-    def tenures(self):
-        """[(node, first, last)] of uninterrupted sequences of accepted writes, by true time."""
-        acks = sorted((t, node) for node, w in self.local.items() for _, t in w.acks())
-        found = []
-        for at, node in acks:
-            if found and found[-1][0] is node:
-                found[-1][2] = at
-            else:
-                found.append([node, at, at])
-        return found
-
-    def check_one_writer(self, moves_max):
-        """Two writers would show as tenures that alternate."""
-        tenures = self.tenures()
-        assert len(tenures) - 1 <= moves_max, "writes were accepted in turns: %s" % [
-            (n.name, first, last) for n, first, last in tenures]
-        return tenures
-
-    def address_left(self, node, since):
-        """When the address was last gone from @node behind @since, or None."""
-        for line in self.addresses[node].lines:
-            words = line.split()
-            if words[0] == "absent" and int(words[1]) / 1e6 >= since:
-                return int(words[1]) / 1e6
-        return None
-
-
 def roles(lab):
     return lab.wait_whole()
-
-
-def whole_again(lab, observer, since, moves_max=1):
-    primary, standby = lab.wait_whole()
-    wait_for("the client to write", lambda: observer.client.last_ack() > max(since, now() - 0.5), 30)
-    observer.stop()
-    assert observer.local[primary].acks(), "the observer on the primary saw no write: it proves nothing"
-    tenures = observer.check_one_writer(moves_max)
-    print("    outage %.0f ms, %d tenures" % (observer.client.outage(since) * 1000, len(tenures)))
-    return primary, standby
 
 
 def kill_process(lab, role):

@@ -15,7 +15,7 @@ import tempfile
 import threading
 import time
 
-from expect import kill_pids, run, wait_for
+from expect import check, kill_pids, now, run, wait_for
 from storelab import run_tests
 
 VIP = "10.77.0.100"
@@ -73,7 +73,7 @@ class Follower:
             self.lines.append(line.rstrip("\n"))
 
     def stop(self):
-        kill_pids([self.process.pid], signal.SIGTERM)
+        self.process.terminate()
         try:
             self.process.wait(timeout=5)
         except subprocess.TimeoutExpired:
@@ -307,6 +307,7 @@ class Lab:
         self.memory = tempfile.mkdtemp(prefix="failoverd-lab-", dir="/dev/shm")
         os.chmod(self.memory, 0o755)
         self.followers = []
+        self.permanent_followers = []  # those that restore() leaves running
         self.nodes = {}
         self.bin = sorted(glob.glob("/usr/lib/postgresql/*/bin"))[-1]
         self.version = self.bin.split("/")[4]
@@ -389,7 +390,54 @@ service "%s" {
             node.start()
         for node in self.nodes.values():
             wait_for("%s to have caught up" % node.name,
-                     lambda: "has caught up with the cluster" in node.log(), 20)
+                     lambda: "has caught up with the cluster" in node.log())
+
+    def start_pair(self):
+        """Starts the members, makes the databases, and returns the lab when it is whole. For a fixture:
+
+            with Lab(build=build) as lab:
+                yield lab.start_pair()"""
+        self.start()
+        self.make_pair()
+        self.wait_whole()
+        self.permanent_followers = list(self.followers)
+        return self
+
+    def restore(self):
+        """After a test: ends its clients, repairs the network, starts the members that are down, and waits until the
+        lab is whole. Either node may be the master then. Data and configuration stay as the test left them."""
+        for follower in self.followers:
+            if follower not in self.permanent_followers:
+                follower.stop()
+        self.followers = list(self.permanent_followers)
+        for node in self.nodes.values():
+            node.heal()
+            run(*node.inside("nft", "delete", "table", "inet", "adverse"), check=False)
+            if not node.supervisor and node.pids():
+                node.start()
+            elif not node.supervisor:
+                node.boot()
+        self.wait_whole()
+        complaints = self.sanitizer_complaints()
+        check(not complaints, "a sanitizer complains: %s" % complaints[:1])
+
+    def outlast_lease(self, node=None, terms=1):
+        """Waits until @node, by default the last member, has seen a renewal at least @terms times the TTL from now.
+        By then the present lease would have expired, and whatever depends on that has had its chance. It does not
+        check who holds the lease: it returns the service's status."""
+        node = node or list(self.nodes.values())[-1]
+        began = now()
+
+        def renewed():
+            asked = now()
+            for service in (node.ctl_json("status") or {}).get("services", []):
+                if service["name"] == SERVICE and service["holder"] and service["lease_left_ms"]:
+                    renewal_age = (service["ttl_ms"] - service["lease_left_ms"]) / 1000
+                    if asked - renewal_age > began + terms * service["ttl_ms"] / 1000:
+                        return service
+            return None
+
+        return wait_for("a renewal past the lease's former deadline", renewed, poll=0.25)
 
     def databases(self):
         return [self.db1, self.db2]
@@ -397,13 +445,13 @@ service "%s" {
     def make_pair(self):
         """A primary from nothing on db1, a copy of it on db2, and a table to write to."""
         self.db1.ctl("bootstrap", SERVICE, "--initdb")
-        wait_for("a writable primary on db1", self.db1.is_primary, 60)
+        wait_for("a writable primary on db1", self.db1.is_primary, poll=0.1)
         self.db2.ctl("clone", SERVICE)  # first: commits may wait for it
         self.db1.sql("CREATE TABLE IF NOT EXISTS ledger "
                      "(n bigint PRIMARY KEY, at timestamptz DEFAULT clock_timestamp())")
         self.db1.sql("CREATE ROLE app LOGIN SUPERUSER", check=False)
         self.allow_clients()
-        wait_for("db2 to stream", self.db2.streams, 60)
+        wait_for("db2 to stream", self.db2.streams, poll=0.1)
 
     def allow_clients(self):
         """The clients' lines of pg_hba.conf, which are the database administrator's business."""

@@ -8,10 +8,10 @@ import re
 import shutil
 import sys
 
-from adverse import firewall
+from pairlab import firewall
 from expect import equal, run, wait_for
 from lab import PORT, SERVICE, VIP, main_of_cluster
-from three import Three
+from threelab import Three
 
 CONDA = "/var/cache/failoverd-tests/conda-postgres-17"
 AS_POSTGRES = ("setpriv", "--reuid", "postgres", "--regid", "postgres", "--clear-groups")

@@ -11,7 +11,7 @@ import time
 from contextlib import contextmanager
 from datetime import datetime
 
-from adverse import firewall
+from pairlab import firewall
 from expect import equal, run, wait_for
 from lab import SERVICE, Node, main_of_cluster
 

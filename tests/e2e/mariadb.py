@@ -11,7 +11,7 @@ import sys
 import time
 
 from expect import check, equal, kill_pids, now, wait_for
-from faults import Observer, whole_again
+from observer import Observer, whole_again
 from lab import SERVICE, main_of_cluster
 from marialab import Lab as MariaLab
 from mysqllab import Lab as MySqlLab

@@ -17,7 +17,7 @@ import sys
 import traceback
 
 from expect import Failure, check, equal, kill_pids, now, run, wait_for
-from faults import Observer
+from observer import Observer
 from lab import SERVICE, Lab
 
 ROOT = os.path.normpath(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../.."))

@@ -4,11 +4,11 @@
 import signal
 import sys
 
-from adverse import firewall
+from pairlab import firewall
 from expect import check, equal, kill_pids, now, wait_for
 from lab import PORT, SERVICE, VIP, Writer, main_of_cluster
-from synclab import LIMIT, POLL, configure, events, get, service, wait_for_writes, wait_protected
-from three import Three
+from synclab import LIMIT, POLL, configure, events, get, service, wait_for_writes, wait_protected, wait_until_told
+from threelab import Three
 
 NO_WAL = "input tcp sport %d drop" % PORT
 
@@ -25,10 +25,6 @@ def nothing_is_missing(lab, writer):
     wait_for_writes(writer)
     writer.stop()
     equal(lab.missing(writer.acks()), [], "acknowledged values that are missing")
-
-
-def wait_until_told(node, text, *command):
-    wait_for("%s to say: %s" % (command[0], text), lambda: text in node.ctl(*command, check=False), LIMIT, POLL)
 
 
 def wait_for_endpoints(node, *wanted):

@@ -5,9 +5,9 @@ import sys
 
 from expect import check, equal, wait_for
 from lab import SERVICE, main_of_cluster
-from replication import wait_until_told
+from synclab import wait_until_told
 from synclab import LIMIT, POLL, configure, service, wait_protected
-from three import Three
+from threelab import Three
 
 
 def configure_one(lab, node, options):

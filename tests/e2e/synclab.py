@@ -49,3 +49,7 @@ def events(node, *kinds):
 def wait_for_writes(writer, seconds=0.0):
     end = now() + seconds
     wait_for("writes", lambda: writer.last_ack() > end, LIMIT, 0.05)
+
+
+def wait_until_told(node, text, *command):
+    wait_for("%s to say: %s" % (command[0], text), lambda: text in node.ctl(*command, check=False), LIMIT, POLL)

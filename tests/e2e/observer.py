@@ -1,0 +1,104 @@
+"""Clients that write on every database during a fault. One clock, the test host's, orders what they were told."""
+
+from expect import now, wait_for
+from lab import PORT, Writer
+
+
+class Observer:
+    """Writers on each node's own socket, one through the address, and a look at the addresses."""
+
+    numbers = 10 ** 9
+
+    def __init__(self, lab, patience_msec=150):
+        self.lab = lab
+        self.local = {}
+        self.addresses = {}
+        for node in lab.databases():
+            Observer.numbers += 10 ** 8
+            self.local[node] = lab.write_on(node, Observer.numbers)
+            self.addresses[node] = lab.watch_address(node)
+        Observer.numbers += 10 ** 8
+        self.client = lab.write_by_address(Observer.numbers, patience_msec)
+        wait_for("the client's first write", lambda: self.client.last_ack() > 0, 20)
+
+    def stop(self):
+        for follower in [*self.local.values(), *self.addresses.values(), self.client]:
+            follower.stop()
+            if follower in self.lab.followers:
+                self.lab.followers.remove(follower)
+
+    def tenures(self):
+        """[(node, first, last)] of uninterrupted sequences of accepted writes, by true time."""
+        acks = sorted((t, node) for node, w in self.local.items() for _, t in w.acks())
+        found = []
+        for at, node in acks:
+            if found and found[-1][0] is node:
+                found[-1][2] = at
+            else:
+                found.append([node, at, at])
+        return found
+
+    def check_one_writer(self, moves_max):
+        """Two writers would show as tenures that alternate."""
+        tenures = self.tenures()
+        assert len(tenures) - 1 <= moves_max, "writes were accepted in turns: %s" % [
+            (n.name, first, last) for n, first, last in tenures]
+        return tenures
+
+    def address_left(self, node, since):
+        """When the address was last gone from @node behind @since, or None."""
+        for line in self.addresses[node].lines:
+            words = line.split()
+            if words[0] == "absent" and int(words[1]) / 1e6 >= since:
+                return int(words[1]) / 1e6
+        return None
+
+
+class Watch(Observer):
+    """Writers that outlive the machines: they reach each database's socket from the client's one."""
+
+    def __init__(self, lab, patience_msec=150):
+        self.lab = lab
+        self.local = {}
+        self.addresses = {}
+        for node in lab.databases():
+            Observer.numbers += 10 ** 8
+            self.local[node] = self.client_of(node, Observer.numbers)
+        Observer.numbers += 10 ** 8
+        self.client = lab.write_by_address(Observer.numbers, patience_msec)
+        wait_for("the client's first write", lambda: self.client.last_ack() > 0, 20)
+
+    def client_of(self, node, first):
+        words = ["-i", "3", "-t", "300", "-f", str(first),
+                 "host=%s port=%d user=app dbname=postgres" % (node.socket_dir, PORT)]
+        return self.lab._follow(Writer, self.lab.client, "writer", *words)
+
+    def writes(self, node):
+        return self.local[node].last_ack()
+
+    def acks(self):
+        return [a for w in [*self.local.values(), self.client] for a in w.acks()]
+
+    def settle(self, moves_max, since, limit=90):
+        """Waits until all is whole, and asserts that writers took turns at most moves_max times."""
+        primary, standby = self.lab.wait_whole(limit)
+        wait_for("the client to write", lambda: self.client.last_ack() > max(since, now() - 0.5))
+        wait_for("a write on the primary", lambda: self.writes(primary) > now() - 0.5, 5)
+        self.stop()
+        tenures = self.check_one_writer(moves_max)
+        print("    outage %.0f ms, %d tenures" % (self.client.outage(since) * 1000, len(tenures)))
+        return primary, standby
+
+    def nothing_missing(self):
+        missing = self.lab.missing(self.acks())
+        assert not missing, "%d acknowledged writes are missing" % len(missing)
+
+
+def whole_again(lab, observer, since, moves_max=1):
+    primary, standby = lab.wait_whole()
+    wait_for("the client to write", lambda: observer.client.last_ack() > max(since, now() - 0.5))
+    observer.stop()
+    assert observer.local[primary].acks(), "the observer on the primary saw no write: it proves nothing"
+    tenures = observer.check_one_writer(moves_max)
+    print("    outage %.0f ms, %d tenures" % (observer.client.outage(since) * 1000, len(tenures)))
+    return primary, standby

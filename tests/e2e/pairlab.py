@@ -1,0 +1,93 @@
+"""What tests of failovers ask of the cluster of lab.py, and do to it."""
+
+import os
+import subprocess
+
+from expect import LIMIT, run, wait_for
+from lab import SERVICE
+
+
+class Journal:
+    """What a node's log says from now on."""
+
+    def __init__(self, node):
+        self.node = node
+        self.offset = os.path.getsize(node.log_path)
+
+    def text(self):
+        with open(self.node.log_path, "rb") as file:
+            file.seek(self.offset)
+            return file.read().decode("utf-8", "replace")
+
+    def wait(self, *texts, limit=LIMIT):
+        wait_for("%s to say %s" % (self.node.name, texts), lambda: any(t in self.text() for t in texts),
+                 limit, 0.002)
+
+
+def firewall(node, *rules):
+    """Replaces the packet filter of a node; no rules: all may pass."""
+    run(*node.inside("nft", "flush", "ruleset"))
+    if rules:
+        text = "table inet adverse {\n%s}\n" % "".join(
+            " chain %s { type filter hook %s priority 0; policy accept; }\n" % (hook, hook)
+            for hook in ("input", "output"))
+        text += "".join("add rule inet adverse %s\n" % rule for rule in rules)
+        run(*node.inside("nft", "-f", "-"), input=text)
+
+
+def cut(node, *others):
+    firewall(node, *["%s ip %s %s drop" % (hook, field, other.address) for other in others
+                     for hook, field in (("input", "saddr"), ("output", "daddr"))])
+
+
+def leader(lab):
+    for node in lab.nodes.values():
+        status = node.ctl_json("status")
+        name = (status or {}).get("raft", {}).get("leader")
+        if name in lab.nodes:
+            return lab.nodes[name]
+    return None
+
+
+def reported(node, about):
+    """What @node knows about the service on another one."""
+    for service in (node.ctl_json("status") or {}).get("services", []):
+        for entry in service["nodes"]:
+            if entry["node"] == about.name:
+                return entry
+    return {}
+
+
+def is_fit(primary, standby):
+    known = reported(primary, standby)
+    return known.get("streaming") and known.get("healthy")
+
+
+def fit_pair(lab):
+    """Whole, and the standby can take over: before that a database is rather started where it was."""
+    primary, standby = lab.wait_whole()
+    wait_for("the standby to be fit", lambda: is_fit(primary, standby), poll=0.1)
+    return primary, standby
+
+
+def in_background(node, *words):
+    """failoverctl, while the test goes on."""
+    return subprocess.Popen(node.inside(os.path.join(node.lab.build, "failoverctl"), "-c", node.conf,
+                                        *words), stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                            text=True)
+
+
+def exit_of(node, *words, timeout=LIMIT):
+    result = subprocess.run(node.inside(os.path.join(node.lab.build, "failoverctl"), "-c", node.conf,
+                                        *words), stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                            text=True, timeout=timeout)
+    return result.returncode, result.stdout
+
+
+def switch_to(lab, node):
+    """Makes @node the master as soon as it is fit."""
+    primary, _ = lab.wait_whole()
+    if primary is not node:
+        wait_for("a switchover to %s" % node.name,
+                 lambda: exit_of(lab.witness, "switchover", SERVICE, "--to", node.name)[0] == 0, poll=0.2)
+    lab.wait_whole()
