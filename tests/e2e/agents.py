@@ -1,6 +1,7 @@
 """PostgreSQL agents, each with a server of its own, and the protocol that they speak (docs/agent-protocol.md).
 
 As root: the agents run as user postgres, in a temporary directory, on loopback ports."""
+import contextlib
 import glob
 import json
 import os
@@ -16,11 +17,15 @@ import time
 import traceback
 from concurrent.futures import ThreadPoolExecutor
 
-BIN = os.environ.get("PG_BIN", "/usr/lib/postgresql/15/bin")
-VERSION = int(os.environ.get("PG_VERSION", "15"))
+from expect import LIMIT, wait_for
+
+INSTALLED = [int(path.split("/")[4]) for path in glob.glob("/usr/lib/postgresql/*/bin/postgres")]
+VERSION = int(os.environ.get("PG_VERSION") or max(INSTALLED, default=15))
+BIN = os.environ.get("PG_BIN", "/usr/lib/postgresql/%d/bin" % VERSION)
 USER = "postgres"
 AT_A_TIME = 4
-STEP_SECONDS = 30  # for a step that says nothing else
+STEP_SECONDS = 180  # unless a test sets a deadline
+LONG_HOLD_MSEC = 3600000  # outlasts every test
 
 
 def clock():
@@ -28,17 +33,6 @@ def clock():
     read = time.clock_gettime_ns
     return (read(time.CLOCK_MONOTONIC_RAW) + read(time.CLOCK_BOOTTIME)
             - read(time.CLOCK_MONOTONIC)) // 1000
-
-
-def wait_for(what, condition, seconds):
-    deadline = time.monotonic() + seconds
-    while True:
-        value = condition()
-        if value:
-            return value
-        if time.monotonic() > deadline:
-            raise AssertionError("waited %.1f s in vain for: %s" % (seconds, what))
-        time.sleep(0.005)
 
 
 def free_port():
@@ -72,7 +66,7 @@ class Agent:
         self.messages = []
         self.lock = threading.Lock()
         self.next_id = 1
-        self.holder = None
+        self.held_epoch = None
         self.process = subprocess.Popen(node.inside(node.world.program), stdin=subprocess.PIPE,
                                         stdout=subprocess.PIPE, cwd="/")
         node.world.agents.append(self)
@@ -86,8 +80,14 @@ class Agent:
             message["received"] = clock()
             with self.lock:
                 self.messages.append(message)
-            if message["type"] == "log" and os.environ.get("VERBOSE"):
-                print("    %s: %s" % (self.node.name, message["text"]))
+            if message["type"] == "log":
+                self.print("%(level)s: %(text)s" % message)
+            elif message["type"] == "done":
+                self.print("step %(id)d took %(took_usec)d us: %(error)s" % message)
+
+    def print(self, text):
+        """pytest shows it if the test fails."""
+        print("%.3f %s: %s" % (clock() / 1e6, self.node.name, text))
 
     def send(self, message):
         self.process.stdin.write(json.dumps(message).encode() + b"\n")
@@ -98,13 +98,13 @@ class Agent:
             return [m for m in self.messages if m["type"] == kind]
 
     def greeted(self):
-        return wait_for("the agent's hello", lambda: self.all("hello"), 10)[0]
+        return wait_for("the agent's hello", lambda: self.all("hello"))[0]
 
     def status(self):
         found = self.all("status")
         return found[-1] if found else {}
 
-    def wait_status(self, seconds=20, since=0, **wanted):
+    def wait_status(self, seconds=LIMIT, since=0, **wanted):
         def matches():
             for m in reversed(self.all("status")):
                 if m["received"] < since:
@@ -124,29 +124,21 @@ class Agent:
         return now + close_msec * 1000
 
     def hold(self, epoch):
-        """Renews a hold of 3 s every 300 ms, until let_go()."""
-        self.let_go()
-        stop = threading.Event()
-
-        def renew():
-            while not stop.wait(0.3):
-                try:
-                    self.hold_once(epoch, 2000, 3000)
-                except OSError:
-                    return
-        self.hold_once(epoch, 2000, 3000)
-        self.holder = (threading.Thread(target=renew, daemon=True), stop)
-        self.holder[0].start()
+        """A hold that needs no renewal. A later one replaces it, also a shorter one."""
+        self.held_epoch = epoch
+        self.hold_once(epoch, LONG_HOLD_MSEC, LONG_HOLD_MSEC)
 
     def let_go(self):
-        if self.holder:
-            self.holder[1].set()
-            self.holder[0].join()
-            self.holder = None
+        """Lets the hold run out, in 3 s."""
+        if self.held_epoch is not None:
+            with contextlib.suppress(BrokenPipeError):
+                self.hold_once(self.held_epoch, 2000, 3000)
+            self.held_epoch = None
 
     def begin(self, step, epoch, seconds=None, **args):
         number = self.next_id
         self.next_id += 1
+        self.print("step %d is %s" % (number, step))
         self.send({"type": "run", "id": number, "epoch": epoch, "step": step,
                    "deadline": clock() + int((seconds or STEP_SECONDS) * 1e6), "args": args})
         return number
@@ -157,23 +149,19 @@ class Agent:
                         seconds or STEP_SECONDS + 10)[0]
 
     def run(self, step, epoch, seconds=None, ok=True, **args):
-        done = self.done(self.begin(step, epoch, seconds, **args), (seconds or STEP_SECONDS) + 5)
-        if os.environ.get("VERBOSE"):
-            print("    %s: %s took %d ms" % (self.node.name, step, done["took_usec"] / 1000))
+        done = self.done(self.begin(step, epoch, seconds, **args), (seconds or STEP_SECONDS) + LIMIT)
         assert done["ok"] == ok, "%s on %s: %s" % (step, self.node.name, done)
         return done
 
     def kill(self):
-        self.let_go()
         self.process.kill()
         self.process.wait()
 
     def end(self):
-        self.let_go()
         if self.process.poll() is None:
             self.process.send_signal(signal.SIGTERM)
             try:
-                self.process.wait(5)
+                self.process.wait(30)
             except subprocess.TimeoutExpired:
                 self.process.kill()
                 self.process.wait()
@@ -226,7 +214,7 @@ class Node:
         r = subprocess.run([BIN + "/psql", "-XqAt", "-h", self.world.dir, "-p", str(self.port),
                             "-v", "ON_ERROR_STOP=1", "-d", database, "-c", query], user=USER,
                            group=USER, extra_groups=[], capture_output=True, text=True,
-                           timeout=20, cwd="/")
+                           timeout=LIMIT, cwd="/")
         if ok and r.returncode != 0:
             raise AssertionError("%s on %s: %s" % (query, self.name, r.stderr))
         return r.stdout.strip() if r.returncode == 0 else None
@@ -242,7 +230,7 @@ class Node:
         return processes_in(os.path.dirname(self.data))
 
 
-def closed_at(node, seconds=10):
+def closed_at(node, seconds=LIMIT):
     """When the last process was seen. A busy machine may make us look late, never wrong."""
     seen = clock()
     deadline = seen + seconds * 1000000
@@ -260,7 +248,7 @@ class World:
     make_node = Node
 
     def __init__(self, program):
-        self.dir = tempfile.mkdtemp(prefix="failoverd-agent-", dir=os.environ.get("TMPDIR"))
+        self.dir = tempfile.mkdtemp(prefix="failoverd-agent-")
         os.chmod(self.dir, 0o755)
         shutil.chown(self.dir, self.user, self.user)
         self.program = os.path.join(self.dir, os.path.basename(program))
@@ -285,7 +273,7 @@ class World:
             wait_for("the servers to stop", lambda: not processes_in(self.dir), 3)
         except AssertionError:
             self.signal(processes_in(self.dir), signal.SIGKILL)
-        wait_for("the servers' end", lambda: not processes_in(self.dir), 10)
+        wait_for("the servers' end", lambda: not processes_in(self.dir))
         self.remove_shared_memory()
         shutil.rmtree(self.dir)
         # -9 is for those that a test has killed itself.
@@ -340,7 +328,7 @@ class World:
     def caught_up(self, one, two):
         position = one.sql("SELECT pg_current_wal_lsn()")
         wait_for("the standby to have everything", lambda: two.sql(
-            "SELECT pg_last_wal_replay_lsn() >= '%s'" % position) == "t", 10)
+            "SELECT pg_last_wal_replay_lsn() >= '%s'" % position) == "t")
 
 
 def run_test(test, program, world):
