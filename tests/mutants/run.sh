@@ -21,7 +21,7 @@ try()
 
         rm -rf "$tree"
         mkdir -p "$tree" || return 1
-        cp -a Makefile election tests "$tree/" || return 1
+        cp -a --parents Makefile packaging/make election tests "$tree/" || return 1
         cp -a "$work/clean" "$tree/build" || return 1
         find "$tree/build" -name '*.d' -exec sed -i "s|$work/clean/|build/|g" {} +
         if ! patch -s -d "$tree" -p1 <"$patch" >"$tree.log" 2>&1; then
