@@ -12,7 +12,7 @@ import sys
 
 from expect import check, run, wait_for
 from mixed import ROOT
-from patroni import SCOPE, Database
+from patronis import SCOPE, Database
 from storelab import NETWORK, Machine, main_of_lab, options_of
 from tlslab import SERVICE, TlsLab, read, replace
 
