@@ -122,8 +122,8 @@ class Store(Machine):
         with open(self.conf, "w", encoding="ascii") as file:
             file.write('node "%s" { data_dir = "%s/lib"  run_dir = "%s/run"  user = "nobody"\n'
                        '  snapshot_size = 1MiB }\n'
-                       'cluster "store" {\n  profile = lan\n%s}\n' %
-                       (self.name, self.dir, self.dir, members))
+                       'cluster "store" {\n  profile = %s\n%s}\n' %
+                       (self.name, self.dir, self.dir, self.lab.profile, members))
 
     def start(self):
         self.spawn(os.path.join(self.lab.build, "failoverd"), "-c", self.conf)
@@ -175,9 +175,11 @@ class Etcd(Machine):
 
 
 class StoreLab:
-    """Three stores that know each other. The test stands on the bridge with them."""
+    """Three stores that know each other. The test stands on the bridge with them. With the profile "cloud", a busy
+    machine causes no elections."""
 
-    def __init__(self, build, names=("n1", "n2", "n3"), kind=Store):
+    def __init__(self, build, names=("n1", "n2", "n3"), kind=Store, profile="lan"):
+        self.profile = profile
         if isinstance(build, argparse.Namespace):  # from main_of_lab()
             self.options = build
             self.build, self.dir = os.path.abspath(build.build), build.inside
@@ -273,9 +275,7 @@ class StoreLab:
         self.check_logs()
 
     def faults(self):
-        """Lines of the logs that no run may show."""
-        signs = ("ERROR: ", "runtime error", "killed by signal 6", "killed by signal 11", "Assertion")
-        return [line for s in self.stores for line in s.log().split("\n") if any(x in line for x in signs)]
+        return [line for store in self.stores for line in faults_in(store.log())]
 
     def check_logs(self):
         equal(self.faults()[:5], [], "faults in the logs")
@@ -283,6 +283,12 @@ class StoreLab:
     def close(self):
         for machine in self.machines:
             machine.kill()
+
+
+def faults_in(log):
+    """Lines that no run may show."""
+    signs = ("ERROR: ", "runtime error", "killed by signal 6", "killed by signal 11", "Assertion")
+    return [line for line in log.split("\n") if any(sign in line for sign in signs)]
 
 
 def takes_writes(address, timeout=2.0):
