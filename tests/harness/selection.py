@@ -9,12 +9,13 @@ import pytest
 from xdist.scheduler import LoadScopeScheduling
 
 # Tests of one file run on one worker, unless they differ in one of these parameters.
-GROUPS = ("postgres", "mariadb", "mysql", "sanitized", "valgrind")
-PACKAGES = {"postgres": ["postgresql-common"], "mariadb": ["mariadb-server", "mariadb-backup"], "mysql": []}
+GROUPS = ("postgres", "mariadb", "mysql", "redis", "sanitized", "valgrind")
+PACKAGES = {"postgres": ["postgresql-common"], "mariadb": ["mariadb-server", "mariadb-backup"], "mysql": [],
+            "redis": ["redis-server"]}
 
 
 def databases(*names, quick=(), long=()):
-    """Decorates a test that runs once for each value of its "database" parameter: postgres, mariadb or mysql. With the
+    """Decorates a test that runs once for each value of its "database" parameter: a key of PACKAGES. With the
     databases in @quick and @long, it also has that marker."""
     def parameter(name):
         tier = [pytest.mark.quick] if name in quick else [pytest.mark.long] if name in long else []
