@@ -1,9 +1,6 @@
-# Faults at the worst moment, in network namespaces. Root.
+# Faults at the worst moment, including the long tests. Root; a quarter of an hour.
 
-CHECKS += e2e-adverse
-CHECK_e2e-adverse = python3 tests/e2e/adverse.py --build $(BUILD) --quick
-
-# All of them: a quarter of an hour.
 .PHONY: adverse
 adverse: all $$(E2E_TOOLS)
-	$(Q)python3 tests/e2e/adverse.py --build $(BUILD) $(TESTS)
+	$(Q)$(PYTEST) $(patsubst %,tests/e2e/failover/test_%.py,promotion_faults rejoin_faults switchover_faults \
+		network_faults member_disks operators)

@@ -9,26 +9,20 @@ $(BUILD)/e2e/%: $(BUILD)/tests/e2e/%.o
 
 .PHONY: e2e isolation bench e2e-takeover
 
-CHECKS += e2e-faults
-CHECK_e2e-faults = python3 tests/e2e/faults.py --build $(BUILD)
-
-CHECKS += e2e-first
-CHECK_e2e-first = python3 tests/e2e/first.py --build $(BUILD)
-
 e2e: all $(E2E_TOOLS)
-	$(Q)python3 tests/e2e/faults.py --build $(BUILD) $(TESTS)
+	$(Q)$(PYTEST) tests/e2e/failover/test_faults.py tests/e2e/failover/test_stopped.py -m postgres
 
 # A cut-off primary has let go before the other accepts its first write, twenty times.
 isolation: all $(E2E_TOOLS)
-	$(Q)python3 tests/e2e/faults.py --build $(BUILD) --repeat 20 isolated_primary_lets_go_first
+	$(Q)$(PYTEST) tests/e2e/failover/test_faults.py::test_isolated_primary_lets_go_first -m postgres --repeat 20
 
 # How soon after the end of a dead master's lease the promotion begins: the timelines of fifteen rounds.
 e2e-takeover: all $(E2E_TOOLS)
-	$(Q)python3 tests/e2e/takeover.py --build $(BUILD)
+	$(Q)$(SCRIPT) tests/bench/takeover.py --build $(BUILD)
 
 # The outage that a client sees, for each kind of fault.
 bench: all $(E2E_TOOLS)
-	$(Q)python3 tests/e2e/bench.py --build $(BUILD) $(DATABASE:%=--database %) $(BENCH)
+	$(Q)$(SCRIPT) tests/bench/bench.py --build $(BUILD) $(DATABASE:%=--database %) $(BENCH)
 
 # The PostgreSQL agent alone against real servers.
 CHECKS_BESIDE += e2e-agent

@@ -99,6 +99,9 @@ class Writer(Follower):
                 return int(line.split()[2]) / 1e6
         return 0.0
 
+    def errors(self, since):
+        return [line for line in list(self.lines) if line.startswith("error") and int(line.split()[1]) / 1e6 > since]
+
     def outage(self, since, until=None):
         """The longest time between two acknowledged writes that ends behind @since."""
         times = [t for _, t in self.acks() if until is None or t <= until]

@@ -1,5 +1,5 @@
-# A logical subscriber through switchover and failover, with PostgreSQL 17 or later. Root; minutes, mostly of waiting.
+# A logical subscriber through switchover and failover, with PostgreSQL 17 or later. Root; minutes.
 
 .PHONY: e2e-logical
-e2e-logical: all $(E2E_TOOLS)
-	$(Q)python3 tests/e2e/logical.py --build $(BUILD)
+e2e-logical: all $$(E2E_TOOLS)
+	$(Q)$(PYTEST) tests/e2e/postgres/test_logical_subscriber.py

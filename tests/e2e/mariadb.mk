@@ -1,48 +1,32 @@
 # MariaDB under its agent, and in a whole cluster. Root; two minutes.
 
-CHECKS += e2e-agent-mariadb
-CHECK_e2e-agent-mariadb = python3 tests/e2e/agent-mysql.py $(BUILD)/failoverd-mysql
-
-CHECKS += e2e-mariadb
-CHECK_e2e-mariadb = SWITCHOVERS=5 python3 tests/e2e/mariadb.py --build $(BUILD)
-
-# The faults of e2e-faults that need no long wait.
-CHECKS += e2e-faults-mariadb
-CHECK_e2e-faults-mariadb = python3 tests/e2e/faults.py --build $(BUILD) --database mariadb killed_postmaster_fails_over \
-	killed_node_fails_over_and_comes_back isolated_primary_lets_go_first restart_within_the_ttl_moves_nothing \
-	cold_start_of_all_machines databases_that_do_not_start_say_why
+MYSQL_AGENT_TESTS = $(wildcard tests/e2e/mysql/test_agent_*.py)
+MYSQL_PAIR_TESTS = tests/e2e/mysql/test_switchover.py tests/e2e/mysql/test_recovery.py
+MYSQL_MATRIX = tests/e2e/mysql/test_matrix.py
 
 .PHONY: e2e-agent-mariadb e2e-mariadb mariadb-faults
 e2e-agent-mariadb: $(BUILD)/failoverd-mysql $(BUILD)/failoverctl
-	$(Q)$(CHECK_e2e-agent-mariadb) $(TESTS)
+	$(Q)$(PYTEST) $(MYSQL_AGENT_TESTS) -m mariadb
 
 # SWITCHOVERS=50: back and forth under load, and all tables equal behind it.
 e2e-mariadb: all $(E2E_TOOLS)
-	$(Q)python3 tests/e2e/mariadb.py --build $(BUILD) $(TESTS)
+	$(Q)$(PYTEST) $(MYSQL_PAIR_TESTS) -m mariadb
 
 # Every fault, ten rounds of each: an hour.
 ROUNDS ?= 10
 mariadb-faults: all $(E2E_TOOLS)
-	$(Q)python3 tests/e2e/faults.py --build $(BUILD) --database mariadb --repeat $(ROUNDS) $(TESTS)
+	$(Q)$(PYTEST) tests/e2e/failover/test_faults.py tests/e2e/failover/test_stopped.py -m mariadb --repeat $(ROUNDS)
 
 .PHONY: mariadb-matrix e2e-mariadb-11 e2e-galera
 
-# Eleven faults, five rounds of each with async and five with strict: twenty minutes. MATRIX="--rounds 1 disk_full".
+# Eleven faults, five rounds of each with async and five with strict: twenty minutes. TESTS=disk_full picks one.
+MATRIX_ROUNDS ?= 5
 mariadb-matrix: all $(E2E_TOOLS)
-	$(Q)python3 tests/e2e/matrix.py --build $(BUILD) $(MATRIX)
+	$(Q)ROUNDS=$(MATRIX_ROUNDS) $(PYTEST) $(MYSQL_MATRIX) -m mariadb
 
 # MariaDB 11.8; its Debian takes two minutes once.
-CHECKS += e2e-mariadb-11
-CHECK_e2e-mariadb-11 = tests/lib/mariadb.sh python3 tests/e2e/matrix.py --build $(BUILD) --replication async \
-	--rounds 1 replica_lost server_killed applier_broken
-
 e2e-mariadb-11: all $(E2E_TOOLS)
-	$(Q)tests/lib/mariadb.sh python3 tests/e2e/mariadb.py --build $(BUILD)
-	$(Q)tests/lib/mariadb.sh python3 tests/e2e/matrix.py --build $(BUILD) --rounds 1 $(MATRIX)
-
-CHECKS_BESIDE += e2e-galera
-CHECK_e2e-galera = python3 tests/e2e/mysql-clusters.py --build $(BUILD) node_under_maintenance_gives_way \
-	lost_lease_leaves_the_server_alone observer_has_only_read
+	$(Q)tests/lib/mariadb.sh $(PYTEST) $(MYSQL_PAIR_TESTS) $(MYSQL_MATRIX) -m mariadb
 
 e2e-galera: all $(E2E_TOOLS)
-	$(Q)python3 tests/e2e/mysql-clusters.py --build $(BUILD) $(TESTS)
+	$(Q)$(PYTEST) tests/e2e/mysql/test_groups.py -m mariadb

@@ -1,25 +1,44 @@
 """Clients that write on every database during a fault. One clock, the test host's, orders what they were told."""
 
-from expect import now, wait_for
+import itertools
+
+from expect import LIMIT, now, wait_for
 from lab import PORT, Writer
+
+PATIENT = LIMIT * 1000  # the patience of a client that does not give up on a write because the machine is busy
+NUMBERS = itertools.count(10 ** 9, 10 ** 8)
+
+
+def unused_numbers():
+    """The first of a range of values that no other client of this process writes to a ledger."""
+    return next(NUMBERS)
 
 
 class Observer:
     """Writers on each node's own socket, one through the address, and a look at the addresses."""
-
-    numbers = 10 ** 9
 
     def __init__(self, lab, patience_msec=150):
         self.lab = lab
         self.local = {}
         self.addresses = {}
         for node in lab.databases():
-            Observer.numbers += 10 ** 8
-            self.local[node] = lab.write_on(node, Observer.numbers)
+            self.local[node] = self.client_of(node, unused_numbers())
             self.addresses[node] = lab.watch_address(node)
-        Observer.numbers += 10 ** 8
-        self.client = lab.write_by_address(Observer.numbers, patience_msec)
-        wait_for("the client's first write", lambda: self.client.last_ack() > 0, 20)
+        self.client = lab.write_by_address(unused_numbers(), patience_msec)
+        wait_for("the client's first write", lambda: self.client.last_ack() > 0)
+
+    def client_of(self, node, first):
+        return self.lab.write_on(node, first)
+
+    def wait_for_write(self):
+        """One through the address, from now on."""
+        since = now()
+        wait_for("the client to write", lambda: self.client.last_ack() > since)
+
+    def check_uninterrupted(self, primary, since):
+        """No write was refused, no connection was lost, and the address stayed. The client must be PATIENT."""
+        assert not self.client.errors(since), "the client's connection was lost: %s" % self.client.errors(since)
+        assert self.address_left(primary, since) is None, "the address was gone for a moment"
 
     def stop(self):
         for follower in [*self.local.values(), *self.addresses.values(), self.client]:
@@ -57,17 +76,6 @@ class Observer:
 class Watch(Observer):
     """Writers that outlive the machines: they reach each database's socket from the client's one."""
 
-    def __init__(self, lab, patience_msec=150):
-        self.lab = lab
-        self.local = {}
-        self.addresses = {}
-        for node in lab.databases():
-            Observer.numbers += 10 ** 8
-            self.local[node] = self.client_of(node, Observer.numbers)
-        Observer.numbers += 10 ** 8
-        self.client = lab.write_by_address(Observer.numbers, patience_msec)
-        wait_for("the client's first write", lambda: self.client.last_ack() > 0, 20)
-
     def client_of(self, node, first):
         words = ["-i", "3", "-t", "300", "-f", str(first),
                  "host=%s port=%d user=app dbname=postgres" % (node.socket_dir, PORT)]
@@ -82,8 +90,9 @@ class Watch(Observer):
     def settle(self, moves_max, since, limit=90):
         """Waits until all is whole, and asserts that writers took turns at most moves_max times."""
         primary, standby = self.lab.wait_whole(limit)
-        wait_for("the client to write", lambda: self.client.last_ack() > max(since, now() - 0.5))
-        wait_for("a write on the primary", lambda: self.writes(primary) > now() - 0.5, 5)
+        whole = now()
+        self.wait_for_write()
+        wait_for("a write on the primary", lambda: self.writes(primary) > whole)
         self.stop()
         tenures = self.check_one_writer(moves_max)
         print("    outage %.0f ms, %d tenures" % (self.client.outage(since) * 1000, len(tenures)))
@@ -96,9 +105,9 @@ class Watch(Observer):
 
 def whole_again(lab, observer, since, moves_max=1):
     primary, standby = lab.wait_whole()
-    wait_for("the client to write", lambda: observer.client.last_ack() > max(since, now() - 0.5))
+    observer.wait_for_write()
+    wait_for("a write on the primary, without which the observer proves nothing", observer.local[primary].last_ack)
     observer.stop()
-    assert observer.local[primary].acks(), "the observer on the primary saw no write: it proves nothing"
     tenures = observer.check_one_writer(moves_max)
     print("    outage %.0f ms, %d tenures" % (observer.client.outage(since) * 1000, len(tenures)))
     return primary, standby

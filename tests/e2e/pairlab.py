@@ -1,9 +1,11 @@
 """What tests of failovers ask of the cluster of lab.py, and do to it."""
 
 import os
+import random
 import subprocess
+import time
 
-from expect import LIMIT, run, wait_for
+from expect import LIMIT, now, run, wait_for
 from lab import SERVICE
 
 
@@ -22,6 +24,17 @@ class Journal:
     def wait(self, *texts, limit=LIMIT):
         wait_for("%s to say %s" % (self.node.name, texts), lambda: any(t in self.text() for t in texts),
                  limit, 0.002)
+
+
+def hold_fault(seconds, until=lambda: False):
+    """The length of a fault, which is part of the stimulus: @seconds, or less if its effect shows earlier."""
+    end = now() + seconds
+    wait_for("the end of the fault", lambda: now() > end or until(), seconds + LIMIT, 0.1)
+
+
+def pick_moment(seconds):
+    """Lets the fault that follows strike at a random point of the next @seconds."""
+    time.sleep(random.uniform(0, seconds))
 
 
 def firewall(node, *rules):

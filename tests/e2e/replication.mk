@@ -1,26 +1,16 @@
-# Synchronous replication. Root; a minute, most of it waiting.
+# Synchronous replication. Root.
 
-CHECKS_BESIDE += e2e-replication
-CHECK_e2e-replication = python3 tests/e2e/replication.py --build $(BUILD)
-
-CHECKS_BESIDE += e2e-replication-told
-CHECK_e2e-replication-told = python3 tests/e2e/replication_told.py --build $(BUILD)
-
-.PHONY: e2e-replication e2e-replication-told
+.PHONY: e2e-replication e2e-replication-told commits bench-replication
 e2e-replication: all $(E2E_TOOLS)
-	$(Q)$(CHECK_e2e-replication) $(TESTS)
+	$(Q)$(PYTEST) tests/e2e/postgres/test_replication.py
 
 e2e-replication-told: all $(E2E_TOOLS)
-	$(Q)$(CHECK_e2e-replication-told) $(TESTS)
+	$(Q)$(PYTEST) tests/e2e/postgres/test_replication_status.py
 
-# Two of the random faults below, one of them a power failure.
-CHECKS_BESIDE += e2e-commits
-CHECK_e2e-commits = python3 tests/e2e/commits.py --build $(BUILD) --seed 6 --faults 2
-
-# A hundred random faults: a quarter of an hour. COMMITS="--database mariadb --replication sync" chooses others.
-.PHONY: commits bench-replication
+# A hundred random faults: a quarter of an hour. DATABASE=mariadb REPLICATION=sync FAULTS=10 SEED=7 chooses others.
 commits: all $(E2E_TOOLS)
-	$(Q)python3 tests/e2e/commits.py --build $(BUILD) $(COMMITS)
+	$(Q)FAULTS=$(or $(FAULTS),100) SEED=$(or $(SEED),1) $(PYTEST) -s tests/e2e/failover/test_commits.py \
+		-m $(or $(DATABASE),postgres)
 
 bench-replication: all $(E2E_TOOLS)
-	$(Q)python3 tests/e2e/bench-replication.py --build $(BUILD)
+	$(Q)$(SCRIPT) tests/bench/bench-replication.py --build $(BUILD)

@@ -1,8 +1,5 @@
-# failoverctl restart, and restarts by other ways. Root; half a minute.
-
-CHECKS += e2e-restart
-CHECK_e2e-restart = python3 tests/e2e/restart.py --build $(BUILD)
+# failoverctl restart, and restarts by hand. Root.
 
 .PHONY: e2e-restart
-e2e-restart: all $(E2E_TOOLS)
-	$(Q)$(CHECK_e2e-restart) $(TESTS)
+e2e-restart: all $$(E2E_TOOLS)
+	$(Q)$(PYTEST) tests/e2e/postgres/test_restart_command.py

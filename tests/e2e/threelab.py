@@ -3,6 +3,7 @@
 from expect import wait_for
 from lab import SERVICE, Lab, Node
 from pairlab import reported
+from synclab import configure, service
 
 
 class Three(Lab):
@@ -38,3 +39,13 @@ class Three(Lab):
             return (primaries[0], *others) if all(k.get("streaming") and k.get("healthy") for k in known) else None
 
         return wait_for("one primary and two standbys that stream", whole, limit, 0.1)
+
+
+class ReplicationLab(Three):
+    """Each test begins with asynchronous replication."""
+
+    def restore(self):
+        super().restore()
+        configure(self, [])
+        primary = self.wait_whole()[0]
+        wait_for("the record to be gone", lambda: not service(primary)["replication"]["members"], poll=0.1)

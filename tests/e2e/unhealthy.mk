@@ -1,8 +1,5 @@
-# A primary that runs and is unhealthy. Root; half a minute.
-
-CHECKS += e2e-unhealthy
-CHECK_e2e-unhealthy = python3 tests/e2e/unhealthy.py --build $(BUILD)
+# A primary that runs and is unhealthy. Root.
 
 .PHONY: e2e-unhealthy
-e2e-unhealthy: all $(E2E_TOOLS)
-	$(Q)$(CHECK_e2e-unhealthy)
+e2e-unhealthy: all $$(E2E_TOOLS)
+	$(Q)$(PYTEST) tests/e2e/postgres/test_unhealthy.py

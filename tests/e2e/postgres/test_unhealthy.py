@@ -1,20 +1,24 @@
-#!/usr/bin/env python3
-"""A primary that runs, and that its agent finds unhealthy, gives way to a healthy standby, if the operator has not
-decided otherwise. Root.
-
-    unhealthy.py [--build DIR]"""
+"""A primary that runs, but that its agent finds unhealthy, gives way to a healthy standby unless the operator has
+decided otherwise."""
 
 import signal
 import subprocess
-import sys
-import time
 
-from expect import check, equal, kill_pids, now, run, wait_for
-from lab import PORT, main_of_cluster
+import pytest
 
-PATIENCE = 10  # seconds, of a master that may hand over
+from expect import LIMIT, check, equal, kill_pids, now, run, wait_for
+from harness.labs import shared_lab
+from lab import PORT, Lab
+
+pytestmark = pytest.mark.needs("postgresql-common")
 
 MISSING = "\nsession_preload_libraries = 'is_not_there'\n"
+
+
+@shared_lab
+def lab(build):
+    with Lab(build, profile="cloud") as lab:
+        yield lab.start_pair()
 
 
 class Session:
@@ -25,7 +29,8 @@ class Session:
             node.inside("psql", "-XAtq", "-h", node.socket_dir, "-p", str(PORT), "-U", "app", "-d", "postgres"),
             stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, text=True, cwd="/")
         self.do("SET application_name = 'here'")
-        wait_for("a session", lambda: node.sql("SELECT 1 FROM pg_stat_activity WHERE application_name = 'here'"), 10)
+        wait_for("a session",
+                 lambda: node.sql("SELECT 1 FROM pg_stat_activity WHERE application_name = 'here'"), poll=0.1)
 
     def do(self, statement):
         self.process.stdin.write(statement + ";\n")
@@ -33,7 +38,7 @@ class Session:
 
     def end(self):
         self.process.stdin.close()
-        self.process.wait(timeout=10)
+        self.process.wait(timeout=LIMIT)
 
 
 def keep_all_out(primary):
@@ -42,7 +47,7 @@ def keep_all_out(primary):
     with open(primary.data_dir + "/postgresql.conf", "a", encoding="utf-8") as file:
         file.write(MISSING)
     session.do("SELECT pg_reload_conf()")
-    wait_for("new sessions to be refused", lambda: primary.sql("SELECT 1", check=False) != "1", 10)
+    wait_for("new sessions to be refused", lambda: primary.sql("SELECT 1", check=False) != "1", poll=0.1)
     session.do("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'postgres'")
     return session
 
@@ -69,7 +74,7 @@ def set_policy(lab, policy):
             file.write(text)
         known = len(node.log())
         run("kill", "-HUP", str(node.processes("executor")[0]))
-        wait_for("%s to have the file" % node.name, lambda n=node, k=known: "on_unhealthy" in n.log()[k:], 10)
+        wait_for("%s to have the file" % node.name, lambda n=node, k=known: "on_unhealthy" in n.log()[k:], poll=0.1)
 
 
 def health_of(node, name):
@@ -78,29 +83,28 @@ def health_of(node, name):
     return next((n["healthy"] for n in nodes if n["node"] == name), None)
 
 
-def primary_that_stays_unhealthy_gives_way_if_it_may(lab):
+@pytest.mark.own_lab
+def test_primary_that_stays_unhealthy_gives_way_if_it_may(lab):
     primary, standby = lab.wait_whole()
     client = lab.write_by_address()
-    wait_for("the client's first write", lambda: client.last_ack() > 0, 20)
+    wait_for("the client's first write", lambda: client.last_ack() > 0)
 
     set_policy(lab, "manual")
     session = keep_all_out(primary)
-    wait_for("it to be found unhealthy", lambda: health_of(primary, primary.name) is False, 20)
-    time.sleep(PATIENCE + 1)  # nothing is to happen, and no condition shows that
+    wait_for("it to be found unhealthy", lambda: health_of(primary, primary.name) is False, poll=0.1)
+    lab.outlast_lease(terms=1.1)  # 11 s: an unhealthy master waits for 10 s before it hands over
     equal(lab.master(), primary.name, "the master, which an operator is to move")
     equal(primary.log().count("the service is unhealthy: "), 1, "the lines that say why")
 
     since = now()
     set_policy(lab, "automatic")
-    wait_for("the standby to be the master", lambda: lab.master() == standby.name, 40)
-    wait_for("the client's next write", lambda: client.last_ack() > now() - 0.2, 20)
+    wait_for("the standby to be the master", lambda: lab.master() == standby.name, poll=0.1)
+    moved = now()
+    wait_for("the client's next write", lambda: client.last_ack() > moved)
     let_all_in(primary)
     session.end()
     equal(lab.wait_whole()[0].name, standby.name, "the primary")
     check("the service is unhealthy here" in primary.log(), "the journal does not say why it moved")
+    client.stop()
     equal(lab.missing(client.acks()), [], "writes that are gone")
     print("    missed for %.3f s" % client.outage(since))
-
-
-if __name__ == "__main__":
-    sys.exit(main_of_cluster(__doc__, [primary_that_stays_unhealthy_gives_way_if_it_may]))

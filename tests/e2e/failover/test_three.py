@@ -1,18 +1,28 @@
-#!/usr/bin/env python3
-"""Three databases, without a witness: a lease that passes on while one of them does not look, and the choice among
-those that have more and less. Root."""
+"""Three databases without a witness: a lease that passes on while one of them does not look, and the choice between
+standbys that have more and less."""
 
 import signal
-import sys
 
-from pairlab import firewall, reported
+import pytest
+
 from expect import kill_pids, now, wait_for
+from harness.labs import shared_lab
+from lab import PORT, SERVICE
 from observer import Observer
-from lab import PORT, SERVICE, main_of_cluster
+from pairlab import firewall, reported
 from threelab import Three
 
+pytestmark = pytest.mark.needs("postgresql-common", "nftables")
 
-def lease_passes_on_unseen(lab):
+
+@shared_lab
+def lab(build):
+    with Three(build) as lab:
+        yield lab.start_pair()
+
+
+@pytest.mark.timing
+def test_lease_passes_on_unseen(lab):
     """The master stands still while another one follows it, and a third one that."""
     first, second, third = lab.wait_whole()
     observer = Observer(lab, patience_msec=2000)
@@ -20,12 +30,12 @@ def lease_passes_on_unseen(lab):
     pids = [p for p in first.pids() if p != supervisor]
     kill_pids(pids, signal.SIGSTOP)
     try:
-        wait_for("another master", lambda: lab_master(second, third) not in (None, first.name), 30, 0.1)
+        wait_for("another master", lambda: lab_master(second, third) not in (None, first.name), poll=0.1)
         between = lab.nodes[lab_master(second, third)]
         last = third if between is second else second
         wait_for("the third to be fit and to take over", lambda: "refused" not in between.ctl(
-            "switchover", SERVICE, "--to", last.name, check=False), 30, 0.1)
-        wait_for("a write on the third", lambda: observer.local[last].last_ack() > 0, 30)
+            "switchover", SERVICE, "--to", last.name, check=False), poll=0.1)
+        wait_for("a write on the third", lambda: observer.local[last].last_ack() > 0)
     finally:
         resumed = now()
         kill_pids(pids, signal.SIGCONT)
@@ -46,31 +56,25 @@ def lab_master(*nodes):
     return None
 
 
-def the_one_with_the_most_takes_over(lab):
+@pytest.mark.own_lab
+def test_the_one_with_the_most_takes_over(lab):
     """One gets no WAL, though all members hear it: it has less at first, and is then on an older timeline."""
     first, behind, other = lab.wait_whole()
     firewall(behind, "input tcp sport %d drop" % PORT, "output tcp dport %d drop" % PORT)
     try:
         first.sql("INSERT INTO ledger (n) VALUES (-1)")
-        wait_for("one to have it", lambda: other.sql("SELECT 1 FROM ledger WHERE n = -1", check=False) == "1", 10)
+        wait_for("one to have it", lambda: other.sql("SELECT 1 FROM ledger WHERE n = -1", check=False) == "1", poll=0.1)
         first.die()
-        wait_for("the one that has more", other.is_primary, 30)
+        wait_for("the one that has more", other.is_primary, poll=0.1)
         other.sql("INSERT INTO ledger (n) VALUES (-2)")
         first.boot()
-        wait_for("the first to follow", lambda: reported(other, first).get("streaming"), 60, 0.1)
-        wait_for("it to have all", lambda: first.sql("SELECT 1 FROM ledger WHERE n = -2", check=False) == "1", 10)
+        wait_for("the first to follow", lambda: reported(other, first).get("streaming"), poll=0.1)
+        wait_for("it to have all", lambda: first.sql("SELECT 1 FROM ledger WHERE n = -2", check=False) == "1", poll=0.1)
         other.die()
-        wait_for("the one on the newer timeline", first.is_primary, 30)
+        wait_for("the one on the newer timeline", first.is_primary, poll=0.1)
         assert not behind.is_primary()
     finally:
         firewall(behind)
     other.boot()
     assert lab.wait_whole()[0] is first
     assert first.sql("SELECT count(*) FROM ledger WHERE n < 0") == "2"
-
-
-TESTS = [lease_passes_on_unseen, the_one_with_the_most_takes_over]
-
-
-if __name__ == "__main__":
-    sys.exit(main_of_cluster(__doc__, TESTS, Three))

@@ -1,13 +1,20 @@
-#!/usr/bin/env python3
-"""What status says of synchronous replication where the promise is not what the options suggest. Root."""
+"""What status says of synchronous replication where the promise is not what the options suggest."""
 
-import sys
+import pytest
 
 from expect import check, equal, wait_for
-from lab import SERVICE, main_of_cluster
-from synclab import wait_until_told
-from synclab import LIMIT, POLL, configure, service, wait_protected
-from threelab import Three
+from harness.labs import shared_lab
+from lab import SERVICE
+from synclab import POLL, configure, service, wait_protected, wait_until_told
+from threelab import ReplicationLab
+
+pytestmark = pytest.mark.needs("postgresql-common")
+
+
+@shared_lab
+def lab(build):
+    with ReplicationLab(build) as lab:
+        yield lab.start_pair()
 
 
 def configure_one(lab, node, options):
@@ -17,7 +24,7 @@ def configure_one(lab, node, options):
     node.ctl("reload")
 
 
-def a_member_tells_that_its_mode_is_not_the_masters(lab):
+def test_a_member_tells_that_its_mode_is_not_the_masters(lab):
     primary, standby, _ = lab.wait_whole()
     configure_one(lab, standby, ["replication = strict"])
     wait_until_told(standby, "replication = strict on this member, but its master is asynchronous", "status")
@@ -29,7 +36,7 @@ def a_member_tells_that_its_mode_is_not_the_masters(lab):
     wait_until_told(standby, "Replication is synchronous: commits wait for", "status")
 
 
-def too_few_standbys_are_told_with_the_number_that_is_needed(lab):
+def test_too_few_standbys_are_told_with_the_number_that_is_needed(lab):
     primary = lab.wait_whole()[0]
     configure(lab, ["replication = strict", "sync_standbys = 2"])
     wait_protected(primary, copies=2)
@@ -37,7 +44,7 @@ def too_few_standbys_are_told_with_the_number_that_is_needed(lab):
     wait_until_told(primary, "commits wait for 3 standbys, more than ", "status")
 
 
-def nothing_is_promised_of_a_standby_that_may_not_take_over(lab):
+def test_nothing_is_promised_of_a_standby_that_may_not_take_over(lab):
     """Its lag can be 0 by reports that are older than the last commit."""
     primary, near, far = lab.wait_whole()
     configure(lab, ["replication = strict", "sync_site = other"], {primary: "east", near: "east", far: "west"})
@@ -48,7 +55,7 @@ def nothing_is_promised_of_a_standby_that_may_not_take_over(lab):
     far.boot()
 
 
-def the_lack_of_another_site_is_told(lab):
+def test_the_lack_of_another_site_is_told(lab):
     primary, near, far = lab.wait_whole()
     configure(lab, ["replication = sync", "sync_site = other"], {primary: "east", near: "east", far: "west"})
     wait_protected(primary, [far])
@@ -61,7 +68,8 @@ def the_lack_of_another_site_is_told(lab):
     check(not service(primary)["replication"]["one_site"], "the other site is missed after its return")
 
 
-def the_escapes_of_a_lost_master_are_still_told(lab):
+@pytest.mark.own_lab
+def test_the_escapes_of_a_lost_master_are_still_told(lab):
     primary, standby, _ = lab.wait_whole()
     configure(lab, ["replication = sync"])
     wait_protected(primary)
@@ -70,14 +78,6 @@ def the_escapes_of_a_lost_master_are_still_told(lab):
     wait_until_told(standby, "local for role app", "status")
     primary.die()
     wait_until_told(standby, primary.name + " has not reported", "status")
-    told = wait_for("the possible loss", lambda: (s := service(standby))["possible_loss"] and s, LIMIT, POLL)
+    told = wait_for("the possible loss", lambda: (s := service(standby))["possible_loss"] and s, poll=POLL)
     equal([escape["node"] for escape in told["replication"]["escapes"]], [primary.name], "nodes with escapes")
     check(not told["possible_loss"]["promised"], "no loss is promised in spite of an escape")
-
-
-TESTS = [a_member_tells_that_its_mode_is_not_the_masters, too_few_standbys_are_told_with_the_number_that_is_needed,
-         nothing_is_promised_of_a_standby_that_may_not_take_over, the_lack_of_another_site_is_told,
-         the_escapes_of_a_lost_master_are_still_told]
-
-if __name__ == "__main__":
-    sys.exit(main_of_cluster(__doc__, TESTS, Three))

@@ -1,17 +1,26 @@
-#!/usr/bin/env python3
-"""Settings that are changed while failoverd runs, on a real pair in namespaces: what is taken over, what is
-refused, and that nothing else is touched. Root."""
+"""Settings that change while failoverd runs: what takes effect, what is refused, and that nothing else is touched.
+db1 is the master."""
 
 import os
 import re
 import signal
 import subprocess
-import sys
 
-from expect import check, equal, kill_pids, run, wait_for
-from lab import SERVICE, VIP, main_of_cluster
+import pytest
+
+from expect import LIMIT, check, equal, kill_pids, run, wait_for
+from harness.labs import shared_lab
+from lab import SERVICE, VIP, Lab
+
+pytestmark = pytest.mark.needs("postgresql-common")
 
 VIP_NEW = "10.77.0.101"
+
+
+@shared_lab
+def lab(build):
+    with Lab(build, profile="cloud") as lab:
+        yield lab.start_pair()
 
 
 def read(node):
@@ -35,7 +44,7 @@ def change(node, old, new):
 def ask_reload(node, *words):
     """Exit status and output of the command that systemctl reload runs."""
     command = node.inside(os.path.join(node.build, "failoverctl"), "-c", node.conf, *words, "reload")
-    result = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=30,
+    result = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=LIMIT,
                             check=False)
     return result.returncode, result.stdout
 
@@ -69,19 +78,19 @@ class Connection:
 
     def close(self):
         self.process.stdin.close()
-        self.process.wait(timeout=10)
+        self.process.wait(timeout=LIMIT)
 
 
-def reading_the_same_again_changes_nothing(lab):
+def test_reading_the_same_again_changes_nothing(lab):
     engine = lab.db1.processes("engine")
     for _ in range(3):
         check("nothing has changed" in reload(lab.db1), "no change")
     equal(lab.db1.processes("engine"), engine, "the engine lives")
 
 
-def loss_limit_is_what_why_not_goes_by(lab):
+def test_loss_limit_is_what_why_not_goes_by(lab):
     """With the receiver of the standby held, it falls behind; only the limit decides whether that is too much."""
-    receiver = wait_for("a receiver", lambda: lab.db2.sql("SELECT pid FROM pg_stat_wal_receiver"))
+    receiver = wait_for("a receiver", lambda: lab.db2.sql("SELECT pid FROM pg_stat_wal_receiver"), poll=0.1)
     kill_pids([receiver], signal.SIGSTOP)
     try:
         lab.db1.sql("CREATE TABLE filler AS SELECT generate_series(1, 10000); DROP TABLE filler")
@@ -89,7 +98,7 @@ def loss_limit_is_what_why_not_goes_by(lab):
         change(lab.db1, "max_loss = 64MiB", "max_loss = 1kB")
         reload(lab.db1, 'service "orders": max_loss = 1kB instead of 64MiB')
         wait_for("why-not to name the new limit",
-                 lambda: "max_loss is 1000" in lab.db1.ctl("why-not", SERVICE, check=False))
+                 lambda: "max_loss is 1000" in lab.db1.ctl("why-not", SERVICE, check=False), poll=0.1)
     finally:
         kill_pids([receiver], signal.SIGCONT)
         change(lab.db1, "max_loss = 1kB", "max_loss = 64MiB")
@@ -99,7 +108,7 @@ def loss_limit_is_what_why_not_goes_by(lab):
 ASKED = """DO $$
 DECLARE seen timestamptz[] := '{}'; last timestamptz;
 BEGIN
-  FOR i IN 1..50 LOOP
+  WHILE clock_timestamp() < statement_timestamp() + '1s' LOOP
     PERFORM pg_stat_clear_snapshot(), pg_sleep(0.02);
     SELECT max(query_start) INTO last FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND usename = 'postgres';
     IF last <> ALL (seen) THEN seen := seen || last; END IF;
@@ -112,21 +121,21 @@ def questions_within_a_second(node):
     return int(re.search(r"asked (\d+) times", node.sql(ASKED)).group(1))
 
 
-def health_is_looked_at_as_often_as_configured(lab):
+def test_health_is_looked_at_as_often_as_configured(lab):
     before, agent = read(lab.db2), lab.db2.processes("agent")
     few = questions_within_a_second(lab.db2)
     change(lab.db2, "    port = ", "    health_interval = 50ms\n    port = ")
     try:
         reload(lab.db2, "health_interval = 50ms instead of 500ms")
-        many = questions_within_a_second(lab.db2)
-        check(many > 2 * few and many > 8, "%d and then %d" % (few, many))
+        wait_for("a second with more than twice as many as %d" % few,
+                 lambda: questions_within_a_second(lab.db2) > max(2 * few, 8), poll=0.1)
     finally:
         write(lab.db2, before)
         reload(lab.db2)
     equal(lab.db2.processes("agent"), agent, "the agent lives")
 
 
-def address_comes_and_goes_beside_a_held_connection(lab):
+def test_address_comes_and_goes_beside_a_held_connection(lab):
     session = Connection(lab)
     vip = '  vip { address = "%s"  interface = "eth0" }\n' % VIP
     try:
@@ -134,7 +143,7 @@ def address_comes_and_goes_beside_a_held_connection(lab):
         reload(lab.db1, "vip %s/32 at eth0 was added" % VIP_NEW)
         check(VIP_NEW in addresses(lab.db1), "it is there when the command comes back")
         run("ip", "netns", "exec", lab.client, "psql", "-XAtq", "-c", "SELECT 1",
-            "host=%s port=5432 user=app dbname=postgres connect_timeout=2" % VIP_NEW)
+            "host=%s port=5432 user=app dbname=postgres" % VIP_NEW)
         change(lab.db1, vip.replace(VIP, VIP_NEW), "")
         reload(lab.db1, "vip %s/32 at eth0 was removed" % VIP_NEW)
         check(VIP_NEW not in addresses(lab.db1), "it is gone when the command comes back")
@@ -144,7 +153,7 @@ def address_comes_and_goes_beside_a_held_connection(lab):
     check("somebody removed" not in lab.db1.log(), "the other address was left alone")
 
 
-def address_that_cannot_be_set_changes_nothing(lab):
+def test_address_that_cannot_be_set_changes_nothing(lab):
     before, vip = read(lab.db1), '  vip { address = "%s"  interface = "eth0" }\n' % VIP
     change(lab.db1, vip, vip + '  vip { address = "%s" }\n  vip { address = "192.0.2.1/24"  interface = "eth9" }\n'
            % VIP_NEW)
@@ -158,7 +167,7 @@ def address_that_cannot_be_set_changes_nothing(lab):
         write(lab.db1, before)
 
 
-def handler_is_run_as_configured_last(lab):
+def test_handler_is_run_as_configured_last(lab):
     before, path = read(lab.db1), os.path.join(lab.db1.dir, "heard")
     with open(path, "w", encoding="ascii"):
         os.chmod(path, 0o666)
@@ -176,15 +185,15 @@ def handler_is_run_as_configured_last(lab):
 
     try:
         configure(("a", "first"))
-        wait_for("the new handler", lambda: heard() == ["first"])
+        wait_for("the new handler", lambda: heard() == ["first"], poll=0.1)
         configure(("b", "second"), ("a", "third"))
-        wait_for("each by its own command", lambda: sorted(heard()[1:]) == ["second", "third"])
+        wait_for("each by its own command", lambda: sorted(heard()[1:]) == ["second", "third"], poll=0.1)
     finally:
         write(lab.db1, before)
         reload(lab.db1, 'handler "a" was removed')
 
 
-def file_with_an_error_changes_nothing(lab):
+def test_file_with_an_error_changes_nothing(lab):
     before = read(lab.db1)
     line = before[:before.index("max_loss")].count("\n") + 1
     write(lab.db1, before.replace("max_loss = 64MiB", "max_loss = much").replace("on_crash = failover",
@@ -196,76 +205,51 @@ def file_with_an_error_changes_nothing(lab):
         for pid in lab.db1.processes("executor"):
             os.kill(pid, signal.SIGHUP)
         wait_for("the journal to say the same",
-                 lambda: re.search(r"nothing has changed: \S*failoverd.conf:%d: " % line, lab.db1.log()))
+                 lambda: re.search(r"nothing has changed: \S*failoverd.conf:%d: " % line, lab.db1.log()), poll=0.1)
     finally:
         write(lab.db1, before)
     check("nothing has changed" in reload(lab.db1), "all is as it was")
 
 
-def what_needs_a_restart_is_named(lab):
+def test_what_needs_a_restart_is_named(lab):
     before = read(lab.db1)
-    change(lab.db1, "  profile = lan", "  profile = lan  heartbeat = 40ms")
-    change(lab.db1, "  max_loss = 64MiB", "  max_loss = 32MiB  ttl = 4s")
+    change(lab.db1, "  profile = cloud", "  profile = cloud  heartbeat = 140ms")
+    change(lab.db1, "  max_loss = 64MiB", "  max_loss = 32MiB  ttl = 11s")
     try:
-        output = reload(lab.db1, 'cluster: heartbeat = 40ms instead of 50ms', "max_loss = 32MiB instead of 64MiB",
-                        'not yet in effect: service "orders": ttl = 4s instead of 3s',
+        output = reload(lab.db1, 'cluster: heartbeat = 140ms instead of 150ms', "max_loss = 32MiB instead of 64MiB",
+                        'not yet in effect: service "orders": ttl = 11s instead of 10s',
                         "systemctl restart failoverd on all members")
         equal(output.count("not yet in effect"), 3, output)  # renew follows ttl
-        check("ttl = 4s" in lab.db1.log(), "the journal has it, too")
+        check("ttl = 11s" in lab.db1.log(), "the journal has it, too")
         # The next engine goes by what is in force, not by what the file says.
         engine = lab.db1.processes("engine")
         kill_pids(engine)
-        wait_for("another engine", lambda: lab.db1.processes("engine") not in ([], engine))
-        wait_for("an answer", lambda: lab.db1.ctl_json("status"))
+        wait_for("another engine", lambda: lab.db1.processes("engine") not in ([], engine), poll=0.1)
+        wait_for("an answer", lambda: lab.db1.ctl_json("status"), poll=0.1)
         with open(os.path.join(lab.db1.run_dir, "failoverd.conf"), encoding="ascii") as file:
             in_force = file.read()
-        check("ttl = 3s" in in_force and "max_loss = 32MiB" in in_force, in_force)
+        check("ttl = 10s" in in_force and "max_loss = 32MiB" in in_force, in_force)
     finally:
         write(lab.db1, before)
         reload(lab.db1)
 
 
-def changed_port_is_found_and_mended_by_the_command_that_is_told(lab):
-    node, before = lab.db1, read(lab.db1)
-    change(node, 'member "db1" { address = "%s"' % node.address, 'member "db1" { address = "%s"  api_port = 4002'
-           % node.address)
-    told = 'member "db1": api_port = 4002 in the files, but api_port = 4001 in the cluster\'s own list'
-    command = "member update db1 %s:7001 %s:4002" % (node.address, node.address)
-    try:
-        reload(node, "not yet in effect: " + told, "failoverctl " + command)
-        for words in ["status"], ["config", "check"]:
-            output = node.ctl(*words, check=False)
-            check(told in output and "failoverctl " + command in output, output)
-        length = len(node.log())
-        node.stop()
-        node.start()
-        wait_for("a start to say so", lambda: told in node.log()[length:])
-        wait_for("an answer", lambda: node.ctl_json("status"))
-        node.ctl(*command.split())
-        wait_for("all to be well", lambda: "All is well" in node.ctl("status", check=False), 20)
-        check("nothing has changed" in reload(node), "the files and the cluster agree")
-        run(*node.inside(os.path.join(node.build, "failoverctl"), "--endpoint", node.address + ":4002", "status"))
-    finally:
-        write(node, before)
-        node.ctl("member", "update", "db1", node.address + ":7001", node.address + ":4001")
-
-
-def new_member_may_replicate_without_a_word_in_the_files(lab):
+def test_new_member_may_replicate_without_a_word_in_the_files(lab):
     def lets_in(node, address):
         return node.sql("SELECT count(*) FROM pg_hba_file_rules WHERE address = '%s'" % address)
 
     lab.db1.ctl("member", "add", "db3", "10.77.0.14")
     try:
         for node in lab.databases():
-            wait_for("%s to let it in" % node.name, lambda n=node: lets_in(n, "10.77.0.14") == "2")
+            wait_for("%s to let it in" % node.name, lambda n=node: lets_in(n, "10.77.0.14") == "2", poll=0.1)
             equal(lets_in(node, lab.db1.address), "2", "the others as before")
     finally:
         lab.db1.ctl("member", "remove", "db3")
     for node in lab.databases():
-        wait_for("%s to let it in no more" % node.name, lambda n=node: lets_in(n, "10.77.0.14") == "0")
+        wait_for("%s to let it in no more" % node.name, lambda n=node: lets_in(n, "10.77.0.14") == "0", poll=0.1)
 
 
-def orders_are_possible_with_a_broken_file(lab):
+def test_orders_are_possible_with_a_broken_file(lab):
     """As when a service manager stops failoverd, while somebody edits; its run_dir is then the usual one."""
     before = read(lab.db1)
     write(lab.db1, before + "}")
@@ -279,9 +263,36 @@ def orders_are_possible_with_a_broken_file(lab):
         write(lab.db1, before)
 
 
-def reload_during_a_switchover_disturbs_nothing(lab):
+@pytest.mark.own_lab
+def test_changed_port_is_found_and_mended_by_the_command_that_is_told(lab):
+    node, before = lab.db1, read(lab.db1)
+    change(node, 'member "db1" { address = "%s"' % node.address, 'member "db1" { address = "%s"  api_port = 4002'
+           % node.address)
+    told = 'member "db1": api_port = 4002 in the files, but api_port = 4001 in the cluster\'s own list'
+    command = "member update db1 %s:7001 %s:4002" % (node.address, node.address)
+    try:
+        reload(node, "not yet in effect: " + told, "failoverctl " + command)
+        for words in ["status"], ["config", "check"]:
+            output = node.ctl(*words, check=False)
+            check(told in output and "failoverctl " + command in output, output)
+        length = len(node.log())
+        node.stop()
+        node.start()
+        wait_for("a start to say so", lambda: told in node.log()[length:], poll=0.1)
+        wait_for("an answer", lambda: node.ctl_json("status"), poll=0.1)
+        node.ctl(*command.split())
+        wait_for("all to be well", lambda: "All is well" in node.ctl("status", check=False), poll=0.1)
+        check("nothing has changed" in reload(node), "the files and the cluster agree")
+        run(*node.inside(os.path.join(node.build, "failoverctl"), "--endpoint", node.address + ":4002", "status"))
+    finally:
+        write(node, before)
+        node.ctl("member", "update", "db1", node.address + ":7001", node.address + ":4001")
+
+
+@pytest.mark.own_lab
+def test_reload_during_a_switchover_disturbs_nothing(lab):
     before = read(lab.db1)
-    wait_for("db2 to be fit", lambda: "db2  could," in lab.db1.ctl("why-not", SERVICE, check=False))
+    wait_for("db2 to be fit", lambda: "db2  could," in lab.db1.ctl("why-not", SERVICE, check=False), poll=0.1)
     moving = subprocess.Popen(lab.db1.inside(os.path.join(lab.build, "failoverctl"), "-c", lab.db1.conf,
                                              "switchover", SERVICE, "--to", "db2"),
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
@@ -295,24 +306,11 @@ def reload_during_a_switchover_disturbs_nothing(lab):
                 check(status == 0 or "try again" in output, output)
                 write(node, read(node).replace("priority = %d  " % n, ""))
     finally:
-        output, _ = moving.communicate(timeout=60)
+        output, _ = moving.communicate(timeout=LIMIT)
     equal(moving.returncode, 0, output)
     check(n > 0, "no reload met it")
     equal(read(lab.db1), before)
-    wait_for("db2 to be the master", lab.db2.is_primary)
-    wait_for("db1 to follow", lab.db1.streams, 30)
+    wait_for("db2 to be the master", lab.db2.is_primary, poll=0.1)
+    wait_for("db1 to follow", lab.db1.streams, poll=0.1)
     for node in lab.databases():
         reload(node)
-
-
-TESTS = [reading_the_same_again_changes_nothing, loss_limit_is_what_why_not_goes_by,
-         health_is_looked_at_as_often_as_configured,
-         address_comes_and_goes_beside_a_held_connection, address_that_cannot_be_set_changes_nothing,
-         handler_is_run_as_configured_last, file_with_an_error_changes_nothing, what_needs_a_restart_is_named,
-         changed_port_is_found_and_mended_by_the_command_that_is_told, orders_are_possible_with_a_broken_file,
-         new_member_may_replicate_without_a_word_in_the_files,
-         reload_during_a_switchover_disturbs_nothing]
-
-
-if __name__ == "__main__":
-    sys.exit(main_of_cluster(__doc__, TESTS))

@@ -1,17 +1,21 @@
-#!/usr/bin/env python3
 """A logical subscriber of three databases goes on through switchover and failover, and misses or repeats no row.
-Needs PostgreSQL 17 or later: $PG_BIN, this machine's, or one that micromamba gets from conda-forge. Root."""
+Needs PostgreSQL 17 or later: $PG_BIN, this machine's, or one that micromamba gets from conda-forge."""
 
 import glob
 import os
 import re
 import shutil
-import sys
 
-from pairlab import firewall
+import pytest
+
 from expect import equal, run, wait_for
-from lab import PORT, SERVICE, VIP, main_of_cluster
+from harness.labs import shared_lab
+from lab import PORT, SERVICE, VIP
+from observer import unused_numbers
+from pairlab import firewall
 from threelab import Three
+
+pytestmark = [pytest.mark.long, pytest.mark.needs("postgresql-common", "nftables")]
 
 CONDA = "/var/cache/failoverd-tests/conda-postgres-17"
 AS_POSTGRES = ("setpriv", "--reuid", "postgres", "--regid", "postgres", "--clear-groups")
@@ -22,29 +26,37 @@ def version_of(programs):
     return int(re.search(r"\d+", run(programs + "/postgres", "-V")).group())
 
 
-def find_programs():
+@pytest.fixture(scope="module")
+def programs():
     for folder in filter(None, [os.environ.get("PG_BIN"), *glob.glob("/usr/lib/postgresql/*/bin")]):
         if version_of(folder) >= 17:
             return folder
     if not os.path.exists(CONDA + "/bin/postgres") and shutil.which("micromamba"):
         run("micromamba", "create", "-y", "-p", CONDA, "-c", "conda-forge", "postgresql=17", check=False, timeout=900)
-    return CONDA + "/bin" if os.path.exists(CONDA + "/bin/postgres") else None
+    if not os.path.exists(CONDA + "/bin/postgres"):
+        pytest.skip("needs PostgreSQL 17 or later: set PG_BIN or install micromamba")
+    return CONDA + "/bin"
 
 
 class Publisher(Three):
-    def __init__(self, build):
+    def __init__(self, build, programs):
         super().__init__(build)
-        self.bin = find_programs()
+        self.bin = programs
         self.version = version_of(self.bin)
         self.subscriber = os.path.join(self.dir, "subscriber")
 
-    def start_subscriber(self):
+    def subscribe(self):
+        self.db1.sql("CREATE PUBLICATION everything FOR ALL TABLES")
         os.mkdir(self.subscriber)
         shutil.chown(self.subscriber, "postgres")
         run(*AS_POSTGRES, self.bin + "/initdb", "-N", "-D", self.subscriber, cwd="/")
         self.follow_program(self.client, "env", "-C", "/", *AS_POSTGRES, self.bin + "/postgres", "-D", self.subscriber,
                             "-k", self.subscriber, "--wal_receiver_timeout=10s", "--wal_retrieve_retry_interval=1s")
-        wait_for("the subscriber", lambda: self.ask_subscriber("SELECT 1", check=False) == "1", 60, 0.2)
+        wait_for("the subscriber", lambda: self.ask_subscriber("SELECT 1", check=False) == "1", poll=0.2)
+        self.permanent_followers = list(self.followers)
+        self.ask_subscriber("CREATE TABLE ledger (n bigint, at timestamptz)")
+        self.ask_subscriber("CREATE SUBSCRIPTION report CONNECTION 'host=%s user=app dbname=postgres'"
+                            " PUBLICATION everything WITH (failover = true)" % VIP)
 
     def ask_subscriber(self, statement, check=True):
         return run(*AS_POSTGRES, "psql", "-XAtq", "-h", self.subscriber, "-c", statement, check=check, cwd="/").strip()
@@ -74,7 +86,7 @@ def check_subscriber(lab, master):
 
 def wait_writes(writer):
     enough = len(writer.acks()) + 50
-    wait_for("writes", lambda: len(writer.acks()) > enough, 60, 0.1)
+    wait_for("writes", lambda: len(writer.acks()) > enough, poll=0.1)
 
 
 def allow_logical(node):
@@ -83,46 +95,60 @@ def allow_logical(node):
     node.lab.wait_whole()
 
 
-def slot_gets_ready_and_breaks_a_tie(lab):
+@shared_lab
+def lab(build, programs):
+    with Publisher(build, programs) as lab:
+        lab.start_pair()
+        for node in reversed(lab.databases()):
+            allow_logical(node)
+        lab.subscribe()
+        yield lab
+
+
+@shared_lab
+def lab_without_subscriber(build, programs):
+    with Publisher(build, programs) as lab:
+        yield lab.start_pair()
+
+
+@pytest.mark.own_lab
+def test_slot_gets_ready_and_breaks_a_tie(lab_without_subscriber):
+    lab = lab_without_subscriber
     allow_logical(lab.db3)
     allow_logical(lab.db1)
     wait_verdict(lab.db2, "the best candidate")
     equal(lab.db3.sql("SHOW hot_standby_feedback"), "off")
-    lab.db1.sql("CREATE PUBLICATION everything FOR ALL TABLES")
-    lab.start_subscriber()
-    lab.ask_subscriber("CREATE TABLE ledger (n bigint, at timestamptz)")
-    lab.ask_subscriber("CREATE SUBSCRIPTION report CONNECTION 'host=%s user=app dbname=postgres'"
-                       " PUBLICATION everything WITH (failover = true)" % VIP)
+    lab.subscribe()
     wait_verdict(lab.db3, "the best candidate; " + READY)
     wait_verdict(lab.db2, "fewer failover slots than the best, but failover slot report is not ready: wal_level")
     allow_logical(lab.db2)
     check_subscriber(lab, lab.db1)
 
 
-def subscriber_survives_switchovers(lab):
+def test_subscriber_survives_switchovers(lab):
     """There and back: the former primary needs a copy in the place of its own slot."""
     first, second, _ = all_ready(lab)
-    for i, target in enumerate((second, first), 1):
+    for target in (second, first):
         master = all_ready(lab)[0]
-        writer = lab.write_by_address(i * 10**6, 5000)
+        writer = lab.write_by_address(unused_numbers(), 5000)
         wait_writes(writer)
         master.ctl("switchover", SERVICE, "--to", target.name)
         wait_writes(writer)
         writer.stop()
         check_subscriber(lab, target)
     holding = "SELECT count(*) FROM pg_replication_slots WHERE xmin IS NOT NULL"
-    wait_for("no old feedback on the former primary", lambda: second.sql(holding, check=False) == "0", 60, 0.5)
+    wait_for("no old feedback on the former primary", lambda: second.sql(holding, check=False) == "0", poll=0.5)
 
 
-def subscriber_gets_nothing_that_a_failover_loses(lab):
+def test_subscriber_gets_nothing_that_a_failover_loses(lab):
     master, *standbys = all_ready(lab)
-    writer = lab.write_by_address(3 * 10**6, 2000)
+    writer = lab.write_by_address(unused_numbers(), 2000)
     wait_writes(writer)
     for node in standbys:
         firewall(node, "input ip saddr %s tcp sport %d drop" % (master.address, PORT))
     wait_writes(writer)
     master.die()
-    successor = wait_for("a failover", lambda: next((n for n in standbys if n.is_primary()), None), 60, 0.2)
+    successor = wait_for("a failover", lambda: next((n for n in standbys if n.is_primary()), None), poll=0.2)
     wait_writes(writer)
     writer.stop()
     print("    outage %.1f s" % writer.outage(0))
@@ -133,27 +159,17 @@ def subscriber_gets_nothing_that_a_failover_loses(lab):
     master.boot()
 
 
-def subscriber_does_not_wait_for_a_dead_standby(lab):
+def test_subscriber_does_not_wait_for_a_dead_standby(lab):
     master, standby, _ = all_ready(lab)
     standby.die()
     check_subscriber(lab, master)
     standby.boot()
 
 
-def nothing_stays_without_a_subscriber(lab):
+@pytest.mark.own_lab
+def test_nothing_stays_without_a_subscriber(lab):
     all_ready(lab)
     lab.ask_subscriber("DROP SUBSCRIPTION report")
     left = ("SELECT count(*), current_setting('hot_standby_feedback'), current_setting('synchronized_standby_slots')"
             " FROM pg_replication_slots WHERE failover")
     wait_for("the defaults", lambda: all(n.sql(left) == "0|off|" for n in lab.databases()), 120, 1)
-
-
-TESTS = [slot_gets_ready_and_breaks_a_tie, subscriber_survives_switchovers,
-         subscriber_gets_nothing_that_a_failover_loses, subscriber_does_not_wait_for_a_dead_standby,
-         nothing_stays_without_a_subscriber]
-
-if __name__ == "__main__":
-    if not find_programs():
-        print("SKIPPED logical replication: no PostgreSQL 17 or later; set PG_BIN or install micromamba")
-        sys.exit(0)
-    sys.exit(main_of_cluster(__doc__, TESTS, Publisher))

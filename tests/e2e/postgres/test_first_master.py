@@ -1,15 +1,14 @@
-#!/usr/bin/env python3
-"""The first master is made on the machine that has the data, and on the other one only by who insists. Before and
-behind it, preflight says what is missing. Root.
+"""The first master is made on the machine that has the data; on the other one, bootstrap refuses. Before and after,
+preflight says what is missing."""
 
-    first.py [--build DIR]"""
-
-import argparse
 import subprocess
-import sys
+
+import pytest
 
 from expect import check, equal, run, wait_for
 from lab import PORT, SERVICE, Lab
+
+pytestmark = pytest.mark.needs("postgresql-common")
 
 
 def as_postgres(node, *words):
@@ -56,29 +55,21 @@ def look_behind(lab):
     check("missing  cannot connect to db1" in said and "failoverctl grants" in said, said)
 
 
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--build", default="build")
-    with Lab(build=parser.parse_args().build) as lab:
+def test_first_master_is_made_where_the_data_is(sandbox, build):
+    with Lab(build, profile="cloud") as lab:
         lab.start()
         make_used_database(lab, lab.db1)
-        wait_for("db2 to hear of it", lambda: "running" in lab.db2.ctl("status", check=False), 20)
+        wait_for("db2 to hear of it", lambda: "running" in lab.db2.ctl("status", check=False), poll=0.1)
         look_before(lab)
         status, said = ctl(lab.db2, "bootstrap", "--initdb")
         equal(status, 4, "the status of the wrong bootstrap:\n" + said)
         check("the database on db1 was used more" in said, said)
         equal(lab.db1.sql("SELECT count(*) FROM years"), "500000", "rows on db1")
         make_database(lab, lab.db2)
-        wait_for("both to run", lambda: lab.db2.ctl("status", check=False).count("running") > 1, 20, 0.2)
+        wait_for("both to run", lambda: lab.db2.ctl("status", check=False).count("running") > 1, poll=0.2)
         status, said = ctl(lab.db1, "bootstrap", "--adopt", "--restart")
         equal(status, 0, "the status of the right one:\n" + said)
         equal(lab.db1.sql("SELECT count(*) FROM years"), "500000", "rows on db1")
-        wait_for("the empty one to be closed", lambda: "no longer accepts writes" in lab.db2.log(), 60)
+        wait_for("the empty one to be closed", lambda: "no longer accepts writes" in lab.db2.log(), poll=0.1)
         equal(lab.db2.ctl_json("status")["services"][0]["two_masters"]["count"], 0, "second masters")
         look_behind(lab)
-    print("1 passed, 0 failed")
-    return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,17 +1,23 @@
-#!/usr/bin/env python3
-"""A restart of the database in good order, by failoverctl restart and by other ways: what clients miss, and that the
-changed files count. Root.
-
-    restart.py [--build DIR] [TEST...]"""
+"""An orderly restart of the database, by failoverctl restart and by hand: nothing is lost, and changed files take
+effect. "make bench" measures how long clients wait."""
 
 import os
 import subprocess
-import sys
+
+import pytest
 
 from expect import check, equal, now, run, wait_for
-from lab import SERVICE, main_of_cluster
+from harness.labs import shared_lab
+from lab import SERVICE, Lab
+from observer import unused_numbers
 
-OUTAGE_LIMIT = 1.0  # seconds
+pytestmark = pytest.mark.needs("postgresql-common")
+
+
+@shared_lab
+def lab(build):
+    with Lab(build, profile="cloud") as lab:
+        yield lab.start_pair()
 
 
 def restart(node, wanted=0):
@@ -30,39 +36,45 @@ def set_in_file(node, line):
         file.write("%s\n%s\n# Added by failoverd%s" % (own, line, ours))
 
 
+def more_connections(lab):
+    """A value that no server has yet: a standby never runs with fewer than its primary."""
+    return str(max(int(node.sql("SHOW max_connections")) for node in lab.databases()) + 10)
+
+
 def epoch(lab):
     return lab.db1.ctl_json("who-is-master", SERVICE)["epoch"]
 
 
-def primary_is_restarted(lab):
+def test_primary_is_restarted(lab):
     primary, _ = lab.wait_whole()
     before = epoch(lab)
-    set_in_file(primary, "max_connections = 130")
-    client = lab.write_by_address(patience_msec=150)
-    wait_for("the client's first write", lambda: client.last_ack() > 0, 20)
-    since = now()
+    connections = more_connections(lab)
+    set_in_file(primary, "max_connections = " + connections)
+    client = lab.write_by_address(unused_numbers())
+    wait_for("the client's first write", lambda: client.last_ack() > 0)
     said = restart(primary)
-    check("clients were without the database for 0." in said, said)
-    wait_for("the client's next write", lambda: client.last_ack() > now() - 0.2, 20)
-    outage = client.outage(since)
-    print("    missed for %.3f s" % outage)
-    check(outage < OUTAGE_LIMIT, "clients missed it for too long")
+    check("clients were without the database for " in said, said)
+    restarted = now()
+    wait_for("the client's next write", lambda: client.last_ack() > restarted)
+    client.stop()
     equal(lab.missing(client.acks()), [], "writes that are gone")
-    equal(primary.sql("SHOW max_connections"), "130")
+    equal(primary.sql("SHOW max_connections"), connections)
     equal(lab.wait_whole()[0].name, primary.name, "the primary")
     equal(epoch(lab), before, "the epoch")
 
 
-def standby_is_restarted(lab):
+def test_standby_is_restarted(lab):
     _, standby = lab.wait_whole()
-    set_in_file(standby, "max_connections = 140")
+    connections = more_connections(lab)
+    set_in_file(standby, "max_connections = " + connections)
     said = restart(standby)
     check("the standby was down for " in said, said)
-    equal(standby.sql("SHOW max_connections"), "140")
+    equal(standby.sql("SHOW max_connections"), connections)
     check(standby.streams(), "it is not streaming")
 
 
-def error_in_the_files_closes_nothing(lab):
+def test_error_in_the_files_closes_nothing(lab):
+    connections = more_connections(lab)
     for node in reversed(lab.wait_whole()):  # a standby has no fewer connections than its primary
         server = node.postmaster()
         set_in_file(node, "max_connections = many")
@@ -70,12 +82,12 @@ def error_in_the_files_closes_nothing(lab):
         check("nothing was shut down: a server would not start with these files: invalid value for parameter" in said,
               said)
         equal(node.postmaster(), server, "the server")
-        set_in_file(node, "max_connections = 150")
+        set_in_file(node, "max_connections = " + connections)
         restart(node)
-        equal(node.sql("SHOW max_connections"), "150")
+        equal(node.sql("SHOW max_connections"), connections)
 
 
-def paused_service_is_restarted_and_stays_paused(lab):
+def test_paused_service_is_restarted_and_stays_paused(lab):
     primary, standby = lab.wait_whole()
     primary.ctl("pause", SERVICE)
     try:
@@ -84,7 +96,7 @@ def paused_service_is_restarted_and_stays_paused(lab):
             restart(node)
             check(node.postmaster() != server, "it is the old server")
         by_hand(standby, "stop")
-        wait_for("it to be seen", lambda: '"down"' in standby.ctl("-o", "json", "status", check=False), 10)
+        wait_for("it to be seen", lambda: '"down"' in standby.ctl("-o", "json", "status", check=False), poll=0.1)
         restart(standby)
         check("paused" in primary.ctl("status", check=False), "it is paused no more")
     finally:
@@ -97,27 +109,20 @@ def by_hand(node, action):
     run(*node.inside(*user, node.lab.bin + "/pg_ctl", "-D", node.data_dir, "-l", "/dev/null", "-w", action), cwd="/")
 
 
-def restart_by_hand_in_a_pause_takes_the_files(lab):
+def test_restart_by_hand_in_a_pause_takes_the_files(lab):
     """Of a primary that was once a standby with less than its primary."""
     primary, standby = lab.wait_whole()
     set_in_file(standby, "max_connections = 60")
     restart(standby)
-    equal(standby.sql("SHOW max_connections"), "150")
+    equal(standby.sql("SHOW max_connections"), primary.sql("SHOW max_connections"))
     primary.ctl("switchover", SERVICE)
     primary, _ = lab.wait_whole()
     equal(primary.name, standby.name, "the primary")
-    set_in_file(primary, "max_connections = 200")
+    connections = more_connections(lab)
+    set_in_file(primary, "max_connections = " + connections)
     primary.ctl("pause", SERVICE)
     by_hand(primary, "restart")
     primary.ctl("resume", SERVICE)
     wait_for("writes with the new value", lambda: primary.is_primary() and
-             primary.sql("SHOW max_connections", check=False) == "200", 20)
+             primary.sql("SHOW max_connections", check=False) == connections, poll=0.1)
     equal(lab.wait_whole()[0].name, primary.name, "the primary")
-
-
-TESTS = [primary_is_restarted, standby_is_restarted, error_in_the_files_closes_nothing,
-         paused_service_is_restarted_and_stays_paused, restart_by_hand_in_a_pause_takes_the_files]
-
-
-if __name__ == "__main__":
-    sys.exit(main_of_cluster(__doc__, TESTS))

@@ -1,25 +1,32 @@
-#!/usr/bin/env python3
-"""Random faults, one or two at once, on two databases and a witness under a client of unique values. Root.
+"""Random faults, one or two at once, on two databases and a witness under a client of unique values.
 
 After each the cluster is whole again without help. With sync and strict no acknowledged value is missing; with async
-the history tells of all that are."""
+the history tells of all that are.
 
-import argparse
+REPLICATION is the mode, FAULTS their number, and SEED chooses the first one."""
+
 import contextlib
+import os
 import random
 import signal
-import sys
+
+import pytest
 
 import marialab
-from pairlab import firewall
 from expect import check, equal, kill_pids, now, wait_for
+from harness.labs import shared_lab
+from harness.selection import databases
 from lab import VIP, Writer
 from matrixlab import Machines, MariaDbMachines, MySqlMachines
+from pairlab import firewall
 from synclab import events, service
 
 LABS = {"postgres": Machines, "mariadb": MariaDbMachines, "mysql": MySqlMachines}
 LIMIT = 240  # seconds for anything, on a busy machine
 POLL = 0.5
+REPLICATION = os.environ.get("REPLICATION", "strict")
+N_FAULTS = int(os.environ.get("FAULTS", 2))
+SEED = int(os.environ.get("SEED", 6))  # 6 and 7 include a power failure
 
 
 def killed(lab, node):
@@ -103,7 +110,7 @@ def judge(lab, writer):
     elif missing:
         def told():
             return sum(event["details"]["transactions"] for event in events(lab.witness, "lost"))
-        wait_for("the history to tell of %d lost values" % len(missing), lambda: told() >= len(missing), 30, POLL)
+        wait_for("the history to tell of %d lost values" % len(missing), lambda: told() >= len(missing), LIMIT, POLL)
         unanswered = sum(b - a - 1 for (a, _), (b, _) in zip(acks, acks[1:]))
         check(told() <= len(missing) + unanswered, "%d are lost, and %d told" % (len(missing), told()))
     if lab.replication == "strict":
@@ -111,14 +118,23 @@ def judge(lab, writer):
     return len(missing)
 
 
-def play(lab, options):
-    lab.start()
-    lab.make_pair()
+@shared_lab
+def lab(build, database, lab_class):
+    """Names lab_class, because that fetches the database's programs."""
+    with LABS[database](build, REPLICATION) as lab:
+        yield lab.start_pair()
+
+
+@pytest.mark.own_lab
+@pytest.mark.needs("nftables")
+@pytest.mark.timeout(600 + 120 * N_FAULTS)
+@databases("postgres", long=["mariadb", "mysql"])
+def test_random_faults(lab, database):
     program, *where = (["writer", "host=%s user=app dbname=postgres connect_timeout=1" % VIP]
-                       if options.database == "postgres" else ["writer-mysql", VIP, str(marialab.PORT)])
+                       if database == "postgres" else ["writer-mysql", VIP, str(marialab.PORT)])
     writer = lab._follow(Writer, lab.client, program, "-i", "30", "-t", "2000", *where)
     pair = wait_whole(lab)
-    for seed in range(options.seed, options.seed + options.faults):
+    for seed in range(SEED, SEED + N_FAULTS):
         began = now()
         what = strike(lab, random.Random(seed), *pair)
         wait_whole(lab)
@@ -127,20 +143,3 @@ def play(lab, options):
         pair = wait_whole(lab)
         print("ok      %3d %-45s %5.1f s, %d acknowledged, %d missing" %
               (seed, what, now() - began, len(writer.acks()), judge(lab, writer)), flush=True)
-
-
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--build", default="build")
-    parser.add_argument("--database", default="postgres", choices=LABS)
-    parser.add_argument("--replication", default="strict", choices=["async", "sync", "strict"])
-    parser.add_argument("--faults", type=int, default=100)
-    parser.add_argument("--seed", type=int, default=1, help="of the first fault")
-    options = parser.parse_args()
-    with LABS[options.database](options.build, options.replication) as lab:
-        play(lab, options)
-    print("%d passed, 0 failed" % options.faults)
-
-
-if __name__ == "__main__":
-    sys.exit(main())

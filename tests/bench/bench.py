@@ -9,8 +9,8 @@ import os
 import statistics
 import time
 
+from databases import LABS
 from expect import kill_pids, now, wait_for
-from faults import LABS
 from lab import SERVICE
 
 IDLE_SECONDS = 30
@@ -28,7 +28,11 @@ def switchover(lab, primary, standby):
     lab.witness.ctl("switchover", SERVICE, "--to", standby.name)
 
 
-KINDS = {"postmaster": kill_postmaster, "node": kill_node, "switchover": switchover}
+def restart(lab, primary, standby):
+    primary.ctl("restart", SERVICE)
+
+
+KINDS = {"postmaster": kill_postmaster, "node": kill_node, "switchover": switchover, "restart": restart}
 
 
 def measure(lab, kind, number):
@@ -37,7 +41,8 @@ def measure(lab, kind, number):
     wait_for("the client's first writes", lambda: len(writer.acks()) > 50, 20)
     since = now()
     KINDS[kind](lab, primary, standby)
-    wait_for("the other node to be master", lambda: lab.master() == standby.name, 30)
+    master = primary if kind == "restart" else standby
+    wait_for(master.name + " to be master", lambda: lab.master() == master.name, 30)
     moved = now()
     wait_for("the client to write again", lambda: writer.last_ack() > moved + 0.3, 30)
     outage = writer.outage(since)

@@ -1,0 +1,182 @@
+"""One fault at a time on the primary. Each test asserts with one clock, the test host's, that two databases never
+accept writes at the same time, and that the cluster recovers without help."""
+
+from expect import kill_pids, now, run, wait_for
+from harness.selection import databases
+from lab import SERVICE, VIP
+from observer import PATIENT, Observer, whole_again
+from synclab import service
+
+
+def kill_process(lab, role):
+    primary, _ = lab.wait_whole()
+    observer = Observer(lab)
+    since = now()
+    pids = primary.processes(role)
+    assert pids, "no process: " + role
+    kill_pids(pids)
+    lab.outlast_lease()
+    after, _ = whole_again(lab, observer, since)
+    return primary, after
+
+
+@databases("postgres", long=["mariadb", "mysql"])
+def test_killed_engine_moves_nothing(lab):
+    before, after = kill_process(lab, "engine")
+    assert before is after, "mastership moved though the lease did not demand it"
+
+
+@databases("postgres", long=["mariadb", "mysql"])
+def test_killed_executor_moves_nothing(lab):
+    before, after = kill_process(lab, "executor")
+    assert before is after, "mastership moved though the lease did not demand it"
+
+
+@databases("postgres", "redis", long=["mariadb", "mysql"])
+def test_killed_agent_moves_nothing(lab):
+    before, after = kill_process(lab, "agent")
+    assert before is after, "mastership moved though the lease did not demand it"
+
+
+@databases("postgres", "redis", long=["mariadb", "mysql"])
+def test_all_three_killed_at_once(lab):
+    primary, _ = lab.wait_whole()
+    observer = Observer(lab)
+    since = now()
+    kill_pids(primary.processes("executor") + primary.processes("engine") + primary.processes("agent"))
+    lab.outlast_lease()
+    whole_again(lab, observer, since)
+
+
+@databases("postgres", "mariadb", "redis", long=["mysql"])
+def test_restart_within_the_ttl_moves_nothing(lab):
+    """Stop and start of failoverd on the primary: no role change, no lost connection."""
+    primary, _ = lab.wait_whole()
+    observer = Observer(lab, PATIENT)
+    since = now()
+    primary.stop()
+    primary.start()
+    lab.outlast_lease()
+    after, _ = whole_again(lab, observer, since, moves_max=0)
+    assert after is primary
+    observer.check_uninterrupted(primary, since)
+
+
+@databases("mysql", "redis", quick=["postgres", "mariadb"])
+def test_killed_postmaster_fails_over(lab):
+    primary, standby = lab.wait_whole()
+    observer = Observer(lab)
+    since = now()
+    kill_pids([primary.postmaster()])
+    wait_for("the other node to be master", lambda: lab.master() == standby.name, poll=0.1)
+    after, _ = whole_again(lab, observer, since)
+    assert after is standby
+
+
+@databases("mariadb", "mysql", "redis", quick=["postgres"])
+def test_killed_node_fails_over_and_comes_back(lab):
+    primary, standby = lab.wait_whole()
+    observer = Observer(lab)
+    since = now()
+    primary.die()
+    wait_for("the other node to be master", lambda: lab.master() == standby.name, poll=0.1)
+    primary.boot()
+    after, _ = whole_again(lab, observer, since)
+    assert after is standby
+
+
+@databases("mariadb", "mysql", "redis", quick=["postgres"])
+def test_isolated_primary_lets_go_first(lab):
+    """Its address is gone and its database refuses writes before the other accepts its first."""
+    primary, standby = lab.wait_whole()
+    observer = Observer(lab)
+    since = now()
+    primary.isolate()
+    try:
+        wait_for("a write on the other node", lambda: observer.local[standby].last_ack() > since)
+        lab.outlast_lease(terms=0.2)  # the former primary's client goes on trying
+    finally:
+        primary.heal()
+    after, _ = lab.wait_whole()
+    observer.stop()
+    assert after is standby
+    first = min(t for _, t in observer.local[standby].acks() if t > since)
+    last = max(t for _, t in observer.local[primary].acks())
+    gone = observer.address_left(primary, since)
+    assert last < first, "both accepted writes for %.0f ms" % ((last - first) * 1000)
+    assert gone is not None and gone < first, "the old address outlived the new master's first write"
+    observer.check_one_writer(1)
+    print("    cut at 0, last write on the old side %.0f ms, address gone %.0f ms, first write on the "
+          "new side %.0f ms" % tuple((t - since) * 1000 for t in (last, gone, first)))
+
+
+@databases("redis", quick=["postgres", "mariadb"], long=["mysql"])
+def test_switchover_loses_nothing(lab):
+    primary, standby = lab.wait_whole()
+    observer = Observer(lab)
+    since = now()
+    lab.witness.ctl("switchover", SERVICE, "--to", standby.name)
+    after, _ = whole_again(lab, observer, since)
+    assert after is standby
+    acks = [a for w in [*observer.local.values(), observer.client] for a in w.acks()]
+    missing = lab.missing(acks)
+    assert not missing, "%d acknowledged writes are missing" % len(missing)
+
+
+@databases("postgres", long=["mariadb", "mysql"])
+def test_address_taken_away_by_somebody_is_put_back(lab):
+    primary, _ = lab.wait_whole()
+    epoch = service(primary)["epoch"]
+    run("ip", "-n", primary.namespace, "addr", "del", VIP + "/32", "dev", "eth0")
+    wait_for("the address to be back", primary.has_address, poll=0.1)
+    assert service(primary)["epoch"] == epoch, "it took a new lease to bring the address back"
+
+
+@databases("postgres", "mariadb", "mysql", "redis")
+def test_cold_start_of_all_machines(lab):
+    for node in lab.nodes.values():
+        node.die()
+    for node in lab.nodes.values():
+        node.boot()
+    lab.wait_whole(120)
+
+
+@databases("postgres", "mariadb", long=["mysql"])
+def test_databases_that_do_not_start_say_why(lab):
+    """Somebody has removed a library on both machines, and the servers end."""
+    primary, standby = lab.wait_whole()
+    before = {}
+    for node in (standby, primary):
+        path, line = node.missing_library()
+        with open(path, "r+", encoding="utf-8") as file:
+            before[path] = file.read()
+            file.write(line)
+        kill_pids([node.postmaster()])
+
+    def reasons():
+        status = primary.ctl_json("status") or {"services": []}
+        found = [n["reason"] or "" for s in status["services"] for n in s["nodes"] if n["known"]]
+        return len(found) == 2 and all("not_installed" in reason for reason in found)
+    try:
+        wait_for("the reason for both", reasons, poll=0.1)
+    finally:
+        for path, text in before.items():
+            with open(path, "w", encoding="utf-8") as file:
+                file.write(text)
+    lab.wait_whole(120)
+
+
+@databases("postgres", long=["mariadb", "mysql"])
+def test_losing_the_witness_moves_nothing(lab):
+    primary, _ = lab.wait_whole()
+    observer = Observer(lab, PATIENT)
+    since = now()
+    lab.witness.isolate()
+    try:
+        lab.outlast_lease(primary)
+        observer.wait_for_write()
+    finally:
+        lab.witness.heal()
+    after, _ = whole_again(lab, observer, since, moves_max=0)
+    assert after is primary
+    observer.check_uninterrupted(primary, since)
