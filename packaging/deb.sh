@@ -1,15 +1,24 @@
 #!/bin/sh
-# deb.sh VERSION BUILD: makes BUILD/failoverd_VERSION_ARCH.deb of the sources around this file. What building
-# needs and this machine lacks is installed, or named if that takes root.
+# deb.sh VERSION BUILD [JOBS]: makes BUILD/failoverd_VERSION_ARCH.deb of the sources around this file. What
+# building needs and this machine lacks is installed, or named if that takes root.
 set -eu
 
 version=$1
 build=$2
+jobs=${3:-auto}
 tree=$build/deb/failoverd
 cd "$(dirname "$0")/.."
 
+# The package has objects and flags of its own: the variables of a make that runs this must not reach it.
+unset MAKEFLAGS MFLAGS MAKELEVEL
+
+# Tests ask for the package at the same time.
+mkdir -p "$build"
+exec 9>"$build/deb.lock"
+flock 9
+
 # Objects stay from one time to the next, outside of the tree, as long as they are made in the same way.
-if [ -n "$(find Makefile packaging/debian/rules -newer "$build/deb/log" 2>&1)" ]; then
+if [ -n "$(find Makefile packaging/make packaging/debian/rules -newer "$build/deb/log" 2>&1)" ]; then
         rm -rf "$build/deb"
 fi
 rm -rf "$tree"
@@ -33,7 +42,7 @@ if ! missing=$(dpkg-checkbuilddeps 2>&1); then
         apt-get update -q
         DEBIAN_FRONTEND=noninteractive apt-get build-dep -y -q --no-install-recommends ./
 fi
-BUILD=$build/deb/objects dpkg-buildpackage -b -us -uc -nc >"$build/deb/log" 2>&1 || {
+BUILD=$build/deb/objects dpkg-buildpackage -b -us -uc -nc --jobs-try="$jobs" >"$build/deb/log" 2>&1 || {
         tail -n 40 "$build/deb/log"
         exit 1
 }
