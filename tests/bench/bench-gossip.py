@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """How soon the death of a member is known, beside serf: five members each, in turn, in one run.
 
     bench-gossip.py [--build DIR] [--rounds N] [--pool serf|failoverd|mixed] [--hours N --stress cpu|loss]
@@ -15,12 +14,10 @@ import subprocess
 import sys
 import time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
-
 from expect import kill_pids, now, run, wait_for
-from gossip import PoolLab
+from gossip.pool import PoolLab
 from lab import Follower
-from storelab import in_namespaces, options_of
+from script import parser_of, sandbox
 
 
 # Seconds, as a median, until the last survivor knows; in a mixed pool: until the last serf agent does.
@@ -30,11 +27,13 @@ TARGETS = {("failoverd", False): 0.2, ("failoverd", True): 0.7, ("mixed", False)
 class Pool(PoolLab):
     """Five members of the kinds that are wanted."""
 
+    reconnect_interval = "30s"  # serf's default
+
     def __init__(self, options, kind):
         self.kind = kind
         self.n_serf = {"serf": 5, "failoverd": 0, "mixed": 2}[kind]
         names = ["n%d" % (i + 1) for i in range(5 - self.n_serf)]
-        super().__init__(options, names=names, n_agents=self.n_serf)
+        super().__init__(options.build, names=names, n_agents=self.n_serf)
 
     def start(self, limit=30):
         if self.stores:
@@ -175,18 +174,17 @@ def stress(options):
         lab.close()
 
 
-def add_options(parser):
+def main():
+    parser = parser_of(__doc__)
     parser.add_argument("--rounds", type=int, default=10)
     parser.add_argument("--pool", choices=["serf", "failoverd", "mixed"])
     parser.add_argument("--stress", choices=["cpu", "loss"])
     parser.add_argument("--hours", type=float, default=1.0)
-
-
-def main():
-    options = options_of(__doc__, add_options)
+    options = parser.parse_args()
     if not options.stress and not options.pool:
         return compare()
-    return in_namespaces(options, stress if options.stress else show)
+    with sandbox():
+        return stress(options) if options.stress else show(options)
 
 
 if __name__ == "__main__":

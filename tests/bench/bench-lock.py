@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """How soon a lock is handed over: from the last breath of the holder's command to the first of the next one's, which
 waits already. Three members, and both commands on the machine of a follower.
 
@@ -9,13 +8,11 @@ With --etcd it is "etcdctl lock" on three members of etcd. Needs root."""
 import os
 import statistics
 import subprocess
-import sys
 import time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
-
-from expect import wait_for  # noqa: E402
-from storelab import API, StoreLab, in_namespaces, key, options_of  # noqa: E402
+from expect import wait_for
+from script import parser_of, sandbox
+from storelab import API, Etcd, Store, StoreLab, key
 
 HOLDS = 'read x <"$0"; echo $EPOCHREALTIME >"$0.end"'
 FOLLOWS = 'echo $EPOCHREALTIME >"$0"'
@@ -25,7 +22,7 @@ SETTLE = 0.1  # between the ticket of who waits and its sleep; nothing outside s
 class Locks:
     def __init__(self, lab):
         self.machine = lab.follower()
-        self.is_etcd = lab.options.etcd
+        self.is_etcd = isinstance(self.machine, Etcd)
         if self.is_etcd:
             self.command = ["env", "ETCDCTL_API=3", "etcdctl", "--endpoints",
                             "http://%s:%d" % (self.machine.address, API)]
@@ -59,21 +56,18 @@ def hand_over(locks, fifo):
         return float(begin.read()) - float(end.read())
 
 
-def inside(options):
-    lab = StoreLab(options)
-    try:
+def main():
+    parser = parser_of(__doc__)
+    parser.add_argument("--rounds", type=int, default=50)
+    parser.add_argument("--etcd", action="store_true")
+    options = parser.parse_args()
+    with sandbox(), StoreLab(options.build, kind=Etcd if options.etcd else Store) as lab:
         lab.start()
         locks = Locks(lab)
         took = sorted(1000 * hand_over(locks, os.path.join(lab.dir, "round%d" % i)) for i in range(options.rounds))
-    except Exception:
-        lab.show_logs()
-        raise
-    finally:
-        lab.close()
     print("%-10s a lock is handed over in %.1f ms (median of %d; %.1f to %.1f)" %
           ("etcd" if options.etcd else "failoverd", statistics.median(took), len(took), took[0], took[-1]))
-    return 0
 
 
 if __name__ == "__main__":
-    sys.exit(in_namespaces(options_of(__doc__, lambda p: p.add_argument("--rounds", type=int, default=50)), inside))
+    main()

@@ -17,34 +17,36 @@ bench-store: all $(BENCH_TOOLS)
 # listed and deleted.
 .PHONY: big-store
 big-store: all $(BENCH_TOOLS)
-	$(Q)python3 tests/bench/big-store.py --build $(BUILD) $(BENCH)
-	$(Q)python3 tests/e2e/pauses.py --build $(BUILD) --keys 1000000
+	$(Q)$(SCRIPT) tests/bench/big-store.py --build $(BUILD) $(BENCH)
+	$(Q)KEYS=1000000 $(PYTEST) -s tests/e2e/store/test_pauses.py
 
-# All kinds of load at once: MINUTES=60 with a million keys; half a minute with fewer belongs
-# to "make check", where other things run beside it.
+# All kinds of load at once, on a million keys: MINUTES=60.
 E2E_TOOLS += $(BUILD)/bench/kv-load $(BUILD)/bench/kv-pulse
-CHECKS += mixed-load
-CHECK_mixed-load = python3 tests/bench/mixed-load.py --build $(BUILD) --minutes 0.5 --keys 50000 --within 100
 
 .PHONY: mixed-load
 mixed-load: all $(BENCH_TOOLS)
-	$(Q)python3 tests/bench/mixed-load.py --build $(BUILD) --minutes $(or $(MINUTES),60) $(BENCH)
+	$(Q)$(SCRIPT) tests/bench/mixed-load.py --build $(BUILD) --minutes $(or $(MINUTES),60) $(BENCH)
 
 # How soon a death is known, beside serf; and whether anybody is taken for dead under stress, which
 # takes an hour each: make gossip-stress STRESS=cpu, STRESS=loss, HOURS=0.1.
 .PHONY: bench-gossip gossip-stress
 bench-gossip: all
-	$(Q)python3 tests/bench/bench-gossip.py --build $(BUILD) $(BENCH)
+	$(Q)$(SCRIPT) tests/bench/bench-gossip.py --build $(BUILD) $(BENCH)
 
 gossip-stress: all
-	$(Q)python3 tests/bench/bench-gossip.py --build $(BUILD) --stress $(or $(STRESS),loss) --hours $(or $(HOURS),1)
+	$(Q)$(SCRIPT) tests/bench/bench-gossip.py --build $(BUILD) --stress $(or $(STRESS),loss) --hours $(or $(HOURS),1)
 
 # How soon a lock is handed over, beside "etcdctl lock".
 .PHONY: bench-lock
 bench-lock: all
 	$(Q)tests/lib/deps.sh etcd-server
-	$(Q)python3 tests/bench/bench-lock.py --build $(BUILD) $(BENCH)
-	$(Q)python3 tests/bench/bench-lock.py --etcd $(BENCH)
+	$(Q)$(SCRIPT) tests/bench/bench-lock.py --build $(BUILD) $(BENCH)
+	$(Q)$(SCRIPT) tests/bench/bench-lock.py --etcd $(BENCH)
+
+# How long clients wait when members of the store are lost.
+.PHONY: bench-outage
+bench-outage: all
+	$(Q)$(SCRIPT) tests/bench/bench-outage.py --build $(BUILD) $(BENCH)
 
 # A thousand members in one process: make pool POOL="--members 200".
 .PHONY: pool

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """A store of a million keys on three members in namespaces of this machine: how much memory and disk
 it takes, how soon it answers after a start, and how long its loop stands still while snapshots are
 taken, sent and installed, as a client sees it that asks every two milliseconds. Root.
@@ -17,12 +16,11 @@ import subprocess
 import sys
 import time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
-
-from expect import now, run, wait_for  # noqa: E402
-from members import MembersLab, put, snapshots_of  # noqa: E402
-from pulse import Pulse  # noqa: E402
-from storelab import API, in_namespaces, options_of  # noqa: E402
+from expect import now, run, wait_for
+from script import parser_of, sandbox
+from store.memberslab import MembersLab, put, snapshots_of
+from store.pulse import Pulse
+from storelab import API
 
 START_MAX = 5.0  # seconds
 PAUSE_MAX = 50.0  # milliseconds
@@ -217,25 +215,16 @@ class Big:
         print("all is met" if not self.missed else "not met: " + "; ".join(self.missed))
 
 
-def add_options(parser):
-    parser.add_argument("--keys", type=int, default=1000000)
-
-
 def main():
-    def inside(options):
-        lab = MembersLab(options)
+    parser = parser_of(__doc__)
+    parser.add_argument("--keys", type=int, default=1000000)
+    parser.add_argument("parts", nargs="*")
+    options = parser.parse_args()
+    with sandbox(), MembersLab(options.build) as lab:
+        lab.start()
         big = Big(lab, options)
-        try:
-            lab.start()
-            big.measure(options.names)
-            return 1 if big.missed else 0
-        except Exception:
-            lab.show_logs()
-            raise
-        finally:
-            lab.close()
-
-    return in_namespaces(options_of(__doc__, add_options), inside)
+        big.measure(options.parts)
+    return 1 if big.missed else 0
 
 
 if __name__ == "__main__":

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """All at once on three members with a million keys: listings, recursive deletes, ten thousand clients that wait for
 changes, four thousand silent ones, and 64 services. No service may lose its master, /primary must be answered within
 50 ms at the 99th percentile, and memory must not grow. Root.
@@ -6,19 +5,18 @@ changes, four thousand silent ones, and 64 services. No service may lose its mas
     mixed-load.py [--build DIR] [--minutes N] [--keys N] [--addresses N] [--within MSEC]"""
 
 import contextlib
+import functools
 import http.client
 import json
 import os
 import subprocess
 import sys
 import threading
-import traceback
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
-
-from crowd import Crowd, request  # noqa: E402
-from expect import now, wait_for  # noqa: E402
-from storelab import API, Store, StoreLab, ask, in_namespaces, key, options_of  # noqa: E402
+from expect import now, wait_for
+from script import parser_of, sandbox
+from store.crowd import Crowd, request
+from storelab import API, Store, StoreLab, ask, key
 
 SERVICES, ADDRESSES = 64, 16  # documented limits
 WATCHERS, SILENT = 10000, 4000
@@ -37,6 +35,10 @@ MEMORY_GROWTH_MAX = 1.1  # of the last third over the one before
 class Member(Store):
     """With as many services as there may be, and the priority that the unit gives."""
 
+    def __init__(self, lab, name, number, n_addresses):
+        super().__init__(lab, name, number)
+        self.n_addresses = n_addresses
+
     def configure(self):
         super().configure()
         with open(self.conf, "r+", encoding="ascii") as file:
@@ -46,7 +48,7 @@ class Member(Store):
             file.write(usual)
             for number in range(SERVICES):
                 vips = "".join('  vip { address = "10.80.%d.%d/24"  interface = "eth0" }\n' % (number, i + 1)
-                               for i in range(self.lab.options.addresses))
+                               for i in range(self.n_addresses))
                 file.write('service "s%02d" {\n%s}\n' % (number, vips))
 
     def start(self):
@@ -268,34 +270,22 @@ class Mixed:
         return found if len(found) == SERVICES and all(master for master, _ in found.values()) else None
 
 
-def add_options(parser):
+def main():
+    parser = parser_of(__doc__)
     parser.add_argument("--minutes", type=float, default=60)
     parser.add_argument("--keys", type=int, default=1000000)
     parser.add_argument("--addresses", type=int, default=ADDRESSES)
     parser.add_argument("--within", type=float, default=CHECK_MAX, help="milliseconds for /primary")
-
-
-def main():
-    def inside(options):
-        lab = StoreLab(options, kind=Member)
-        try:
-            lab.start(60)
-            for member in lab.stores:
-                member.prefer_sessions()
-            mixed = Mixed(lab, options)
-            mixed.measure()
-            passed = not mixed.missed
-        except Exception:
-            traceback.print_exc(file=sys.stdout)
-            passed = False
-        finally:
-            if not passed:
-                lab.show_logs(20)
-            lab.close()
-        print("%d passed, %d failed" % (passed, not passed))
-        return 0 if passed else 1
-
-    return in_namespaces(options_of(__doc__, add_options), inside)
+    options = parser.parse_args()
+    with sandbox(), StoreLab(options.build, kind=functools.partial(Member, n_addresses=options.addresses)) as lab:
+        lab.start()
+        for member in lab.stores:
+            member.prefer_sessions()
+        mixed = Mixed(lab, options)
+        mixed.measure()
+        if mixed.missed:
+            lab.show_logs(20)
+    return 1 if mixed.missed else 0
 
 
 if __name__ == "__main__":

@@ -3,8 +3,6 @@
 SHIM_DISK := $(BUILD)/e2e/shim-disk.so $(BUILD)/e2e/shim-rename.so
 
 E2E_TOOLS += $(SHIM_DISK)
-CHECKS += e2e-disk
-CHECK_e2e-disk = python3 tests/e2e/disk.py --build $(BUILD) --quick
 
 # For any program, so without the sanitizers of ours.
 $(SHIM_DISK): $(BUILD)/e2e/%.so: tests/e2e/%.c
@@ -14,4 +12,4 @@ $(SHIM_DISK): $(BUILD)/e2e/%.so: tests/e2e/%.c
 
 .PHONY: e2e-disk
 e2e-disk: $(BUILD)/failoverd $(BUILD)/failoverctl $(SHIM_DISK)
-	$(Q)python3 tests/e2e/disk.py --build $(BUILD) $(TESTS)
+	$(Q)$(PYTEST) tests/e2e/store/test_disk.py

@@ -2,4 +2,4 @@
 
 .PHONY: e2e-patroni
 e2e-patroni: all $(BUILD)/e2e/writer
-	$(Q)/usr/bin/python3 tests/e2e/patroni.py --build $(BUILD) $(TESTS)
+	$(Q)$(PYTEST) -s tests/e2e/store/test_patroni.py

@@ -3,9 +3,7 @@
 
 PAUSES_TOOLS = $(BUILD)/bench/kv-load $(BUILD)/bench/kv-pulse
 E2E_TOOLS += $(PAUSES_TOOLS)
-CHECKS += e2e-pauses
-CHECK_e2e-pauses = python3 tests/e2e/pauses.py --build $(BUILD)
 
 .PHONY: e2e-pauses
 e2e-pauses: all $(PAUSES_TOOLS)
-	$(Q)$(CHECK_e2e-pauses) $(TESTS)
+	$(Q)$(PYTEST) -s tests/e2e/store/test_pauses.py

@@ -1,9 +1,7 @@
 # Three real stores under kill -9. Root.
 
-CHECKS += e2e-store
-CHECK_e2e-store = /usr/bin/python3 tests/e2e/store.py --build $(BUILD)
-
 # Two hundred rounds of random faults, and twenty losses: seven minutes.
 .PHONY: e2e-store
 e2e-store: all
-	$(Q)/usr/bin/python3 tests/e2e/store.py --build $(BUILD) --rounds 200 --losses 20 $(TESTS)
+	$(Q)ROUNDS=$(or $(ROUNDS),200) LOSSES=$(or $(LOSSES),20) $(PYTEST) \
+		tests/e2e/store/test_linear.py tests/e2e/store/test_losses.py tests/e2e/store/test_histories.py

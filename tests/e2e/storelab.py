@@ -116,9 +116,9 @@ class Store(Machine):
             os.mkdir(os.path.join(self.dir, folder))
         self.conf = os.path.join(self.dir, "failoverd.conf")
 
-    def configure(self):
+    def configure(self, stores=None):
         members = "".join('  member "%s" { address = "%s" }\n' % (n.name, n.address)
-                          for n in self.lab.stores)
+                          for n in stores or self.lab.stores)
         with open(self.conf, "w", encoding="ascii") as file:
             file.write('node "%s" { data_dir = "%s/lib"  run_dir = "%s/run"  user = "nobody"\n'
                        '  snapshot_size = 1MiB }\n'

@@ -1,31 +1,28 @@
-#!/usr/bin/python3
-"""Three real stores under kill -9: writes go on with one lost, are refused with two lost, and nothing
-that was acknowledged is lost; histories of concurrent clients are linearizable. Needs root.
-
-store.py --build FOLDER [--rounds N] [--losses N] [--seed N] [NAME]...
-"""
+"""Histories of concurrent clients are linearizable while three stores are killed, frozen and cut off at random.
+The sleeps pace the clients, and are the lengths of the faults. SEED=N repeats a choice of faults."""
 
 import collections
 import contextlib
 import http.client
 import itertools
 import json
+import os
 import random
 import socket
-import statistics
-import sys
 import threading
 import time
 import urllib.parse
 
-from expect import Failure, check, equal, kill_pids, now, wait_for
-from linear import ANY, Op, Undecided, linearizable
-from storelab import API, Store, ask, key, main_of_lab, options_of
+import pytest
 
+from expect import LIMIT, Failure, check, equal, kill_pids, now, wait_for
+from harness.labs import shared_lab
+from store.linear import ANY, Op, Undecided, linearizable
+from storelab import API, StoreLab, key
+
+ROUNDS = int(os.environ.get("ROUNDS", 10))  # of random faults under load
 PATIENCE = 3.0  # of a client for one answer; a store without a majority refuses within 2 s
 CLIENTS = 8
-REPLACEMENTS = 7  # of a leader, to measure the outage
-ELECTION_MAX = 0.3  # seconds that a member waits at most for its leader, by the profile "lan"
 KEYS = 4
 
 
@@ -270,10 +267,10 @@ class Counter(threading.Thread):
     def finish(self):
         """The last number is heard, too."""
         last = max(self.acknowledged)
-        wait_for("the last change to be heard", lambda: self.heard and self.heard[-1] >= last, 15)
+        wait_for("the last change to be heard", lambda: self.heard and self.heard[-1] >= last)
         self.ends.set()
-        self.join(timeout=10)
-        self.watcher.join(timeout=10)
+        self.join(timeout=LIMIT)
+        self.watcher.join(timeout=LIMIT)
         indices = [i for i, _ in self.heard]
         check(indices == sorted(set(indices)), "a watch hears each change once and in order")
         heard = set(self.heard)
@@ -282,201 +279,6 @@ class Counter(threading.Thread):
             equal(missed[:5], [], "changes that the watch has missed")
         print("        a watch heard %d changes, %d acknowledged, %d times too late" %
               (len(self.heard), len(self.acknowledged), self.gaps))
-
-
-# The checker itself.
-
-def op(kind, called, ended, value=None, old=None, code=0, found=ANY):
-    return Op(kind, value, old, called, ended, code, found)
-
-
-def the_checker_knows_right_from_wrong(lab):
-    write = [op("set", 0, 1, "a", found=None), op("set", 2, 3, "b", found="a")]
-    right = [
-        write + [op("read", 4, 5, found="b")],
-        [op("set", 0, 3, "a"), op("set", 1, 2, "b"), op("read", 4, 5, found="a")],
-        write + [op("set", 2, None, "c"), op("read", 4, 5, found="b"), op("read", 6, 7, found="c")],
-        write + [op("swap", 4, None, "c", "b"), op("swap", 5, 6, "d", "b", 101, "c")],
-        write + [op("delete", 4, None), op("read", 5, 6, found="b"), op("create", 7, 8, "e", found=None)],
-        [op("create", 0, 4, "a"), op("create", 1, 3, "b", code=105), op("read", 2, 5, found="a")],
-    ]
-    wrong = [
-        write + [op("read", 4, 5, found="a")],  # old
-        write + [op("read", 4, 5, code=100, found=None)],  # lost
-        write + [op("read", 2, 5, found="b"), op("read", 6, 7, found="a")],  # back in time
-        write + [op("set", 2, None, "c"), op("read", 4, 5, found="c"), op("read", 6, 7, found="b")],
-        write + [op("swap", 4, 5, "c", "b"), op("swap", 4, 5, "d", "b")],  # both won
-        [op("set", 0, 1, "a"), op("set", 2, 3, "b"), op("read", 4, 5, found="a"), op("read", 6, 7, found="b")],
-        [op("create", 0, 1, "a"), op("create", 2, 3, "b")],
-        [op("set", 0, 1, "a"), op("set", 2, 3, "c"), op("read", 4, 5, found="z")],  # never written
-        [op("set", 4, None, "a"), op("read", 0, 1, found="a")],  # before it was sent
-        # Many with unknown outcome are decided all the same.
-        write + [op("set", 4, None, "u%d" % i) for i in range(40)] + [op("read", 5, 6, found="z")],
-    ]
-    for history in right:
-        check(linearizable(history), history)
-    for history in wrong:
-        check(not linearizable(history), history)
-
-
-# Losses.
-
-class Prober(threading.Thread):
-    """A client of one store that writes all the time, one after the other."""
-
-    def __init__(self, address):
-        super().__init__(daemon=True)
-        self.address = address
-        self.acknowledged = [now()]
-        self.ends = threading.Event()
-        self.start()
-
-    def run(self):
-        while not self.ends.is_set():
-            with contextlib.suppress(OSError, http.client.HTTPException):
-                if key(self.address, "PUT", "/probe", {"value": "x"}, timeout=10)[0] in (200, 201):
-                    self.acknowledged.append(now())
-            time.sleep(0.005)
-
-    def outage(self, since):
-        """The longest time between two of its acknowledged writes that has ended since then."""
-        times = list(self.acknowledged)
-        return max(b - a for a, b in zip(times, times[1:]) if b > since)
-
-
-def outage_of(lab, victim, lose):
-    """What the worst served client of the survivors sees when the victim is lost."""
-    probers = [Prober(s.address) for s in lab.stores if s is not victim]
-    try:
-        wait_for("writes", lambda: all(len(p.acknowledged) > 5 for p in probers), 10)
-        begun = now()
-        lose(victim)
-        lost = now()
-        wait_for("writes after the loss", lambda: all(p.acknowledged[-1] > lost + 0.5 for p in probers), 15)
-        return max(p.outage(begun) for p in probers)
-    finally:
-        for prober in probers:
-            prober.ends.set()
-        for prober in probers:
-            prober.join(timeout=15)
-
-
-def writes_go_on(lab, lose, find):
-    """One is lost again and again: mostly the leader."""
-    outages = []
-    for i in range(lab.options.losses):
-        victim = lab.leader() if i % 3 < 2 else lab.follower()
-        outages.append(outage_of(lab, victim, lose))
-        find(victim)
-        lab.wait_ready()
-    print("        %s s without writes" % " ".join("%.2f" % o for o in outages))
-    check(max(outages) < 1.0, "an outage of %.2f s" % max(outages))
-
-
-def one_killed_and_writes_go_on_within_a_second(lab):
-    writes_go_on(lab, Store.kill, Store.start)
-
-
-def killed_leader_is_replaced_within_a_third_of_the_election_timeout(lab):
-    """Its closed connections say that it is gone: nobody waits for the time-out."""
-    outages = []
-    for _ in range(REPLACEMENTS):
-        victim = lab.leader()
-        outages.append(outage_of(lab, victim, Store.kill))
-        victim.start()
-        lab.wait_ready()
-    print("        %s ms without writes" % " ".join("%.0f" % (o * 1000) for o in outages))
-    check(statistics.median(outages) <= ELECTION_MAX / 3, "an outage of %.3f s" % statistics.median(outages))
-
-
-def one_cut_off_and_writes_go_on_within_a_second(lab):
-    writes_go_on(lab, Store.isolate, Store.heal)
-
-
-def one_frozen_and_writes_go_on_within_a_second(lab):
-    writes_go_on(lab, Store.freeze, Store.thaw)
-
-
-class Burst(threading.Thread):
-    """Writes to one store, each to a key of its own, and notes the answers."""
-
-    def __init__(self, address, folder):
-        super().__init__(daemon=True)
-        self.address, self.folder = address, folder
-        self.sent = []  # (key, called, took, status, body)
-        self.ends = threading.Event()
-
-    def run(self):
-        for i in itertools.count():
-            if self.ends.is_set():
-                return
-            name = "%s/%d" % (self.folder, i)
-            called = now()
-            try:
-                status, _, body = key(self.address, "PUT", name, {"value": "x"}, timeout=10)
-            except (OSError, http.client.HTTPException):
-                status, body = 0, {}
-            self.sent.append((name, called, now() - called, status, body))
-            time.sleep(0.002)
-
-
-def knows_no_leader(address):
-    with contextlib.suppress(OSError, http.client.HTTPException, KeyError, TypeError):
-        raft = ask(address, "GET", "/v1/status", timeout=2)[2]["raft"]
-        return raft["role"] != "leader" and not raft["leader"]
-    return False
-
-
-def lose_two(lab, survivor, folder):
-    """Kills the two others under load; what the clients of the survivor were told."""
-    victims = [s for s in lab.stores if s is not survivor]
-    bursts = [Burst(survivor.address, "%s/%d" % (folder, i)) for i in range(4)]
-    for burst in bursts:
-        burst.start()
-    wait_for("acknowledged writes", lambda: all(len(b.sent) > 10 for b in bursts), 10)
-    for victim in victims:
-        victim.kill()
-    lost = now()
-    wait_for("the survivor to notice", lambda: knows_no_leader(survivor.address), 5, 0.01)
-    noticed = now()
-    equal(key(survivor.address, "GET", folder + "/0/0")[0], 200, "plain reads go on")
-    begun = now()
-    status, _, body = key(survivor.address, "GET", folder + "/0/0", query="?quorum=true")
-    check(status >= 500 and body["errorCode"] in (300, 301), body)
-    check(now() - begun < 2.0, "a quorum read was refused after %.2f s" % (now() - begun))
-    wait_for("refusals", lambda: all(len(b.sent) > 2 and b.sent[-1][1] > noticed for b in bursts), 10)
-    for burst in bursts:
-        burst.ends.set()
-    for burst in bursts:
-        burst.join(timeout=15)
-    for victim in victims:
-        victim.start()
-    lab.wait_ready()
-    return lost, noticed, [s for b in bursts for s in b.sent]
-
-
-def check_loss(lab, lost, noticed, sent):
-    refused = [s for s in sent if s[3] not in (200, 201)]
-    late = [s for s in refused if s[1] > noticed]
-    check(late, "writes were sent after the loss was noticed")
-    slowest = max(s[2] for s in refused)
-    print("        noticed after %.2f s; %d writes acknowledged, %d refused, within %.2f s; %d of them late" %
-          (noticed - lost, len(sent) - len(refused), len(refused), slowest, len(late)))
-    for name, _, took, status, body in refused:
-        check(status >= 500 and body.get("errorCode") in (300, 301), "%s: %d %r" % (name, status, body))
-        check(took < 2.0, "%s was refused after %.2f s" % (name, took))
-    for store in lab.stores:
-        there = {n["key"] for folder in sorted({s[0].rpartition("/")[0] for s in sent})
-                 for n in key(store.address, "GET", folder, query="?quorum=true")[2]["node"]["nodes"]}
-        missing = [s[0] for s in sent if s[3] in (200, 201) and s[0] not in there]
-        equal(missing, [], "acknowledged and lost")
-        equal([s[0] for s in late if s[0] in there], [], "refused after the loss was noticed, and applied")
-
-
-def two_lost_refuse_writes_and_apply_none_of_them_later(lab):
-    for i in range(2 * ((lab.options.losses + 2) // 3)):
-        survivor = lab.leader() if i % 2 else lab.follower()
-        check_loss(lab, *lose_two(lab, survivor, "/two/%d" % i))
 
 
 # Histories.
@@ -542,7 +344,7 @@ class Bulk(threading.Thread):
     def finish(self, lab):
         """Each store has what was acknowledged last, or something newer."""
         self.ends.set()
-        self.join(timeout=10)
+        self.join(timeout=LIMIT)
         for store in lab.stores:
             nodes = key(store.address, "GET", "/bulk", query="?quorum=true")[2]["node"]["nodes"]
             there = {n["key"]: (n["modifiedIndex"], n["value"]) for n in nodes}
@@ -556,9 +358,13 @@ def final_reads(lab, recorder):
     """What is in each key now is part of its history."""
     connection = Connection(lab.stores[0].address)
     reader = Client(lab, recorder, 0)
-    for name in list(recorder.ops):
+
+    def is_read(name):
         reader.operate(connection, name, "read")
-        check(recorder.ops[name][-1].ended is not None, "a quiet cluster answers")
+        return recorder.ops[name][-1].ended is not None
+
+    for name in list(recorder.ops):
+        wait_for("the answer of a quiet cluster", lambda n=name: is_read(n))
     connection.close()
 
 
@@ -595,7 +401,7 @@ def rounds_of_faults(lab, recorder, chance):
     """How often each fault was. Now and then one of the three is away for some rounds."""
     faults = collections.Counter()
     away, rounds_away = None, 0
-    for i in range(lab.options.rounds):
+    for i in range(ROUNDS):
         recorder.folder = "/lin/%d" % i
         if rounds_away == 0 and away:
             away.start()
@@ -605,9 +411,10 @@ def rounds_of_faults(lab, recorder, chance):
             away.kill()
             faults["away"] += 1
         rounds_away -= 1 if away else 0
-        time.sleep(0.1 + chance.random() * 0.4)
+        wait_for("operations", lambda n=recorder.outcomes[0]: recorder.outcomes[0] > n + 30)
+        time.sleep(chance.random() * 0.4)
         faults[disturb(lab, chance, away)] += 1
-        lab.wait_ready(20, without=away)
+        lab.wait_ready(without=away)
         time.sleep(chance.random() * 0.2)
         if i % 20 == 19:
             print("        %d rounds, %d operations" %
@@ -629,8 +436,16 @@ def check_all(lab, recorder):
     return sum(len(ops) for ops in recorder.ops.values())
 
 
-def histories_under_kill_9_are_linearizable(lab):
-    seed = lab.options.seed
+@shared_lab
+def lab(build):
+    with StoreLab(build) as lab:
+        lab.start()
+        yield lab
+
+
+@pytest.mark.timeout(600 + 10 * ROUNDS)
+def test_histories_under_kill_9_are_linearizable(lab):
+    seed = int(os.environ.get("SEED") or random.SystemRandom().randrange(1, 1000000))
     print("        seed %d" % seed, flush=True)
     recorder = Recorder()
     counter, bulk = Counter(lab, seed), Bulk(lab, seed)
@@ -645,7 +460,7 @@ def histories_under_kill_9_are_linearizable(lab):
         for client in clients:
             client.ends.set()
         for client in clients:
-            client.join(timeout=15)
+            client.join(timeout=LIMIT)
     counter.finish()
     bulk.finish(lab)
     checked = check_all(lab, recorder)
@@ -656,21 +471,5 @@ def histories_under_kill_9_are_linearizable(lab):
     taken, received = (sum(s.log().count(words) for s in lab.stores)
                        for words in ("replaces the log", "received and installed a snapshot"))
     print("        %d snapshots taken, %d received" % (taken, received))
-    check(lab.options.rounds < 100 or taken and received, "members have caught up by snapshots, too")
-    check(checked > 20 * lab.options.rounds, "there was something to check")
-
-
-TESTS = [the_checker_knows_right_from_wrong, one_killed_and_writes_go_on_within_a_second,
-         killed_leader_is_replaced_within_a_third_of_the_election_timeout,
-         one_cut_off_and_writes_go_on_within_a_second, one_frozen_and_writes_go_on_within_a_second,
-         two_lost_refuse_writes_and_apply_none_of_them_later, histories_under_kill_9_are_linearizable]
-
-
-def more_options(parser):
-    parser.add_argument("--rounds", type=int, default=10, help="of random faults under load")
-    parser.add_argument("--losses", type=int, default=3, help="of a store, to measure the outage")
-    parser.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1, 1000000))
-
-
-if __name__ == "__main__":
-    sys.exit(main_of_lab(options_of(__doc__, more_options), TESTS))
+    check(ROUNDS < 100 or taken and received, "members have caught up by snapshots, too")
+    check(checked > 20 * ROUNDS, "there was something to check")

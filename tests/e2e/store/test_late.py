@@ -1,17 +1,27 @@
-#!/usr/bin/env python3
-"""Members that are started before their network is up, lose their address for a while, find their ports
-taken or their configuration refused: on real daemons. Root."""
+"""Members that are started before their network is up, lose their address for a while, or find their ports taken or
+their configuration refused."""
 
 import os
+import select
 import signal
 import socket
 import subprocess
 import sys
+import time
 
-from expect import check, equal, kill_pids, now, run, wait_for
-from storelab import API, RAFT, main_of_lab, options_of, takes_writes
+from expect import LIMIT, check, equal, kill_pids, run, wait_for
+from harness.labs import shared_lab
+from storelab import API, RAFT, StoreLab, takes_writes
 
 GOSSIP = 7946
+WITHOUT_ADDRESS = 3  # seconds, the length of that fault
+
+
+@shared_lab
+def lab(build):
+    with StoreLab(build, profile="cloud") as lab:
+        lab.start()
+        yield lab
 
 
 def log_of(store, begun):
@@ -29,13 +39,11 @@ def begins_alone(store):
     return begun
 
 
-def joins(store, what, limit=5):
-    begun = now()
-    wait_for(what, lambda: takes_writes(store.address), limit, 0.05)
-    print("    %s took %.2f s" % (what, now() - begun))
+def joins(store, what):
+    wait_for(what, lambda: takes_writes(store.address), poll=0.05)
 
 
-def member_without_its_address_waits_for_it(lab):
+def test_member_without_its_address_waits_for_it(lab):
     store = lab.follower()
     store.kill()
     address(store, "del")
@@ -43,8 +51,8 @@ def member_without_its_address_waits_for_it(lab):
         begun = begins_alone(store)
         engine = wait_for("the engine", store.engine)
         wait_for("it to say so", lambda: "waiting until this machine has" in log_of(store, begun))
-        before, length = now(), len(log_of(store, begun))
-        wait_for("three seconds without an address", lambda: now() - before > 3)
+        length = len(log_of(store, begun))
+        time.sleep(WITHOUT_ADDRESS)
         check(len(log_of(store, begun)) - length < 500, "a flood: " + log_of(store, begun)[length:])
     finally:
         address(store, "add")
@@ -53,7 +61,7 @@ def member_without_its_address_waits_for_it(lab):
     equal(log_of(store, begun).count("waiting until this machine has"), 1, "it said so once")
 
 
-def address_that_went_comes_back(lab):
+def test_address_that_went_comes_back(lab):
     store = lab.follower()
     engine = store.engine()
     begun = len(store.log())
@@ -83,7 +91,7 @@ def hold_ports(store):
     return child
 
 
-def taken_ports_are_named_and_waited_for(lab):
+def test_taken_ports_are_named_and_waited_for(lab):
     store = lab.follower()
     store.kill()
     other = hold_ports(store)
@@ -128,11 +136,17 @@ class Manager:
                                 env=dict(os.environ, RUNTIME_DIRECTORY=self.store.dir + "/run",
                                          NOTIFY_SOCKET=self.store.dir + "/notify"))
 
+    def has_heard(self):
+        heard = ""
+        while select.select([self.socket], [], [], 0)[0]:
+            heard += self.socket.recv(4096).decode()
+        return heard
+
     def hears(self, words):
         wait_for(words, lambda: words in self.socket.recv(4096).decode())
 
 
-def refused_configuration_makes_no_haste(lab):
+def test_refused_configuration_makes_no_haste(lab):
     store = lab.follower()
     with open(store.conf, encoding="ascii") as file:
         good = file.read()
@@ -144,9 +158,8 @@ def refused_configuration_makes_no_haste(lab):
     with Manager(lab, store) as manager:
         configure(good + 'clustre "x" { }\n')
         try:
-            begun = now()
-            equal(manager.start().wait(timeout=10), os.EX_CONFIG)
-            check(now() - begun < 1, "whoever gave the order waits for the answer")
+            equal(manager.start().wait(timeout=LIMIT), os.EX_CONFIG)
+            check("waiting for a correction" not in manager.has_heard(), "the first start kept its caller waiting")
             second = manager.start()
             manager.hears("STATUS=waiting for a correction: %s:" % store.conf)
             equal(second.poll(), None, "it ended at once again")
@@ -156,7 +169,7 @@ def refused_configuration_makes_no_haste(lab):
         joins(store, "to join when the configuration was corrected")
 
 
-def configuration_may_be_readable_for_root_alone(lab):
+def test_configuration_may_be_readable_for_root_alone(lab):
     """As "cp" makes it from the sample that is installed: the engine runs as another user."""
     store = lab.follower()
     store.kill()
@@ -169,7 +182,7 @@ def configuration_may_be_readable_for_root_alone(lab):
         os.chmod(store.conf, mode)
 
 
-def member_that_cannot_take_part_says_so(lab):
+def test_member_that_cannot_take_part_says_so(lab):
     store = lab.follower()
     meta = store.dir + "/lib/raft/meta"
     with Manager(lab, store) as manager:
@@ -182,11 +195,3 @@ def member_that_cannot_take_part_says_so(lab):
             os.rename(meta + ".away", meta)
         manager.hears("STATUS=%s of store" % store.name)
         joins(store, "to join when the log was there again")
-
-
-TESTS = [member_without_its_address_waits_for_it, address_that_went_comes_back,
-         taken_ports_are_named_and_waited_for, refused_configuration_makes_no_haste,
-         configuration_may_be_readable_for_root_alone, member_that_cannot_take_part_says_so]
-
-if __name__ == "__main__":
-    sys.exit(main_of_lab(options_of(__doc__), TESTS))

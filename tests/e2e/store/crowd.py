@@ -1,23 +1,21 @@
 """Thousands of clients in one process: connections that are silent, wait for changes, or stand still in the
 middle of a request."""
 
-import functools
 import resource
 import select
 import socket
 
-from expect import now, run
+from expect import LIMIT, now, run
 
 API = 4001
 # Where crowds come from: with one address, the kernel would be short of ports.
 SOURCES = ["10.79.0.%d" % n for n in range(200, 216)]
 
 
-@functools.cache
 def prepare():
     """Lets this process, on the bridge of a StoreLab, have thousands of connections."""
     for source in SOURCES:
-        run("ip", "addr", "add", source + "/24", "dev", "br0")
+        run("ip", "addr", "replace", source + "/24", "dev", "br0")
     hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
 
@@ -39,7 +37,7 @@ class Crowd:
     def join(self, n, text=b""):
         """@n more clients connect, and say @text."""
         for _ in range(n):
-            client = socket.create_connection(self.target, 10, (SOURCES[len(self.clients) % len(SOURCES)], 0))
+            client = socket.create_connection(self.target, LIMIT, (SOURCES[len(self.clients) % len(SOURCES)], 0))
             if text:
                 client.sendall(text)
             client.setblocking(False)
@@ -67,7 +65,7 @@ class Crowd:
                     self.drop(fd)
                 yield fd, text
 
-    def count(self, sign, n, limit):
+    def count(self, sign, n, limit=LIMIT):
         """Waits until @sign was heard by @n clients; how many heard it within @limit seconds."""
         heard, end = set(), now() + limit
         while len(heard) < n and now() < end:

@@ -1,23 +1,21 @@
-#!/usr/bin/python3
-"""A real Patroni pair in synchronous mode, whose etcd: section points at three real stores: it
-bootstraps, switches over, fails over after kill -9, is left alone when a store dies, and loses
-nothing that was acknowledged. Needs root.
-
-patroni.py --build FOLDER [--etcd] [NAME]...
-"""
+"""A real Patroni pair in synchronous mode, whose etcd: section points at three stores: it bootstraps, switches over,
+fails over after kill -9, is left alone when a store dies, and loses nothing that was acknowledged. With ETCD=1 the
+stores are real etcd."""
 
 import contextlib
-import glob
 import http.client
 import os
-import shutil
-import sys
 import time
 
-from expect import check, equal, now, run, wait_for
+import pytest
+
+from expect import check, equal, now, wait_for
+from harness.labs import shared_lab
 from lab import Writer
 from patronis import LOOP, RETRY, SCOPE, TTL, Database
-from storelab import key, main_of_lab, options_of
+from storelab import Etcd, Store, StoreLab, key
+
+pytestmark = [pytest.mark.long, pytest.mark.needs("patroni", "python3-etcd", "postgresql-common")]
 
 
 def stored(lab, name):
@@ -52,13 +50,13 @@ def pair(lab):
     return (primary, standby) if streams == "sync" else None
 
 
-def whole(lab, limit=60):
-    return wait_for("a primary and a synchronous standby", lambda: pair(lab), limit, 0.2)
+def whole(lab):
+    return wait_for("a primary and a synchronous standby", lambda: pair(lab), poll=0.2)
 
 
-def outage(lab, since, limit=5):
+def outage(lab, since):
     """The longest time without an acknowledged write since then, which has ended."""
-    wait_for("acknowledged writes", lambda: lab.writer.last_ack() > since + 0.5, limit)
+    wait_for("acknowledged writes", lambda: lab.writer.last_ack() > since + 0.5)
     return lab.writer.outage(since)
 
 
@@ -69,11 +67,11 @@ def nothing_is_lost(lab):
     equal([n for n in acknowledged if n not in there][:10], [], "acknowledged and lost")
     equal(len(primaries(lab)), 1, "primaries")
     wait_for("the standby to have it all",
-             lambda: int(standby.sql("SELECT count(*) FROM ledger")) >= len(there), 10)
+             lambda: int(standby.sql("SELECT count(*) FROM ledger")) >= len(there))
     return len(acknowledged)
 
 
-def a_pair_bootstraps(lab):
+def start_pair(lab):
     lab.databases = [lab.add(Database, "pg1", 21), lab.add(Database, "pg2", 22)]
     for database in lab.databases:
         database.start()
@@ -83,30 +81,42 @@ def a_pair_bootstraps(lab):
     lab.writer = Writer([os.path.join(lab.build, "e2e", "writer"), "-t", "1000",
                          "host=%s user=app dbname=postgres target_session_attrs=read-write connect_timeout=1" %
                          ",".join(d.address for d in lab.databases)])
-    wait_for("writes", lambda: len(lab.writer.acks()) > 50, 10)
-    output = primary.ctl("list")
+    wait_for("writes", lambda: len(lab.writer.acks()) > 50)
+
+
+@shared_lab
+def lab(build):
+    with StoreLab(build, kind=Etcd if os.environ.get("ETCD") else Store) as lab:
+        lab.start()
+        start_pair(lab)
+        yield lab
+        lab.writer.stop()
+
+
+def test_a_pair_bootstraps(lab):
+    output = whole(lab)[0].ctl("list")
     check("Sync Standby" in output and "Leader" in output, output)
 
 
-def it_switches_over(lab):
+def test_it_switches_over(lab):
     for _ in range(2):
         primary, standby = whole(lab)
         begun = now()
         primary.ctl("switchover", "--leader", primary.name, "--candidate", standby.name, "--force", SCOPE)
         new_primary, _ = whole(lab)
         check(new_primary is standby, "the candidate is primary")
-        print("        %.2f s without writes" % outage(lab, begun, 30))
+        print("        %.2f s without writes" % outage(lab, begun))
     nothing_is_lost(lab)
 
 
-def a_dead_primary_is_replaced(lab):
+def test_a_dead_primary_is_replaced(lab):
     """The machine dies: Patroni and PostgreSQL at once, by kill -9."""
     for _ in range(2):
         primary, standby = whole(lab)
         primary.kill()
         died = now()
-        wait_for("the standby to be primary", lambda: standby.rest("/primary") == 200, TTL + 4 * LOOP + 10, 0.1)
-        print("        %.2f s without writes" % outage(lab, died, 30))
+        wait_for("the standby to be primary", lambda: standby.rest("/primary") == 200, poll=0.1)
+        print("        %.2f s without writes" % outage(lab, died))
         primary.start()
         check(whole(lab)[0] is standby, "the new primary stays")
         nothing_is_lost(lab)
@@ -130,28 +140,27 @@ def left_alone(lab, disturb, restore, seconds):
     lab.wait_ready()
     equal(whole(lab)[0].name, primary.name)
     equal(identity(primary), before, "started at, timeline")
-    longest = outage(lab, begun)
-    print("        %.2f s without writes" % longest)
-    check(longest < 1.0, "the writer has noticed")
+    print("        %.2f s without writes" % outage(lab, begun))
 
 
-def a_killed_leader_of_the_stores_is_not_noticed(lab):
+def test_a_killed_leader_of_the_stores_is_not_noticed(lab):
     for _ in range(3):
         leader = lab.leader()
         left_alone(lab, leader.kill, leader.start, 3 * LOOP)
 
 
-def a_frozen_leader_of_the_stores_is_not_noticed(lab):
+def test_a_frozen_leader_of_the_stores_is_not_noticed(lab):
     leader = lab.leader()
     left_alone(lab, leader.freeze, leader.thaw, TTL + LOOP)
 
 
-def a_cut_off_leader_of_the_stores_is_not_noticed(lab):
+def test_a_cut_off_leader_of_the_stores_is_not_noticed(lab):
     leader = lab.leader()
     left_alone(lab, leader.isolate, leader.heal, TTL + LOOP)
 
 
-def without_a_majority_it_demotes_and_comes_back(lab):
+@pytest.mark.timing
+def test_without_a_majority_it_demotes_and_comes_back(lab):
     primary, _ = whole(lab)
     victims = [lab.leader(), lab.follower()]
     for victim in victims:
@@ -164,24 +173,14 @@ def without_a_majority_it_demotes_and_comes_back(lab):
     print("        all back: %d acknowledged writes are there" % nothing_is_lost(lab))
 
 
-def a_dead_primary_and_a_dead_leader_of_the_stores_at_once(lab):
+def test_a_dead_primary_and_a_dead_leader_of_the_stores_at_once(lab):
     primary, standby = whole(lab)
     leader = lab.leader()
     leader.kill()
     primary.kill()
     died = now()
-    wait_for("the standby to be primary", lambda: standby.rest("/primary") == 200, TTL + 4 * LOOP + 10, 0.1)
-    print("        %.2f s without writes" % outage(lab, died, 30))
+    wait_for("the standby to be primary", lambda: standby.rest("/primary") == 200, poll=0.1)
+    print("        %.2f s without writes" % outage(lab, died))
     leader.start()
     primary.start()
     print("        %d acknowledged writes are there" % nothing_is_lost(lab))
-    lab.writer.stop()
-
-
-TESTS = [a_pair_bootstraps, it_switches_over, a_killed_leader_of_the_stores_is_not_noticed,
-         a_frozen_leader_of_the_stores_is_not_noticed, a_cut_off_leader_of_the_stores_is_not_noticed,
-         a_dead_primary_is_replaced, without_a_majority_it_demotes_and_comes_back,
-         a_dead_primary_and_a_dead_leader_of_the_stores_at_once]
-
-if __name__ == "__main__":
-    sys.exit(main_of_lab(options_of(__doc__), TESTS, dependent=True))

@@ -1,7 +1,5 @@
-#!/usr/bin/env python3
-"""Disks that are full, that fail, that rot, or that are not one's own: on real daemons. Root. Each
-data directory is a small file system in memory; what was acknowledged must be there after every
-fault, and the log must say what to do."""
+"""Disks that are full, that fail, that rot, or that are not one's own. Each data directory is a small file system in
+memory; what was acknowledged must be there after every fault, and the log must say what to do."""
 
 import contextlib
 import http.client
@@ -9,12 +7,12 @@ import json
 import os
 import re
 import shutil
-import sys
 import threading
-import time
 
-from expect import check, equal, now, run, wait_for
-from storelab import FORM, Store, StoreLab, key, main_of_lab, options_of, takes_writes
+import pytest
+
+from expect import LIMIT, check, equal, now, run, wait_for
+from storelab import FORM, Store, StoreLab, key, takes_writes
 
 DISK_BYTES = 384 << 20
 SNAPSHOT_SIZE = "24MiB"
@@ -41,7 +39,7 @@ class DiskStore(Store):
         members = "".join('  member "%s" { address = "%s" }\n' % (n.name, n.address) for n in self.lab.stores)
         with open(path or self.conf, "w", encoding="ascii") as file:
             file.write('node "%s" { data_dir = "%s"  run_dir = "%s/%s"  user = "nobody"  snapshot_size = %s }\n'
-                       'cluster "%s" {\n  profile = lan\n%s}\n' %
+                       'cluster "%s" {\n  profile = cloud\n%s}\n' %
                        (name or self.name, self.lib, self.dir, run_dir, self.snapshot_size, cluster, members))
 
     def fill(self):
@@ -80,12 +78,8 @@ class DiskStore(Store):
             return key(self.address, "GET", path, timeout=1)[2]["node"]["value"] == value
         return False
 
-    def says(self, words, since=0, limit=10):
-        wait_for('%s to say "%s"' % (self.name, words), lambda: words in self.log()[since:], limit, 0.05)
-
-    def restore_disk(self):
-        self.free()
-        run("mount", "-o", "remount,rw", self.lib)
+    def says(self, words, since=0):
+        wait_for('%s to say "%s"' % (self.name, words), lambda: words in self.log()[since:], poll=0.05)
 
     @contextlib.contextmanager
     def kept(self):
@@ -133,15 +127,12 @@ class Filler(threading.Thread):
 
 
 class DiskLab(StoreLab):
-    def __init__(self, options):
-        super().__init__(options, names=())
+    def __init__(self, build):
+        super().__init__(build, kind=DiskStore)
         self.known = 0
-        self.stores = [self.add(DiskStore, "n%d" % i, 10 + i) for i in (1, 2, 3)]
-        for store in self.stores:
-            store.configure()
 
-    def start(self, limit=30):
-        super().start(limit)
+    def start(self):
+        super().start()
         self.note()
 
     def close(self):
@@ -165,20 +156,15 @@ class DiskLab(StoreLab):
         for store in self.stores:
             print(run("du", "-ak", store.lib))
 
-    def restore(self):
-        for store in self.stores:
-            store.restore_disk()
-            store.kill()
-            store.snapshot_size = SNAPSHOT_SIZE
-            store.configure()
-        try:
-            super().restore()
-        except AssertionError:
-            self.show_logs(2000)
-            raise
+
+@pytest.fixture
+def lab(build, sandbox):
+    with DiskLab(build) as lab:
+        lab.start()
+        yield lab
 
 
-def put(store, path, value, timeout=5):
+def put(store, path, value, timeout=LIMIT):
     status = key(store.address, "PUT", path, {"value": value}, timeout=timeout)[0]
     check(status in (200, 201), "PUT %s at %s: %d" % (path, store.name, status))
 
@@ -187,7 +173,7 @@ class Flood:
     """Writes over a few keys, to whoever leads, by way of one store."""
 
     def __init__(self, store):
-        self.connection = http.client.HTTPConnection(store.address, 4001, timeout=10)
+        self.connection = http.client.HTTPConnection(store.address, 4001, timeout=LIMIT)
         self.n = 0
         self.refused = []
 
@@ -199,23 +185,24 @@ class Flood:
         if answer.status not in (200, 201):
             self.refused.append("%d %s" % (answer.status, text))
 
-    def bytes(self, n_bytes, limit=60):
-        end = now() + limit
-        for i in range(n_bytes // len(VALUE) + 1):
-            check(now() < end, "%d writes in %d s" % (i, limit))
+    def bytes(self, n_bytes):
+        for _ in range(n_bytes // len(VALUE) + 1):
             self.write()
 
-    def until(self, what, condition, limit=60):
-        end = now() + limit
-        while not condition():
-            check(now() < end, "%d writes in %d s, and still not %s" % (self.n, limit, what))
+    def until(self, what, condition):
+        def is_reached():
+            if condition():
+                return True
             for _ in range(50):
                 self.write()
+            return False
+
+        wait_for(what, is_reached, poll=0)
 
 
-def write_much(store, n_bytes, limit=60):
+def write_much(store, n_bytes):
     flood = Flood(store)
-    flood.bytes(n_bytes, limit)
+    flood.bytes(n_bytes)
     return flood.refused
 
 
@@ -224,13 +211,13 @@ def follows(store, leader):
     path = "/mark/" + store.name
     value = str(now())
     put(leader, path, value)
-    wait_for("%s to have caught up" % store.name, lambda: store.has(path, value), 30, 0.05)
+    wait_for("%s to have caught up" % store.name, lambda: store.has(path, value), poll=0.05)
 
 
 # Full disks.
 
 
-def full_disk_of_a_follower_stops_nobody(lab):
+def test_full_disk_of_a_follower_stops_nobody(lab):
     full = lab.follower()
     leader = lab.leader()
     lab.note()
@@ -255,7 +242,8 @@ def full_disk_of_a_follower_stops_nobody(lab):
     lab.check_known()
 
 
-def full_member_starts_again(lab):
+@pytest.mark.long
+def test_full_member_starts_again(lab):
     """Without room for a whole segment: with what the last one has left."""
     full = lab.follower()
     lab.note()
@@ -282,14 +270,15 @@ def full_member_starts_again(lab):
     lab.check_known()
 
 
-def full_leader_hands_on_and_reads_go_on(lab):
+@pytest.mark.long
+def test_full_leader_hands_on_and_reads_go_on(lab):
     full = lab.leader()
     lab.note()
     since = len(full.log())
     full.fill()
     flood = Flood([s for s in lab.stores if s is not full][0])
     flood.until("full", lambda: FULL in full.log()[since:])
-    wait_for("another leader", lambda: lab.leader() is not full, 10)
+    wait_for("another leader", lambda: lab.leader() is not full)
     for text in flood.refused:
         check(NO_ROOM in text or "leader" in text, text)
     print("    %d of %d writes were refused" % (len(flood.refused), flood.n))
@@ -317,10 +306,11 @@ def restart_together(lab):
         store.start()
     lab.wait_ready()
     for store in lab.stores:
-        wait_for("the next segment of " + store.name, store.has_spare, 20, 0.05)
+        wait_for("the next segment of " + store.name, store.has_spare, poll=0.05)
 
 
-def who_has_room_leads(lab):
+@pytest.mark.long
+def test_who_has_room_leads(lab):
     """With two full disks of three nobody takes writes; what they have left is for what must go on."""
     third = [s for s in lab.stores if s is not lab.leader()][-1]
     full = [s for s in lab.stores if s is not third]
@@ -330,8 +320,8 @@ def who_has_room_leads(lab):
         store.fill()
     flood = Flood(third)
     flood.until("full", lambda: all(FULL in s.log()[since[s]:] for s in full))
-    wait_for("the third to lead", third.leads, 15)
-    wait_for("a clear answer", lambda: is_refused(third), 10, 0.1)
+    wait_for("the third to lead", third.leads)
+    wait_for("a clear answer", lambda: is_refused(third), poll=0.1)
     flood.refused.clear()
     attempts = flood.n
     flood.bytes(20 << 20)  # more than the full ones could take
@@ -339,14 +329,14 @@ def who_has_room_leads(lab):
 
     # So there is room left to elect another leader, which takes an entry.
     third.kill()
-    wait_for("a leader among the full ones", lambda: any(s.leads() for s in full), 10)
+    wait_for("a leader among the full ones", lambda: any(s.leads() for s in full))
     for store in full:
         equal(key(store.address, "GET", "/known/1?quorum=true")[2]["node"]["value"], "1")
     third.start()
-    wait_for("the third to lead again", third.leads, 15)
+    wait_for("the third to lead again", third.leads)
     full[0].free()
     full[0].says(ROOM, since[full[0]])
-    wait_for("writes", lambda: not is_refused(third), 10, 0.1)
+    wait_for("writes", lambda: not is_refused(third), poll=0.1)
     lab.note()
     full[1].free()
     lab.check_known()
@@ -354,7 +344,7 @@ def who_has_room_leads(lab):
         follows(store, lab.leader())
 
 
-def full_majority_refuses_writes_and_recovers(lab):
+def test_full_majority_refuses_writes_and_recovers(lab):
     restart_together(lab)
     lab.note()
     since = {s: len(s.log()) for s in lab.stores}
@@ -372,7 +362,7 @@ def full_majority_refuses_writes_and_recovers(lab):
     check(len(reasons) <= 3, "refused because of %s" % reasons)
 
     # As long as none has room, nobody takes a write.
-    wait_for("a clear answer", lambda: is_refused(lab.leader()), 10, 0.1)
+    wait_for("a clear answer", lambda: is_refused(lab.leader()), poll=0.1)
     for store in lab.stores:
         equal(key(store.address, "GET", "/known/1?quorum=true")[2]["node"]["value"], "1")
     equal(key(lab.leader().address, "GET", "/no?quorum=true")[0], 404)
@@ -392,9 +382,9 @@ def start_again_without_room(lab):
         store.kill()
     for store in lab.stores:
         store.start()
-    lab.leader(30)
+    lab.leader()
     for store in lab.stores:
-        wait_for(store.name + " to read", lambda s=store: s.has("/known/1?quorum=true", "1"), 10)
+        wait_for(store.name + " to read", lambda s=store: s.has("/known/1?quorum=true", "1"))
     for store in lab.stores:
         store.free()
     lab.wait_ready()
@@ -402,7 +392,8 @@ def start_again_without_room(lab):
     lab.check_known()
 
 
-def full_cluster_starts_again(lab):
+@pytest.mark.long
+def test_full_cluster_starts_again(lab):
     restart_together(lab)
     lab.note()
     since = {s: len(s.log()) for s in lab.stores}
@@ -414,7 +405,8 @@ def full_cluster_starts_again(lab):
     start_again_without_room(lab)
 
 
-def full_cluster_starts_on_what_was_laid_out(lab):
+@pytest.mark.long
+def test_full_cluster_starts_on_what_was_laid_out(lab):
     """All are killed when the active segments are nearly full: only the next ones have room."""
     restart_together(lab)
     lab.note()
@@ -465,11 +457,11 @@ def calls_since_failure(store):
 
 def fails_once(lab, store, call):
     lab.note()
-    engine = wait_for("an engine", store.engine, 10)
+    engine = wait_for("an engine", store.engine)
     since = len(store.log())
     set_fault(store, call)
     # Something to write, for as long as it takes.
-    end = now() + 10
+    end = now() + LIMIT
     while "the engine ends, so that it acknowledges nothing more" not in store.log()[since:]:
         check(now() < end, "the engine goes on with a failing " + call)
         takes_writes([s for s in lab.stores if s is not store][0].address)
@@ -477,14 +469,14 @@ def fails_once(lab, store, call):
     store.says("the engine has ended (", since)
     lab.note()  # the others go on
     set_fault(store, "")
-    wait_for("another engine", lambda: store.engine() not in (0, engine), 10)
+    wait_for("another engine", lambda: store.engine() not in (0, engine))
     follows(store, lab.leader())
     calls = calls_since_failure(store)[str(engine)]
     equal(calls[0][0::2], (call, "failed"))
     check(len(calls) == 1, "the engine went on to use a disk that had failed: %s" % calls)
 
 
-def failed_write_or_sync_ends_the_engine_for_good(lab):
+def test_failed_write_or_sync_ends_the_engine_for_good(lab):
     for store in (lab.leader(), lab.follower()):
         store.kill()
         start_with_shim(store)
@@ -497,7 +489,7 @@ def failed_write_or_sync_ends_the_engine_for_good(lab):
         lab.wait_ready()
 
 
-def file_system_without_flags_for_renames_will_do(lab):
+def test_file_system_without_flags_for_renames_will_do(lab):
     """OpenZFS before 2.2 and FUSE refuse those that replace nothing, and those that exchange."""
     store = lab.follower()
     for _ in range(2):
@@ -555,13 +547,7 @@ def starts(lab, store, *words):
     lab.check_known()
 
 
-def stop_in_order(store):
-    """The mark behind the last write has been made."""
-    time.sleep(1.5)  # see disk.c: about a second after the last write, and nothing shows it outside
-    store.kill()
-
-
-def damaged_log_is_refused_with_the_place(lab):
+def test_damaged_log_is_refused_with_the_place(lab):
     store = lab.follower()
     lab.note()
     for _ in range(2):  # each start begins a segment
@@ -569,7 +555,8 @@ def damaged_log_is_refused_with_the_place(lab):
         store.start()
         follows(store, lab.leader())
     write_much(lab.leader(), 2 << 20)
-    stop_in_order(store)
+    follows(store, lab.leader())
+    store.kill()
     last = store.segments()[-1]
     name = os.path.basename(last)
     middle = SEGMENT_HEADER + (used(last) - SEGMENT_HEADER) // 2
@@ -600,9 +587,10 @@ def damaged_log_is_refused_with_the_place(lab):
     starts(lab, store)
 
 
-def torn_tail_is_cut_off(lab):
+def test_torn_tail_is_cut_off(lab):
     store = lab.follower()
     lab.note()
+    follows(store, lab.leader())
     store.kill()
     last = store.segments()[-1]
     with open(last, "r+b") as file:  # a write of which not all came to the disk
@@ -615,10 +603,11 @@ def take_snapshots(lab, store, n):
     for _ in range(n):
         before = store.snapshots()
         Flood(lab.leader()).until("a snapshot", lambda: store.snapshots()[-1:] != before[-1:])
-    wait_for("two snapshots", lambda: len(store.snapshots()) == 2, 20, 0.05)
+    wait_for("two snapshots", lambda: len(store.snapshots()) == 2, poll=0.05)
 
 
-def spare_stands_in_for_a_damaged_snapshot(lab):
+@pytest.mark.long
+def test_spare_stands_in_for_a_damaged_snapshot(lab):
     store = lab.follower()
     store.kill()
     store.snapshot_size = "2MiB"
@@ -659,7 +648,7 @@ def spare_stands_in_for_a_damaged_snapshot(lab):
 # The wrong directory.
 
 
-def only_its_own_directory_will_do(lab):
+def test_only_its_own_directory_will_do(lab):
     store = lab.follower()
     other = [s for s in lab.stores if s not in (store, lab.leader())][0]
     lab.note()
@@ -698,20 +687,3 @@ def only_its_own_directory_will_do(lab):
     os.unlink(store.raft)
     os.rename(store.raft + ".away", store.raft)
     starts(lab, store)
-
-
-QUICK = [damaged_log_is_refused_with_the_place, torn_tail_is_cut_off, only_its_own_directory_will_do,
-         full_disk_of_a_follower_stops_nobody,
-         full_majority_refuses_writes_and_recovers, failed_write_or_sync_ends_the_engine_for_good,
-         file_system_without_flags_for_renames_will_do]
-TESTS = QUICK + [full_member_starts_again, full_leader_hands_on_and_reads_go_on, who_has_room_leads,
-                 full_cluster_starts_again, full_cluster_starts_on_what_was_laid_out, spare_stands_in_for_a_damaged_snapshot]
-
-
-def main():
-    options = options_of(__doc__, lambda p: p.add_argument("--quick", action="store_true"))
-    return main_of_lab(options, QUICK if options.quick else TESTS, make=DiskLab)
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,19 +1,22 @@
-#!/usr/bin/env python3
 """As many services with as many addresses as the documentation allows, on three healthy machines: no lease is lost,
-and what an hour without any event costs does not grow with the addresses. Root."""
+and what an hour without any event costs does not grow with the addresses."""
 
 import json
 import os
 import re
-import sys
 import time
 
+import pytest
+
 from expect import check, equal, now, run, wait_for
-from storelab import Store, StoreLab, ask, main_of_lab, options_of
+from harness.labs import shared_lab
+from storelab import Store, StoreLab, ask
 
 SERVICES, ADDRESSES = 64, 16
-QUIET_SECONDS = 8
+QUIET_SECONDS = 8  # the length of the load: more than two leases
 LOST = re.compile(r"releasing the service|was refused|hangs|not renewed in time|has released the service")
+
+pytestmark = pytest.mark.timing  # a thousand addresses must not delay renewals beyond a lease of 3 s
 
 
 def services():
@@ -52,13 +55,23 @@ def masters(lab):
     return len(found)
 
 
-def all_are_served(lab):
-    begun = now()
-    wait_for("all addresses", lambda: masters(lab) == SERVICES * ADDRESSES, 60, 0.2)
-    print("    served after %.1f s" % (now() - begun))
+def wait_until_served(lab):
+    wait_for("all addresses", lambda: masters(lab) == SERVICES * ADDRESSES, poll=0.2)
 
 
-def nobody_loses_a_lease(lab):
+@shared_lab
+def lab(build):
+    with StoreLab(build, kind=Node) as lab:
+        lab.start()
+        yield lab
+
+
+def test_all_are_served(lab):
+    wait_until_served(lab)
+
+
+def test_nobody_loses_a_lease(lab):
+    wait_until_served(lab)
     before = {s: (s.processor_time(), len(s.losses())) for s in lab.stores}
     time.sleep(QUIET_SECONDS)
     for store, (used, n_lost) in before.items():
@@ -68,21 +81,17 @@ def nobody_loses_a_lease(lab):
     equal(masters(lab), SERVICES * ADDRESSES)
 
 
-def others_take_over_at_once(lab):
+@pytest.mark.own_lab
+def test_others_take_over_at_once(lab):
+    wait_until_served(lab)
     dead = max(lab.stores, key=lambda s: len(s.addresses()))
     others = [s for s in lab.stores if s is not dead]
     n_lost = {s: len(s.losses()) for s in others}
     begun = now()
     dead.kill()
     wait_for("the others to have all addresses",
-             lambda: sum(len(s.addresses()) for s in others) == SERVICES * ADDRESSES, 60, 0.2)
+             lambda: sum(len(s.addresses()) for s in others) == SERVICES * ADDRESSES, poll=0.2)
     print("    taken over after %.1f s" % (now() - begun))
     for store in others:
         equal(store.losses()[n_lost[store]:], [], "lost leases at " + store.name)
     check(ask(others[0].address, "GET", "/health")[0] == 200, "the cluster is well")
-
-
-TESTS = (all_are_served, nobody_loses_a_lease, others_take_over_at_once)
-
-if __name__ == "__main__":
-    sys.exit(main_of_lab(options_of(__doc__), TESTS, dependent=True, make=lambda o: StoreLab(o, kind=Node)))

@@ -1,26 +1,22 @@
-#!/usr/bin/python3
 """etcd's v2 API, row by row: which operation, which checks in which order, every field, header and
-error. Answers are compared byte for byte, with indices counted from where a test begins. With --etcd
-the same is asked of a real etcd, which proves the tests. Needs root.
+error. Answers are compared byte for byte, with indices counted from where a test begins. With ETCD=1
+the same is asked of a real etcd, which proves the tests."""
 
-v2.py --build FOLDER [--etcd] [NAME]...
-"""
-import argparse
 import contextlib
 import http.client
 import json
 import os
 import re
-import shutil
 import socket
 import subprocess
-import sys
 import tempfile
-import time
 import urllib.parse
 
-from api import Daemon
-from expect import Failure, check, equal, wait_for
+import pytest
+
+from expect import LIMIT, check, equal, now, wait_for
+from harness.labs import shared_lab
+from singlelab import raw, running
 
 HOST, FORM = "127.0.0.1", "application/x-www-form-urlencoded"
 CONF = """node "a" { data_dir = "DIR/lib"  run_dir = "DIR/run"  user = "nobody" }
@@ -38,29 +34,40 @@ MESSAGES = {
     401: (400, "The event in requested index is outdated and cleared"),
 }
 
+ETCD = bool(os.environ.get("ETCD"))
+ours_only = pytest.mark.skipif(ETCD, reason="etcd behaves differently")
+# Orders are recorded in the history, which takes indices after they were answered.
+gives_orders = pytest.mark.own_lab
 
-class Etcd:
-    """A real one, in place of ours."""
 
-    def __init__(self):
-        self.dir = tempfile.mkdtemp(prefix="etcd-")
-        self.process = None
-
-    def start(self):
-        url = "http://127.0.0.1:%d"
-        self.process = subprocess.Popen(
-            ["etcd", "--enable-v2", "--data-dir", self.dir, "--name", "a",
+@contextlib.contextmanager
+def running_etcd():
+    url = "http://127.0.0.1:%d"
+    with subprocess.Popen(
+            ["etcd", "--enable-v2", "--data-dir", tempfile.mkdtemp(), "--name", "a",
              "--listen-client-urls", url % 4001, "--advertise-client-urls", url % 4001,
              "--listen-peer-urls", url % 7001, "--initial-advertise-peer-urls", url % 7001,
-             "--initial-cluster", "a=" + url % 7001], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+             "--initial-cluster", "a=" + url % 7001], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as etcd:
+        try:
+            wait_for("etcd to store its version", lambda: '"etcdcluster":"3.' in ask("GET", "/version").body)
+            yield etcd
+        finally:
+            etcd.kill()
 
-    def log(self):
-        return ""
 
-    def close(self):
-        self.process.kill()
-        self.process.wait()
-        shutil.rmtree(self.dir, ignore_errors=True)
+@shared_lab
+def server(build):
+    with running_etcd() if ETCD else running(build, CONF) as started:
+        wait_for("the first write", lambda: ask("PUT", "/v2/keys/begin", "value=1", FORM).status in (200, 201))
+        yield started
+
+
+@pytest.fixture
+def s(server):
+    """Its keys are removed afterwards: one that expired during another story would shift the indices there."""
+    story = Story("story")
+    yield story
+    ask("DELETE", "/v2/keys%s?recursive=true" % story.root)
 
 
 # Asking.
@@ -74,7 +81,7 @@ class Answer:
 
 
 def ask(method, target, body=None, content_type=None, headers=None, connection=None):
-    c = connection or http.client.HTTPConnection(HOST, 4001, timeout=10)
+    c = connection or http.client.HTTPConnection(HOST, 4001, timeout=LIMIT)
     headers = dict(headers or {})
     if content_type:
         headers["Content-Type"] = content_type
@@ -84,20 +91,6 @@ def ask(method, target, body=None, content_type=None, headers=None, connection=N
     finally:
         if not connection:
             c.close()
-
-
-def raw(data, wanted=None):
-    """What comes for @data until the server closes, or until @wanted has come."""
-    with socket.create_connection((HOST, 4001), timeout=5) as s:
-        s.sendall(data)
-        answer = b""
-        with contextlib.suppress(socket.timeout):
-            while not wanted or wanted not in answer:
-                part = s.recv(65536)
-                if not part:
-                    break
-                answer += part
-        return answer
 
 
 def file(key, value, modified, created=None, ttl=None):
@@ -133,6 +126,7 @@ class Story:
     def __init__(self, name):
         self.root = "/" + name
         self.start = ask("GET", "/v2/keys/").index()
+        self.begun = now()
         self.last = None
 
     def number(self, text):
@@ -146,11 +140,22 @@ class Story:
         check(re.fullmatch("[0-9a-f]{1,16}", self.last.headers["X-Etcd-Cluster-Id"]), "a cluster id")
         return self.last
 
+    def unaged(self, found, wanted):
+        """@found with the TTLs of @wanted, where they differ by no more than the story has lasted."""
+        full, age = iter(re.findall(r'"ttl":(\d+)', wanted)), now() - self.begun
+
+        def unage(match):
+            ttl = int(next(full, match[1]))
+            return '"ttl":%d' % ttl if 0 <= ttl - int(match[1]) <= age else match[0]
+
+        return re.sub(r'"ttl":(\d+)', unage, found)
+
     def is_ok(self, status, body, method, path, form=None, index=None):
         """@index: that of the answer's header, as counted here; for writes it is the node's own."""
         a = self.ask(method, path, form)
         found = re.sub(r'"expiration":"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{0,8}[1-9])?Z"',
                        '"expiration":"TIME"', a.body)
+        found = self.unaged(found, body)
         equal((a.status, found), (status, self.number(body)), "%s %s %s" % (method, path, form))
         if index is None:
             index = int(re.search(r'"modifiedIndex":(\d+)', a.body).group(1)) - self.start
@@ -171,7 +176,7 @@ class Story:
 
 # Section 4: operations.
 
-def set_makes_replaces_and_refuses(s):
+def test_set_makes_replaces_and_refuses(s):
     r = s.root
     s.is_ok(201, did("set", file(r + "/f", "1", 1)), "PUT", r + "/f", "value=1")
     s.is_ok(200, did("set", file(r + "/f", "2", 2), file(r + "/f", "1", 1)), "PUT", r + "/f", "value=2")
@@ -190,7 +195,7 @@ def set_makes_replaces_and_refuses(s):
             index=6)
 
 
-def create_wants_nothing_there(s):
+def test_create_wants_nothing_there(s):
     r = s.root
     s.is_ok(201, did("create", file(r + "/f", "1", 1)), "PUT", r + "/f", "value=1&prevExist=false")
     s.fails(105, r + "/f", 1, "PUT", r + "/f", "value=2&prevExist=false")
@@ -203,7 +208,7 @@ def create_wants_nothing_there(s):
             "prevExist=false&refresh=true&ttl=100")
 
 
-def update_wants_something_there(s):
+def test_update_wants_something_there(s):
     r = s.root
     s.fails(100, r, 0, "PUT", r + "/f", "value=1&prevExist=true")
     s.is_ok(201, did("set", file(r + "/f", "1", 1, ttl=100)), "PUT", r + "/f", "value=1&ttl=100")
@@ -219,7 +224,7 @@ def update_wants_something_there(s):
             r + "/f?ttl=50", "prevExist=true&prevIndex=0")
 
 
-def an_update_of_a_directory_changes_its_ttl(s):
+def test_an_update_of_a_directory_changes_its_ttl(s):
     r = s.root
     s.is_ok(201, did("set", directory(r + "/d", 1)), "PUT", r + "/d", "dir=true")
     a = s.ask("PUT", r + "/d", "dir=true&prevExist=true&ttl=77")
@@ -230,7 +235,7 @@ def an_update_of_a_directory_changes_its_ttl(s):
     check("ttl" not in json.loads(a.body)["node"], "none given takes it away")
 
 
-def compare_and_swap_compares_all_that_is_given(s):
+def test_compare_and_swap_compares_all_that_is_given(s):
     r = s.root
     s.fails(100, r, 0, "PUT", r + "/f", "value=1&prevValue=x")
     s.is_ok(201, did("set", file(r + "/f", "1", 1, ttl=100)), "PUT", r + "/f", "value=1&ttl=100")
@@ -249,7 +254,7 @@ def compare_and_swap_compares_all_that_is_given(s):
             "value=4&prevIndex=0")
 
 
-def post_makes_keys_in_order(s):
+def test_post_makes_keys_in_order(s):
     r = s.root
     name = "%s/%020d"
     s.is_ok(201, did("create", file(name % (r, s.start + 1), "1", 1)), "POST", r, "value=1&prevExist=true")
@@ -261,7 +266,7 @@ def post_makes_keys_in_order(s):
     ask("DELETE", "/v2/keys" + name % ("", s.start + 4))
 
 
-def delete_wants_to_be_told_about_directories(s):
+def test_delete_wants_to_be_told_about_directories(s):
     r = s.root
     s.fails(100, r, 0, "DELETE", r + "/f")
     s.is_ok(201, did("set", file(r + "/f", "1", 1)), "PUT", r + "/f", "value=1")
@@ -281,7 +286,7 @@ def delete_wants_to_be_told_about_directories(s):
             r + "/f?recursive=true&dir=true&prevIndex=0&noValueOnSuccess=true")
 
 
-def compare_and_delete_compares_first(s):
+def test_compare_and_delete_compares_first(s):
     r = s.root
     s.fails(100, r, 0, "DELETE", r + "/f?prevValue=1")
     s.is_ok(201, did("set", file(r + "/f", "1", 1)), "PUT", r + "/f", "value=1")
@@ -294,7 +299,7 @@ def compare_and_delete_compares_first(s):
             r + "/f?prevValue=1&prevIndex=@1&noValueOnSuccess=true")
 
 
-def get_names_the_first_part_that_is_missing(s):
+def test_get_names_the_first_part_that_is_missing(s):
     r = s.root
     s.fails(100, r, 0, "GET", r + "/a/b/c")
     s.is_ok(201, did("set", file(r + "/a/f", "1", 1)), "PUT", r + "/a/f", "value=1")
@@ -306,7 +311,7 @@ def get_names_the_first_part_that_is_missing(s):
             index=1)
 
 
-def listings_are_sorted_recursive_and_without_hidden_names(s):
+def test_listings_are_sorted_recursive_and_without_hidden_names(s):
     r = s.root
     for i, name in enumerate(("/b", "/a/z", "/a/_h", "/_x/y", "/a-"), 1):
         s.is_ok(201, did("set", file(r + name, "v", i)), "PUT", r + name, "value=v")
@@ -323,7 +328,7 @@ def listings_are_sorted_recursive_and_without_hidden_names(s):
     s.is_ok(200, did("get", directory(r + "/only", 6)), "GET", r + "/only", index=6)
 
 
-def a_refresh_keeps_the_value_and_wakes_nobody(s):
+def test_a_refresh_keeps_the_value_and_wakes_nobody(s):
     r = s.root
     s.is_ok(201, did("set", file(r + "/f", "1", 1, ttl=9)), "PUT", r + "/f", "value=1&ttl=9")
     watch = Watch(r + "/f?wait=true")
@@ -342,7 +347,7 @@ def a_refresh_keeps_the_value_and_wakes_nobody(s):
     watch.close()
 
 
-def no_value_on_success_says_only_what_was_done(s):
+def test_no_value_on_success_says_only_what_was_done(s):
     r = s.root
     for status, action, form in ((201, "set", "value=1"), (200, "set", "value=2"),
                                  (200, "update", "value=3&prevExist=true"),
@@ -357,7 +362,7 @@ def no_value_on_success_says_only_what_was_done(s):
 
 # Section 3: parameters.
 
-def the_first_wrong_parameter_answers(s):
+def test_the_first_wrong_parameter_answers(s):
     r = s.root
     spelling = 'invalid value for "%s"'
     rows = [
@@ -396,7 +401,7 @@ def the_first_wrong_parameter_answers(s):
     s.fails(100, r, 0, "GET", r + "/f")
 
 
-def truth_has_twelve_spellings(s):
+def test_truth_has_twelve_spellings(s):
     for word in ("1", "t", "T", "TRUE", "true", "True"):
         equal(s.ask("PUT", s.root + "/" + word, "dir=" + word).status, 201)
         check('"dir":true' in s.last.body, word)
@@ -404,7 +409,7 @@ def truth_has_twelve_spellings(s):
         check('"dir"' not in s.ask("PUT", s.root + "/" + word, "dir=" + word).body, word)
 
 
-def parameters_come_from_body_then_query(s):
+def test_parameters_come_from_body_then_query(s):
     r = s.root
     s.is_ok(201, did("set", file(r + "/f", "body", 1)), "PUT", r + "/f?value=query", "value=body&value=second")
     s.is_ok(200, did("set", file(r + "/f", "query", 2), file(r + "/f", "body", 1)), "PUT",
@@ -424,7 +429,7 @@ def parameters_come_from_body_then_query(s):
 
 # Section 5: JSON.
 
-def strings_are_escaped(s):
+def test_strings_are_escaped(s):
     r = s.root
     value = '"\\\n\r\t\b\x00\x1f\x7f<>&\u2028\u2029ä€𝄞/'
     s.ask("PUT", r + "/f", "value=" + urllib.parse.quote(value))
@@ -438,10 +443,10 @@ def strings_are_escaped(s):
 
 # Section 7: TTL.
 
-def a_ttl_runs_out_as_an_event(s):
+def test_a_ttl_runs_out_as_an_event(s):
     r = s.root
-    s.is_ok(201, did("set", file(r + "/f", "1", 1, ttl=1)), "PUT", r + "/f", "value=1&ttl=1")
-    s.is_ok(201, did("set", directory(r + "/d", 2, ttl=2)), "PUT", r + "/d", "dir=true&ttl=2")
+    s.is_ok(201, did("set", file(r + "/f", "1", 1, ttl=3)), "PUT", r + "/f", "value=1&ttl=3")
+    s.is_ok(201, did("set", directory(r + "/d", 2, ttl=4)), "PUT", r + "/d", "dir=true&ttl=4")
     s.is_ok(201, did("set", file(r + "/d/x", "1", 3)), "PUT", r + "/d/x", "value=1")
     watch = Watch(r + "/f?wait=true")
     below = Watch(r + "/d/x?wait=true")
@@ -458,14 +463,14 @@ def a_ttl_runs_out_as_an_event(s):
     s.fails(100, r + "/d", 5, "GET", r + "/d/x")
 
 
-def a_ttl_of_zero_is_due_at_once(s):
+def test_a_ttl_of_zero_is_due_at_once(s):
     a = s.ask("PUT", s.root + "/f", "value=1&ttl=0")
     node = json.loads(a.body)["node"]
     check("expiration" in node and "ttl" not in node, a.body)
     wait_for("its end", lambda: s.ask("GET", s.root + "/f").status == 404)
 
 
-def conditions_see_a_ttl_and_no_ttl_ends_it(s):
+def test_conditions_see_a_ttl_and_no_ttl_ends_it(s):
     r = s.root
     s.ask("PUT", r + "/f", "value=1&ttl=100")
     for form in ("value=1", "value=1&prevExist=true", "value=1&prevValue=1", "value=1&ttl="):
@@ -479,7 +484,7 @@ class Watch:
     """A waiting GET: its head has come when it exists."""
 
     def __init__(self, path):
-        self.socket = socket.create_connection((HOST, 4001), timeout=10)
+        self.socket = socket.create_connection((HOST, 4001), timeout=LIMIT)
         self.socket.sendall(b"GET /v2/keys%s HTTP/1.1\r\nHost: x\r\n\r\n" % path.encode())
         self.file = self.socket.makefile("rb")
         self.status = int(self.file.readline().split()[1])
@@ -505,7 +510,7 @@ class Watch:
         except socket.timeout:
             return True
         finally:
-            self.socket.settimeout(10)
+            self.socket.settimeout(LIMIT)
 
     def close(self):
         self.file.close()
@@ -524,13 +529,14 @@ def event_of(path, action):
     return body
 
 
-def a_watch_hears_what_the_writer_was_told(s):
+def test_a_watch_hears_what_the_writer_was_told(s):
     r = s.root
     bodies = {}
     for n, (method, path, form) in enumerate((
             ("PUT", r + "/f", "value=1"), ("PUT", r + "/f", "value=2&noValueOnSuccess=false"),
             ("PUT", r + "/f", "value=3&prevExist=true"), ("PUT", r + "/f", "value=4&prevValue=3"),
-            ("DELETE", r + "/f?prevValue=4", None), ("PUT", r + "/f", "dir=true"), ("DELETE", r + "/f?dir=true", None))):
+            ("DELETE", r + "/f?prevValue=4", None), ("PUT", r + "/f", "dir=true"),
+            ("DELETE", r + "/f?dir=true", None))):
         heard = event_of(r + "/f", lambda: bodies.update({n: s.ask(method, path, form).body}))
         equal(heard, bodies[n])
     heard = event_of(r + "?recursive=true", lambda: s.ask("POST", r, "value=1"))
@@ -539,7 +545,7 @@ def a_watch_hears_what_the_writer_was_told(s):
     check('"node":{"key":"%s/f","value":"1"' % r in heard, "noValueOnSuccess has no influence")
 
 
-def a_watch_is_told_what_matches(s):
+def test_a_watch_is_told_what_matches(s):
     r = s.root
     s.ask("PUT", r + "/foo/x", "value=1")
     plain, deep = Watch(r + "/foo?wait=true"), Watch(r + "/foo?wait=true&recursive=true")
@@ -561,7 +567,7 @@ def a_watch_is_told_what_matches(s):
         w.close()
 
 
-def a_wait_index_is_inclusive_and_meets_the_history(s):
+def test_a_wait_index_is_inclusive_and_meets_the_history(s):
     r = s.root
     bodies = [s.ask("PUT", r + "/f", "value=%d" % i).body for i in range(1, 4)]
     s.ask("PUT", r + "/other", "value=1")
@@ -584,9 +590,9 @@ def a_wait_index_is_inclusive_and_meets_the_history(s):
     w.close()
 
 
-def history_has_a_thousand_events(s):
+def test_history_has_a_thousand_events(s):
     r = s.root
-    connection = http.client.HTTPConnection(HOST, 4001, timeout=10)
+    connection = http.client.HTTPConnection(HOST, 4001, timeout=LIMIT)
     for i in range(1005):
         ask("PUT", "/v2/keys" + r + "/f", "value=%d" % i, FORM, connection=connection)
     connection.close()
@@ -598,7 +604,7 @@ def history_has_a_thousand_events(s):
             r + "/never?wait=true&waitIndex=@1")
 
 
-def a_stream_sends_every_event(s):
+def test_a_stream_sends_every_event(s):
     r = s.root
     w = Watch(r + "?wait=true&recursive=true&stream=true")
     equal(w.status, 200)
@@ -609,7 +615,8 @@ def a_stream_sends_every_event(s):
     w.close()
 
 
-def a_stream_from_the_past_goes_on_with_what_comes(s):
+@ours_only
+def test_a_stream_from_the_past_goes_on_with_what_comes(s):
     r = s.root
     bodies = [s.ask("PUT", r + "/f", "value=%d" % i).body for i in range(4)]
     w = Watch(s.number(r + "?wait=true&recursive=true&stream=true&waitIndex=@2"))
@@ -624,7 +631,7 @@ def a_stream_from_the_past_goes_on_with_what_comes(s):
 
 # Section 1: HTTP.
 
-def methods_paths_and_trailing_slashes(s):
+def test_methods_paths_and_trailing_slashes(s):
     r = "/v2/keys" + s.root
     ask("PUT", r + "/f", "value=1", FORM)
     for method in ("PATCH", "FOO", "TRACE", "put"):
@@ -646,7 +653,7 @@ def methods_paths_and_trailing_slashes(s):
     check(b" 400 " in raw(b"GET %s/%%zz HTTP/1.1\r\nHost: x\r\n\r\n" % r.encode()), "a broken escape")
 
 
-def paths_are_cleaned_within_the_keys(s):
+def test_paths_are_cleaned_within_the_keys(s):
     r = "/v2/keys" + s.root
     ask("PUT", r + "/f", "value=1", FORM)
     for path in ("//f", "/./f", "/x/../f", "/f/.", "/%2e/f"):
@@ -659,7 +666,7 @@ def paths_are_cleaned_within_the_keys(s):
     equal(ask("GET", r + "/f").status, 200, "a cleaned path keeps its query")
 
 
-def old_clients_and_bare_line_ends(s):
+def test_old_clients_and_bare_line_ends(s):
     path = b"/v2/keys" + s.root.encode()
     ask("PUT", path.decode() + "/f", "value=1", FORM)
     answer = raw(b"GET %s/f HTTP/1.0\r\n\r\n" % path)
@@ -670,10 +677,10 @@ def old_clients_and_bare_line_ends(s):
     check(answer.startswith(b"HTTP/1.1 200") and b"Connection: close" in answer, answer)
 
 
-def bodies_without_meaning_are_dropped(s):
+def test_bodies_without_meaning_are_dropped(s):
     path = "/v2/keys" + s.root + "/f"
     inner = "PUT %s HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n" % (path + "smuggled")
-    c = http.client.HTTPConnection(HOST, 4001, timeout=10)
+    c = http.client.HTTPConnection(HOST, 4001, timeout=LIMIT)
     ask("PUT", path, "value=1", FORM, connection=c)
     for body in (inner, "x" * 100000):
         equal(ask("GET", path, body, connection=c).status, 200)
@@ -684,7 +691,7 @@ def bodies_without_meaning_are_dropped(s):
     equal(ask("GET", path + "smuggled").status, 404)
 
 
-def pipelined_requests_are_answered_in_order(s):
+def test_pipelined_requests_are_answered_in_order(s):
     path = b"/v2/keys" + s.root.encode()
     put = b"PUT %s/%%d HTTP/1.1\r\nHost: x\r\nContent-Type: %s\r\nContent-Length: 7\r\n\r\nvalue=1" % (
         path, FORM.encode())
@@ -697,7 +704,7 @@ def pipelined_requests_are_answered_in_order(s):
     check(answer.endswith(b'"etcdcluster":"3.4.0"}'), "and the last one")
 
 
-def half_a_request_has_no_effect(s):
+def test_half_a_request_has_no_effect(s):
     path = b"/v2/keys" + s.root.encode()
     head = b"PUT %s/f HTTP/1.1\r\nHost: x\r\nContent-Type: %s\r\n" % (path, FORM.encode())
     pieces = (head + b"Content-Length: 9\r\n\r\nvalue=ha", head + b"Content-Length: 7\r\n",
@@ -710,14 +717,14 @@ def half_a_request_has_no_effect(s):
 def send_and_hang_up(pieces):
     for data in pieces:
         for close in (socket.SHUT_WR, socket.SHUT_RDWR):
-            with socket.create_connection((HOST, 4001), timeout=5) as c:
+            with socket.create_connection((HOST, 4001), timeout=LIMIT) as c:
                 c.sendall(data)
                 with contextlib.suppress(OSError):
                     c.shutdown(close)
                     c.recv(10000)
 
 
-def large_requests_pass_up_to_their_limits(s):
+def test_large_requests_pass_up_to_their_limits(s):
     path = "/v2/keys" + s.root
     escaped = "%C3%A4" * 500_000
     equal(ask("PUT", path + "/f", "value=" + escaped, FORM).status, 201, "a million bytes, three when escaped")
@@ -727,14 +734,16 @@ def large_requests_pass_up_to_their_limits(s):
 
 # What we do better than etcd.
 
-def half_a_delete_has_no_effect(s):
+@ours_only
+def test_half_a_delete_has_no_effect(s):
     path = "/v2/keys" + s.root + "/f"
     ask("PUT", path, "value=1", FORM)
     send_and_hang_up([b"DELETE %s HTTP/1.1\r\nHost: x\r\nContent-Length: 4\r\n\r\nabc" % path.encode()])
     equal(ask("GET", path).status, 200)
 
 
-def what_is_too_large_is_refused_with_a_reason(s):
+@ours_only
+def test_what_is_too_large_is_refused_with_a_reason(s):
     path = "/v2/keys" + s.root
     a = ask("PUT", path + "/f", "value=" + "x" * 1_000_001, FORM)
     equal((a.status, json.loads(a.body)["errorCode"]), (400, 210))
@@ -752,7 +761,7 @@ def what_is_too_large_is_refused_with_a_reason(s):
 
 # Section 10: other paths.
 
-def version_machines_and_members(s):
+def test_version_machines_and_members(s):
     equal(re.fullmatch(r'{"etcdserver":"3\.4\.\d+","etcdcluster":"3\.4\.0"}', ask("GET", "/version").body) is None,
           False)
     for path, allow in (("/version", "GET"), ("/v2/stats/self", "GET"), ("/v2/stats/store", "GET"),
@@ -778,7 +787,8 @@ def version_machines_and_members(s):
         equal((a.status, a.body), (404, '{"message":"Not found"}'))
 
 
-def changes_of_members_are_checked(s):
+@gives_orders
+def test_changes_of_members_are_checked(s):
     url = '{"peerURLs":["%s"]}'
     json_type = "application/json"
     rows = [
@@ -807,7 +817,7 @@ def changes_of_members_are_checked(s):
     equal(ask("DELETE", "/v2/members/").status, 405)
 
 
-def statistics_have_the_fields_of_etcd(s):
+def test_statistics_have_the_fields_of_etcd(s):
     own = json.loads(ask("GET", "/v2/members").body)["members"][0]["id"]
     body = json.loads(ask("GET", "/v2/stats/self").body)
     equal((body["name"], body["id"], body["state"], body["leaderInfo"]["leader"]), ("a", own, "StateLeader", own))
@@ -818,11 +828,13 @@ def statistics_have_the_fields_of_etcd(s):
     equal(ask("GET", "/v2/stats/leader").body, '{"leader":"%s","followers":{}}' % own)
     store = json.loads(ask("GET", "/v2/stats/store").body)
     equal(list(store), [a + b for a in ("gets", "sets", "delete", "update", "create", "compareAndSwap",
-                                         "compareAndDelete") for b in ("Success", "Fail")]
+                                        "compareAndDelete") for b in ("Success", "Fail")]
           + ["expireCount", "watchers"])
 
 
-def statistics_count_what_was_done(s):
+@ours_only
+def test_statistics_count_what_was_done(s):
+    wait_for("earlier watchers to go", lambda: json.loads(ask("GET", "/v2/stats/store").body)["watchers"] == 0)
     before = json.loads(ask("GET", "/v2/stats/store").body)
     r = s.root
     for method, path, form in (("PUT", "/f", "value=1"), ("GET", "/f", None), ("GET", "/none", None),
@@ -841,7 +853,8 @@ def statistics_count_what_was_done(s):
                   "watchers": 1})
 
 
-def nobody_has_to_log_in(s):
+@gives_orders
+def test_nobody_has_to_log_in(s):
     for path, body in (("enable", '{"enabled":false}'), ("users", '{"users":null}'),
                        ("roles", '{"roles":[{"role":"root","permissions":{"kv":{"read":["/*"],"write":["/*"]}}}]}'),
                        ("roles/root", '{"role":"root","permissions":{"kv":{"read":["/*"],"write":["/*"]}}}')):
@@ -856,7 +869,9 @@ def nobody_has_to_log_in(s):
     equal(a.status, 201, "whoever says who they are is not asked to prove it")
 
 
-def members_come_and_go(s):
+@ours_only
+@gives_orders
+def test_members_come_and_go(s):
     def change(method, path, url=None, **more):
         body = json.dumps({"peerURLs": [url], **more}) if url else None
         return ask(method, "/v2/members" + path, body, "application/json" if url else None)
@@ -895,83 +910,3 @@ def members_come_and_go(s):
     own = listed()[0]["id"]
     check(change("DELETE", "/" + own).status in (409, 500), "the last one stays")
     equal(len(listed()), 1)
-
-
-COMMON = [
-    set_makes_replaces_and_refuses, create_wants_nothing_there, update_wants_something_there,
-    an_update_of_a_directory_changes_its_ttl, compare_and_swap_compares_all_that_is_given,
-    post_makes_keys_in_order, delete_wants_to_be_told_about_directories, compare_and_delete_compares_first,
-    get_names_the_first_part_that_is_missing, listings_are_sorted_recursive_and_without_hidden_names,
-    a_refresh_keeps_the_value_and_wakes_nobody, no_value_on_success_says_only_what_was_done,
-    the_first_wrong_parameter_answers, truth_has_twelve_spellings, parameters_come_from_body_then_query,
-    strings_are_escaped, a_ttl_runs_out_as_an_event, a_ttl_of_zero_is_due_at_once,
-    conditions_see_a_ttl_and_no_ttl_ends_it, a_watch_hears_what_the_writer_was_told, a_watch_is_told_what_matches,
-    a_wait_index_is_inclusive_and_meets_the_history, history_has_a_thousand_events, a_stream_sends_every_event,
-    methods_paths_and_trailing_slashes, paths_are_cleaned_within_the_keys, old_clients_and_bare_line_ends,
-    bodies_without_meaning_are_dropped, pipelined_requests_are_answered_in_order, half_a_request_has_no_effect,
-    large_requests_pass_up_to_their_limits, version_machines_and_members,
-    statistics_have_the_fields_of_etcd,
-]
-OURS = [a_stream_from_the_past_goes_on_with_what_comes, half_a_delete_has_no_effect,
-        what_is_too_large_is_refused_with_a_reason, statistics_count_what_was_done]
-# Last, since their records in the history take indices behind their answers.
-ORDERS = [changes_of_members_are_checked, nobody_has_to_log_in]
-
-
-def run(tests):
-    passed = failed = 0
-    for number, test in enumerate(tests):
-        begun = time.monotonic()
-        try:
-            test(Story("t%d" % number))
-            passed += 1
-            print("ok      %s (%.1f s)" % (test.__name__, time.monotonic() - begun), flush=True)
-        except (Failure, OSError, KeyError, ValueError, IndexError, TypeError, AttributeError,
-                http.client.HTTPException) as problem:
-            failed += 1
-            print("FAILED  %s: %s: %s" % (test.__name__, type(problem).__name__, problem), flush=True)
-    return passed, failed
-
-
-def is_up():
-    with contextlib.suppress(OSError):
-        return ask("PUT", "/v2/keys/begin", "value=1", FORM).status in (200, 201)
-    return False
-
-
-def inside(options):
-    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    server = Etcd() if options.etcd else Daemon(options.build, CONF)
-    tests = COMMON + ORDERS if options.etcd else COMMON + OURS + ORDERS + [members_come_and_go]
-    try:
-        server.start()
-        wait_for("the first write", is_up)
-        time.sleep(1.0 if options.etcd else 0)  # etcd writes its version into the store
-        passed, failed = run([t for t in tests if not options.names or t.__name__ in options.names])
-        if "ERROR: " in server.log() or "runtime error" in server.log() or "killed by signal 11" in server.log():
-            failed += 1
-            print("FAILED  the log of the daemon shows a fault")
-        if failed:
-            print(server.log()[-2000:])
-    finally:
-        server.close()
-    print("%d passed, %d failed" % (passed, failed))
-    return 1 if failed or not passed else 0
-
-
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--build", default="build")
-    parser.add_argument("--etcd", action="store_true")
-    parser.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)
-    parser.add_argument("names", nargs="*")
-    options = parser.parse_args()
-    if options.inside:
-        return inside(options)
-    # A namespace of its own for the network, and for processes: nothing outlives the test.
-    return subprocess.call(["unshare", "--net", "--pid", "--fork", "--mount-proc", "--kill-child",
-                            sys.executable, os.path.abspath(__file__), "--inside", *sys.argv[1:]])
-
-
-if __name__ == "__main__":
-    sys.exit(main())

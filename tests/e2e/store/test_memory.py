@@ -1,29 +1,36 @@
-#!/usr/bin/env python3
-"""Where memory ends: the engine and failoverctl in a bounded address space say what they are short of. Root."""
+"""Where memory ends: the engine and failoverctl in a bounded address space say what they are short of."""
 
 import os
 import resource
 import subprocess
-import sys
 
-from expect import check, equal, wait_for
-from storelab import API, key, main_of_lab, options_of, takes_writes
+import pytest
+
+from expect import LIMIT, check, equal, wait_for
+from storelab import API, StoreLab, key, takes_writes
 
 ENGINE = 180 << 20  # bytes of address space: enough to start, and for some of VALUES
 CTL = 60 << 20
 VALUES, SIZE = 2000, 50000
 
 
+@pytest.fixture
+def lab(build, sandbox):
+    with StoreLab(build, profile="cloud") as lab:
+        lab.start()
+        yield lab
+
+
 def bounded(size):
     return lambda: resource.setrlimit(resource.RLIMIT_AS, (size, size))
 
 
-def engine_says_that_memory_ends(lab):
+def test_engine_says_that_memory_ends(lab):
     store = lab.follower()
     store.kill()
     begun = len(store.log())
     store.spawn(os.path.join(lab.build, "failoverd"), "-c", store.conf, preexec_fn=bounded(ENGINE))
-    wait_for("writes", lambda: takes_writes(store.address), 10, 0.05)
+    wait_for("writes", lambda: takes_writes(store.address), poll=0.05)
     for i in range(VALUES):
         try:
             status = key(store.address, "PUT", "/large/%d" % i, {"value": "x" * SIZE})[0]
@@ -34,25 +41,19 @@ def engine_says_that_memory_ends(lab):
     check("engine: out of memory" in store.log()[begun:], "the engine said nothing")
     store.kill()
     store.start()
-    wait_for("writes with all memory", lambda: takes_writes(store.address), 20, 0.05)
+    wait_for("writes with all memory", lambda: takes_writes(store.address), poll=0.05)
 
 
-def failoverctl_says_that_memory_ends(lab):
+def test_failoverctl_says_that_memory_ends(lab):
     store = lab.follower()
     for i in range(400):
         key(store.address, "PUT", "/listed/%d" % i, {"value": "x" * SIZE})
     for options in ((), ("-o", "json")):
         command = [os.path.join(lab.build, "failoverctl"), "--endpoint", "%s:%d" % (store.address, API),
                    *options, "ls", "-r", "/listed"]
-        full = subprocess.run(command, capture_output=True, timeout=60, check=True)
+        full = subprocess.run(command, capture_output=True, timeout=LIMIT, check=True)
         check(len(full.stdout) > 400 * len("/listed/1"), "all memory: a short answer")
-        short = subprocess.run(command, capture_output=True, timeout=60, check=False, preexec_fn=bounded(CTL))
+        short = subprocess.run(command, capture_output=True, timeout=LIMIT, check=False, preexec_fn=bounded(CTL))
         equal(short.returncode, 3, "exit status without memory")
         equal(short.stdout, b"", "output without memory")
         check(b"out of memory" in short.stderr, "it said %r" % short.stderr)
-
-
-TESTS = [engine_says_that_memory_ends, failoverctl_says_that_memory_ends]
-
-if __name__ == "__main__":
-    sys.exit(main_of_lab(options_of(__doc__), TESTS))

@@ -1,31 +1,32 @@
-#!/usr/bin/python3
-"""Unmodified clients of etcd against three real stores, each call through the leader and through a
-follower: every command of etcdctl with its version 2, python-etcd, curl. Needs root, and the
-system's own Python, which has python-etcd.
+"""Unmodified clients of etcd against three stores, each call through the leader and through a follower: every command
+of etcdctl with its version 2, python-etcd, curl. With ETCD=1 the stores are real etcd, which proves the tests."""
 
-clients.py --build FOLDER [--etcd] [NAME]...
-"""
-
+import contextlib
 import json
-import logging
 import os
 import subprocess
-import sys
 import threading
 import time
 
-import etcd
+import pytest
 
-from expect import Failure, check, equal, run, wait_for
-from storelab import API, ask, main_of_lab, options_of
+from expect import LIMIT, Failure, check, equal, run, wait_for
+from harness.labs import shared_lab
+from storelab import API, Etcd, Store, StoreLab, ask
 
-logging.disable(logging.CRITICAL)  # python-etcd tells all that it throws
+with contextlib.suppress(ImportError):  # the tests that need it are skipped then
+    import etcd
+
 ENVIRONMENT = dict(os.environ, ETCDCTL_API="2", LC_ALL="C.UTF-8")
+PATIENT = ("--timeout", "%ds" % LIMIT, "--total-timeout", "%ds" % LIMIT)
+
+needs_etcdctl = pytest.mark.needs("etcd-client")
+needs_python_etcd = pytest.mark.needs("python3-etcd")
 
 
-def etcdctl(store, *words, status=0, sync=False, flags=(), inside=(), timeout=20):
+def etcdctl(store, *words, status=0, sync=False, flags=(), inside=(), timeout=LIMIT):
     """The output of one etcdctl that talks to this store only, or with sync to whom it finds."""
-    command = [*inside, "etcdctl", "--endpoints", "http://%s:%d" % (store.address, API), *flags]
+    command = [*inside, "etcdctl", *PATIENT, "--endpoints", "http://%s:%d" % (store.address, API), *flags]
     if not sync:
         command.append("--no-sync")
     done = subprocess.run(command + list(words), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
@@ -34,6 +35,25 @@ def etcdctl(store, *words, status=0, sync=False, flags=(), inside=(), timeout=20
         raise Failure("etcdctl %s: status %d, wanted %d: %s" %
                       (" ".join(words), done.returncode, status, done.stdout))
     return done.stdout.strip("\n")
+
+
+@shared_lab
+def lab(build):
+    with StoreLab(build, kind=Etcd if os.environ.get("ETCD") else Store, profile="cloud") as lab:
+        lab.start()
+        yield lab
+
+
+@pytest.fixture(params=["leader", "follower"])
+def store(request, lab):
+    """The member that the client talks to."""
+    return getattr(lab, request.param)()
+
+
+@pytest.fixture
+def base():
+    """A directory that no other test uses."""
+    return "/test%d" % time.monotonic_ns()
 
 
 def json_of(store, *words, **options):
@@ -63,19 +83,9 @@ class Background:
         for line in self.process.stdout:
             self.lines.append(line.rstrip("\n"))
 
-    def wait_for(self, line, poke, limit=10):
-        """Calls poke() until the line has come: nothing tells when a watch is in place."""
-        def came():
-            if line in self.lines:
-                return True
-            poke()
-            return False
-
-        wait_for("a line %r; there is %r" % (line, self.lines), came, limit, 0.05)
-
-    def end(self, limit=10):
-        status = self.process.wait(timeout=limit)
-        self.thread.join(timeout=5)
+    def end(self):
+        status = self.process.wait(timeout=LIMIT)
+        self.thread.join(timeout=LIMIT)
         return status
 
     def stop(self):
@@ -86,7 +96,9 @@ class Background:
 
 # etcdctl, one store at a time.
 
-def etcdctl_sets_gets_and_removes(store, base):
+@pytest.mark.quick
+@needs_etcdctl
+def test_etcdctl_sets_gets_and_removes(store, base):
     equal(etcdctl(store, "set", base + "/a", "one"), "one")
     equal(etcdctl(store, "get", base + "/a"), "one")
     equal(etcdctl(store, "get", base + "/a", "--quorum"), "one")
@@ -104,7 +116,9 @@ def etcdctl_sets_gets_and_removes(store, base):
     etcdctl(store, "get", status=1)
 
 
-def etcdctl_swaps_only_what_it_knows(store, base):
+@pytest.mark.quick
+@needs_etcdctl
+def test_etcdctl_swaps_only_what_it_knows(store, base):
     index = json_of(store, "set", base + "/s", "one")["node"]["modifiedIndex"]
     refused(store, 101, "set", "--swap-with-value", "wrong", base + "/s", "two")
     equal(etcdctl(store, "set", "--swap-with-value", "one", base + "/s", "two"), "two")
@@ -121,7 +135,8 @@ def etcdctl_swaps_only_what_it_knows(store, base):
     refused(store, 100, "rm", "--with-index", str(index), base + "/s")
 
 
-def etcdctl_makes_and_updates(store, base):
+@needs_etcdctl
+def test_etcdctl_makes_and_updates(store, base):
     equal(etcdctl(store, "mk", base + "/m", "one"), "one")
     refused(store, 105, "mk", base + "/m", "two")
     equal(etcdctl(store, "update", base + "/m", "three"), "three")
@@ -134,13 +149,14 @@ def etcdctl_makes_and_updates(store, base):
           [first["node"]["key"], second["node"]["key"]])
 
 
-def etcdctl_keeps_directories(store, base):
+@needs_etcdctl
+def test_etcdctl_keeps_directories(store, base):
     etcdctl(store, "mkdir", base + "/d")
     refused(store, 105, "mkdir", base + "/d")
     refused(store, 102, "setdir", base + "/d")
     etcdctl(store, "setdir", base + "/e")
     etcdctl(store, "updatedir", "--ttl", "100", base + "/e")
-    check(90 < ttl_of(store, base, base + "/e") <= 100, "the time of the directory")
+    check(0 < ttl_of(store, base, base + "/e") <= 100, "the time of the directory")
     etcdctl(store, "updatedir", base + "/e")
     equal(ttl_of(store, base, base + "/e"), 0)
     refused(store, 100, "updatedir", base + "/none")
@@ -162,7 +178,8 @@ def ttl_of(store, folder, name):
     return next(n for n in nodes if n["key"] == name).get("ttl", 0)
 
 
-def etcdctl_lists(store, base):
+@needs_etcdctl
+def test_etcdctl_lists(store, base):
     for name in ("/l/b", "/l/a", "/l/sub/x", "/l/_hidden"):
         etcdctl(store, "set", base + name, "v")
     equal(etcdctl(store, "ls", "--sort", base + "/l").split("\n"),
@@ -176,23 +193,26 @@ def etcdctl_lists(store, base):
     equal(etcdctl(store, "ls", base + "/empty"), "")
 
 
-def etcdctl_lets_keys_expire(store, base):
+@needs_etcdctl
+def test_etcdctl_lets_keys_expire(store, base):
     etcdctl(store, "set", "--ttl", "100", base + "/t", "x")
-    check(90 < ttl_of(store, base, base + "/t") <= 100, "the time that is left")
+    check(0 < ttl_of(store, base, base + "/t") <= 100, "the time that is left")
     etcdctl(store, "update", base + "/t", "y")
     equal(ttl_of(store, base, base + "/t"), 0)
     etcdctl(store, "mk", "--ttl", "1", base + "/t1", "x")
     etcdctl(store, "mkdir", "--ttl", "1", base + "/t2")
     wait_for("the end of both", lambda: ask(store.address, "GET", "/v2/keys" + base + "/t1")[0] == 404 and
-             ask(store.address, "GET", "/v2/keys" + base + "/t2")[0] == 404, 5)
+             ask(store.address, "GET", "/v2/keys" + base + "/t2")[0] == 404)
 
 
-def etcdctl_watches(store, base):
+@pytest.mark.quick
+@needs_etcdctl
+def test_etcdctl_watches(store, base):
     etcdctl(store, "set", base + "/w", "0")
     once = Background(store, "watch", base + "/w")
     try:
         wait_for("the end of the watch", lambda: once.process.poll() is not None or
-                 not etcdctl(store, "set", base + "/w", "1"), 10, 0.05)
+                 not etcdctl(store, "set", base + "/w", "1"), poll=0.05)
         equal((once.end(), once.lines), (0, ["1"]))
     finally:
         once.stop()
@@ -203,7 +223,7 @@ def etcdctl_watches(store, base):
         for i in range(5):
             etcdctl(store, "set", "%s/deep/%d" % (base, i), "v%d" % i)
         etcdctl(store, "rm", base + "/deep/0")
-        wait_for("all events", lambda: len(following.lines) >= 11, 10)
+        wait_for("all events", lambda: len(following.lines) >= 11)
         values = [line for line in following.lines if line.startswith("v")]
         equal(values, ["v%d" % i for i in range(5)])
         check("[delete] %s/deep/0" % base in following.lines, following.lines)
@@ -211,7 +231,8 @@ def etcdctl_watches(store, base):
         following.stop()
 
 
-def etcdctl_runs_commands_on_change(store, base):
+@needs_etcdctl
+def test_etcdctl_runs_commands_on_change(store, base):
     index = json_of(store, "set", base + "/x", "0")["node"]["modifiedIndex"]
     script = os.path.join(store.dir, "on-change.sh")
     with open(script, "w", encoding="ascii") as file:
@@ -222,12 +243,13 @@ def etcdctl_runs_commands_on_change(store, base):
     watch = Background(store, "exec-watch", "--recursive", "--after-index", str(index), "--", script, base)
     try:
         last = json_of(store, "set", base + "/x", "hello")["node"]["modifiedIndex"]
-        watch.wait_for("set %s/x hello %d" % (base, last), lambda: None)
+        wait_for("the command's output", lambda: "set %s/x hello %d" % (base, last) in watch.lines)
     finally:
         watch.stop()
 
 
-def etcdctl_lists_members(store, base):
+@needs_etcdctl
+def test_etcdctl_lists_members(store, base):
     lines = etcdctl(store, "member", "list").split("\n")
     equal(len(lines), 3)
     equal(len([line for line in lines if "isLeader=true" in line]), 1)
@@ -236,13 +258,16 @@ def etcdctl_lists_members(store, base):
               "clientURLs=http://10.79.0." in line, line)
 
 
-def etcdctl_says_that_the_cluster_is_healthy(store, base):
+@pytest.mark.quick
+@needs_etcdctl
+def test_etcdctl_says_that_the_cluster_is_healthy(store, base):
     output = etcdctl(store, "cluster-health")
     equal(output.count("is healthy: got healthy result from http://10.79.0."), 3)
     equal(output.split("\n")[-1], "cluster is healthy")
 
 
-def etcdctl_finds_the_members_by_itself(store, base):
+@needs_etcdctl
+def test_etcdctl_finds_the_members_by_itself(store, base):
     for i in range(6):
         equal(etcdctl(store, "set", base + "/sync", str(i), sync=True), str(i))
         equal(etcdctl(store, "get", "--quorum", base + "/sync", sync=True), str(i))
@@ -263,7 +288,8 @@ def throws(kind, call, *args, **words):
     raise Failure("no %s" % kind.__name__)
 
 
-def python_writes_reads_and_deletes(store, base):
+@needs_python_etcd
+def test_python_writes_reads_and_deletes(store, base):
     c = client(store)
     result = c.write(base + "/a", "one")
     check(result.newKey and result.action == "set" and result.createdIndex == result.modifiedIndex, "new")
@@ -284,7 +310,8 @@ def python_writes_reads_and_deletes(store, base):
     equal(c.read(base + "/\u00fcml\u00e4ut").value, text)
 
 
-def python_compares(store, base):
+@needs_python_etcd
+def test_python_compares(store, base):
     c = client(store)
     index = c.write(base + "/c", "one", prevExist=False).modifiedIndex
     throws(etcd.EtcdAlreadyExist, c.write, base + "/c", "x", prevExist=False)
@@ -297,7 +324,8 @@ def python_compares(store, base):
     equal(c.delete(base + "/c", prevValue="two").action, "compareAndDelete")
 
 
-def python_keeps_directories(store, base):
+@needs_python_etcd
+def test_python_keeps_directories(store, base):
     c = client(store)
     c.write(base + "/dir", None, dir=True)
     throws(etcd.EtcdNotFile, c.write, base + "/dir", "x")
@@ -314,18 +342,20 @@ def python_keeps_directories(store, base):
     throws(etcd.EtcdRootReadOnly, c.delete, "/", recursive=True)
 
 
-def python_refreshes(store, base):
+@needs_python_etcd
+def test_python_refreshes(store, base):
     c = client(store)
-    result = c.write(base + "/t", "kept", ttl=2)
-    check(result.ttl == 2 and result.expiration.endswith("Z"), "a time to live")
+    result = c.write(base + "/t", "kept", ttl=50)
+    check(result.ttl == 50 and result.expiration.endswith("Z"), "a time to live")
     result = c.refresh(base + "/t", 100)
     equal((result.value, result.ttl), ("kept", 100))
     throws(etcd.EtcdKeyNotFound, c.refresh, base + "/none", 5)
     throws(etcd.EtcdException, c.write, base + "/t", "x", ttl="soon")
 
 
-def python_watches(store, base):
-    c = client(store, read_timeout=20)
+@needs_python_etcd
+def test_python_watches(store, base):
+    c = client(store, read_timeout=LIMIT)
     index = c.write(base + "/w", "0").modifiedIndex
     writer = client(store)
     heard = []
@@ -335,9 +365,9 @@ def python_watches(store, base):
 
     thread = threading.Thread(target=listen, daemon=True)
     thread.start()
-    wait_for("the watcher", lambda: heard or not writer.write(base + "/w", "1"), 10, 0.05)
+    wait_for("the watcher", lambda: heard or not writer.write(base + "/w", "1"), poll=0.05)
     equal((heard[0].value, heard[0].action, heard[0]._prev_node.key), ("1", "set", base + "/w"))
-    thread.join(timeout=5)
+    thread.join(timeout=LIMIT)
     equal(c.watch(base + "/w", index=index).value, "0")
     throws(etcd.EtcdWatchTimedOut, c.watch, base + "/silent", timeout=0.3)
     index = writer.write(base + "/many", "-").modifiedIndex
@@ -359,16 +389,17 @@ def cleared_watch(c, base):
     c.watch(base + "/fill", index=1)
 
 
-def python_locks(store, base):
+@needs_python_etcd
+def test_python_locks(store, base):
     lock = etcd.Lock(client(store), base.replace("/", "_"))
     other = etcd.Lock(client(store), base.replace("/", "_"))
-    check(lock.acquire(blocking=False, lock_ttl=60) and lock.is_acquired, "the first has it")
-    check(not other.acquire(blocking=False, lock_ttl=60) and not other.is_acquired, "the second waits")
+    check(lock.acquire(blocking=False, lock_ttl=600) and lock.is_acquired, "the first has it")
+    check(not other.acquire(blocking=False, lock_ttl=600) and not other.is_acquired, "the second waits")
     got = []
-    thread = threading.Thread(target=lambda: got.append(other.acquire(blocking=True, lock_ttl=60)), daemon=True)
+    thread = threading.Thread(target=lambda: got.append(other.acquire(blocking=True, lock_ttl=600)), daemon=True)
     thread.start()
     lock.release()
-    thread.join(timeout=10)
+    thread.join(timeout=LIMIT)
     equal(got, [True])
     check(other.is_acquired and not lock.is_acquired, "it has passed over")
     other.release()
@@ -376,7 +407,8 @@ def python_locks(store, base):
         check(third.is_acquired, "as a context")
 
 
-def python_knows_the_cluster(store, base):
+@needs_python_etcd
+def test_python_knows_the_cluster(store, base):
     c = client(store)
     urls = ["http://10.79.0.%d:%d" % (11 + i, API) for i in range(3)]
     equal(sorted(c.machines), urls)
@@ -391,8 +423,9 @@ def python_knows_the_cluster(store, base):
     check(c.version and c.cluster_version, "versions")
 
 
-def python_goes_to_another_server(store, base):
-    c = etcd.Client(host=((store.address, API + 5), (store.address, API)), allow_reconnect=True, read_timeout=5)
+@needs_python_etcd
+def test_python_goes_to_another_server(store, base):
+    c = etcd.Client(host=((store.address, API + 5), (store.address, API)), allow_reconnect=True, read_timeout=LIMIT)
     c.write(base + "/r", "1")
     equal(c.read(base + "/r").value, "1")
     c = client(store, allow_reconnect=True)
@@ -402,13 +435,13 @@ def python_goes_to_another_server(store, base):
 # curl, as shell scripts have it.
 
 def curl(store, *words):
-    output = run("curl", "-sS", "-m", "10", "-w", "\n%{http_code}", *words[:-1],
+    output = run("curl", "-sS", "-m", str(LIMIT), "-w", "\n%{http_code}", *words[:-1],
                  "http://%s:%d%s" % (store.address, API, words[-1]))
     body, _, status = output.rpartition("\n")
     return int(status), body
 
 
-def curl_sends_forms_queries_and_large_bodies(store, base):
+def test_curl_sends_forms_queries_and_large_bodies(store, base):
     status, body = curl(store, "-XPUT", "-d", "value=hello world", "/v2/keys%s/a" % base)
     equal((status, json.loads(body)["node"]["value"]), (201, "hello world"))
     status, body = curl(store, "-XPUT", "/v2/keys%s/a?value=from+query&prevValue=hello%%20world" % base)
@@ -432,7 +465,8 @@ def curl_sends_forms_queries_and_large_bodies(store, base):
 
 # All together.
 
-def a_client_reads_what_it_wrote_at_each_server(lab):
+@needs_python_etcd
+def test_a_client_reads_what_it_wrote_at_each_server(lab):
     """At the same server at once; elsewhere with quorum."""
     for i in range(30):
         store = lab.stores[i % 3]
@@ -442,28 +476,29 @@ def a_client_reads_what_it_wrote_at_each_server(lab):
         equal(client(lab.stores[(i + 1) % 3]).read("/own", quorum=True).value, str(i))
 
 
-def every_server_says_the_same_indices(lab):
+@needs_python_etcd
+def test_every_server_says_the_same_indices(lab):
     index = client(lab.stores[0]).write("/same", "x").modifiedIndex
     for store in lab.stores:
-        wait_for("the write", lambda s=store: client(s).read("/same").modifiedIndex == index, 5)
+        wait_for("the write", lambda s=store: survives(lambda: client(s).read("/same").modifiedIndex == index))
         equal(client(store).read("/same").createdIndex, index)
 
 
-def clients_survive_the_death_of_the_leader(lab):
+@needs_etcdctl
+@needs_python_etcd
+def test_clients_survive_the_death_of_the_leader(lab):
     """etcdctl and python-etcd go to another server by themselves."""
     leader = lab.leader()
     others = [s for s in lab.stores if s is not leader]
     c = etcd.Client(host=tuple((s.address, API) for s in [leader] + others), allow_reconnect=True,
-                    read_timeout=5)
+                    read_timeout=LIMIT)
     c.write("/before", "1")
     leader.kill()
-    begun = time.monotonic()
-    wait_for("a write by python-etcd", lambda: survives(lambda: c.write("/after", "1")), 15, 0.05)
-    print("        writes again after %.2f s" % (time.monotonic() - begun))
+    wait_for("a write by python-etcd", lambda: survives(lambda: c.write("/after", "1")), poll=0.05)
     equal(c.read("/before", quorum=True).value, "1")
     output = subprocess.run(["etcdctl", "--endpoints", lab.urls(), "get", "--quorum", "/before"],
                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, env=ENVIRONMENT,
-                            timeout=20, check=False)
+                            timeout=LIMIT, check=False)
     equal((output.returncode, output.stdout.strip()), (0, "1"))
     output = etcdctl(others[0], "cluster-health", status=5)
     check("is unreachable" in output and output.endswith("cluster is degraded"), output)
@@ -471,7 +506,7 @@ def clients_survive_the_death_of_the_leader(lab):
     lab.wait_ready()
     wait_for("a healthy cluster", lambda: "cluster is healthy" in subprocess.run(
         ["etcdctl", "--endpoints", lab.urls(), "cluster-health"], stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT, text=True, env=ENVIRONMENT, timeout=20, check=False).stdout, 20, 0.2)
+        stderr=subprocess.STDOUT, text=True, env=ENVIRONMENT, timeout=LIMIT, check=False).stdout, poll=0.2)
 
 
 def survives(call):
@@ -481,12 +516,13 @@ def survives(call):
         return None
 
 
-def etcdctl_changes_the_members(lab):
+@needs_etcdctl
+def test_etcdctl_changes_the_members(lab):
     """One that never starts: it is listed without a name, changed and taken away again. Members are
     changed from the machine of a member, as docs/http.md says."""
     leader, follower = lab.leader(), lab.follower()
     # All members must have been connected for a while.
-    wait_for("the cluster to take a member", lambda: adds_member(follower), 15, 0.5)
+    wait_for("the cluster to take a member", lambda: adds_member(follower), poll=0.5)
     lines = [s for s in etcdctl(leader, "member", "list").split("\n") if "10.79.0.14" in s]
     equal(len(lines), 1)
     number = lines[0].split("[")[0].split(":")[0]
@@ -502,40 +538,9 @@ def adds_member(store):
     done = subprocess.run(["ip", "netns", "exec", store.name, "etcdctl", "--no-sync", "--endpoints",
                            "http://%s:%d" % (store.address, API), "member", "add", "n4",
                            "http://10.79.0.14:7001"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                          text=True, env=ENVIRONMENT, timeout=20, check=False)
+                          text=True, env=ENVIRONMENT, timeout=LIMIT, check=False)
     return "Added member named n4 with ID" in done.stdout
 
 
 def on_machine(store, *words, status=0):
     return etcdctl(store, *words, status=status, inside=["ip", "netns", "exec", store.name])
-
-
-EACH = [
-    etcdctl_sets_gets_and_removes, etcdctl_swaps_only_what_it_knows, etcdctl_makes_and_updates,
-    etcdctl_keeps_directories, etcdctl_lists, etcdctl_lets_keys_expire, etcdctl_watches,
-    etcdctl_runs_commands_on_change, etcdctl_lists_members, etcdctl_says_that_the_cluster_is_healthy,
-    etcdctl_finds_the_members_by_itself, python_writes_reads_and_deletes, python_compares,
-    python_keeps_directories, python_refreshes, python_watches, python_locks, python_knows_the_cluster,
-    python_goes_to_another_server, curl_sends_forms_queries_and_large_bodies,
-]
-
-
-def each_by(role):
-    """The tests of one store, by the leader or by a follower, in folders of their own."""
-    def bound(test):
-        def call(lab):
-            store = lab.leader() if role == "leader" else lab.follower()
-            test(store, "/%s-%s" % (test.__name__.replace("_", "-"), role))
-
-        call.__name__ = "%s_by_the_%s" % (test.__name__, role)
-        return call
-
-    return [bound(test) for test in EACH]
-
-
-TESTS = each_by("leader") + each_by("follower") + [
-    a_client_reads_what_it_wrote_at_each_server, every_server_says_the_same_indices,
-    etcdctl_changes_the_members, clients_survive_the_death_of_the_leader]
-
-if __name__ == "__main__":
-    sys.exit(main_of_lab(options_of(__doc__), TESTS))

@@ -1,20 +1,20 @@
-#!/usr/bin/env python3
 """How long a member's loop stands still while clients list and delete very many keys, as another client sees
-it that asks every two milliseconds. Root.
-
-    pauses.py [--build DIR] [--keys N] [TEST...]"""
+it that asks every two milliseconds."""
 
 import json
 import os
 import subprocess
-import sys
 import time
 
-from expect import check, equal, now, wait_for
-from members import MembersLab, put
-from pulse import Pulse
-from storelab import API, in_namespaces, key, options_of, run_tests
+import pytest
 
+from expect import LIMIT, check, equal, now, wait_for
+from harness.labs import shared_lab
+from store.memberslab import MembersLab, put
+from store.pulse import Pulse
+from storelab import API, key
+
+KEYS = int(os.environ.get("KEYS", 100000))
 PAUSE_MAX = 50.0  # milliseconds: a tenth of the shortest TTL that a service may have
 ROUNDS = 3
 AFTERWARDS = 1  # seconds in which the memory of removed keys is released
@@ -22,11 +22,30 @@ LISTERS = 10
 PRIORITY = -15  # that of the pulse, for the engines, too: it is they who are measured, not the machine
 KEY_TEXT = 90  # bytes of JSON for each, at least
 
+pytestmark = pytest.mark.timing
+
+
+@shared_lab
+def members(build):
+    with MembersLab(build) as lab:
+        lab.start()
+        for store in lab.stores:
+            os.setpriority(os.PRIO_PROCESS, store.engine(), PRIORITY)
+        yield lab
+
+
+@pytest.fixture
+def lab(members):
+    """With all keys."""
+    if key(members.leader().address, "GET", "/bench/00000000")[0] == 404:
+        fill(members)
+    return members
+
 
 def fill(lab):
     """All keys into one directory."""
     result = subprocess.run([os.path.join(lab.build, "bench", "kv-load"), "fill", "256", "0",
-                             "%dx20" % lab.options.keys, "%s:%d" % (lab.leader().address, API)],
+                             "%dx20" % KEYS, "%s:%d" % (lab.leader().address, API)],
                             check=True, stdout=subprocess.PIPE, text=True)
     equal(json.loads(result.stdout)["errors"], 0)
     everywhere(lab)
@@ -37,7 +56,7 @@ def everywhere(lab):
     put(lab.leader(), "/last", str(now()))
     value = key(lab.leader().address, "GET", "/last")[2]["node"]["value"]
     for store in lab.stores:
-        wait_for("%s to have all" % store.name, lambda s=store: s.has("/last", value), 60, 0.02)
+        wait_for("%s to have all" % store.name, lambda s=store: s.has("/last", value), poll=0.02)
 
 
 def list_all(lab, n, query=""):
@@ -47,7 +66,7 @@ def list_all(lab, n, query=""):
                               stdout=subprocess.PIPE, text=True) for _ in range(n)]
     sizes = {int(c.communicate()[0]) for c in curls}
     equal({c.returncode for c in curls}, {0}, "curl")  # it would say if an answer was cut off
-    check(len(sizes) == 1 and sizes.pop() > KEY_TEXT * lab.options.keys, "each has all: %s" % sizes)
+    check(len(sizes) == 1 and sizes.pop() > KEY_TEXT * KEYS, "each has all: %s" % sizes)
 
 
 def longest_wait(lab, what, body):
@@ -75,54 +94,29 @@ def no_pause(lab, what, body, before=None):
     check(False, "the loop stands still for %.0f ms" % longest)
 
 
-def many_list_at_once(lab):
-    no_pause(lab, "%d list %d keys" % (LISTERS, lab.options.keys), lambda: list_all(lab, LISTERS))
+def test_many_list_at_once(lab):
+    no_pause(lab, "%d list %d keys" % (LISTERS, KEYS), lambda: list_all(lab, LISTERS))
 
 
-def sorted_listing(lab):
+def test_sorted_listing(lab):
     no_pause(lab, "one lists them in order", lambda: list_all(lab, 1, "?sorted=true&recursive=true"))
 
 
-def directory_runs_out(lab):
+def test_directory_runs_out(lab):
     def body():
         equal(key(lab.leader().address, "PUT", "/bench", {"dir": "true", "ttl": "1", "prevExist": "true"})[0], 200)
-        wait_for("the end", lambda: key(lab.leader().address, "GET", "/bench/00000000", timeout=60)[0] == 404, 30, 0.5)
+        wait_for("the end", lambda: key(lab.leader().address, "GET", "/bench/00000000", timeout=LIMIT)[0] == 404,
+                 poll=0.5)
         everywhere(lab)
         time.sleep(AFTERWARDS)
 
     no_pause(lab, "they run out", body, fill)
 
 
-def recursive_delete(lab):
+def test_recursive_delete(lab):
     def body():
-        equal(key(lab.leader().address, "DELETE", "/bench", query="?recursive=true", timeout=60)[0], 200)
+        equal(key(lab.leader().address, "DELETE", "/bench", query="?recursive=true", timeout=LIMIT)[0], 200)
         everywhere(lab)
         time.sleep(AFTERWARDS)
 
-    fill(lab)
     no_pause(lab, "they are deleted", body, fill)
-
-
-TESTS = (many_list_at_once, sorted_listing, directory_runs_out, recursive_delete)
-
-
-def main():
-    def inside(options):
-        lab = MembersLab(options)
-        try:
-            lab.start()
-            for store in lab.stores:
-                os.setpriority(os.PRIO_PROCESS, store.engine(), PRIORITY)
-            fill(lab)
-            passed, failed = run_tests(lab, [t for t in TESTS if not options.names or t.__name__ in options.names])
-            print("%d passed, %d failed" % (passed, failed))
-            return 1 if failed or not passed else 0
-        finally:
-            lab.close()
-
-    return in_namespaces(options_of(__doc__, lambda parser: parser.add_argument("--keys", type=int, default=100000)),
-                         inside)
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,0 +1,126 @@
+"""The commands of failoverctl against one daemon that is the master of a virtual IP."""
+
+import os
+import pathlib
+import socket
+
+import pytest
+
+from expect import check, equal
+from harness.labs import shared_lab
+from singlelab import MEMBER, NODE, running, wait_for_master
+
+
+@shared_lab
+def d(build):
+    with running(build, MEMBER) as daemon:
+        wait_for_master()
+        yield daemon
+
+
+@pytest.mark.quick
+def test_who_is_master_is_one_line_for_scripts(d):
+    equal(d.ctl("who-is-master"), (0, "a %s\n" % NODE, ""))
+    equal(d.ctl("who-is-master", "x")[1], "a %s\n" % NODE)
+    status, out, err = d.ctl("who-is-master", "y")
+    equal((status, out), (2, ""))
+    check("unknown service" in err, err)
+    status, answer = d.ctl_json("who-is-master")
+    equal((status, answer["master"], answer["address"], answer["state"]), (0, "a", NODE, "master"))
+
+
+def test_status_is_a_table_and_json(d):
+    status, out, _ = d.ctl("status")
+    equal(status, 0, out)
+    check("leader" in out and "Service x: master a" in out and "All is well" in out, out)
+    check("\033" not in out, "no colours in a pipe")
+    status, answer = d.ctl_json("status")
+    equal((status, answer["problems"]), (0, []))
+    d.ctl("pause", "x")
+    status, out, _ = d.ctl("status")
+    equal(status, 1)
+    check("! service x is paused" in out, out)
+    d.ctl("resume", "x")
+    equal(d.ctl("status")[0], 0)
+
+
+@pytest.mark.quick
+def test_the_command_line_explains_itself(d):
+    equal(d.ctl("--help")[0], 0)
+    status, _, err = d.ctl("swithcover", "x")
+    equal(status, 2)
+    check('did you mean "switchover"?' in err, err)
+    equal(d.ctl()[0], 2)
+    equal(d.ctl("status", "x")[0], 2)
+    equal(d.ctl("status", "--to", "a")[0], 2)
+    equal(d.ctl("-o", "xml", "status")[0], 2)
+    equal(d.ctl("failover", "x", "--to", "a")[0], 4, "nobody said yes")
+    equal(d.ctl("failover", "x")[0], 2)
+    equal(d.ctl("bootstrap", "x")[0], 2)
+    equal(d.ctl("bootstrap", "x", "--initdb")[0], 4)
+    equal(d.ctl("clone", "x")[0], 4)
+    equal(d.ctl("-c", "/nonexistent", "status")[0], 2)
+    equal(d.ctl("--endpoint", "127.0.0.1:4001", "status")[0], 0)
+    equal(d.ctl("--endpoint", "127.0.0.1:4002", "status")[0], 3)
+
+
+def test_a_switchover_to_the_master_is_refused(d):
+    status, _, err = d.ctl("switchover", "x", "--to", "a")
+    equal(status, 4, err)
+    check("already" in err, err)
+    status, _, err = d.ctl("switchover", "x")
+    equal(status, 4, "a second order is answered as well: " + err)
+
+
+def test_why_not_and_history_give_reasons(d):
+    status, out, _ = d.ctl("why-not", "x")
+    equal(status, 0)
+    check(out.startswith("a "), out)
+    equal(d.ctl("why-not", "x", "b")[0], 2)
+    status, answer = d.ctl_json("history")
+    equal((status, answer["service"], answer["history"][0]["node"]), (0, "x", "a"))
+    check("epoch" in d.ctl("history", "x")[1], "a table")
+
+
+@pytest.mark.quick
+def test_keys_by_command(d):
+    equal(d.ctl("set", "ctl/a", "two words & more")[0], 0)
+    equal(d.ctl("get", "/ctl/a"), (0, "two words & more\n", ""))
+    d.ctl("set", "ctl/sub/b", "1", "--ttl", "100")
+    equal(d.ctl("ls", "-p", "ctl")[1], "/ctl/a\n/ctl/sub/\n")
+    equal(d.ctl("ls", "ctl", "--recursive")[1], "/ctl/a\n/ctl/sub\n/ctl/sub/b\n")
+    equal(d.ctl("get", "ctl")[0], 1)
+    equal(d.ctl("rm", "ctl")[0], 1)
+    equal(d.ctl("rm", "ctl", "--recursive")[0], 0)
+    equal(d.ctl("get", "ctl/a")[0], 1)
+    equal(d.ctl_json("set", "ctl", "x")[1]["action"], "set")
+
+
+def test_the_configuration_is_checked_without_a_daemon(d):
+    status, out, err = d.ctl("config", "check")
+    equal(status, 0)
+    check("is valid" in out and "warning" in err, "a lone member is warned of")
+    check("ok  no port is in use by others" in out, out)
+    other = os.path.join(d.dir, "other.conf")
+    pathlib.Path(other).write_text('node "a" { }\ncluster "t" { member "a" { address = "%s"  api_port = 7555 } }\n'
+                                   'service "y" { vip { address = "10.9.8.7"  interface = "eth77" } }\n'
+                                   'service "z" { mysql { stop_command = "/no/such/program x" } }\n' % NODE)
+    with socket.socket() as taken:
+        taken.bind(("127.0.0.1", 7555))
+        taken.listen()
+        status, out, _ = d.ctl("-c", other, "config", "check")
+        equal(status, 0, "what is wrong with the machine does not make the file a bad one")
+        check("!   y: interface eth77 for 10.9.8.7 does not exist" in out, out)
+        check("!   port 7555 (clients) is in use by python3" in out, out)
+        check("!   z: stop_command: /no/such/program does not exist" in out, out)
+    check("This machine" not in d.ctl("config", "check", other)[1], "a file for another machine")
+    dumped = os.path.join(d.dir, "dumped.conf")
+    pathlib.Path(dumped).write_text(d.ctl("config", "dump")[1])
+    equal(d.ctl("config", "dump", dumped)[1], pathlib.Path(dumped).read_text(), "dumps the same")
+    bad = os.path.join(d.dir, "bad.conf")
+    pathlib.Path(bad).write_text('node "a" { }\ncluster "t" { membr "a" { } }\n')
+    status, _, err = d.ctl("config", "check", bad)
+    equal(status, 1)
+    check("bad.conf:2: error:" in err, err)
+    equal(d.ctl_json("config", "check", bad)[1]["error"]["line"], 2)
+    equal(d.ctl("config", "burn")[0], 2)
