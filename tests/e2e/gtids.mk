@@ -7,9 +7,6 @@ $(BUILD)/e2e/gtid-sums: $(BUILD)/tests/e2e/gtid-sums.o $(call archives,base)
 	@echo "  LD   $@"
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^
 
-CHECKS += e2e-gtids
-CHECK_e2e-gtids = python3 tests/e2e/gtids.py --build $(BUILD)
-
 .PHONY: e2e-gtids
 e2e-gtids: $(BUILD)/e2e/gtid-sums
-	$(Q)$(CHECK_e2e-gtids)
+	$(Q)$(PYTEST) tests/e2e/mysql/test_gtids.py

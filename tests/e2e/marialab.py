@@ -52,7 +52,7 @@ class Node(lab.Node):
     def lock_ledger(self):
         """Nothing is applied to it until the client that is returned is stopped."""
         lock = self.lab.follow_program(self.namespace, *self.client("LOCK TABLES test.ledger READ; SELECT sleep(600)"))
-        wait_for("the lock", lambda: "SELECT sleep" in self.sql("SHOW PROCESSLIST"), 30, 0.1)
+        wait_for("the lock", lambda: "SELECT sleep" in self.sql("SHOW PROCESSLIST"), poll=0.1)
         return lock
 
     def waits_for_standby(self):
@@ -94,15 +94,15 @@ class Lab(lab.Lab):
     def make_pair(self):
         """A primary from nothing on db1, a copy of it on db2, and a table to write to."""
         self.db1.ctl("bootstrap", SERVICE, "--initdb")
-        wait_for("a writable primary on db1", self.db1.is_primary, 60, POLL)
+        wait_for("a writable primary on db1", self.db1.is_primary, poll=POLL)
         self.db2.ctl("clone", SERVICE, timeout=240)  # first: commits may wait for it
-        wait_for("db2 to stream", self.db2.streams, 60, POLL)
+        wait_for("db2 to stream", self.db2.streams, poll=POLL)
         self.db1.sql("CREATE DATABASE test; CREATE TABLE test.ledger"
                      " (n BIGINT PRIMARY KEY, at TIMESTAMP(6) DEFAULT current_timestamp(6));"
                      " CREATE USER app@'10.77.0.%'; CREATE USER app@localhost;"
                      " GRANT ALL ON test.* TO app@'10.77.0.%'; GRANT ALL ON test.* TO app@localhost")
-        wait_for("the table on db2", lambda: "test" in self.db2.sql("SHOW GRANTS FOR app@localhost", check=False), 60,
-                 POLL)
+        wait_for("the table on db2", lambda: "test" in self.db2.sql("SHOW GRANTS FOR app@localhost", check=False),
+                 poll=POLL)
 
     def write_by_address(self, first=1, patience_msec=150):
         return self._follow(Writer, self.client, "writer-mysql", "-f", str(first), "-t", str(patience_msec), VIP,

@@ -12,7 +12,7 @@ import mysqllab
 from expect import check, kill_pids, now, run, wait_for
 from lab import SERVICE, VIP, Lab, Writer
 from loopdisk import LoopDisk
-from power import EXT4_IOC_SHUTDOWN, WITHOUT_LOG
+from powerlab import EXT4_IOC_SHUTDOWN, WITHOUT_LOG
 
 MEGABYTES = 2048  # a server, its copy, and the one before; or a file of WAL for each of a hundred timelines
 INTERVAL_MSEC = 50
@@ -29,7 +29,7 @@ class PowerDisk(LoopDisk):
     def mount_again(self):
         run("umount", "--lazy", self.path)
         os.rmdir(self.path)  # which ends the mount for the other machines, too: each has a view of its own
-        wait_for("the disk to be free", lambda: not run("losetup", "--associated", self.image), 60, 0.1)
+        wait_for("the disk to be free", lambda: not run("losetup", "--associated", self.image), poll=0.1)
         os.mkdir(self.path)
         run("mount", "-o", "loop", self.image, self.path)
 
@@ -37,8 +37,9 @@ class PowerDisk(LoopDisk):
 class Machines(Lab):
     """Each database has a disk, and its failoverd another one."""
 
-    def __init__(self, build, replication):
-        super().__init__(build=build, extra="" if replication == "async" else "  replication = %s\n" % replication)
+    def __init__(self, build, replication, profile="lan"):
+        extra = "" if replication == "async" else "  replication = %s\n" % replication
+        super().__init__(build=build, profile=profile, extra=extra)
         self.replication = replication
         self.disks = {node: [] for node in self.nodes.values()}
 
@@ -103,7 +104,7 @@ class Clients:
         """Through the address and on @node, for so long."""
         end = now() + seconds
         wait_for("writes on " + node.name, lambda: min(self.remote.last_ack(), self.local[node].last_ack()) > end,
-                 60, 0.05)
+                 poll=0.05)
 
     @contextlib.contextmanager
     def resting(self):

@@ -28,6 +28,3 @@ def programs():
     if found.returncode != 0:
         raise Unavailable("needs MySQL %s: %s" % (version, found.stderr.strip()))
     return found.stdout.strip()
-
-
-BIN = programs() if os.environ.get("MYSQL") else ""

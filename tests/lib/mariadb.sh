@@ -1,10 +1,10 @@
 #!/bin/sh
 # Runs a command at the top of this repository on a Debian that has MariaDB 11.8:
 #
-#     tests/lib/mariadb.sh python3 tests/e2e/mariadb.py --build build
+#     tests/lib/mariadb.sh python3 -m pytest tests/e2e/mysql -m mariadb
 #
 # The programs that were built here run there, with its libraries. That Debian is a folder under
-# /var/cache/failoverd-tests, made at the first time, in two minutes; where it cannot be, the command is skipped. Needs root.
+# /var/cache/failoverd-tests, made at the first time, in two minutes; where it cannot be, the exit status is 77. Needs root.
 set -eu
 here=$(cd "$(dirname "$0")/../.." && pwd)
 root=/var/cache/failoverd-tests/mariadb-11.8
@@ -13,7 +13,7 @@ suite=trixie also=
 . "$here/tests/lib/suite.sh"
 # The laboratory of the tests looks for PostgreSQL's folder and user.
 if ! need_root mariadb-server mariadb-backup postgresql-client postgresql-common; then
-        echo "SKIPPED: all with MariaDB 11.8: Debian $suite cannot be installed, see $root.log"
-        exit 0
+        echo "Debian $suite with MariaDB 11.8 cannot be installed, see $root.log"
+        exit 77
 fi
 inside "$root" "$@"

@@ -1,10 +1,10 @@
 #!/bin/sh
 # Runs a command at the top of this repository on Debian unstable, with its MySQL, which no other suite has:
 #
-#     tests/lib/mysql-debian.sh python3 tests/e2e/mariadb.py --build build
+#     tests/lib/mysql-debian.sh python3 -m pytest tests/e2e/mysql -m mysql
 #
-# The programs that were built here run there, with MYSQL and MYSQL_BIN in their environment. That Debian is a folder under
-# /var/cache/failoverd-tests, made at the first time, in three minutes; where it cannot be, the command is skipped. Needs root.
+# The programs that were built here run there, with MYSQL_BIN in their environment. That Debian is a folder under
+# /var/cache/failoverd-tests, made at the first time, in three minutes; where it cannot be, the exit status is 77. Needs root.
 set -eu
 here=$(cd "$(dirname "$0")/../.." && pwd)
 root=/var/cache/failoverd-tests/mysql-debian
@@ -13,8 +13,8 @@ suite=sid also=
 . "$here/tests/lib/suite.sh"
 # The laboratory of the tests looks for PostgreSQL's folder and user.
 if ! need_root mysql-server-core mysql-client-core libncurses6 postgresql-client postgresql-common; then
-        echo "SKIPPED: all with Debian's MySQL: Debian $suite cannot be installed, see $root.log"
-        exit 0
+        echo "Debian $suite with MySQL cannot be installed, see $root.log"
+        exit 77
 fi
 # User and folder belong to the package that starts a server. The tests ask every server with MariaDB's client,
 # whose package conflicts with that of MySQL's.
@@ -27,5 +27,5 @@ if [ ! -e "$root/usr/local/bin/mariadb" ]; then
                 dpkg-deb -x ./*.deb .
                 cp usr/bin/mariadb /usr/local/bin/' >>"$root.log" 2>&1
 fi
-export MYSQL=9 MYSQL_BIN=/usr/sbin
+export MYSQL_BIN=/usr/sbin
 inside "$root" "$@"

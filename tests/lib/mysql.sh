@@ -1,7 +1,7 @@
 #!/bin/sh
 # Prints the folder with the programs of MySQL, which Debian does not have, of a version like 8.4, or the newest:
 #
-#     MYSQL_BIN=$(tests/lib/mysql.sh 8.4) python3 tests/e2e/agent-mysql.py build/failoverd-mysql
+#     tests/lib/mysql.sh 8.4
 #
 # It is $MYSQL_BIN if that is set, else one from conda-forge, which micromamba installs at the first time under
 # /var/cache/failoverd-tests. Needs root.

@@ -1,46 +1,36 @@
 """Servers whose administrator gives away no more rights than "failoverctl grants" prints, and what preflight says."""
+
 import json
 import os
 import subprocess
-import sys
 
-import agents
-import mariadbs
-import mysqls
-from agents import wait_for
-
-
-def ask(node, word, **hello):
-    """What the agent's program says to a person, line by line."""
-    r = subprocess.run(node.inside(node.world.program, word), input=json.dumps({**node.hello(), **hello}),
-                       capture_output=True, text=True, cwd="/", timeout=60)
-    assert r.returncode == 0, r
-    return [json.loads(line) for line in r.stdout.splitlines()]
-
-
-def missing(node, **hello):
-    return [line["text"] for line in ask(node, "preflight", **hello) if line["verdict"] == "missing"]
+from agents import STEP_SECONDS
+from expect import LIMIT, wait_for
+from mysql.servers import PATIENT_USEC, POLL, on_both, on_mysql
+from mysql.steps import ask, missing
 
 
 def hardened(node):
     """A server that nobody has given to us: only root may do anything there."""
-    install = [mariadbs.SERVER, "--defaults-file=" + node.options, "--initialize-insecure", "--datadir=" + node.data]
-    if not mysqls.BIN:
+    w = node.world
+    install = [w.server_program, "--defaults-file=" + node.options, "--initialize-insecure", "--datadir=" + node.data]
+    if not w.is_mysql:
         install = ["mariadb-install-db", "--defaults-file=" + node.options, "--datadir=" + node.data,
                    "--auth-root-socket-user=root", "--skip-test-db"]
     subprocess.run(node.inside(*install), check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    server = subprocess.Popen(node.inside(mariadbs.SERVER, "--defaults-file=" + node.options, "--datadir=" + node.data,
+    server = subprocess.Popen(node.inside(w.server_program, "--defaults-file=" + node.options, "--datadir=" + node.data,
                                           "--socket=" + node.socket, "--port=%d" % node.port),
                               stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, cwd="/")
-    wait_for("the server", lambda: node.sql("SELECT 1", ok=False, user="root"), agents.STEP_SECONDS)
-    if mysqls.BIN:
+    wait_for("the server", lambda: node.sql("SELECT 1", ok=False, user="root"), STEP_SECONDS, POLL)
+    if w.is_mysql:
         node.sql("SET GLOBAL super_read_only = OFF", user="root")
     node.sql("DROP USER IF EXISTS mysql@localhost", user="root")
     assert node.sql("SELECT 1", ok=False) is None, "the agent's account is still there"
     return server
 
 
-def printed_rights_are_enough(w):
+@on_both
+def test_printed_rights_are_enough(w):
     """For all that an agent does: adopting, promoting, copies, following, freezing, switching over and back."""
     one, two = w.nodes
     with open(w.options, "a", encoding="ascii") as file:
@@ -49,7 +39,7 @@ def printed_rights_are_enough(w):
     one.sql("CREATE DATABASE test; CREATE TABLE test.t (id int PRIMARY KEY);"
             "CREATE EVENT test.e ON SCHEDULE EVERY 1 DAY DO DELETE FROM test.t WHERE id < 0", user="root")
     assert any("mysql" in text for text in missing(one)), missing(one)
-    a1, a2 = one.start_agent(), two.start_agent()
+    a1, a2 = (node.start_agent(health_timeout_usec=PATIENT_USEC) for node in w.nodes)
     done = a1.run("bootstrap", 1, method="adopt", seconds=10, ok=False)
     assert "Access denied" in done["error"] and "failoverctl grants test" in done["error"], done
     one.sql("\n".join(line["statement"] for line in ask(one, "grants")), user="root")
@@ -59,15 +49,13 @@ def printed_rights_are_enough(w):
     a1.run("promote", 1)
     a1.wait_status(state="running", role="primary", writable=True, healthy=True)
     one.sql("INSERT INTO test.t VALUES (1)", user="root")
-    a2.run("clone", 1, seconds=180, primary=one.member())
+    a2.run("clone", 1, primary=one.member())
     a2.wait_status(state="running", role="standby", streaming=True)
     # A standby gets it disabled.
     one.sql("CREATE EVENT test.later ON SCHEDULE EVERY 1 DAY DO DELETE FROM test.t WHERE id < 0", user="root")
     for epoch, (old, a, new, b) in ((2, (one, a1, two, a2)), (3, (two, a2, one, a1))):
-        client = subprocess.Popen(["mariadb", "--no-defaults", "-S", old.socket, "-e",
-                                   "FLUSH TABLES WITH READ LOCK; SELECT sleep(60)"],
-                                  stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        wait_for("the lock", lambda n=old: "sleep(60)" in n.sql("SHOW PROCESSLIST", user="root"), 30)
+        client = old.client("FLUSH TABLES WITH READ LOCK; SELECT sleep(600)")
+        wait_for("the lock", lambda n=old: "sleep(600)" in n.sql("SHOW PROCESSLIST", user="root"), poll=POLL)
         a.run("checkpoint", epoch - 1)
         a.run("demote", epoch - 1, mode="fast", target=new.name)
         client.wait()
@@ -78,23 +66,25 @@ def printed_rights_are_enough(w):
         new.sql("INSERT INTO test.t VALUES (%d)" % epoch, user="root")
         a.run("rejoin", epoch, primary=new.member())
         a.wait_status(state="running", role="standby", streaming=True)
-        wait_for("the rows", lambda n=old, e=epoch: n.sql("SELECT count(*) FROM test.t", user="root") == str(e), 10)
-        for node, status in ((new, "ENABLED"), (old, "SLAVESIDE_DISABLED"))[:1 if mysqls.BIN else 2]:
+        wait_for("the rows", lambda n=old, e=epoch: n.sql("SELECT count(*) FROM test.t", user="root") == str(e),
+                 poll=POLL)
+        for node, status in ((new, "ENABLED"), (old, "SLAVESIDE_DISABLED"))[:1 if w.is_mysql else 2]:
             wait_for("both events to be " + status, lambda n=node, s=status: s == n.sql(
                 "SELECT group_concat(DISTINCT status) FROM information_schema.events WHERE event_schema = 'test'",
-                user="root"), 10)
-        wait_for("the scheduler", lambda n=new: n.sql("SELECT @@event_scheduler", user="root") == "ON", 10)
+                user="root"), poll=POLL)
+        wait_for("the scheduler", lambda n=new: n.sql("SELECT @@event_scheduler", user="root") == "ON", poll=POLL)
     server.wait()
     warnings = [m["text"] for agent in (a1, a2) for m in agent.all("log") if m["level"] in ("warning", "error")]
     assert not warnings, warnings
 
 
-def preflight_finds_what_a_pair_lacks(w):
+@on_both
+def test_preflight_finds_what_a_pair_lacks(w):
     """And changes nothing, on the master as well as on the standby."""
     assert not missing(w.nodes[0]), missing(w.nodes[0])
     one, a1, two, _ = w.pair()
     a1.kill()  # it would mend the accounts
-    position = "SELECT @@" + ("gtid_executed" if mysqls.BIN else "gtid_binlog_state")
+    position = "SELECT @@" + ("gtid_executed" if w.is_mysql else "gtid_binlog_state")
     written = one.sql(position)
     for node in w.nodes:
         found = ask(node, "preflight", primary=one.member())
@@ -112,30 +102,33 @@ def preflight_finds_what_a_pair_lacks(w):
     assert len(found) == 1 and "cannot connect to db1: Access denied" in found[0], found  # the other is no master
 
 
-def preflight_finds_filters(w):
+@on_both
+def test_preflight_finds_filters(w):
     """A standby counts what they leave out among what it has. Those of channels with a name are not ours."""
     one, _, two, _ = w.pair()
-    one.configure("replicate_do_db = other:shop" if mysqls.BIN else "other.replicate_do_db = shop")
+    one.configure("replicate_do_db = other:shop" if w.is_mysql else "other.replicate_do_db = shop")
     assert not missing(one), missing(one)
     one.configure("binlog-ignore-db = shop")
     assert [text.split()[0] for text in missing(one)] == ["binlog_ignore_db"], missing(one)
-    two.sql("STOP REPLICA SQL_THREAD; " + ("CHANGE REPLICATION FILTER replicate_ignore_db = (test)" if mysqls.BIN else
+    two.sql("STOP REPLICA SQL_THREAD; " + ("CHANGE REPLICATION FILTER replicate_ignore_db = (test)" if w.is_mysql else
                                            "STOP REPLICA; SET GLOBAL replicate_ignore_db = 'test'"))
     assert ["filter Replicate_Ignore_DB" in text for text in missing(two)] == [True], missing(two)
 
 
-def server_that_wants_tls_is_explained(w):
-    """Its accounts are as they should be, and stay."""
+@on_mysql
+def test_server_that_wants_tls_is_explained(w):
+    """Its accounts are as they should be, and stay. The MariaDB of these tests has no certificate."""
     one, agent, _ = w.primary()
     agent.run("slots", 1)
     one.sql("SET GLOBAL require_secure_transport = ON")
-    written = one.sql(mariadbs.WRITTEN)
+    written = one.written()
     agent.run("slots", 1)
-    assert one.sql(mariadbs.WRITTEN) == written
+    assert one.written() == written
     assert ["REQUIRE SSL" in text for text in missing(one, primary=one.member())] == [True], missing(one)
 
 
-def failoverctl_prints_findings_and_statements(w):
+@on_both
+def test_failoverctl_prints_findings_and_statements(w, build):
     """Without a daemon. On a witness there is nothing to check."""
     one, two = w.nodes
     conf = os.path.join(w.dir, "failoverd.conf")
@@ -152,9 +145,9 @@ service "shop" {
   mysql { data_dir = "%s"  config_file = "%s"  socket = "%s"  port = %d  passfile = "%s"  copy_port = %d  %s }
 }
 """ % (name, w.dir, w.dir, w.dir, one.address, two.address, one.data, one.options, one.socket, one.port, w.passfile,
-                one.copy_port, 'bin_dir = "%s"' % mysqls.BIN if mysqls.BIN else ""))
-        return subprocess.run([os.path.join(os.path.dirname(os.path.abspath(sys.argv[1])), "failoverctl"), "-c", conf,
-                               *words], capture_output=True, text=True, timeout=60)
+                one.copy_port, 'bin_dir = "%s"' % w.bin if w.is_mysql else ""))
+        return subprocess.run([build + "/failoverctl", "-c", conf, *words], capture_output=True, text=True,
+                              timeout=LIMIT)
 
     r = ctl("db1", "preflight", "shop")
     assert r.returncode == 0 and "ok " in r.stdout and "missing" not in r.stdout, r
@@ -169,11 +162,3 @@ service "shop" {
     assert r.returncode == 0 and "nothing to check" in r.stdout, r
     assert ctl("witness", "grants", "shop").returncode == 4
     assert ctl("db1", "preflight", "other").returncode == 2
-
-
-TESTS = [
-    printed_rights_are_enough,
-    preflight_finds_what_a_pair_lacks,
-    preflight_finds_filters,
-    failoverctl_prints_findings_and_statements,
-] + ([server_that_wants_tls_is_explained] if mysqls.BIN else [])  # the MariaDB here has no certificate

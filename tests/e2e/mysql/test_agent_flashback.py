@@ -1,11 +1,10 @@
 """A server undoes the transactions that its master never got, or says why it cannot."""
+
 import random
 import subprocess
 
-from mariadbs import CLIENT, has_told
-from mysql_copy import evidence_of, fail_over, numbers_in
-from mysql_rights import ask
-from mysqls import BIN
+from mysql.servers import CLIENT, has_told, on_both, on_mariadb, on_mysql
+from mysql.steps import ask, evidence_of, fail_over, numbers_in
 
 TABLES = """CREATE TABLE test.wide (id int PRIMARY KEY, n decimal(9, 2), words text, at datetime(3));
 CREATE TABLE test.keyless (n int);
@@ -25,7 +24,8 @@ def random_transactions(seed, n):
                                                    for change in draw.choices(CHANGES, k=3)) for _ in range(n))
 
 
-def flashback_spares_the_old_master_a_copy(w):
+@on_mariadb
+def test_flashback_spares_the_old_master_a_copy(w):
     """Over several files of the log, with the rights that are printed; and once more for an errant transaction."""
     one, a1, two, a2 = w.pair()
     one.sql(TABLES, user="root")
@@ -46,11 +46,12 @@ def flashback_spares_the_old_master_a_copy(w):
         one.sql("INSERT INTO test.t VALUES (4)", user="root")
 
 
-def rows_that_are_given_back_reach_the_standby(w):
+@on_both
+def test_rows_that_are_given_back_reach_the_standby(w):
     """By the command of docs/mariadb.md. The standby is the server that has written them first."""
     one, a1, two, a2 = w.pair()
     fail_over(one, a1, two, a2, 2, 3)
-    a1.send(one.hello(rejoin="clone" if BIN else "flashback"))
+    a1.send(one.hello(rejoin="clone" if w.is_mysql else "flashback"))
     a1.run("rejoin", 2, primary=two.member())
     file, = evidence_of(one)
     statements = subprocess.run(["sed", "/gtid_seq_no/d", file], stdout=subprocess.PIPE, check=True).stdout
@@ -61,7 +62,8 @@ def rows_that_are_given_back_reach_the_standby(w):
     assert numbers_in(one) == numbers_in(two) == [2, 3, 100, 101], (numbers_in(one), numbers_in(two))
 
 
-def what_cannot_be_undone_is_left_as_it_is(w):
+@on_mariadb
+def test_what_cannot_be_undone_is_left_as_it_is(w):
     one, _, two, agent = w.pair()
     one.sql("CREATE TABLE test.child (id int, FOREIGN KEY (id) REFERENCES test.t (id) ON DELETE CASCADE);"
             "CREATE TABLE test.plain (id int PRIMARY KEY, n int); CREATE TABLE test.old (id int) ENGINE = MyISAM;"
@@ -81,7 +83,8 @@ def what_cannot_be_undone_is_left_as_it_is(w):
     assert numbers_in(two) == []
 
 
-def half_a_flashback_is_never_opened(w):
+@on_mariadb
+def test_half_a_flashback_is_never_opened(w):
     """A row is not where the log has it. Only a copy helps then."""
     one, _, two, agent = w.pair()
     two.sql("INSERT INTO test.t VALUES (1); INSERT INTO test.t VALUES (2)")
@@ -96,16 +99,9 @@ def half_a_flashback_is_never_opened(w):
     assert numbers_in(two) == []
 
 
-def mysql_has_no_flashback(w):
+@on_mysql
+def test_mysql_has_no_flashback(w):
     one, _, two, agent = w.pair()
     two.write_by_hand("SET sql_log_bin = ON; INSERT INTO test.t VALUES (1)")
     agent.send(two.hello(rejoin="flashback"))
     assert "MySQL has none" in agent.run("rejoin", 1, ok=False, primary=one.member())["error"]
-
-
-TESTS = [rows_that_are_given_back_reach_the_standby]
-TESTS += [mysql_has_no_flashback] if BIN else [
-    flashback_spares_the_old_master_a_copy,
-    what_cannot_be_undone_is_left_as_it_is,
-    half_a_flashback_is_never_opened,
-]

@@ -1,30 +1,25 @@
 """What a standby has received and not applied yet is not lost, whatever ends there."""
+
 import os
 import signal
 import subprocess
 
-from agents import wait_for
-from mariadbs import WRITTEN, has_told
-from mysqls import BIN
+from expect import LIMIT, wait_for
+from mysql.servers import POLL, has_told, on_both
+from mysql.steps import kill
 
 ROWS = 5
-BROKEN = "failed executing transaction" if BIN else "Duplicate entry"
 
 
 def wait_received(one, two):
     written = one.agent.run("position", 1)["lsn"]
-    wait_for("the standby to receive all", lambda: two.agent.status()["lsn"] >= written, 20)
-
-
-def kill(node):
-    node.agent.kill()
-    os.kill(node.server(), signal.SIGKILL)
+    wait_for("the standby to receive all", lambda: two.agent.status()["lsn"] >= written)
 
 
 def promote(node):
     """Returns how many rows it has then."""
     node.agent.hold(2)
-    node.agent.run("promote", 2, seconds=30)
+    node.agent.run("promote", 2)
     return int(node.sql("SELECT count(*) FROM test.t"))
 
 
@@ -35,24 +30,26 @@ def break_applier(w, one, two):
     for number in range(1, ROWS + 1):
         one.sql("INSERT INTO test.t VALUES (%d)" % number)
     wait_received(one, two)
-    wait_for("the end of its applier", lambda: BROKEN in two.sql("SHOW REPLICA STATUS"), 10)
+    wait_for("the end of its applier", lambda: w.duplicate_error in two.sql("SHOW REPLICA STATUS"), poll=POLL)
     kill(one)
 
 
-def repaired_applier_has_it_all(w):
+@on_both
+def test_repaired_applier_has_it_all(w):
     """The administrator does as the manual says, after the standby was told to receive no more."""
     one, _, two, agent = w.pair()
     break_applier(w, one, two)
     agent.hold(2)
     done = agent.run("promote", 2, ok=False)
-    assert BROKEN in done["error"], done
+    assert w.duplicate_error in done["error"], done
     agent.wait_status(healthy=False)
     two.write_by_hand("DELETE FROM test.t WHERE id = 1; START REPLICA SQL_THREAD")
     agent.run("promote", 2)
     assert two.sql("SELECT count(*) FROM test.t") == str(ROWS)
 
 
-def stopped_applier_is_started_for_a_promotion(w):
+@on_both
+def test_stopped_applier_is_started_for_a_promotion(w):
     """Scripts for backups and upgrades stop it, and may forget it."""
     one, _, two, agent = w.pair()
     two.sql("STOP REPLICA SQL_THREAD")
@@ -66,38 +63,40 @@ def stopped_applier_is_started_for_a_promotion(w):
     assert two.sql("SELECT count(*) FROM test.t") == "1"
 
 
-def reader_with_a_lock_does_not_hold_up_a_promotion(w):
+@on_both
+def test_reader_with_a_lock_does_not_hold_up_a_promotion(w):
     one, _, two, agent = w.pair()
-    reader = subprocess.Popen(["mariadb", "--no-defaults", "-S", two.socket, "-u", "root", "-e",
-                               "LOCK TABLES test.t READ; SELECT sleep(60)"], stdout=subprocess.DEVNULL,
-                              stderr=subprocess.DEVNULL)
-    wait_for("the lock", lambda: "sleep(60)" in two.sql("SHOW PROCESSLIST"), 30)
+    two.lock("LOCK TABLES test.t READ")
+    reader = w.clients[-1]
     one.sql("INSERT INTO test.t VALUES (1)")
     agent.wait_status(healthy=True,
                       reason="it does not get on with applying what is received: a client may hold a lock")
     agent.hold(2)
-    agent.run("promote", 2, seconds=15)
-    reader.wait(5)
+    agent.run("promote", 2)
+    reader.wait(LIMIT)
     assert two.sql("SELECT count(*) FROM test.t") == "1"
 
 
-def backup_does_not_hold_up_a_promotion(w):
+@on_both
+def test_backup_does_not_hold_up_a_promotion(w):
     """Its locks are in the way even if nothing is left to apply, and it may use the agent's account."""
     one, _, two, agent = w.pair()
-    two.lock("LOCK INSTANCE FOR BACKUP" if BIN else "BACKUP STAGE START; BACKUP STAGE BLOCK_COMMIT", "mysql")
+    two.lock("LOCK INSTANCE FOR BACKUP" if w.is_mysql else "BACKUP STAGE START; BACKUP STAGE BLOCK_COMMIT", "mysql")
     kill(one)
     assert promote(two) == 0
     agent.wait_status(role="primary", writable=True)
 
 
-def dump_does_not_hold_up_a_promotion(w):
+@on_both
+def test_dump_does_not_hold_up_a_promotion(w):
     one, _, two, _ = w.pair()
     two.lock("FLUSH TABLES WITH READ LOCK")
     kill(one)
     assert promote(two) == 0
 
 
-def lock_of_the_agents_account_does_not_hold_up_the_applier(w):
+@on_both
+def test_lock_of_the_agents_account_does_not_hold_up_the_applier(w):
     one, _, two, _ = w.pair()
     two.lock("LOCK TABLES test.t READ", "mysql")
     one.sql("INSERT INTO test.t VALUES (1)")
@@ -106,9 +105,11 @@ def lock_of_the_agents_account_does_not_hold_up_the_applier(w):
     assert promote(two) == 1
 
 
-def standby_with_a_filter_cannot_take_over(w):
+@on_both
+def test_standby_with_a_filter_cannot_take_over(w):
     _, _, two, agent = w.pair()
-    change = "CHANGE REPLICATION FILTER replicate_ignore_db = (%s)" if BIN else "SET GLOBAL replicate_ignore_db = '%s'"
+    change = ("CHANGE REPLICATION FILTER replicate_ignore_db = (%s)" if w.is_mysql else
+              "SET GLOBAL replicate_ignore_db = '%s'")
     two.sql("STOP REPLICA; %s; START REPLICA" % (change % "test"))
     agent.wait_status(healthy=False, streaming=True,
                       reason="Replicate_Ignore_DB leaves out data of the master: remove it, then run failoverctl clone")
@@ -116,7 +117,8 @@ def standby_with_a_filter_cannot_take_over(w):
     agent.wait_status(healthy=True)
 
 
-def killed_standby_has_it_all(w):
+@on_both
+def test_killed_standby_has_it_all(w):
     w.nodes[1].configure("relay_log_recovery = ON")  # as many guides advise
     one, _, two, agent = w.pair()
     break_applier(w, one, two)
@@ -145,17 +147,20 @@ def crash_both_and_promote(w, applied, only_received):
     assert promote(two) == applied + only_received
 
 
-def killed_standby_repeats_nothing(w):
+@on_both
+def test_killed_standby_repeats_nothing(w):
     crash_both_and_promote(w, ROWS, 0)
 
 
-def killed_standby_goes_on_behind_what_it_has_applied(w):
+@on_both
+def test_killed_standby_goes_on_behind_what_it_has_applied(w):
     crash_both_and_promote(w, 300, ROWS)  # more events than are listed at a time
 
 
-def delayed_standby_applies_all_for_its_promotion(w):
+@on_both
+def test_delayed_standby_applies_all_for_its_promotion(w):
     one, _, two, _ = w.pair()
-    change = "CHANGE REPLICATION SOURCE TO source_delay" if BIN else "CHANGE MASTER TO master_delay"
+    change = "CHANGE REPLICATION SOURCE TO source_delay" if w.is_mysql else "CHANGE MASTER TO master_delay"
     two.sql("STOP REPLICA; %s = 3600; START REPLICA" % change)
     one.sql("INSERT INTO test.t VALUES (1); INSERT INTO test.t VALUES (2)")
     wait_received(one, two)
@@ -163,7 +168,8 @@ def delayed_standby_applies_all_for_its_promotion(w):
     assert promote(two) == 2
 
 
-def half_a_transaction_does_not_hold_up_a_promotion(w):
+@on_both
+def test_half_a_transaction_does_not_hold_up_a_promotion(w):
     """The master fails while it sends more than the network holds."""
     one, _, two, _ = w.pair()
     one.sql("CREATE TABLE test.large (id int PRIMARY KEY, b longblob); INSERT INTO test.t VALUES (1)")
@@ -171,7 +177,7 @@ def half_a_transaction_does_not_hold_up_a_promotion(w):
     os.kill(two.server(), signal.SIGSTOP)
     one.sql("INSERT INTO test.large VALUES " + ", ".join("(%d, repeat('x', 1e5))" % n for n in range(200)))
     wait_for("a full network", lambda: any(int(line.split()[1]) > 1e6 for line in subprocess.check_output(
-        ["ss", "-Htn", "state", "established", "sport", str(one.port)]).splitlines()), 20)
+        ["ss", "-Htn", "state", "established", "sport", str(one.port)]).splitlines()), poll=POLL)
     kill(one)
     os.kill(two.server(), signal.SIGCONT)
     two.agent.wait_status(streaming=False, state="running")
@@ -190,53 +196,37 @@ def leave_behind(w):
     return two, three
 
 
-def promotion_fetches_what_another_standby_has_more(w):
+@on_both
+def test_promotion_fetches_what_another_standby_has_more(w):
     two, three = leave_behind(w)
     assert promote(two) == 2 and has_told(two.agent, "fetching 2 transactions from db3")
     three.agent.run("follow", 2, primary=two.member())
     w.caught_up(two, three)
 
 
-def errant_transactions_are_not_fetched(w):
+@on_both
+def test_errant_transactions_are_not_fetched(w):
     two, three = leave_behind(w)
     three.write_by_hand("SET sql_log_bin = ON; INSERT INTO test.t VALUES (3)")
     assert promote(two) == 0
 
 
-def standby_that_hangs_does_not_hold_up_a_promotion(w):
+@on_both
+def test_standby_that_hangs_does_not_hold_up_a_promotion(w):
     two, three = leave_behind(w)
     os.kill(three.server(), signal.SIGSTOP)
     assert promote(two) == 0
 
 
-def switchover_waits_for_the_applier_while_clients_are_served(w):
+@on_both
+def test_switchover_waits_for_the_applier_while_clients_are_served(w):
     one, a1, two, _ = w.pair()
     lock = two.lock("LOCK TABLES test.t READ")
     one.sql("INSERT INTO test.t VALUES (1)")
     number = a1.begin("checkpoint", 1, target=two.name)
-    wait_for("the reason", lambda: has_told(a1, "waits for db-2 to apply"), 20)
+    wait_for("the reason", lambda: has_told(a1, "waits for db-2 to apply"))
     one.sql("INSERT INTO test.t VALUES (2)")
     assert a1.all("done")[-1]["id"] < number
     two.sql("KILL " + lock)
     assert a1.done(number)["ok"]
-    assert two.sql(WRITTEN) == one.sql(WRITTEN)
-
-
-TESTS = [
-    stopped_applier_is_started_for_a_promotion,
-    reader_with_a_lock_does_not_hold_up_a_promotion,
-    backup_does_not_hold_up_a_promotion,
-    dump_does_not_hold_up_a_promotion,
-    lock_of_the_agents_account_does_not_hold_up_the_applier,
-    standby_with_a_filter_cannot_take_over,
-    repaired_applier_has_it_all,
-    killed_standby_has_it_all,
-    killed_standby_repeats_nothing,
-    killed_standby_goes_on_behind_what_it_has_applied,
-    delayed_standby_applies_all_for_its_promotion,
-    half_a_transaction_does_not_hold_up_a_promotion,
-    promotion_fetches_what_another_standby_has_more,
-    errant_transactions_are_not_fetched,
-    standby_that_hangs_does_not_hold_up_a_promotion,
-    switchover_waits_for_the_applier_while_clients_are_served,
-]
+    assert two.written() == one.written()

@@ -1,15 +1,16 @@
 """Changes of role: what they end, and what they leave alone."""
+
 import os
 import signal
 
-import agents
-from agents import wait_for
-from mariadbs import has_told
-from mysql_health import keep_writing
-from mysqls import BIN
+from agents import free_port
+from expect import wait_for
+from mysql.servers import has_told, on_both
+from mysql.steps import keep_writing
 
 
-def position_behind_a_demotion_is_final(w):
+@on_both
+def test_position_behind_a_demotion_is_final(w):
     """With a writer whom read_only does not stop, and a lock under the agent's own account. Then it is undone."""
     one, a1, two, a2 = w.pair()
     one.sql("CREATE TABLE test.other (id int) ENGINE = MyISAM; INSERT INTO test.other VALUES (1)")
@@ -27,26 +28,28 @@ def position_behind_a_demotion_is_final(w):
     w.caught_up(one, two)
 
 
-def read_only_that_does_not_return_is_not_trusted(w):
+@on_both
+def test_read_only_that_does_not_return_is_not_trusted(w):
     node, agent, _ = w.primary()
     node.lock("LOCK TABLES test.t WRITE", user="mysql")
     server = node.server()
     number = agent.begin("demote", 1, mode="fast", seconds=600)
-    wait_for("the statement", lambda: "SET GLOBAL read_only" in (node.sql("SHOW PROCESSLIST", ok=False) or ""), 20)
+    wait_for("the statement", lambda: "SET GLOBAL read_only" in (node.sql("SHOW PROCESSLIST", ok=False) or ""))
     os.kill(server, signal.SIGSTOP)
-    done = agent.done(number, 30)
+    done = agent.done(number)
     assert done["ok"] and done["lsn"] == 0 and not node.processes(), done
     assert has_told(agent, "has not confirmed read_only")
 
 
-def channels_of_others_are_left_alone(w):
+@on_both
+def test_channels_of_others_are_left_alone(w):
     """One that runs and one that is stopped, through all steps of a standby."""
     one, _, two, agent = w.pair()
     change = ("CHANGE REPLICATION SOURCE TO source_host = '127.0.0.1', source_user = 'u', source_port = {1} "
-              "FOR CHANNEL '{0}'" if BIN else
+              "FOR CHANNEL '{0}'" if w.is_mysql else
               "CHANGE MASTER '{0}' TO master_host = '127.0.0.1', master_user = 'u', master_port = {1}")
     for name in ("feed", "spare"):
-        two.sql(change.format(name, agents.free_port()))
+        two.sql(change.format(name, free_port()))
     two.sql("START REPLICA FOR CHANNEL 'feed'")
 
     def check():
@@ -65,7 +68,8 @@ def channels_of_others_are_left_alone(w):
     assert agent.run("demote", 2, mode="fast")["lsn"] > 0
 
 
-def running_pair_is_adopted_without_a_copy(w):
+@on_both
+def test_running_pair_is_adopted_without_a_copy(w):
     """Its standby replicates with an account of its own, and has not seen the bootstrap yet."""
     one, a1, two, a2 = w.pair()
     a1.kill()
@@ -73,7 +77,7 @@ def running_pair_is_adopted_without_a_copy(w):
             "GRANT REPLICATION SLAVE ON *.* TO own@'127.0.0.1'")
     w.caught_up(one, two)
     two.sql("STOP REPLICA; CHANGE {0} TO {1}_user = 'own', {1}_password = 'own'".format(
-        *(("REPLICATION SOURCE", "source") if BIN else ("MASTER", "master"))))
+        *(("REPLICATION SOURCE", "source") if w.is_mysql else ("MASTER", "master"))))
     servers = one.server(), two.server()
     a1 = one.start_agent()
     a1.run("bootstrap", 2, method="adopt")
@@ -84,11 +88,3 @@ def running_pair_is_adopted_without_a_copy(w):
     one.sql("INSERT INTO test.t VALUES (1)")
     w.caught_up(one, two)
     assert (one.server(), two.server()) == servers and "\treplicator\t" in two.sql("SHOW REPLICA STATUS")
-
-
-TESTS = [
-    position_behind_a_demotion_is_final,
-    read_only_that_does_not_return_is_not_trusted,
-    channels_of_others_are_left_alone,
-    running_pair_is_adopted_without_a_copy,
-]

@@ -1,23 +1,28 @@
-#!/usr/bin/env python3
-"""Eleven faults, round after round, on one cluster of MariaDB or MySQL under clients of unique values. Root.
+"""Eleven faults, round after round, on one cluster of MariaDB or MySQL under clients of unique values.
 
 After each: never were two servers writable; the cluster is whole again without help, with equal tables; no
-acknowledged value is missing with synchronous replication, and otherwise no more than `status` had printed."""
+acknowledged value is missing with synchronous replication, and otherwise no more than `status` had printed.
 
-import argparse
-import collections
+The environment may set ROUNDS, SEED, PROFILE, and REPLICATION: some of async, sync and strict."""
+
 import contextlib
+import os
 import random
 import signal
-import sys
-import traceback
+
+import pytest
 
 from expect import check, equal, kill_pids, now, run, wait_for
+from harness.labs import shared_lab
+from harness.selection import databases
 from lab import SERVICE
 from marialab import PORT
 from matrixlab import Clients, MariaDbMachines, MySqlMachines
 
-LABS = {"mariadb": MariaDbMachines, "mysql": MySqlMachines}
+ROUNDS = int(os.environ.get("ROUNDS", "1"))
+SEED = int(os.environ.get("SEED", "1"))
+PROFILE = os.environ.get("PROFILE", "lan")
+REPLICATION = os.environ.get("REPLICATION", "async strict").split()
 LIMIT = 240  # seconds for anything, on a busy machine
 POLL = 0.5
 REPORT_AGE = 3  # seconds: no older is the position that a master tells, see election/failover/errant.c
@@ -200,54 +205,36 @@ def started_by_distribution(r):
     r.primary.boot()
 
 
-FAULTS = {fault.__name__: fault for fault in (
-    server_killed, power_failure, isolated, server_stopped, disk_full, replica_lagging, applier_broken,
-    errant_transaction, replica_lost, everything_restarted, started_by_distribution)}
+FAULTS = (server_killed, power_failure, isolated, server_stopped, disk_full, replica_lagging, applier_broken,
+          errant_transaction, replica_lost, everything_restarted, started_by_distribution)
 
 
-def run_rounds(lab, plan, seed):
-    """Takes (round, fault) from @plan and yields whether each has passed, until one has not."""
-    lab.start()
-    lab.make_pair()
-    lab.db1.sql("CREATE TABLE test.notes (n BIGINT PRIMARY KEY, author TEXT)")
-    clients, written_off = Clients(lab), set()
-    while plan:
-        number, name = plan.popleft()
-        title, began = "%s-%s-%d" % (lab.replication, name, number), now()
-        try:
-            r = Round(lab, clients, random.Random("%d %s" % (seed, title)))
-            FAULTS[name](r)
-            lost = r.judge(written_off)
-        except Exception:  # it is told, and the other rounds get a new cluster
-            print("FAILED  %s\n%s" % (title, traceback.format_exc()), flush=True)
-            lab.keep_logs(title)
-            yield False
-            return
-        written_off |= lost
-        print("ok      %-36s %5.1f s, outage %4.1f s, %d lost, %d estimated" %
-              (title, now() - began, clients.remote.outage(began), len(lost), r.estimate), flush=True)
-        yield True
+class Series:
+    """A cluster and its clients, which go on from round to round."""
+
+    def __init__(self, lab):
+        lab.start()
+        lab.make_pair()
+        lab.db1.sql("CREATE TABLE test.notes (n BIGINT PRIMARY KEY, author TEXT)")
+        self.lab, self.clients, self.written_off = lab, Clients(lab), set()
+        self.keep_logs = lab.keep_logs
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--build", default="build")
-    parser.add_argument("--database", default="mariadb", choices=LABS)
-    parser.add_argument("--replication", action="append", choices=["async", "sync", "strict"],
-                        help="may be repeated; async and strict if none is named")
-    parser.add_argument("--rounds", type=int, default=5, help="of each fault with each kind of replication")
-    parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("faults", nargs="*", choices=[[], *FAULTS], metavar="FAULT", help=", ".join(FAULTS))
-    options = parser.parse_args()
-    results = []
-    for replication in options.replication or ["async", "strict"]:
-        plan = collections.deque((n + 1, name) for n in range(options.rounds) for name in options.faults or FAULTS)
-        while plan:
-            with LABS[options.database](options.build, replication) as lab:
-                results += run_rounds(lab, plan, options.seed)
-    print("%d passed, %d failed" % (results.count(True), results.count(False)))
-    return 0 if results and all(results) else 1
+@shared_lab
+def series(build, mysql_bin, replication):
+    with (MySqlMachines if mysql_bin else MariaDbMachines)(build, replication, PROFILE) as lab:
+        yield Series(lab)
 
 
-if __name__ == "__main__":
-    sys.exit(main())
+@pytest.mark.needs("e2fsprogs", "nftables")
+@pytest.mark.parametrize("fault", FAULTS)
+@pytest.mark.parametrize("number", range(1, ROUNDS + 1))
+@pytest.mark.parametrize("replication", REPLICATION)
+@databases(long=["mariadb", "mysql"])
+def test_cluster_recovers(series, replication, number, fault):
+    began = now()
+    r = Round(series.lab, series.clients, random.Random("%d %s-%s-%d" % (SEED, replication, fault.__name__, number)))
+    fault(r)
+    lost = r.judge(series.written_off)
+    series.written_off |= lost
+    print("outage %.1f s, %d lost, %d estimated" % (series.clients.remote.outage(began), len(lost), r.estimate))

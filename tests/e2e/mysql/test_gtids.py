@@ -1,23 +1,29 @@
-#!/usr/bin/env python3
-"""Random sets of GTIDs, of which a real MariaDB and a real MySQL say the same as election/base/gtid.h. Root."""
+"""Random sets of GTIDs, of which a real MariaDB and a real MySQL say the same as election/base/gtid.h.
 
-import argparse
+SEED in the environment chooses other sets."""
+
 import contextlib
 import os
 import random
 import re
 import shutil
 import subprocess
-import sys
 import tempfile
 
-from expect import Failure, check, equal, wait_for
+import pytest
 
-HERE = os.path.dirname(os.path.abspath(__file__))
+from expect import LIMIT, Failure, check, equal, wait_for
+from harness.selection import databases
+
 USER = "mysql"
 SETS = 3000
 HISTORIES = 200
 UUIDS = ["3e11fa47-71ca-11e1-9e33-c80aa942956%d" % i for i in range(4)]
+
+
+@pytest.fixture
+def draw(mysql_bin, sandbox):
+    return random.Random(int(os.environ.get("SEED", "1")))
 
 
 class Server:
@@ -29,7 +35,7 @@ class Server:
         shutil.chown(folder, USER, USER)
         self.log = open(os.path.join(folder, "log"), "w+b")
         user = {"user": USER, "group": USER, "extra_groups": [], "cwd": folder, "stdin": subprocess.DEVNULL}
-        subprocess.run([*make, data], check=True, stdout=self.log, stderr=self.log, timeout=120, **user)
+        subprocess.run([*make, data], check=True, stdout=self.log, stderr=self.log, timeout=300, **user)
         self.process = subprocess.Popen(
             [program, "--no-defaults", data, "--socket=" + self.socket, "--skip-networking",
              "--pid-file=" + os.path.join(folder, "pid"), *options], stdout=self.log, stderr=self.log, **user)
@@ -63,7 +69,7 @@ def server(program, make, *options):
     one = None
     try:
         one = Server(folder, program, make, *options)
-        wait_for("the server", one.answers, 60, 0.1)
+        wait_for("the server", one.answers, poll=0.1)
         yield one
     finally:
         if one:
@@ -80,7 +86,7 @@ def mariadb():
 def ours(build, questions):
     """What our own arithmetic answers to each (operation, set, set)."""
     r = subprocess.run([os.path.join(build, "e2e/gtid-sums")], input="".join("\t".join(q) + "\n" for q in questions),
-                       capture_output=True, text=True, timeout=60, check=False)
+                       capture_output=True, text=True, timeout=LIMIT, check=False)
     check(r.returncode == 0, r.stderr)
     return r.stdout.splitlines()
 
@@ -100,7 +106,8 @@ def mariadb_positions(draw):
     return *(",".join("%d-%d-%d" % (domain, *there) for domain, there in p.items()) for p in (first, second)), same
 
 
-def mariadb_reaches_what_we_contain(build, draw):
+@databases("mariadb")
+def test_mariadb_reaches_what_we_contain(build, draw):
     """MASTER_GTID_WAIT() looks at numbers alone; that an equal number is another server's transaction, we add."""
     pairs = [mariadb_positions(draw) for _ in range(SETS)]
     with mariadb() as db:
@@ -119,7 +126,8 @@ def transactions(draw, servers):
             for row in rows], len(rows)
 
 
-def mariadb_histories_part_where_we_say(build, draw):
+@databases("mariadb")
+def test_mariadb_histories_part_where_we_say(build, draw):
     """Two servers go different ways behind what both have, each with masters of its own."""
     state = "SELECT @@GLOBAL.gtid_binlog_state; SELECT @@GLOBAL.gtid_binlog_pos"
     statements, lengths, questions, wanted = [], [], [], []
@@ -158,15 +166,12 @@ def mysql_set(draw):
     return draw.choice([",", ", "]).join(parts)
 
 
-def mysql_calculates_as_we_do(build, draw):
-    found = subprocess.run([os.path.join(HERE, "../lib/mysql.sh")], capture_output=True, text=True, check=False)
-    if found.returncode != 0:
-        print("SKIPPED mysql_calculates_as_we_do: " + found.stderr.strip())
-        return
-    program = os.path.join(found.stdout.strip(), "mysqld")
+@databases("mysql")
+def test_mysql_calculates_as_we_do(build, mysql_bin, draw):
+    program = os.path.join(mysql_bin, "mysqld")
     pairs = [(mysql_set(draw), mysql_set(draw)) for _ in range(SETS)]
     with server(program, [program, "--no-defaults", "--initialize-insecure"], "--mysqlx=OFF", "--skip-log-bin") as db:
-        print("    " + db.sql("SELECT VERSION()")[0])
+        print(db.sql("SELECT VERSION()")[0])
         rows = db.sql(*("SELECT CONCAT(GTID_SUBSET('%s', '%s'), ' ', REPLACE(GTID_SUBTRACT('%s', '%s'), '\\n', ''))"
                         % (b, a, a, b) for a, b in pairs))
     questions = [(operation, *pair) for pair in pairs for operation in ("contains", "subtract")]
@@ -179,27 +184,3 @@ def mysql_calculates_as_we_do(build, draw):
                for rest in rests]
     questions = [("lacks", rest, "") for rest in rests]
     compare(questions, ours(build, questions), [str(n) for n in numbers])
-
-
-TESTS = [mariadb_reaches_what_we_contain, mariadb_histories_part_where_we_say, mysql_calculates_as_we_do]
-
-
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--build", default="build")
-    parser.add_argument("--seed", type=int, default=1)
-    options = parser.parse_args()
-    failed = 0
-    for test in TESTS:
-        try:
-            test(options.build, random.Random(options.seed))
-            print("ok      " + test.__name__, flush=True)
-        except (Failure, subprocess.SubprocessError) as error:
-            failed += 1
-            print("FAILED  %s: %s" % (test.__name__, error), flush=True)
-    print("%d passed, %d failed" % (len(TESTS) - failed, failed))
-    return failed > 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

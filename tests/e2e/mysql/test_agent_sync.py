@@ -1,20 +1,19 @@
 """Under an order of synchronous replication no commit is acknowledged that no standby has, and none waits in vain."""
+
 import os
 import signal
 
-from agents import closed_at, wait_for
-from mariadbs import has_told
-from mysql_health import wait_reason
-from mysql_received import kill
-from mysqls import BIN
+from agents import closed_at
+from expect import LIMIT, wait_for
+from mysql.servers import POLL, has_told, on_both, on_mariadb
+from mysql.steps import kill, wait_reason
 
-SOURCE = "source" if BIN else "master"
 STRICT = {"id": 1, "number": 1, "standbys": ["db-2"]}
 
 
 def order(agent, sync):
     agent.send({"type": "sync", "sync": sync})
-    wait_for("the answer", lambda: agent.status().get("sync", {}).get("id") == sync["id"], 30)
+    wait_for("the answer", lambda: agent.status().get("sync", {}).get("id") == sync["id"])
 
 
 def jam(node, numbers, user="root"):
@@ -25,10 +24,11 @@ def jam(node, numbers, user="root"):
 
 
 def acknowledged(clients):
-    return [n for n, client in enumerate(clients) if client.wait(60) == 0]
+    return [n for n, client in enumerate(clients) if client.wait(LIMIT) == 0]
 
 
-def commits_wait_as_the_order_says(w):
+@on_both
+def test_commits_wait_as_the_order_says(w):
     """At first the standby receives and does not acknowledge, as when an acknowledgement is lost."""
     one, a1, two, a2 = w.pair()
     order(a1, STRICT)
@@ -36,15 +36,16 @@ def commits_wait_as_the_order_says(w):
     assert all(client.poll() is None for client in clients)
     order(a2, STRICT)
     assert len(acknowledged(clients)) == 5
-    one.sql("SET GLOBAL rpl_semi_sync_%s_enabled = OFF" % SOURCE)
-    wait_for("the escape", lambda: "was off" in a1.status()["sync"]["escape"], 30)
+    one.sql("SET GLOBAL rpl_semi_sync_%s_enabled = OFF" % ("source" if w.is_mysql else "master"))
+    wait_for("the escape", lambda: "was off" in a1.status()["sync"]["escape"])
     a2.run("freeze", 1, sync=STRICT)
     clients = jam(one, [5])
     order(a1, {"id": 2, "number": 0})
     assert acknowledged(clients)
 
 
-def acknowledged_commits_outlive_both_servers(w):
+@on_both
+def test_acknowledged_commits_outlive_both_servers(w):
     """The new master waits from its first moment on, and its end acknowledges nothing."""
     one, a1, two, a2 = w.pair()
     order(a1, STRICT)
@@ -55,9 +56,9 @@ def acknowledged_commits_outlive_both_servers(w):
     os.kill(two.server(), signal.SIGKILL)
     a2.wait_status(state="crashed")
     a2.run("rejoin", 1, ok=False, primary=one.member(), sync=STRICT)
-    assert BIN or a2.status()["has_more"]
+    assert w.is_mysql or a2.status()["has_more"]
     a2.run("freeze", 2, sync=STRICT)
-    wait_for("its whole position", lambda: "has_more" not in a2.status(), 30)
+    wait_for("its whole position", lambda: "has_more" not in a2.status())
     a2.hold(2)
     a2.run("promote", 2, sync={"id": 2, "number": 1, "standbys": ["db1"]})
     clients = jam(two, range(8))
@@ -67,10 +68,9 @@ def acknowledged_commits_outlive_both_servers(w):
     assert not acknowledged(clients)
 
 
-def standby_that_discards_its_relay_log_is_not_opened(w):
+@on_mariadb
+def test_standby_that_discards_its_relay_log_is_not_opened(w):
     """MariaDB does so when both threads start."""
-    if BIN:
-        return
     one, a1, two, a2 = w.pair()
     order(a1, STRICT)
     order(a2, STRICT)
@@ -89,7 +89,8 @@ def standby_that_discards_its_relay_log_is_not_opened(w):
     a2.run("promote", 2, sync=STRICT)
 
 
-def copy_is_made_while_commits_take_all_connections(w):
+@on_both
+def test_copy_is_made_while_commits_take_all_connections(w):
     w.nodes[0].configure("max_connections = 12")
     one, a1, two, a2 = w.pair()
     one.sql("CREATE USER games@localhost; GRANT INSERT ON test.* TO games@localhost")
@@ -114,12 +115,4 @@ def copy_is_made_while_commits_take_all_connections(w):
     one.sql("INSERT INTO test.t VALUES (100)")
     w.caught_up(one, two)
     assert one.sql("CHECKSUM TABLE test.t") == two.sql("CHECKSUM TABLE test.t")
-    wait_for("the usual limit", lambda: one.sql("SELECT @@max_connections") == "12", 30)
-
-
-TESTS = [
-    commits_wait_as_the_order_says,
-    acknowledged_commits_outlive_both_servers,
-    standby_that_discards_its_relay_log_is_not_opened,
-    copy_is_made_while_commits_take_all_connections,
-]
+    wait_for("the usual limit", lambda: one.sql("SELECT @@max_connections") == "12", poll=POLL)

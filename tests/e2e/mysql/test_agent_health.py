@@ -1,44 +1,30 @@
 """Which master is ill, and which one only looks so."""
+
 import os
 import signal
 
-import agents
-from agents import wait_for
-from mariadbs import has_told
-from mysql_rights import ask, missing
-from mysql_server import WRITE
-from mysqls import BIN
+from agents import free_port
+from expect import LIMIT, wait_for
+from mysql.servers import POLL, has_told, on_both, on_mariadb
+from mysql.steps import ask, keep_writing, missing, wait_reason
 
 QUICK = {"disk_timeout_usec": 2000000, "health_timeout_usec": 2000000}
 LOOKS = 25  # outlast the deadline of a write
 
 
-def wait_reason(agent, words, healthy):
-    wait_for("the reason: " + words,
-             lambda: words in agent.status().get("reason", "") and agent.status()["healthy"] == healthy, 40)
-
-
 def stays_healthy(agent):
     """But for its disk, which has little time here, and may be busy."""
     n = len(agent.all("status"))
-    wait_for("more looks", lambda: len(agent.all("status")) > n + LOOKS, 60)
+    wait_for("more looks", lambda: len(agent.all("status")) > n + LOOKS)
     ill = [status for status in agent.all("status")[n:] if not status["healthy"] and status["disk"] == "well"]
     assert not ill, ill[0]
 
 
-def keep_writing(node):
-    """Returns the number of the connection that does."""
-    node.sql("DELIMITER //\nCREATE PROCEDURE test.writer() LOOP %s; DO sleep(0.05); END LOOP" % WRITE, user="root")
-    node.client("CALL test.writer()")
-    return wait_for("the writer", lambda: node.sql(
-        "SELECT id FROM information_schema.processlist WHERE user = 'root'"), 20)
-
-
 def wait_for_nobody(one, two):
     """Commits on @one wait for @two, which stands still. Returns their clients."""
-    source, replica = ("source", "replica") if BIN else ("master", "slave")
+    source, replica = ("source", "replica") if one.world.is_mysql else ("master", "slave")
     two.sql("SET GLOBAL rpl_semi_sync_%s_enabled = ON; STOP REPLICA; START REPLICA" % replica)
-    wait_for("the standby", lambda: one.sql("SHOW STATUS LIKE 'Rpl_semi_sync_%_clients'").endswith("1"), 20)
+    wait_for("the standby", lambda: one.sql("SHOW STATUS LIKE 'Rpl_semi_sync_%_clients'").endswith("1"), poll=POLL)
     one.sql("SET GLOBAL rpl_semi_sync_{0}_timeout = 3600000, GLOBAL rpl_semi_sync_{0}_wait_point = AFTER_SYNC,"
             " GLOBAL rpl_semi_sync_{0}_enabled = ON".format(source))
     os.kill(two.server(), signal.SIGSTOP)
@@ -47,7 +33,8 @@ def wait_for_nobody(one, two):
     return [first] + [one.client("INSERT INTO test.t VALUES (%d)" % n) for n in range(2, 6)]
 
 
-def master_that_commits_nothing_is_ill(w):
+@on_both
+def test_master_that_commits_nothing_is_ill(w):
     """Whether a write fails or hangs; but not for a lock, nor while clients commit. No write leaves a trace."""
     node, agent, _ = w.primary()
     agent.send(node.hello(**QUICK))
@@ -71,14 +58,15 @@ def master_that_commits_nothing_is_ill(w):
     agent.wait_status(healthy=True)
 
 
-def full_server_is_alive_and_asked_at_its_admin_port(w):
-    node, port = w.nodes[0], agents.free_port()
-    node.configure("max_connections = 10\n" + ("admin_address = 127.0.0.1\nadmin_port" if BIN else "extra_port")
+@on_both
+def test_full_server_is_alive_and_asked_at_its_admin_port(w):
+    node, port = w.nodes[0], free_port()
+    node.configure("max_connections = 10\n" + ("admin_address = 127.0.0.1\nadmin_port" if w.is_mysql else "extra_port")
                    + " = %d" % port)
     _, agent, _ = w.primary()
     agent.kill()
     wait_for("a full server", lambda: node.client("SELECT sleep(600)") and not node.sql("SELECT 1", ok=False)
-             and any(client.poll() for client in w.clients[-2:-1]), 60)
+             and any(client.poll() for client in w.clients[-2:-1]), poll=POLL)
     agent = node.start_agent(**QUICK)
     agent.hold(1)
     agent.wait_status(state="running", role="primary", healthy=True)
@@ -86,7 +74,8 @@ def full_server_is_alive_and_asked_at_its_admin_port(w):
     stays_healthy(agent)
 
 
-def what_standbys_receive_vetoes(w):
+@on_both
+def test_what_standbys_receive_vetoes(w):
     """The agent's questions hang. Heartbeats alone are no veto."""
     one, agent, _, _ = w.pair()
     agent.send(one.hello(health_timeout_usec=1000000))
@@ -98,22 +87,24 @@ def what_standbys_receive_vetoes(w):
     agent.wait_status(state="hung")
 
 
-def master_that_waits_for_a_standby_is_not_dead(w):
+@on_both
+def test_master_that_waits_for_a_standby_is_not_dead(w):
     """Nor does its demotion acknowledge what no standby has."""
-    for node in w.nodes if BIN else ():
+    for node in w.nodes if w.is_mysql else ():
         node.configure("plugin_load_add = semisync_source.so\nplugin_load_add = semisync_replica.so")
     one, agent, two, _ = w.pair()
     agent.send(one.hello(**QUICK))
     clients = wait_for_nobody(one, two)
     stays_healthy(agent)
-    agent.run("demote", 1, mode="fast", seconds=30)
-    assert all(client.wait(10) != 0 for client in clients)
+    agent.run("demote", 1, mode="fast")
+    assert all(client.wait(LIMIT) != 0 for client in clients)
 
 
-def standby_that_would_not_let_us_in_is_ill(w):
+@on_both
+def test_standby_that_would_not_let_us_in_is_ill(w):
     """The connection that watches it goes on, but a promotion makes new ones. Rights that come late are noticed."""
     _, _, two, agent = w.pair()
-    by_hand = ("SET GLOBAL super_read_only = OFF; " if BIN else "") + "SET sql_log_bin = OFF; "
+    by_hand = ("SET GLOBAL super_read_only = OFF; " if w.is_mysql else "") + "SET sql_log_bin = OFF; "
     grants = [line["statement"] for line in ask(two, "grants")]
     account = "".join(line for line in grants if "USER" in line.split()[:2] and "localhost" in line)
     two.sql(by_hand + "DROP USER mysql@localhost", user="root")
@@ -128,18 +119,9 @@ def standby_that_would_not_let_us_in_is_ill(w):
     agent.wait_status(state="running", role="standby", healthy=True)
 
 
-def mistake_in_an_option_file_is_named(w):
+@on_mariadb
+def test_mistake_in_an_option_file_is_named(w):
+    """MySQL's --help accepts it."""
     node = w.nodes[0]
     node.configure("innodb_bufer_pool_size = 1G")
     assert any("unknown variable 'innodb_bufer_pool_size" in text for text in missing(node)), missing(node)
-
-
-TESTS = [
-    standby_that_would_not_let_us_in_is_ill,
-    master_that_commits_nothing_is_ill,
-    full_server_is_alive_and_asked_at_its_admin_port,
-    what_standbys_receive_vetoes,
-    master_that_waits_for_a_standby_is_not_dead,
-]
-if not BIN:  # MySQL's help does not mind it
-    TESTS.append(mistake_in_an_option_file_is_named)

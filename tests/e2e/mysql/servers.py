@@ -1,8 +1,7 @@
-"""MariaDB agents, each with a server of its own; the rest of the rig is that of PostgreSQL's. With MYSQL=9 the
-servers are MySQL (mysqls.py).
+"""Agents of MariaDB or MySQL, each with a server of its own. The rest of the rig is that of PostgreSQL's agent.
 
-As root: the agents run as user mysql, in a temporary directory, on loopback ports."""
-import contextlib
+The agents run as user mysql, in a temporary directory, on loopback ports."""
+
 import os
 import shutil
 import signal
@@ -10,15 +9,19 @@ import subprocess
 
 import agents
 import mysqls
-from agents import processes_in, wait_for
-from mysqls import BIN
+from agents import processes_in
+from expect import LIMIT, kill_pids, wait_for
+from harness.selection import databases
+
+on_both = databases("mariadb", long=["mysql"])
+on_mariadb = databases("mariadb")
+on_mysql = databases(long=["mysql"])
 
 USER = "mysql"
 CLIENT = ("mariadb", "--no-defaults", "--skip-ssl")
-SERVER = os.path.join(BIN, "mysqld" if BIN else "mariadbd")
-READ_ONLY = "super_read_only = ON" if BIN else "read_only = ON"
-WRITTEN = "SELECT " + ("@@gtid_executed" if BIN else "@@gtid_binlog_pos")
-OPTIONS = mysqls.OPTIONS if BIN else """[mariadb]
+POLL = 0.05  # for conditions that start a client
+PATIENT_USEC = 30000000  # a health_timeout for tests in which a slow answer must not count as a failure
+MARIADB_OPTIONS = """[mariadb]
 log_bin = mysql-bin
 log_slave_updates = ON
 gtid_strict_mode = ON
@@ -30,8 +33,6 @@ bind_address = 127.0.0.1
 innodb_buffer_pool_size = 64M
 innodb_log_file_size = 8M
 """
-
-agents.STEP_SECONDS = 180  # a new database takes long on a busy disk, and each copy of MySQL needs one
 
 
 class Node(agents.Node):
@@ -55,7 +56,7 @@ class Node(agents.Node):
     def hello(self, **config):
         return {"type": "hello", "protocol": 1, "service": "test", "node": self.name, "state_dir": self.state,
                 "config": {"data_dir": self.data, "user": USER, "port": self.port, "socket": self.socket,
-                           "bin_dir": BIN, "config_file": self.options, "replication_user": "replicator",
+                           "bin_dir": self.world.bin, "config_file": self.options, "replication_user": "replicator",
                            "copy_port": self.copy_port,
                            "passfile": self.world.passfile, "health_interval_usec": 200000,
                            "health_timeout_usec": 500000, "rise": 1, "fall": 3, "rejoin": "clone",
@@ -64,7 +65,7 @@ class Node(agents.Node):
 
     def sql(self, query, ok=True, user=USER):
         r = subprocess.run([*CLIENT, "-S", self.socket, "-NBe", query], user=user, group=user,
-                           extra_groups=[], capture_output=True, text=True, timeout=20, cwd="/")
+                           extra_groups=[], capture_output=True, text=True, timeout=LIMIT, cwd="/")
         if ok and r.returncode != 0:
             raise AssertionError("%s on %s: %s" % (query, self.name, r.stderr))
         return r.stdout.strip() if r.returncode == 0 else None
@@ -80,21 +81,25 @@ class Node(agents.Node):
         """Holds what @statement locks. Returns the number of that connection."""
         self.client(statement + "; SELECT sleep(600)", user)
         return wait_for("the lock", lambda: self.sql(
-            "SELECT id FROM information_schema.processlist WHERE info = 'SELECT sleep(600)'"), 20)
+            "SELECT id FROM information_schema.processlist WHERE info = 'SELECT sleep(600)'"), poll=POLL)
 
     def configure(self, lines):
         with open(self.options, "a", encoding="ascii") as f:
             f.write(lines + "\n")
 
     def sow(self):
-        """Gives it the data of a bootstrap, see seed()."""
-        subprocess.run(["cp", "-a", "--sparse=always", os.environ["MYSQL_SEED"], self.data], check=True)
-        if BIN:
+        """Gives it the data of a bootstrap, which takes longer than most tests."""
+        subprocess.run(["cp", "-a", "--sparse=always", self.world.seed, self.data], check=True)
+        if self.world.is_mysql:
             os.remove(self.data + "/auto.cnf")
 
     def write_by_hand(self, statement):
         """Into a standby, and past its binary log."""
-        self.sql("%sSET sql_log_bin = OFF; %s" % ("SET GLOBAL super_read_only = OFF; " if BIN else "", statement))
+        unlock = "SET GLOBAL super_read_only = OFF; " if self.world.is_mysql else ""
+        self.sql("%sSET sql_log_bin = OFF; %s" % (unlock, statement))
+
+    def written(self):
+        return self.sql("SELECT " + ("@@gtid_executed" if self.world.is_mysql else "@@gtid_binlog_pos"))
 
     def server(self):
         """Its process, or None."""
@@ -108,12 +113,18 @@ class World(agents.World):
     user = USER
     make_node = Node
 
-    def __init__(self, program):
+    def __init__(self, program, mysql_bin, seed):
+        """@mysql_bin is the folder of MySQL's programs, or empty for MariaDB. @seed is a data directory to copy."""
+        self.bin, self.seed, self.is_mysql = mysql_bin, seed, bool(mysql_bin)
+        self.server_program = mysql_bin + "/mysqld" if self.is_mysql else "mariadbd"
+        self.read_only = "super_read_only = ON" if self.is_mysql else "read_only = ON"
+        self.duplicate_error = "failed executing transaction" if self.is_mysql else "Duplicate entry"
         super().__init__(program)
         self.clients = []
         self.options = os.path.join(self.dir, "my.cnf")
         with open(self.options, "w", encoding="ascii") as f:
-            f.write(OPTIONS + "tmpdir = %s\n" % self.dir)  # a server that starts removes the tables of others there
+            f.write(mysqls.OPTIONS if self.is_mysql else MARIADB_OPTIONS)
+            f.write("tmpdir = %s\n" % self.dir)  # a server that starts removes the tables of others there
         with open(self.passfile, "w", encoding="ascii") as f:
             f.write("it's a \\ secret\n")
         os.chmod(self.passfile, 0o600)
@@ -125,13 +136,16 @@ class World(agents.World):
         for agent in self.agents:
             agent.end()
         codes = [a.process.returncode for a in self.agents]
-        for number in (signal.SIGCONT, signal.SIGKILL):
-            for node in self.nodes:
-                for pid in node.processes():
-                    os.kill(pid, number)
-        wait_for("the servers' end", lambda: not any(n.processes() for n in self.nodes), 10)
+        kill_pids(pid for node in self.nodes for pid in node.processes())
+        wait_for("the servers' end", lambda: not any(n.processes() for n in self.nodes))
         shutil.rmtree(self.dir)
         assert all(code in (0, -signal.SIGKILL) for code in codes), codes
+
+    def make_seed(self):
+        agent = self.nodes[0].start_agent()
+        agent.run("bootstrap", 1, seconds=300, method="initdb")
+        agent.run("demote", 1, mode="fast")
+        subprocess.run(["cp", "-a", "--sparse=always", self.nodes[0].data, self.seed], check=True)
 
     # Situations that several tests begin with.
 
@@ -175,25 +189,10 @@ class World(agents.World):
         return self.nodes
 
     def caught_up(self, one, two):
-        written = one.sql(WRITTEN)
-        wait = "WAIT_FOR_EXECUTED_GTID_SET" if BIN else "MASTER_GTID_WAIT"
+        written = one.written()
+        wait = "WAIT_FOR_EXECUTED_GTID_SET" if self.is_mysql else "MASTER_GTID_WAIT"
         question = "SELECT %s('%s', 1)" % (wait, written)
-        wait_for("the standby to have everything", lambda: two.sql(question) == "0", 10)
-
-
-@contextlib.contextmanager
-def seed(program):
-    """One bootstrap for all tests, also those in other processes: it takes longer than most of them."""
-    if "MYSQL_SEED" in os.environ:
-        yield
-        return
-    with contextlib.closing(World(program)) as w:
-        agent = w.nodes[0].start_agent()
-        agent.run("bootstrap", 1, seconds=300, method="initdb")
-        agent.run("demote", 1, mode="fast")
-        agent.end()
-        os.environ["MYSQL_SEED"] = w.nodes[0].data
-        yield
+        wait_for("the standby to have everything", lambda: two.sql(question) == "0", poll=POLL)
 
 
 def logs(agent):

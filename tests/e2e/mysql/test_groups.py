@@ -1,20 +1,20 @@
-#!/usr/bin/env python3
-"""The address follows three real servers of Galera; with MYSQL=9, of Group Replication. Root.
-
-    mysql-clusters.py [--build DIR] [TEST...]"""
+"""The address follows three real servers: of Galera with MariaDB, of Group Replication with MySQL."""
 
 import contextlib
 import os
 import re
 import shutil
 import signal
-import sys
+
+import pytest
 
 import marialab
 import mysqllab
+import mysqls
 from expect import check, equal, kill_pids, now, run, wait_for
-from lab import SERVICE, main_of_cluster
-from mysqls import BIN
+from harness.labs import shared_lab
+from harness.selection import databases
+from lab import SERVICE
 
 LIMIT = 180  # seconds, on a busy machine
 POLL = 0.3
@@ -68,7 +68,7 @@ class Cluster(marialab.Lab):
     make_node = Node
 
     def __init__(self, build):
-        super().__init__(build=build)
+        super().__init__(build=build, profile="cloud")
         self.nodes = {"db%d" % n: Node(self, "db%d" % n, n, False) for n in (1, 2, 3)}
         self.db1 = self.nodes["db1"]
         for number, node in enumerate(self.databases(), 1):
@@ -115,6 +115,25 @@ class Cluster(marialab.Lab):
         self.wait_for_words("All is well")
         return self.wait_served(self.databases())
 
+    def check_observer(self):
+        """It has only read, according to the servers' own logs of all statements."""
+        for node in self.databases():
+            users, verbs = {}, set()
+            with open(node.socket_dir + "/statements", encoding="utf-8", errors="replace") as file:
+                for log in file.read().split("started with:"):
+                    users.clear()
+                    for number, kind, word in re.findall(r"(\d+) (Connect|Query)\t(\w+)", log):
+                        if kind == "Connect":
+                            users[number] = word
+                        elif users.get(number) == OBSERVER:
+                            verbs.add(word)
+            equal(verbs - {"SELECT"}, {"SHOW"}, "statements on " + node.name)
+
+    def restore(self):
+        """The servers that a test has started stay."""
+        self.wait_whole()
+        self.check_observer()
+
     def keep_logs(self, test=""):
         super().keep_logs(test)
         print(run("tail", "-n", "30", *(node.socket_dir + "/server.err" for node in self.databases()), check=False))
@@ -140,11 +159,14 @@ class Galera(Cluster):
 
 class Group(Cluster):
     options = GROUP
-    server = BIN + "/mysqld"
     account = ("CREATE USER {0}@localhost IDENTIFIED WITH auth_socket;"
                " GRANT SELECT ON performance_schema.replication_group_members TO {0}@localhost").format(OBSERVER)
     port = 33061
     minority = "cannot reach a majority"
+
+    @property
+    def server(self):
+        return mysqls.programs() + "/mysqld"
 
     def found(self):
         run(*self.db1.inside(*self.db1.server("--initialize-insecure", "--general-log=OFF")), cwd="/", timeout=LIMIT)
@@ -162,7 +184,14 @@ class Group(Cluster):
         run(*node.client("START GROUP_REPLICATION USER = 'recovery'"), timeout=LIMIT)
 
 
-def address_follows_the_elected_primary(lab):
+@shared_lab
+def lab(build, mysql_bin):
+    with (Group if mysql_bin else Galera)(build) as made:
+        yield made.start_pair()
+
+
+@databases(long=["mysql"])
+def test_address_follows_the_elected_primary(lab):
     target = lab.others(lab.wait_whole())[-1]
     for command in (["switchover"], ["failover", "--yes"]):
         answer = target.ctl(*command, SERVICE, "--to", target.name, check=False)
@@ -170,18 +199,20 @@ def address_follows_the_elected_primary(lab):
     since = now()
     target.sql("SELECT group_replication_set_as_primary('%s')" % target.sql("SELECT @@server_uuid"))
     lab.wait_served([target])
-    print("        outage %.1f s" % lab.writer.outage(since))
+    print("outage %.1f s" % lab.writer.outage(since))
 
 
-def switchover_moves_the_address(lab):
+@databases(long=["mariadb"])
+def test_switchover_moves_the_address(lab):
     target = lab.others(lab.wait_whole())[-1]
     since = now()
     target.ctl("switchover", SERVICE, "--to", target.name)
     lab.wait_served([target])
-    print("        outage %.1f s" % lab.writer.outage(since))
+    print("outage %.1f s" % lab.writer.outage(since))
 
 
-def node_under_maintenance_gives_way(lab):
+@databases("mariadb")
+def test_node_under_maintenance_gives_way(lab):
     for name, on, off in (("wsrep_desync", "ON", "OFF"), ("wsrep_reject_queries", "ALL", "NONE"),
                           ("read_only", "ON", "OFF")):
         old = lab.wait_whole()
@@ -190,7 +221,8 @@ def node_under_maintenance_gives_way(lab):
         old.sql("SET GLOBAL %s = %s" % (name, off))
 
 
-def without_a_primary_nobody_has_the_address(lab):
+@databases(long=["mariadb", "mysql"])
+def test_without_a_primary_nobody_has_the_address(lab):
     lab.wait_whole()
     writable = [node for node in lab.databases() if node.is_primary()]
     for node in writable:
@@ -202,7 +234,8 @@ def without_a_primary_nobody_has_the_address(lab):
         node.sql("SET GLOBAL read_only = OFF")
 
 
-def new_observer_or_connection_moves_nothing(lab):
+@databases(long=["mariadb", "mysql"])
+def test_new_observer_or_connection_moves_nothing(lab):
     holder, epoch = lab.wait_whole(), lab.epoch()
 
     def connection():
@@ -227,7 +260,8 @@ def dropping(node, *matches):
     run(*node.inside("nft", "delete table ip cut"))
 
 
-def lost_lease_leaves_the_server_alone(lab):
+@databases("mariadb", long=["mysql"])
+def test_lost_lease_leaves_the_server_alone(lab):
     """Only failoverd is cut off."""
     old = lab.wait_whole()
     ports = "{ %d, %d }" % (lab.port, marialab.PORT)
@@ -238,7 +272,8 @@ def lost_lease_leaves_the_server_alone(lab):
     check(old.process.poll() is None and old.is_primary(), "the server was closed")
 
 
-def killed_server_loses_the_address_for_good(lab):
+@databases(long=["mariadb", "mysql"])
+def test_killed_server_loses_the_address_for_good(lab):
     old = lab.wait_whole()
     since = now()
     old.kill_server()
@@ -246,7 +281,7 @@ def killed_server_loses_the_address_for_good(lab):
                                                  for node in lab.others(old)), LIMIT, POLL)
     own = now() - since
     new = lab.wait_served(lab.others(old))
-    print("        outage %.1f s; the cluster itself took %.1f s" % (lab.writer.outage(since), own))
+    print("outage %.1f s; the cluster itself took %.1f s" % (lab.writer.outage(since), own))
     equal(old.database_pids(), [], "servers that were started")
     if isinstance(lab, Galera):  # a donor would give way
         old.launch("--wsrep-sst-donor=" + next(node.name for node in lab.others(old) if node is not new))
@@ -255,7 +290,8 @@ def killed_server_loses_the_address_for_good(lab):
     check(lab.wait_whole() is new, "the address has moved again")
 
 
-def hung_server_loses_the_address(lab):
+@databases(long=["mariadb", "mysql"])
+def test_hung_server_loses_the_address(lab):
     old = lab.wait_whole()
     old.process.send_signal(signal.SIGSTOP)
     wait_for("the address to go", lambda: not old.has_address(), LIMIT, POLL)
@@ -263,37 +299,22 @@ def hung_server_loses_the_address(lab):
     lab.wait_whole()
 
 
-def server_in_a_minority_loses_the_address(lab):
+@pytest.mark.own_lab
+@databases(long=["mariadb", "mysql"])
+def test_server_in_a_minority_loses_the_address(lab):
     """Only the database is cut off: its failoverd could renew the lease for ever. It is not waited for afterwards."""
     old = lab.wait_whole()
     since = now()
     with dropping(old, "tcp sport %d" % lab.port, "tcp dport %d" % lab.port):
         new = lab.wait_served(lab.others(old))
         lab.wait_for_words(lab.minority)
-        print("        outage %.1f s" % lab.writer.outage(since))
+        print("outage %.1f s" % lab.writer.outage(since))
         acknowledged = {str(n) for n, _ in lab.writer.acks()}
         equal(acknowledged - set(new.sql("SELECT n FROM test.ledger").split()), set(), "missing writes")
+    lab.check_observer()
 
 
-def observer_has_only_read(lab):
-    """By the servers' own logs of all statements."""
-    for node in lab.databases():
-        users, verbs = {}, set()
-        with open(node.socket_dir + "/statements", encoding="utf-8", errors="replace") as file:
-            for log in file.read().split("started with:"):
-                users.clear()
-                for number, kind, word in re.findall(r"(\d+) (Connect|Query)\t(\w+)", log):
-                    if kind == "Connect":
-                        users[number] = word
-                    elif users.get(number) == OBSERVER:
-                        verbs.add(word)
-        equal(verbs - {"SELECT"}, {"SHOW"}, "statements on " + node.name)
-
-
-OWN = [address_follows_the_elected_primary] if BIN else [switchover_moves_the_address, node_under_maintenance_gives_way]
-TESTS = [*OWN, without_a_primary_nobody_has_the_address, new_observer_or_connection_moves_nothing,
-         lost_lease_leaves_the_server_alone, killed_server_loses_the_address_for_good, hung_server_loses_the_address,
-         server_in_a_minority_loses_the_address, observer_has_only_read]
-
-if __name__ == "__main__":
-    sys.exit(main_of_cluster(__doc__, TESTS, Group if BIN else Galera))
+@databases("mariadb", long=["mysql"])
+def test_observer_has_only_read(lab):
+    """restore() checks the same after the other tests."""
+    lab.check_observer()

@@ -1,6 +1,6 @@
 """Copies of a MariaDB primary, and the way back of an old one."""
+
 import contextlib
-import ctypes
 import glob
 import os
 import shutil
@@ -8,33 +8,18 @@ import signal
 import socket
 import subprocess
 
-import mariadbs
-from agents import wait_for
-from mariadbs import logs
-
-CLONE_NEWNS = 0x20000
-
-
-def insert(node, *numbers):
-    node.sql("INSERT INTO test.t VALUES %s" % ", ".join("(%d)" % n for n in numbers))
-
-
-def numbers_in(node):
-    return [int(n) for n in node.sql("SELECT id FROM test.t ORDER BY id").split()]
+from expect import LIMIT, run, wait_for
+from mysql.servers import POLL, logs, on_both, on_mariadb
+from mysql.steps import evidence_of, fail_over, insert, numbers_in
 
 
 @contextlib.contextmanager
 def disk_at(path, size):
-    """One of its own, that only this test sees."""
-    if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNS) != 0:
-        raise OSError(ctypes.get_errno(), "unshare")
-    subprocess.run(["mount", "--make-rprivate", "/"], check=True)
-    subprocess.run(["mount", "-t", "tmpfs", "-o", "mode=700,uid=mysql,gid=mysql,size=" + size, "disk", path],
-                   check=True)
+    run("mount", "-t", "tmpfs", "-o", "mode=700,uid=mysql,gid=mysql,size=" + size, "disk", path)
     try:
         yield
     finally:
-        subprocess.run(["umount", "-l", path], check=True)
+        run("umount", "-l", path)
 
 
 def command_of(pid):
@@ -50,7 +35,7 @@ def sender_of(node):
     def find():
         return [int(pid) for pid in os.listdir("/proc") if pid.isdigit()
                 and command_of(int(pid)).startswith("/usr/bin/mariadb-backup") and node.socket in command_of(int(pid))]
-    return wait_for("the copy to begin", find, 10)[0]
+    return wait_for("the copy to begin", find)[0]
 
 
 def helper_of(node):
@@ -60,7 +45,8 @@ def helper_of(node):
                 and "--datadir=%s/copying" % node.state in command_of(int(pid)))
 
 
-def copy_replaces_whatever_is_there(w):
+@on_both
+def test_copy_replaces_whatever_is_there(w):
     """An empty directory, and the copy of before. In other tests there is nothing."""
     os.mkdir(w.nodes[1].data)
     shutil.chown(w.nodes[1].data, w.user, w.user)
@@ -87,34 +73,14 @@ def copy_replaces_whatever_is_there(w):
     assert numbers_in(two) == [1, 2] and os.stat(two.data).st_ino == old
 
 
-def fail_over(one, a1, two, a2, *lost):
-    """db-2 becomes the master under epoch 2, without the numbers that db1 has written last."""
-    if lost:
-        a2.run("freeze", 1)
-        insert(one, *lost)
-    else:
-        w = one.world
-        w.caught_up(one, two)
-    os.kill(one.server(), signal.SIGKILL)
-    a1.let_go()
-    a1.wait_status(state="crashed")
-    a2.hold(2)
-    a2.run("promote", 2)
-    insert(two, 100)
-
-
-def evidence_of(node):
-    folder = os.path.join(node.state, "evidence")
-    return sorted(os.path.join(folder, name) for name in os.listdir(folder)) if os.path.isdir(folder) else []
-
-
-def copy_waits_for_the_primary_and_takes_nothing_from_strangers(w):
+@on_mariadb
+def test_copy_waits_for_the_primary_and_takes_nothing_from_strangers(w):
     one, a1, two, a2 = w.pair()
     insert(one, 1)
     a1.kill()
     number = a2.begin("clone", 1, primary=one.member())
-    wait_for("the request", lambda: one.sql("SELECT count(*) FROM failoverd.copies") == "1", 10)
-    with socket.create_connection((two.address, two.copy_port), 5) as stranger:
+    wait_for("the request", lambda: one.sql("SELECT count(*) FROM failoverd.copies") == "1", poll=POLL)
+    with socket.create_connection((two.address, two.copy_port), LIMIT) as stranger:
         stranger.sendall(b"0" * 32)
         assert stranger.recv(1) == b"", "it has learned something"
     a1 = one.start_agent()
@@ -124,7 +90,8 @@ def copy_waits_for_the_primary_and_takes_nothing_from_strangers(w):
     assert numbers_in(two) == [1]
 
 
-def old_master_that_lost_nothing_goes_on_as_it_is(w):
+@on_both
+def test_old_master_that_lost_nothing_goes_on_as_it_is(w):
     one, a1, two, a2 = w.pair()
     insert(one, 1)
     fail_over(one, a1, two, a2)
@@ -136,7 +103,8 @@ def old_master_that_lost_nothing_goes_on_as_it_is(w):
     assert os.stat(one.data).st_ino == inode and not evidence_of(one), "it was copied"
 
 
-def lost_transactions_are_saved_before_the_old_master_is_copied(w):
+@on_both
+def test_lost_transactions_are_saved_before_the_old_master_is_copied(w):
     one, a1, two, a2 = w.pair()
     insert(one, 1)
     w.caught_up(one, two)
@@ -155,14 +123,15 @@ def lost_transactions_are_saved_before_the_old_master_is_copied(w):
     told, = [text for text in logs(a1) if "only this server has" in text]
     assert "1 transactions, 2 rows of `test`.`t`" in told, told
     with open(file, "rb") as f:  # it can be run again
-        if not mariadbs.BIN:
+        if not w.is_mysql:
             two.sql("SET GLOBAL gtid_strict_mode = OFF")
         subprocess.run(["mariadb", "--no-defaults", "-S", two.socket], stdin=f, user="mysql", group="mysql",
                        extra_groups=[], check=True, cwd="/")
     assert numbers_in(two) == [1, 2, 3, 100]
 
 
-def log_that_a_full_disk_has_torn_holds_up_no_rejoin(w):
+@on_both
+def test_log_that_a_full_disk_has_torn_holds_up_no_rejoin(w):
     """The server closes such a file as if it were whole."""
     one, a1, two, a2 = w.pair()
     insert(one, 1)
@@ -186,7 +155,8 @@ def log_that_a_full_disk_has_torn_holds_up_no_rejoin(w):
     assert [text for text in logs(a1) if "is damaged" in text]
 
 
-def mount_point_stays(w):
+@on_both
+def test_mount_point_stays(w):
     """So does a directory in one of root's. Nobody takes a copy in it for a database."""
     two = w.nodes[1]
     os.mkdir(two.data)
@@ -198,11 +168,11 @@ def mount_point_stays(w):
         with open(two.data + "/much", "wb") as much:
             os.posix_fallocate(much.fileno(), 0, shutil.disk_usage(two.data).free - (60 << 20))
         done = a2.run("clone", 1, ok=False, primary=one.member())
-        assert ("is not enough" if mariadbs.BIN else "are free in " + two.data) in done["error"], done
+        assert ("is not enough" if w.is_mysql else "are free in " + two.data) in done["error"], done
         os.unlink(two.data + "/much")
 
         number = a2.begin("clone", 1, primary=one.member())
-        wait_for("the copy in the making", lambda: os.path.isdir(two.data + "/failoverd-copy.made"), 10)
+        wait_for("the copy in the making", lambda: os.path.isdir(two.data + "/failoverd-copy.made"))
         assert "failoverd-copy" not in two.sql("SHOW DATABASES")
         assert a2.done(number)["ok"], a2.all("done")
         w.caught_up(one, two)
@@ -211,7 +181,8 @@ def mount_point_stays(w):
         os.kill(two.server(), signal.SIGKILL)
 
 
-def replaced_data_are_kept_where_nothing_fits_beside_them(w):
+@on_both
+def test_replaced_data_are_kept_where_nothing_fits_beside_them(w):
     """As with /var/lib/mysql, in a directory of root's."""
     one, _, two, a2 = w.pair()
     os.chown(os.path.dirname(two.data), 0, 0)
@@ -221,7 +192,8 @@ def replaced_data_are_kept_where_nothing_fits_beside_them(w):
     assert not glob.glob(two.data + "/failoverd-copy*")
 
 
-def server_that_needs_what_was_purged_is_copied(w):
+@on_both
+def test_server_that_needs_what_was_purged_is_copied(w):
     """But only where that is allowed, and not again and again."""
     one, a1, two, a2 = w.pair()
     a2.run("demote", 1, mode="fast")
@@ -229,14 +201,14 @@ def server_that_needs_what_was_purged_is_copied(w):
     one.sql("FLUSH BINARY LOGS")
     insert(one, 2)
     wait_for("the end of the standby's connection, which keeps the old log", lambda: one.sql(
-        "SELECT count(*) FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'") == "0", 20)
+        "SELECT count(*) FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'") == "0", poll=POLL)
     one.sql("PURGE BINARY LOGS TO '%s'" % one.sql("SHOW BINARY LOGS").splitlines()[-1].split()[0])
     a2.send(two.hello(rejoin="manual"))
     done = a2.run("rejoin", 1, ok=False, primary=one.member())
     assert "db1 has no binary log with what" in done["error"] and "failoverctl clone" in done["error"], done
     a2.send(two.hello())
     number = a2.begin("rejoin", 1, primary=one.member())
-    os.kill(helper_of(two) if mariadbs.BIN else sender_of(one), signal.SIGKILL)
+    os.kill(helper_of(two) if w.is_mysql else sender_of(one), signal.SIGKILL)
     assert not a2.done(number)["ok"]
     done = a2.run("rejoin", 1, ok=False, primary=one.member())
     assert "the last copy did not help, the next begins in " in done["error"], done
@@ -245,7 +217,8 @@ def server_that_needs_what_was_purged_is_copied(w):
     assert numbers_in(two) == [1, 2]
 
 
-def copy_follows_a_master_whose_log_was_reset(w):
+@on_mariadb
+def test_copy_follows_a_master_whose_log_was_reset(w):
     """The master still knows how far it had come as a standby, which is beyond its new numbers."""
     one, _, two, a2 = w.pair()
     one.sql("SET GLOBAL gtid_slave_pos = '0-7-5000'; RESET MASTER")
@@ -256,19 +229,20 @@ def copy_follows_a_master_whose_log_was_reset(w):
     assert numbers_in(two) == [1, 2]
 
 
-def standby_that_cannot_apply_is_copied(w):
+@on_both
+def test_standby_that_cannot_apply_is_copied(w):
     one, _, two, a2 = w.pair()
     two.write_by_hand("INSERT INTO test.t VALUES (1)")
     insert(one, 1)
-    reason = "failed executing transaction" if mariadbs.BIN else "Duplicate entry"
-    wait_for("the standby to stop", lambda: reason in a2.status()["reason"], 10)
+    wait_for("the standby to stop", lambda: w.duplicate_error in a2.status()["reason"])
     a2.run("rejoin", 1, primary=one.member())
     insert(one, 2)
     w.caught_up(one, two)
     assert numbers_in(two) == [1, 2]
 
 
-def copy_that_fails_costs_nothing(w):
+@on_both
+def test_copy_that_fails_costs_nothing(w):
     """The standby goes on, and the next copy works."""
     one, a1, two, a2 = w.pair()
     server = two.server()
@@ -282,7 +256,7 @@ def copy_that_fails_costs_nothing(w):
     fails(a2.begin("clone", 1, primary=one.member()), "cannot read the password in " + w.passfile)
     os.rename(w.passfile + ".away", w.passfile)
 
-    if mariadbs.BIN:
+    if w.is_mysql:
         number = a2.begin("clone", 1, primary=one.member())
         os.kill(helper_of(two), signal.SIGKILL)
         fails(number, "db1 gives no copy")
@@ -292,7 +266,7 @@ def copy_that_fails_costs_nothing(w):
     number = a2.begin("clone", 1, primary=one.member())
     os.kill(sender_of(one), signal.SIGKILL)
     fails(number, "db1 cannot go on: mariadb-backup was killed")
-    wait_for("the request to go", lambda: one.sql("SELECT count(*) FROM failoverd.copies") == "0", 5)
+    wait_for("the request to go", lambda: one.sql("SELECT count(*) FROM failoverd.copies") == "0", poll=POLL)
 
     number = a2.begin("clone", 1, primary=one.member())
     os.kill(sender_of(one), signal.SIGSTOP)
@@ -303,17 +277,3 @@ def copy_that_fails_costs_nothing(w):
 
     a2.run("clone", 1, primary=one.member())
     w.caught_up(one, two)
-
-
-TESTS = ([] if mariadbs.BIN else [copy_waits_for_the_primary_and_takes_nothing_from_strangers,
-                                  copy_follows_a_master_whose_log_was_reset]) + [
-    copy_replaces_whatever_is_there,
-    log_that_a_full_disk_has_torn_holds_up_no_rejoin,
-    mount_point_stays,
-    replaced_data_are_kept_where_nothing_fits_beside_them,
-    copy_that_fails_costs_nothing,
-    old_master_that_lost_nothing_goes_on_as_it_is,
-    lost_transactions_are_saved_before_the_old_master_is_copied,
-    server_that_needs_what_was_purged_is_copied,
-    standby_that_cannot_apply_is_copied,
-]

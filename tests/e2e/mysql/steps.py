@@ -1,0 +1,69 @@
+"""What several tests of the agent do to the nodes of servers.py, and ask of them."""
+
+import json
+import os
+import signal
+import subprocess
+
+from expect import LIMIT, wait_for
+from mysql.servers import POLL
+
+WRITE = "INSERT INTO test.t SELECT coalesce(max(id), 0) + 1 FROM test.t"
+
+
+def insert(node, *numbers):
+    node.sql("INSERT INTO test.t VALUES %s" % ", ".join("(%d)" % n for n in numbers))
+
+
+def numbers_in(node):
+    return [int(n) for n in node.sql("SELECT id FROM test.t ORDER BY id").split()]
+
+
+def keep_writing(node):
+    """Returns the number of the connection that does."""
+    node.sql("DELIMITER //\nCREATE PROCEDURE test.writer() LOOP %s; DO sleep(0.05); END LOOP" % WRITE, user="root")
+    node.client("CALL test.writer()")
+    return wait_for("the writer", lambda: node.sql(
+        "SELECT id FROM information_schema.processlist WHERE user = 'root'"), poll=POLL)
+
+
+def kill(node):
+    node.agent.kill()
+    os.kill(node.server(), signal.SIGKILL)
+
+
+def fail_over(one, a1, two, a2, *lost):
+    """db-2 becomes the master under epoch 2, without the numbers that db1 has written last."""
+    if lost:
+        a2.run("freeze", 1)
+        insert(one, *lost)
+    else:
+        one.world.caught_up(one, two)
+    os.kill(one.server(), signal.SIGKILL)
+    a1.let_go()
+    a1.wait_status(state="crashed")
+    a2.hold(2)
+    a2.run("promote", 2)
+    insert(two, 100)
+
+
+def evidence_of(node):
+    folder = os.path.join(node.state, "evidence")
+    return sorted(os.path.join(folder, name) for name in os.listdir(folder)) if os.path.isdir(folder) else []
+
+
+def wait_reason(agent, words, healthy):
+    wait_for("the reason: " + words,
+             lambda: words in agent.status().get("reason", "") and agent.status()["healthy"] == healthy)
+
+
+def ask(node, word, **hello):
+    """What the agent's program says to a person, line by line."""
+    r = subprocess.run(node.inside(node.world.program, word), input=json.dumps({**node.hello(), **hello}),
+                       capture_output=True, text=True, cwd="/", timeout=LIMIT)
+    assert r.returncode == 0, r
+    return [json.loads(line) for line in r.stdout.splitlines()]
+
+
+def missing(node, **hello):
+    return [line["text"] for line in ask(node, "preflight", **hello) if line["verdict"] == "missing"]
