@@ -1,28 +1,34 @@
-#!/usr/bin/env python3
-"""Whole Debian 12 machines with systemd as PID 1, on one bridge inside this one. Root.
-
-    debian.py [--install PACKAGE.deb]...
-
-boots db1, db2 and witness, with the packages in each, and opens a shell on db1; its end removes them all.
+"""Whole Debian machines with systemd as PID 1, on one bridge inside this one. Root.
 
 The files of a machine are an overlay over two layers that are made once, under /var/cache/failoverd-tests: the bare
 system, and what is installed on all machines. They share the kernel and its clock with this machine, so a power
 failure loses what was in the memory of their processes, and nothing that was written to a file."""
 
-import argparse
 import contextlib
 import fcntl
 import hashlib
 import os
+import platform
+import secrets
 import shutil
 import subprocess
-import sys
 import tempfile
-import time
-from typing import Callable, Iterator, Sequence
+from typing import Iterator, NamedTuple, Sequence
+
+from expect import LIMIT, Failure, run, wait_for
+
+
+class Release(NamedTuple):
+    name: str
+    postgresql: str
+
+
+RELEASES = {"12": Release("bookworm", "15"), "13": Release("trixie", "17")}
+HOST = platform.freedesktop_os_release()
+HOST_RELEASE = RELEASES.get(HOST.get("VERSION_ID", "")) if HOST["ID"] == "debian" else None
+RELEASE = RELEASES[os.environ["DEBIAN"]] if "DEBIAN" in os.environ else HOST_RELEASE
 
 CACHE = "/var/cache/failoverd-tests"
-RELEASE = "bookworm"
 BARE = "systemd-sysv,dbus,iproute2,procps,netbase"
 CLIENT = "10.0.0.50"
 THREE = {"db1": "10.0.0.1", "db2": "10.0.0.2", "witness": "10.0.0.3"}
@@ -45,25 +51,9 @@ chroot "$root" env DEBIAN_FRONTEND=noninteractive LC_ALL=C.UTF-8 sh -euc "$@"
 """
 
 
-class Trouble(AssertionError):
-    """A machine did not do what it was told."""
-
-
-def command(*words: str, check: bool = True, timeout: float = 60) -> str:
-    """What the command prints, errors among it."""
-    result = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, stdin=subprocess.DEVNULL,
-                            text=True, errors="replace", timeout=timeout, check=False)
-    if check and result.returncode != 0:
-        raise Trouble("%s: status %d\n%s" % (" ".join(words), result.returncode, result.stdout))
-    return result.stdout
-
-
-def wait_until(what: str, condition: Callable[[], bool], limit: float) -> None:
-    end = time.monotonic() + limit
-    while not condition():
-        if time.monotonic() > end:
-            raise Trouble("waited %.0f s in vain: %s" % (limit, what))
-        time.sleep(0.05)
+def command(*words: str, check: bool = True, timeout: float = LIMIT) -> str:
+    """What the command prints, errors among it. It gets no input, and may print anything."""
+    return run(*words, check=check, timeout=timeout, stdin=subprocess.DEVNULL, errors="replace")
 
 
 # Layers.
@@ -88,20 +78,21 @@ def _made_once(name: str) -> Iterator[tuple[str, str]]:
 def _mirror() -> str:
     """Where this machine gets Debian's packages."""
     query = ["apt-get", "indextargets", "--format", "$(REPO_URI)", "Created-By: Packages", "Component: main",
-             "Origin: Debian", "Codename: " + RELEASE]
+             "Origin: Debian", "Label: Debian"]
     if not command(*query).strip():
         command("apt-get", "update", "-q", timeout=300)
     found = command(*query).split()
     if not found:
-        raise Trouble("the package sources of this machine do not have Debian's release " + RELEASE)
+        raise Failure("the package sources of this machine do not include Debian")
     return found[0]
 
 
 def bare_system() -> str:
     """The folder with Debian and nothing more."""
-    with _made_once("debian-" + RELEASE) as (path, part):
+    with _made_once("debian-" + RELEASE.name) as (path, part):
         if part:
-            command("debootstrap", "--variant=minbase", "--include=" + BARE, RELEASE, part, _mirror(), timeout=900)
+            command("debootstrap", "--variant=minbase", "--include=" + BARE, RELEASE.name, part, _mirror(),
+                    timeout=900)
             os.unlink(part + "/etc/hostname")  # that of this machine
             with open(part + "/etc/machine-id", "w", encoding="ascii"):
                 pass  # each gets its own at its first start
@@ -112,7 +103,7 @@ def with_packages(script: str) -> str:
     """The folder with what @script, run by a shell in the bare system, adds to it. No service is started meanwhile."""
     bare = bare_system()
     digest = hashlib.sha256(script.encode()).hexdigest()[:12]
-    with _made_once("debian-%s-%s" % (RELEASE, digest)) as (path, part):
+    with _made_once("debian-%s-%s" % (RELEASE.name, digest)) as (path, part):
         if part:
             with tempfile.TemporaryDirectory(dir=CACHE) as folder:
                 os.mkdir(part)
@@ -188,16 +179,16 @@ class Machine:
                  "--capability=CAP_IPC_LOCK,CAP_SYS_RESOURCE,CAP_NET_ADMIN"],
                 stdin=subprocess.DEVNULL, stdout=console, stderr=console, start_new_session=True)
 
-    def wait_up(self, limit: float = 60) -> None:
+    def wait_up(self) -> None:
         def up() -> bool:
             if self.process is None or self.process.poll() is not None:
-                raise Trouble("%s does not start: %s" % (self.name, self.last_words()))
+                raise Failure("%s does not start: %s" % (self.name, self.last_words()))
             if not self._init():
                 return False
             state = self.run("systemctl", "is-system-running", check=False).split()
             return bool(state) and state[-1] in ("running", "degraded")
 
-        wait_until(self.name + " to be up", up, limit)
+        wait_for(self.name + " to be up", up, poll=0.2)
 
     def boot(self) -> None:
         self.start()
@@ -219,11 +210,16 @@ class Machine:
         """A command that runs @words as a login on it would."""
         pid = self._init()
         if not pid:
-            raise Trouble(self.name + " is off")
+            raise Failure(self.name + " is off")
         return ["nsenter", "-t", str(pid), "-m", "-u", "-i", "-n", "-p", "-r", "-w", *ENVIRONMENT, *words]
 
-    def run(self, *words: str, check: bool = True, timeout: float = 60) -> str:
+    def run(self, *words: str, check: bool = True, timeout: float = LIMIT) -> str:
         return command(*self.inside(*words), check=check, timeout=timeout)
+
+    def read(self, path: str) -> str:
+        """The machine may be off."""
+        with open(self.root + path, encoding="utf-8") as file:
+            return file.read()
 
     def write(self, path: str, text: str) -> None:
         """A file of root's that all may read. The machine may be off."""
@@ -245,30 +241,30 @@ class Machine:
         pid = self._init()
         if pid:
             os.kill(pid, 9)
-        self._ended(10)
+        self._ended()
 
     def off(self) -> None:
         """Switches it off in good order."""
         self.run("systemctl", "poweroff", check=False)
-        self._ended(120)
+        self._ended()
 
     def begin_reboot(self) -> None:
         self.run("systemctl", "reboot", check=False)
 
     def finish_reboot(self) -> None:
         """Waits until it is down, and switches it on again."""
-        if self._ended(120) != REBOOTED:
-            raise Trouble("%s did not reboot: %s" % (self.name, self.last_words()))
+        if self._ended() != REBOOTED:
+            raise Failure("%s did not reboot: %s" % (self.name, self.last_words()))
         self.start()
 
-    def _ended(self, limit: float) -> int:
+    def _ended(self) -> int:
         """How it ended. Addresses and connections are gone with it."""
         if self.process is None:
             return 0
         try:
-            status = self.process.wait(timeout=limit)
+            status = self.process.wait(timeout=2 * LIMIT)  # longer than systemd waits for a unit
         except subprocess.TimeoutExpired:
-            raise Trouble("%s does not end: %s" % (self.name, self.last_words())) from None
+            raise Failure("%s does not end: %s" % (self.name, self.last_words())) from None
         self.process = None
         self.network.unplug(self.name)
         self.group.remove()
@@ -287,7 +283,7 @@ class Machine:
     def wipe(self) -> None:
         """Ends it and removes its disk."""
         if self.process is not None:
-            with contextlib.suppress(OSError, Trouble):
+            with contextlib.suppress(OSError, Failure):
                 self.cut()
         if self.process is not None:
             self.process.kill()
@@ -301,7 +297,7 @@ class Network:
     """A bridge, the machines on it, and a place for clients. What is in it ends with the `with` block."""
 
     def __init__(self, machines: dict[str, str], layers: Sequence[str]) -> None:
-        self.prefix = "fm%d-" % os.getpid()
+        self.prefix = "fm%s-" % secrets.token_hex(3)  # control groups are named machine-wide
         self.layers = layers
         self.addresses = machines
         self.machines: dict[str, Machine] = {}
@@ -365,24 +361,3 @@ class Network:
     def client(self, *words: str) -> list[str]:
         """A command that runs @words on the same network, beside the machines."""
         return ["ip", "netns", "exec", self.namespace("client"), *words]
-
-
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--install", action="append", default=[], metavar="PACKAGE.deb")
-    options = parser.parse_args()
-    script = "apt-get update -q; apt-get install -y -q --no-install-recommends less"
-    for package in options.install:
-        script += "; apt-get satisfy -y -q --no-install-recommends '%s'" % command(
-            "dpkg-deb", "-f", package, "Depends").strip()
-    with Network(THREE, [with_packages(script), bare_system()]) as network:
-        network.boot()
-        for machine in network.machines.values():
-            for package in options.install:
-                machine.run("apt-get", "install", "-y", "-q", machine.copy(os.path.abspath(package), "/root"))
-            print("%-8s %s" % (machine.name, " ".join(machine.inside("bash", "-l"))))
-        return subprocess.run(network.machines["db1"].inside("bash", "-l"), check=False).returncode
-
-
-if __name__ == "__main__":
-    sys.exit(main())

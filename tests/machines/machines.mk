@@ -1,16 +1,13 @@
-# Whole machines with systemd, into which the product comes as its package. Root.
+# Whole machines with systemd, into which the product comes as its package. Root. DEBIAN=12 or 13 chooses the release.
 
-CHECKS_BESIDE += machines
-CHECK_machines = python3 tests/machines/life.py --build $(BUILD)
-
-CHECKS_BESIDE += machines-address
-CHECK_machines-address = python3 tests/machines/address.py --build $(BUILD)
-
-.PHONY: machines power-failures restarts
+.PHONY: machines machines-shell power-failures restarts
 machines: all $(E2E_TOOLS)
-	$(Q)$(CHECK_machines) $(TESTS)
-	$(if $(TESTS),,$(Q)$(CHECK_machines-address))
+	$(Q)$(PYTEST) tests/machines -m 'not long'
+
+# Boots three machines with the package installed, and opens a shell on the first.
+machines-shell:
+	$(Q)$(SCRIPT) tests/machines/shell.py $(BUILD)
 
 # ROUNDS=3 for a few of them.
 power-failures restarts: all $(E2E_TOOLS)
-	$(Q)python3 tests/machines/endurance.py --build $(BUILD) $(addprefix --rounds=,$(ROUNDS)) $@
+	$(Q)$(PYTEST) -s tests/machines/test_endurance.py::test_$(subst -,_,$@)

@@ -6,34 +6,36 @@ import glob
 import os
 import re
 import shutil
-import sys
 from concurrent.futures import ThreadPoolExecutor
 
-import debian
-from debian import Machine, Network
+import pytest
 
-ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
-sys.path.insert(0, os.path.join(ROOT, "tests", "e2e"))
+from expect import Failure, check, equal, now, run, wait_for
+from lab import Writer
+from machines import debian
+from machines.debian import Machine, Network
+from package.deb import BUILD_LIMIT, ROOT, build_package
 
-from expect import Failure, check, equal, now, run, wait_for  # noqa: E402 # after the path to it
-from lab import Writer  # noqa: E402
+# For the tests on these machines. The first one builds the package and installs Debian.
+MARKS = [pytest.mark.needs("debootstrap", "systemd-container", "debhelper", "postgresql-client"),
+         pytest.mark.timeout(2 * BUILD_LIMIT)]
 
 SERVICE = "orders"
 ADDRESS = "10.0.0.100"
 TTL = 3.0
-# What a standby that streams may lack when its primary's machine loses its power.
-BEHIND_SECONDS = 1.0
+CONFIGURATION = "/etc/failoverd/failoverd.conf"
+POSTGRESQL = debian.RELEASE.postgresql if debian.RELEASE else ""
 
 # The machines have no way out, so all that the package and the steps need is there before. Of PostgreSQL that is all
-# but its own package, which apt finds among those that it has loaded.
+# but its own packages, which apt finds among those that it has loaded.
 PACKAGES = """
 apt-get update -q
-apt-get satisfy -y -q --no-install-recommends '%s, sudo'
-apt-cache show postgresql-15 | sed -n '/^$/q; s/^\\(Depends\\|Recommends\\): //p' | while read -r needed; do
+apt-get satisfy -y -q --no-install-recommends '{depends}, sudo'
+apt-cache show postgresql-{version} | sed -n '/^$/q; s/^\\(Depends\\|Recommends\\): //p' | while read -r needed; do
         apt-get satisfy -y -q --no-install-recommends "$needed" </dev/null
 done
-apt-get install -y -q --download-only postgresql-15
-cp /var/cache/apt/archives/postgresql-15_*.deb /srv/
+apt-get install -y -q --download-only postgresql
+cp /var/cache/apt/archives/postgresql-{version}_*.deb /srv/
 """
 
 
@@ -50,21 +52,31 @@ def read_readme():
 README = read_readme()
 
 
-def build_package(build, version=None):
-    """The path of the Debian package."""
-    words = ["VERSION=" + version] if version else []
-    return run("make", "--no-print-directory", "deb", "BUILD=" + build, *words, timeout=800).split()[-1]
+class Image:
+    """What the machines are made of: the package, and the layers of their disks. Making it needs the network."""
+
+    def __init__(self, build):
+        self.build, self.wrapper = build, []
+        if debian.RELEASE != debian.HOST_RELEASE:  # a package fits only the release on which it was built
+            self.build = "build/debian-" + debian.RELEASE.name
+            self.wrapper = ["tests/lib/postgres.sh", POSTGRESQL]
+        self.package = self.build_package()
+        depends = run("dpkg-deb", "-f", self.package, "Depends").strip()
+        self.layers = [debian.with_packages(PACKAGES.format(depends=depends, version=POSTGRESQL)), debian.bare_system()]
+
+    def build_package(self, version=None):
+        return build_package(self.build, version, self.wrapper)
 
 
 class Pair(Network):
-    def __init__(self, build):
+    def __init__(self, build, image):
+        super().__init__(debian.THREE, image.layers)
         self.build = os.path.abspath(build)
-        self.package = build_package(self.build)
-        depends = run("dpkg-deb", "-f", self.package, "Depends").strip()
-        super().__init__(debian.THREE, [debian.with_packages(PACKAGES % depends), debian.bare_system()])
+        self.package = image.package
+        self.configurations = {}  # by machine, as the README has them
         self.clients = []
         self.seen = ""  # when it was not whole yet
-        self.cuts = []  # when a machine lost its power
+        self.unprotected = []  # (from, until) around each power failure: what was acknowledged then may be lost
 
     def __enter__(self):
         super().__enter__()
@@ -89,6 +101,35 @@ class Pair(Network):
     def do_as_said(self, step, *machines: Machine):
         """The commands of that step; what they said."""
         return "".join(self.on_each(machines, "bash", "-euc", README[step]))
+
+    def install_by_the_readme(self):
+        """Returns what the installation of the package said on each machine."""
+        package, database = README[2].splitlines()
+        check(os.path.basename(self.package) in package, "the README has another package: " + package)
+        for machine in self.machines.values():
+            machine.copy(self.package, "/tmp")
+        said = self.on_each(self.machines.values(), "sh", "-c", package)
+        self.on_each(self.databases(), "sh", "-c", database)
+        return said
+
+    def set_up_by_the_readme(self):
+        self.do_as_said(3, *self.databases())
+        self.do_as_said(4, *self.machines.values())
+        self.configurations = {machine: machine.read(CONFIGURATION) for machine in self.machines.values()}
+        self.do_as_said(5, self.db1)
+        self.add_clients()
+        self.do_as_said(6, self.db2)
+        self.wait_whole()
+        self.begin_writing()
+
+    def restore(self):
+        """Every test ends with the proof that nothing acknowledged is lost, and with the README's configuration."""
+        if self.clients:
+            self.check_nothing_lost()
+        for machine, text in self.configurations.items():
+            if machine.read(CONFIGURATION) != text:
+                machine.write(CONFIGURATION, text)
+                machine.run("systemctl", "reload", "failoverd")
 
     def install(self, machine: Machine, package=None):
         return machine.run("apt-get", "install", "-y", "-q", machine.copy(package or self.package, "/root"))
@@ -122,9 +163,9 @@ class Pair(Network):
         self.seen = self.witness.run("failoverctl", "why-not", SERVICE, standby.name, check=False)
         return (primary, standby) if "could, " in self.seen else None
 
-    def wait_whole(self, limit=90):
+    def wait_whole(self):
         try:
-            return wait_for("one primary with the address, and one standby that streams", self.whole, limit, 0.1)
+            return wait_for("one primary with the address, and one standby that streams", self.whole, poll=0.2)
         except Failure as failure:
             raise Failure("%s; last seen: %s" % (failure, self.seen)) from None
 
@@ -141,11 +182,11 @@ class Pair(Network):
         self.by_service = self.write(ADDRESS, "-t", "5000")
         self.by_machine = {machine: self.write(machine.address, "-i", "10", "-t", "300", "-f", str(number * 10 ** 9))
                            for number, machine in enumerate(self.databases(), 1)}
-        wait_for("the first write", lambda: self.by_service.last_ack() > 0, 20)
+        wait_for("the first write", lambda: self.by_service.last_ack() > 0)
 
     def wait_for_writes(self, since):
         """The service goes on, a whole lease after @since: what had to move by then has moved."""
-        wait_for("the service to accept writes", lambda: self.by_service.last_ack() > since + TTL, 60)
+        wait_for("the service to accept writes", lambda: self.by_service.last_ack() > since + TTL)
 
     def writers_in_turn(self, since):
         """The names of those whose database accepted writes, one behind the other. Two at a time would alternate."""
@@ -183,23 +224,39 @@ class Pair(Network):
         return [line for line in self.by_service.lines
                 if line.startswith("error") and int(line.split()[1]) / 1e6 >= since]
 
-    def cut(self, machine: Machine):
-        machine.cut()
-        self.cuts.append(now())
+    def power_failure_of_the_master(self):
+        """The distribution starts its database, too, when it is back. Returns how long the return took."""
+        primary, standby = self.wait_whole()
+        for machine in self.databases():
+            machine.write("/etc/postgresql/%s/main/start.conf" % POSTGRESQL, "auto\n")
+        since = now()
+        received = "SELECT pg_last_wal_receive_lsn() >= '%s'" % wait_for(
+            "the primary's position", lambda: self.ask(primary, "SELECT pg_current_wal_flush_lsn()"), poll=0.1)
+        wait_for("the standby to receive what was acknowledged", lambda: self.ask(standby, received) == "t", poll=0.1)
+        primary.cut()
+        self.wait_for_writes(now())
+        self.unprotected.append((since, wait_for("a write on the new master", lambda: next(
+            (at for _, at in self.by_machine[standby].acks() if at > since), None), poll=0.1)))
+        back = now()
+        primary.boot()
+        after, _ = self.judge(since, moves=1)
+        equal(after.name, standby.name, "the master")
+        return now() - back
 
     def check_nothing_lost(self):
-        """All that was acknowledged is there, but for the last moments before a power failure."""
+        """All that was acknowledged is there, but for what was on its way to the standby at a power failure."""
         primary, _ = self.wait_whole()
         acks = [ack for client in self.clients for ack in client.acks()]
         there = set(map(int, self.ask(primary, "SELECT n FROM ledger").split()))
         missing = [(n, at) for n, at in acks if n not in there
-                   and not any(cut - BEHIND_SECONDS < at <= cut for cut in self.cuts)]
+                   and not any(begin < at < end for begin, end in self.unprotected)]
         equal(missing, [], "%d of %d acknowledged values are missing" % (len(missing), len(acks)))
         return len(acks)
 
-    def show(self):
+    def keep_logs(self, test):
         """What the machines know about a failure, by the clock of the clients' records."""
-        folder = os.environ.get("FAILOVERD_LAB_LOGS")
+        logs = os.environ.get("FAILOVERD_LAB_LOGS")
+        folder = logs and os.path.join(logs, test)
         for machine in self.machines.values():
             said = machine.journal("-o", "short-monotonic")
             print("---- the journal of %s ends with\n%s" % (machine.name, "\n".join(said.split("\n")[-60:])))
@@ -210,5 +267,5 @@ class Pair(Network):
                 for path in glob.glob(machine.root + "/var/log/postgresql/*.log") + glob.glob(
                         machine.root + "/var/lib/failoverd/agents/*/postmaster.log"):
                     shutil.copy(path, os.path.join(folder, machine.name + "-" + os.path.basename(path)))
-        with contextlib.suppress(Failure, debian.Trouble):
+        with contextlib.suppress(Failure):
             print(self.witness.run("failoverctl", "status", check=False))

@@ -1,23 +1,19 @@
-#!/usr/bin/env python3
 """Builds the Debian package and looks at it: lintian, the files, manual pages, completion.
-
-    package.py [--build DIR]
 
 How it behaves on machines is tested in tests/machines/."""
 
-import argparse
 import glob
 import os
 import pty
 import re
-import shutil
 import subprocess
-import sys
-import tempfile
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "e2e"))
+import pytest
 
-from expect import check, equal, run  # noqa: E402 # after the path to it
+from expect import check, equal, run
+from package.deb import BUILD_LIMIT, build_package, make
+
+pytestmark = [pytest.mark.needs("debhelper"), pytest.mark.timeout(BUILD_LIMIT)]
 
 # By PREFIX; the others are in places that systemd and people know.
 PROGRAMS = ["sbin/failoverd", "bin/failoverctl", "libexec/failoverd/failoverd-postgres",
@@ -52,15 +48,20 @@ class Package:
     """The package, unpacked in a folder."""
 
     def __init__(self, build, folder):
-        self.build = build
         self.folder = folder
         self.root = os.path.join(folder, "root")
-        said = run("make", "--no-print-directory", "deb", "BUILD=" + build, timeout=800)
-        self.path = said.split()[-1]
+        self.path = build_package(build)
         run("dpkg-deb", "-R", self.path, self.root)
+        self.lib = "lib" if os.path.isdir(self.root + "/lib") else "usr/lib"  # Debian 12, Debian 13
+        self.units = os.path.join(self.root, self.lib, "systemd/system")
 
     def field(self, name):
         return run("dpkg-deb", "-f", self.path, name).strip()
+
+
+@pytest.fixture(scope="module")
+def package(build, tmp_path_factory):
+    return Package(build, str(tmp_path_factory.mktemp("package")))
 
 
 def files_below(root):
@@ -69,50 +70,55 @@ def files_below(root):
             for folder, _, names in os.walk(root) for name in names}
 
 
-def lintian_is_content(package):
-    said = run("lintian", "--allow-root", "--fail-on", "error,warning", package.path, check=False)
+@pytest.mark.needs("lintian")
+def test_lintian_is_content(package):
+    said = run("lintian", "--allow-root", "--fail-on", "error,warning", package.path, check=False,
+               timeout=BUILD_LIMIT)
     equal(said, "", "lintian")
 
 
-def package_has_all_files(package):
-    wanted = ["usr/" + name for name in PROGRAMS + SHARED] + ELSEWHERE + ONLY_PACKAGED
+def test_package_has_all_files(package):
+    elsewhere = [re.sub("^lib/", package.lib + "/", name) for name in ELSEWHERE]
+    wanted = ["usr/" + name for name in PROGRAMS + SHARED] + elsewhere + ONLY_PACKAGED
     equal(sorted(set(wanted) - files_below(package.root)), [], "what is missing")
-    check("usr/local" not in run("grep", "-r", "/usr/local/", package.root + "/lib", check=False),
+    check("usr/local" not in run("grep", "-r", "/usr/local/", package.units, check=False),
           "the unit names what was installed elsewhere")
 
 
-def package_starts_without_a_configuration(package):
+def test_package_starts_without_a_configuration(package):
     check(not os.path.exists(package.root + "/etc/failoverd/failoverd.conf"), "there is one")
 
 
-def unit_forbids_what_databases_can_do_without(package):
+@pytest.mark.needs("systemd")
+def test_unit_forbids_what_databases_can_do_without(package):
     run("systemd-analyze", "security", "--no-pager", "--offline=true", "--threshold=39",
-        package.root + "/lib/systemd/system/failoverd.service")
+        package.units + "/failoverd.service")
 
 
-def witness_needs_no_database(package):
+def test_witness_needs_no_database(package):
     depends = package.field("Depends")
     check("libpq5" in depends, depends)
     check("postgresql" not in depends, depends)
 
 
-def programs_have_the_version_of_the_package(package):
+def test_programs_have_the_version_of_the_package(package):
     version = package.field("Version")
     for program in PROGRAMS:
         equal(run(os.path.join(package.root, "usr", program), "--version"),
               "%s %s\n" % (os.path.basename(program), version))
 
 
-def installation_has_the_same_paths_as_ever(package):
-    root = os.path.join(package.folder, "installed")
-    run("make", "install", "BUILD=" + package.build, "DESTDIR=" + root)
+def test_installation_has_the_same_paths_as_ever(build, tmp_path):
+    root = str(tmp_path)
+    make("install", "BUILD=" + build, "DESTDIR=" + root)
     wanted = ["usr/local/" + name for name in PROGRAMS + SHARED] + ELSEWHERE
     equal(sorted(set(wanted) - files_below(root)), [], "what is missing")
     with open(root + "/lib/systemd/system/failoverd.service", encoding="utf-8") as unit:
         check("ExecStart=/usr/local/sbin/failoverd " in unit.read(), "the unit starts another one")
 
 
-def manual_pages_have_no_warnings(package):
+@pytest.mark.needs("man-db")
+def test_manual_pages_have_no_warnings(package):
     pages = glob.glob(package.root + "/usr/share/man/*/*")
     equal(len(pages), 3)
     for page in pages:
@@ -152,7 +158,8 @@ def type_into_bash(package, text):
     return shown
 
 
-def completion_knows_commands_options_and_names(package):
+@pytest.mark.needs("bash-completion")
+def test_completion_knows_commands_options_and_names(package):
     for text, wanted, unwanted in (
             ("failoverctl sw", "switchover", "status"),
             ("failoverctl config ", "check dump", "orders"),
@@ -166,36 +173,3 @@ def completion_knows_commands_options_and_names(package):
         for word in wanted.split():
             check(word in words, "%r does not offer %s: %s" % (text, word, words))
         check(unwanted not in words, "%r offers %s" % (text, unwanted))
-
-
-TESTS = (lintian_is_content, package_has_all_files, package_starts_without_a_configuration,
-         unit_forbids_what_databases_can_do_without, witness_needs_no_database,
-         programs_have_the_version_of_the_package,
-         installation_has_the_same_paths_as_ever, manual_pages_have_no_warnings,
-         completion_knows_commands_options_and_names)
-
-
-def main():
-    parser = argparse.ArgumentParser(description=__doc__,
-                                     formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--build", default="build")
-    options = parser.parse_args()
-    folder = tempfile.mkdtemp(prefix="failoverd-package-")
-    failed = 0
-    try:
-        package = Package(options.build, folder)
-        for test in TESTS:
-            try:
-                test(package)
-                print("passed  " + test.__name__, flush=True)
-            except AssertionError as failure:
-                failed += 1
-                print("FAILED  %s: %s" % (test.__name__, failure), flush=True)
-    finally:
-        shutil.rmtree(folder)
-    print("%d passed, %d failed" % (len(TESTS) - failed, failed))
-    return 1 if failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

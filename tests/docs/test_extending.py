@@ -1,21 +1,16 @@
-#!/usr/bin/env python3
-"""Follows docs/extending.md word for word, in a copy of the sources. Root, for the agent's test.
+"""Follows each chapter of docs/extending.md word for word, in a copy of the sources."""
 
-    extending.py [--build DIR] [CHAPTER...]
-
-Without chapters, such as "A new option", all are followed, one after the other in one copy. Ends with
-"N passed, N failed"."""
-
-import argparse
+import glob
 import os
 import re
 import shutil
 import subprocess
-import sys
-import tempfile
-import textwrap
 
-ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
+import pytest
+
+from expect import run
+from package.deb import BUILD_LIMIT, ROOT, plain_environment
+
 PAGE = "docs/extending.md"
 
 # An instruction, up to the block that it is about; code that contains a backtick stands between two of them.
@@ -32,7 +27,8 @@ def chapters():
     """{title: [(what, words...)]}"""
     with open(os.path.join(ROOT, PAGE), encoding="utf-8") as file:
         parts = re.split(r"^## (.*)$", file.read(), flags=re.M)
-    return {title: list(instructions(text)) for title, text in zip(parts[1::2], parts[2::2])}
+    found = {title: list(instructions(text)) for title, text in zip(parts[1::2], parts[2::2])}
+    return {title: steps for title, steps in found.items() if steps}
 
 
 def unwrapped(text):
@@ -93,49 +89,32 @@ def follow(tree, what, *words):
     elif what == "replace":
         change(os.path.join(tree, words[0]), lambda text: replace(text, *words[1:]))
     else:
-        print(textwrap.indent(words[0], "    $ "), end="", flush=True)
-        done = subprocess.run(["bash", "-euo", "pipefail", "-c", words[0]], cwd=tree, timeout=900, check=False,
-                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                              encoding="utf-8")
-        print(textwrap.indent(done.stdout[-6000:], "    "), flush=True)
-        if done.returncode != 0:
-            raise ValueError("it ended with %d" % done.returncode)
+        run("bash", "-euo", "pipefail", "-c", words[0], cwd=tree, env=plain_environment(), timeout=BUILD_LIMIT,
+            stdin=subprocess.DEVNULL)
 
 
-def copy_tree(tree, build):
-    """With the objects that are there already, which need no second compilation."""
-    other_builds = shutil.ignore_patterns("clang", "sanitized", "check", "deb", "postgres-*", "corpus-*")
-    for name in os.listdir(ROOT):
-        source, target = os.path.join(ROOT, name), os.path.join(tree, name)
-        if os.path.isfile(source):
-            shutil.copy2(source, target)
-        elif not name.startswith((".", "build")):
-            shutil.copytree(source, target, symlinks=True)
-    shutil.copytree(build, os.path.join(tree, "build"), symlinks=True, ignore=other_builds)
+@pytest.fixture
+def tree(build, tmp_path):
+    """A copy of the sources, with the objects that are already built."""
+    sources = [name for name in os.listdir(ROOT) if not name.startswith((".", "build"))]
+    run("cp", "-a", *sources, str(tmp_path), cwd=ROOT)
+    for folder in sources:
+        for rules in glob.glob(os.path.join(folder, "**/*.d"), root_dir=build, recursive=True):
+            copy = tmp_path / "build" / rules
+            copy.parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(os.path.join(build, rules), copy)
+            change(copy, lambda text: re.sub(r"^\S+:", "build/%so:" % rules[:-1], text))  # wherever it was built
+            shutil.copy2(os.path.join(build, rules[:-1] + "o"), copy.parent)
+    yield tmp_path
+    shutil.rmtree(tmp_path)
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--build", default="build")
-    parser.add_argument("chapters", nargs="*")
-    options = parser.parse_args()
-    passed = failed = 0
-    with tempfile.TemporaryDirectory(prefix="failoverd-extending-") as tree:
-        copy_tree(tree, os.path.abspath(options.build))
-        for title, steps in chapters().items():
-            if not steps or (options.chapters and title not in options.chapters):
-                continue
-            try:
-                for step in steps:
-                    follow(tree, *step)
-                passed += 1
-                print("ok      " + title, flush=True)
-            except (OSError, ValueError, subprocess.TimeoutExpired) as problem:
-                failed += 1
-                print("FAILED  %s: %s: %s" % (title, " ".join(step[:2])[:100].strip(), problem), flush=True)
-    print("%d passed, %d failed" % (passed, failed))
-    return 1 if failed or not passed else 0
+CHAPTERS = chapters()
 
 
-if __name__ == "__main__":
-    sys.exit(main())
+@pytest.mark.timeout(BUILD_LIMIT)
+@pytest.mark.parametrize("title", CHAPTERS, ids=lambda title: title.lower().replace(" ", "_"))
+def test_chapter(tree, title):
+    assert CHAPTERS[title][-1][0] == "run", "the chapter does not end with commands that show its result"
+    for step in CHAPTERS[title]:
+        follow(tree, *step)

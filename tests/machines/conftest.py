@@ -1,0 +1,40 @@
+"""Booted machines as fixtures. DEBIAN=12 or DEBIAN=13 chooses their release; the default is this machine's."""
+
+import os
+
+import pytest
+
+from harness.labs import shared_lab
+from machines import debian
+from machines.pair import Image, Pair
+
+
+@pytest.fixture(scope="session")
+def image(build):
+    if os.geteuid() != 0:
+        pytest.skip("needs root")
+    if not debian.RELEASE:
+        pytest.skip("needs Debian 12 or 13, or one of them in the variable DEBIAN")
+    return Image(build)
+
+
+@shared_lab
+def machines(build, image):
+    """Three machines that have booted, and nothing more."""
+    with Pair(build, image) as lab:
+        lab.boot()
+        yield lab
+
+
+@shared_lab
+def pair(build, image):
+    """Three machines on which the README was followed, and clients that write all the time."""
+    with Pair(build, image) as lab:
+        try:
+            lab.boot()
+            lab.install_by_the_readme()
+            lab.set_up_by_the_readme()
+        except BaseException:
+            lab.keep_logs("setup")
+            raise
+        yield lab

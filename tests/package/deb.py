@@ -1,0 +1,24 @@
+"""Runs make from a test, and builds the Debian package."""
+
+import os
+
+from expect import run
+
+ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+BUILD_LIMIT = 1800  # seconds
+
+
+def plain_environment():
+    """Without what make and pytest export, so that a command behaves as if somebody had typed it."""
+    return {name: value for name, value in os.environ.items()
+            if name in ("PATH", "HOME", "LANG") or name.lower().endswith("_proxy")}
+
+
+def make(*words, wrapper=()):
+    return run(*wrapper, "make", *words, cwd=ROOT, env=plain_environment(), timeout=BUILD_LIMIT)
+
+
+def build_package(build, version=None, wrapper=()):
+    """Returns the path of the package. The command @wrapper runs make on another system."""
+    said = make("deb", "BUILD=" + build, *(["VERSION=" + version] if version else []), wrapper=wrapper)
+    return os.path.join(ROOT, build, os.path.basename(said.split()[-1]))
