@@ -16,7 +16,7 @@ from moto.iam.models import iam_backends
 from moto.server import create_backend_app
 from moto.sts.models import sts_backends
 
-from counterpart import NODES, Counterpart, route
+from cloud.counterpart import NODES, Counterpart, route
 
 REGION = "eu-west-1"
 LOCK = threading.RLock()  # moto has none

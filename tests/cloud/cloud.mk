@@ -1,29 +1,21 @@
 # Elastic addresses, in namespaces that have no way out. Root.
 
-CLOUD = tests/cloud/run.sh $(1) --build $(BUILD)
-
-CHECKS_BESIDE += cloud-agent cloud-judges cloud-schedules cloud-cluster
-CHECK_cloud-agent = $(call CLOUD,agent.py)
-CHECK_cloud-judges = $(call CLOUD,agent.py) --judges
-CHECK_cloud-schedules = $(call CLOUD,schedules.py) --schedules 3 --jobs 9
-CHECK_cloud-cluster = $(call CLOUD,cluster.py)
-
-SCHEDULES ?= 200
+CLOUD_SCHEDULES = SCHEDULES=$(or $(SCHEDULES),200) $(PYTEST) tests/cloud/test_schedules.py -s
 
 .PHONY: e2e-cloud e2e-openstack cloud-schedules demo-cloud
 e2e-cloud: $(BUILD)/failoverd $(BUILD)/failoverctl $(BUILD)/failoverd-cloud
-	$(Q)$(CHECK_cloud-agent)
-	$(Q)$(CHECK_cloud-judges)
-	$(Q)$(CHECK_cloud-cluster)
+	$(Q)$(PYTEST) tests/cloud --ignore tests/cloud/test_schedules.py -m "not long"
 
 cloud-schedules: $(BUILD)/failoverd-cloud
-	$(Q)$(call CLOUD,schedules.py) --schedules $(SCHEDULES) $(PROVIDERS)
+	$(Q)JOBS=12 $(CLOUD_SCHEDULES)
 
 e2e-openstack: $(BUILD)/failoverd-cloud
-	$(Q)$(CHECK_cloud-agent) openstack
-	$(Q)$(call CLOUD,schedules.py) --schedules $(SCHEDULES) --jobs 2 openstack
+	$(Q)tests/cloud/unpack-openstack.sh /var/cache/failoverd-tests/openstack
+	$(Q)$(PYTEST) tests/cloud/test_agent.py -m long
+	$(Q)PROVIDERS=openstack JOBS=2 $(CLOUD_SCHEDULES)
 
 demo-cloud:
-	$(Q)tests/lib/deps.sh --demo
+	$(Q)tests/lib/deps.sh demo python3-venv
 	$(Q)$(MAKE) --no-print-directory all
-	$(Q)$(call CLOUD,demo.py)
+	$(Q)tests/cloud/fetch.sh $(PYTHON) >/dev/null
+	$(Q)$(SCRIPT) tests/harness/init.py unshare --net $(PYTHON) tests/bench/demo-cloud.py --build $(BUILD)

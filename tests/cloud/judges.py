@@ -17,8 +17,8 @@ from google.auth.transport.requests import Request
 from google.cloud import compute_v1 as compute
 from google.oauth2 import credentials, service_account
 
+from cloud.standins import IDS
 from expect import check, equal
-from standins import IDS
 
 raises = unittest.TestCase().assertRaises
 
@@ -180,7 +180,3 @@ def azure_agrees(b, cloud):
     equal(caught.exception.error.code, "PreconditionFailed")
     b.fail("half")
     raises(azure_errors.HttpResponseError, update, "n1", [])
-
-
-TESTS = [(hcloud_agrees, "hetzner"), (pydo_agrees, "digitalocean"), (google_agrees_on_aliases, "gcp-alias"),
-         (google_agrees_on_routes, "gcp-route"), (azure_agrees, "azure-ip")]

@@ -11,7 +11,7 @@ import sqlite3
 import subprocess
 import threading
 
-from counterpart import NODES, Counterpart, route
+from cloud.counterpart import NODES, Counterpart, route
 from expect import check, wait_for
 
 HERE = os.path.dirname(os.path.abspath(__file__))

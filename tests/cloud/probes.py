@@ -7,9 +7,9 @@ import random
 import socket
 import time
 
-from counterpart import NODES, Counterpart
+from cloud.counterpart import NODES, Counterpart
+from cloud.rig import PATIENCE
 from expect import check, equal, wait_for
-from rig import PATIENCE
 
 
 class Balancer(Counterpart):

@@ -1,14 +1,11 @@
-"""failoverd-cloud with the test in the place of the executor, and the surroundings of all tests here: namespaces with
-no way out, and an environment in which no client finds anything."""
+"""failoverd-cloud with the test in the place of the executor."""
 
 import contextlib
 import dataclasses
 import importlib
 import json
 import math
-import os
 import subprocess
-import sys
 import threading
 import time
 
@@ -20,28 +17,12 @@ KINDS = {"aws": "aws.ElasticIp", "aws-private-ip": "aws.PrivateIp", "aws-route":
          "openstack": "neutrons.OpenStack"}
 QUICK = [name for name in KINDS if name != "openstack"]
 PATIENCE = 120
-OWN_NETWORKS = ("127.", "10.77.0.", "10.79.0.")
 
 
 def kind_of(provider):
+    """Its module is imported only now, when the packages that it needs are there."""
     module, name = KINDS[provider].split(".")
-    return getattr(importlib.import_module(module), name)
-
-
-def forbid_other_hosts(event, arguments):
-    """Ends a client that turns to a default of its own, before the name is looked up."""
-    if event in ("socket.getaddrinfo", "socket.gethostbyname"):
-        check(str(arguments[0]).startswith(OWN_NETWORKS), "%s is no host of this test" % arguments[0])
-
-
-def seal(folder):
-    sys.addaudithook(forbid_other_hosts)
-    equal(run("ip", "route") + run("ip", "-6", "route", "show", "default"), "", "routes in the test's namespace")
-    run("ip", "link", "set", "lo", "up")
-    kept = {name: value for name, value in os.environ.items() if name in ("PATH", "FAILOVERD_LAB_LOGS")}
-    os.environ.clear()
-    os.environ.update(kept, HOME=folder, AWS_EC2_METADATA_DISABLED="true", NO_GCE_CHECK="true",
-                      MOTO_EC2_LOAD_DEFAULT_AMIS="false")
+    return getattr(importlib.import_module("cloud." + module), name)
 
 
 def instant(after):
@@ -80,9 +61,12 @@ class Agent:
         with contextlib.suppress(BrokenPipeError):
             self.process.stdin.close()
         if problem[0]:
-            print("n%d said last: %s" % (self.node, self.statuses[-2:]))
+            self.print_statuses()
         if self.process.returncode is None:
             equal(self.process.wait(PATIENCE), 0, "the agent's exit status")
+
+    def print_statuses(self):
+        print("n%d said last: %s" % (self.node, self.statuses[-2:]))
 
     def listen(self):
         with self.process.stdout:
@@ -127,4 +111,42 @@ class Agent:
         first = len(self.statuses) - 1
         wait_for("%s: %s" % (state, reason),
                  lambda: any(s["state"] == state and reason in s["reason"] and fields.items() <= s.items()
-                             for s in self.statuses[first:]), PATIENCE / 2)
+                             for s in self.statuses[first:]), PATIENCE)
+
+
+class Bench(contextlib.ExitStack):
+    """The counterpart of one provider, and the agents that a test starts."""
+
+    def __init__(self, build, folder, provider):
+        super().__init__()
+        self.build, self.folder = build, folder
+        self.cloud = self.enter_context(kind_of(provider)(self.folder))
+
+    def agent(self, node=0, **options):
+        agent = self.enter_context(Agent(self.build, self.cloud, node, **options))
+        self.callback(agent.print_statuses)
+        return agent
+
+    def preflight(self, node=0, **options):
+        """Its last finding."""
+        said = run(self.build + "/failoverd-cloud", "preflight", input=json.dumps(hello(self.cloud, node, **options)))
+        check(self.cloud.secret not in said, said)
+        return "%(verdict)s: %(text)s" % json.loads(said.splitlines()[-1])
+
+    def fail(self, fault, when=lambda request: True):
+        self.cloud.choose_fault = lambda request: fault if when(request) else ""
+
+    def keep_waiting(self, fault, when):
+        """Such calls stand until the event is set."""
+        event = threading.Event()
+        self.callback(event.set)
+        self.cloud.delay = lambda request: event.wait()
+        self.fail(fault, when)
+        return event
+
+    def victim(self):
+        return wait_for("a call to fail", lambda: [r for r in self.cloud.requests if r.fault], PATIENCE)[0]
+
+    def let_look(self, agent):
+        first = len(agent.statuses)
+        wait_for("more rounds", lambda: len(agent.statuses) >= first + 3, PATIENCE)

@@ -8,7 +8,7 @@ import time
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import padding, rsa
 
-from counterpart import NODES, Counterpart, route
+from cloud.counterpart import NODES, Counterpart, route
 
 DATE = "2024-01-01T00:00:00Z"
 IDS = [4200000000 + node for node in NODES]  # more than 31 bits

@@ -1,20 +1,27 @@
 """Random schedules: the lease goes among three agents, by release, expiry and kill, while the cloud fails a part of all
-calls. Then the faults stop. The names are those of providers. A seed gives the same plan, not the same timing."""
+calls. Then the faults stop. A seed gives the same plan, not the same timing.
+
+The environment may set PROVIDERS, SCHEDULES for each of them, the first SEED, and how many JOBS run at a time."""
 
 import collections
 import contextlib
+import os
 import random
 import resource
-import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from counterpart import FAULTS, NODES
-from expect import check, wait_for
-from probes import Balancer
-from rig import PATIENCE, QUICK, Agent, kind_of, seal
-from storelab import in_namespaces, options_of
+import pytest
 
+from cloud.counterpart import FAULTS, NODES
+from cloud.probes import Balancer
+from cloud.rig import PATIENCE, QUICK, Agent, kind_of
+from expect import check, wait_for
+
+PROVIDERS = os.environ.get("PROVIDERS", "").split() or [*QUICK, Balancer.provider]
+SCHEDULES = int(os.environ.get("SCHEDULES", "3"))
+SEED = int(os.environ.get("SEED", "1"))
+JOBS = int(os.environ.get("JOBS", "9"))
 TTL = 1.2
 SUMMARY = ("%(passed)d schedules, %(calls)d calls, %(faults)d faults; %(changes)d changes, all sent under the lease; "
            "the cloud carried out %(late)d after its end, and %(undone)d of these undid a later move")
@@ -78,11 +85,11 @@ def judge(cloud, leases):
     return counts
 
 
-def run_schedule(options, kind, seed):
+def run_schedule(build, folder, kind, seed):
     try:
-        with kind(options.inside) as cloud, contextlib.ExitStack() as stack:
+        with kind(folder) as cloud, contextlib.ExitStack() as stack:
             def start(node):
-                return stack.enter_context(Agent(options.build, cloud, node, TTL, timeout=cloud.timeout, interval=1.5,
+                return stack.enter_context(Agent(build, cloud, node, TTL, timeout=cloud.timeout, interval=1.5,
                                                  release=seed % 3 == 0))
             if kind is Balancer:
                 return {"passed": 1, **cloud.play(start, seed)}
@@ -92,28 +99,19 @@ def run_schedule(options, kind, seed):
         return {"failed": 1}
 
 
-def inside(options):
-    seal(options.inside)
+@pytest.mark.timing
+@pytest.mark.timeout(600 + 60 * SCHEDULES)
+def test_every_change_is_sent_under_the_lease(build, folder):
     resource.setrlimit(resource.RLIMIT_NOFILE, 2 * resource.getrlimit(resource.RLIMIT_NOFILE)[1:])
-    names, total = options.names or [*QUICK, Balancer.provider], collections.Counter()
-    kinds = [Balancer if name == Balancer.provider else kind_of(name) for name in names]
-    seeds = range(options.seed, options.seed + options.schedules)
-    with ThreadPoolExecutor(options.jobs) as pool:
-        for kind, runs in [(k, [pool.submit(run_schedule, options, k, seed) for seed in seeds]) for k in kinds]:
+    kinds = [Balancer if name == Balancer.provider else kind_of(name) for name in PROVIDERS]
+    seeds, total = range(SEED, SEED + SCHEDULES), collections.Counter()
+    with ThreadPoolExecutor(JOBS) as pool:
+        for kind, runs in [(k, [pool.submit(run_schedule, build, folder, k, seed) for seed in seeds])
+                           for k in kinds]:
             counts = collections.Counter()
             for one in runs:
                 counts.update(one.result())
             total.update(counts)
             print("%-15s" % kind.provider, getattr(kind, "summary", SUMMARY) % counts, flush=True)
-    print("%(passed)d passed, %(failed)d failed" % total)
-    return 1 if total["failed"] or not total["faults"] else 0
-
-
-def add_options(parser):
-    parser.add_argument("--schedules", type=int, default=200)
-    parser.add_argument("--seed", type=int, default=1, help="the first one")
-    parser.add_argument("--jobs", type=int, default=12)
-
-
-if __name__ == "__main__":
-    sys.exit(in_namespaces(options_of(__doc__, add_options), inside))
+    check(not total["failed"], "%(failed)d schedules have failed" % total)
+    check(total["faults"], "no call has met a fault")

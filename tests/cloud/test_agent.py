@@ -1,69 +1,31 @@
-"""failoverd-cloud alone, one property at a time. The names are those of providers, or of tests."""
+"""failoverd-cloud alone, one property at a time."""
 
-import contextlib
 import datetime
-import importlib
-import json
 import os
 import signal
 import socket
 import ssl
-import sys
-import threading
 import time
-import traceback
 
-from expect import check, equal, now, run, wait_for
-from rig import KINDS, PATIENCE, QUICK, Agent, hello, kind_of, seal
-from storelab import ask, in_namespaces, options_of
+import pytest
 
-TESTS = []
-
-
-def test(*providers):
-    return lambda function: TESTS.extend((function, provider) for provider in providers or KINDS)
+from cloud.rig import KINDS, PATIENCE, QUICK
+from expect import check, equal, run, wait_for
+from storelab import ask
 
 
-class Bench(contextlib.ExitStack):
-    def __init__(self, options, provider):
-        super().__init__()
-        self.build, self.folder = options.build, options.inside
-        self.cloud = self.enter_context(kind_of(provider)(self.folder))
-
-    def agent(self, node=0, **options):
-        return self.enter_context(Agent(self.build, self.cloud, node, **options))
-
-    def preflight(self, node=0, **options):
-        """Its last finding."""
-        said = run(self.build + "/failoverd-cloud", "preflight", input=json.dumps(hello(self.cloud, node, **options)))
-        check(self.cloud.secret not in said, said)
-        return "%(verdict)s: %(text)s" % json.loads(said.splitlines()[-1])
-
-    def fail(self, fault, when=lambda request: True):
-        self.cloud.choose_fault = lambda request: fault if when(request) else ""
-
-    def keep_waiting(self, fault, when):
-        """Such calls stand until the event is set."""
-        event = threading.Event()
-        self.callback(event.set)
-        self.cloud.delay = lambda request: event.wait()
-        self.fail(fault, when)
-        return event
-
-    def victim(self):
-        return wait_for("a call to fail", lambda: [r for r in self.cloud.requests if r.fault], PATIENCE)[0]
-
-    def let_look(self, agent):
-        first = len(agent.statuses)
-        wait_for("more rounds", lambda: len(agent.statuses) >= first + 3, PATIENCE)
+def providers(*names):
+    """Runs a test with each of these, or with all."""
+    return pytest.mark.parametrize("provider", [pytest.param(name, marks=[] if name in QUICK else [pytest.mark.long])
+                                                for name in names or KINDS])
 
 
 def has(text, *parts):
     check(all(part in text for part in parts), "%r lacks one of %s" % (text, parts))
 
 
-@test()
-def it_follows_the_lease_and_is_released_only_by_its_owner(b, cloud):
+@providers()
+def test_it_follows_the_lease_and_is_released_only_by_its_owner(b, cloud):
     first, second = b.agent(0, release=True, interval=3600), b.agent(1, release=True)
     second.expect("not held")
     equal(cloud.writes(), [], "changes without a lease")
@@ -80,8 +42,8 @@ def it_follows_the_lease_and_is_released_only_by_its_owner(b, cloud):
     check(cloud.is_at(None), "it is not released")
 
 
-@test()
-def preflight_proves_the_rights_and_moves_nothing(b, cloud):
+@providers()
+def test_preflight_proves_the_rights_and_moves_nothing(b, cloud):
     has(b.preflight(), "ok: ")
     equal(cloud.moves, [])
     owner = b.agent(1)
@@ -94,8 +56,8 @@ def preflight_proves_the_rights_and_moves_nothing(b, cloud):
     check(not cloud.moves and cloud.is_at(1), "it has moved")
 
 
-@test()
-def throttling_refusal_and_silence_are_told_apart(b, cloud):
+@providers()
+def test_throttling_refusal_and_silence_are_told_apart(b, cloud):
     agent = b.agent(interval=0.1)
     b.fail("throttle", cloud.is_write)
     agent.hold(1, 600)
@@ -109,8 +71,8 @@ def throttling_refusal_and_silence_are_told_apart(b, cloud):
     check(cloud.secret not in str(agent.statuses), "a secret in %s" % agent.statuses)
 
 
-@test()
-def a_late_call_of_the_loser_fails_or_is_put_right(b, cloud):
+@providers()
+def test_a_late_call_of_the_loser_fails_or_is_put_right(b, cloud):
     loser, winner = b.agent(0), b.agent(1)
     go_on = b.keep_waiting("late effect", lambda request: cloud.is_write(request) and request.node == 0)
     loser.hold(1, 600)
@@ -123,16 +85,16 @@ def a_late_call_of_the_loser_fails_or_is_put_right(b, cloud):
     wait_for("it to be with the winner", lambda: cloud.is_at(1), PATIENCE)
 
 
-@test("aws", "gcp-alias", "azure-ip", "openstack")
-def a_key_in_a_file_is_used_instead_of_the_role(b, cloud):
+@providers("aws", "gcp-alias", "azure-ip", "openstack")
+def test_a_key_in_a_file_is_used_instead_of_the_role(b, cloud):
     cloud.use_key()
     b.agent().take(1)
     equal([r.path for r in cloud.requests if "/meta/" in r.path and ("credentials" in r.path or "/token" in r.path)
            and r.method == "GET"], [])
 
 
-@test("aws")
-def keys_of_the_environment_are_signed_with_and_assume_roles(b, cloud):
+@providers("aws")
+def test_keys_of_the_environment_are_signed_with_and_assume_roles(b, cloud):
     key, known = cloud.make_key(), {"region": "eu-west-1", "instance": cloud.interfaces[0].id}
     has(b.preflight(environment=key, **known), "ok: ")
     has(b.preflight(environment={**key, "AWS_SECRET_ACCESS_KEY": "wrong"}, **known), "missing: ", "AuthFailure")
@@ -143,15 +105,15 @@ def keys_of_the_environment_are_signed_with_and_assume_roles(b, cloud):
     check(all(map(cloud.is_api, cloud.requests)), "the metadata were asked")
 
 
-@test("aws")
-def a_wrong_clock_does_not_prevent_a_takeover(b, cloud):
+@providers("aws")
+def test_a_wrong_clock_does_not_prevent_a_takeover(b, cloud):
     cloud.clock_offset = 7200
     cloud.session.expiration += datetime.timedelta(hours=2)
     b.agent().take(1)
 
 
-@test("aws-route")
-def half_of_the_tables_is_not_held(b, cloud):
+@providers("aws-route")
+def test_half_of_the_tables_is_not_held(b, cloud):
     b.fail("refusal", lambda request: request.form.get("RouteTableId") == cloud.tables[0].id)
     agent = b.agent()
     agent.hold(1, 600)
@@ -161,15 +123,15 @@ def half_of_the_tables_is_not_held(b, cloud):
     has(b.preflight(), "missing: ", "source/destination check")
 
 
-@test("openstack")
-def neutron_is_found_in_the_catalog(b, cloud):
+@providers("openstack")
+def test_neutron_is_found_in_the_catalog(b, cloud):
     b.agent(endpoint="", region="one").take(1)
     check(cloud.is_at(0), "it has not moved")
     has(b.preflight(endpoint="", region="two"), "missing: ", "no network service")
 
 
-@test("gcp-route")
-def tokens_are_renewed_in_time_and_when_revoked(b, cloud):
+@providers("gcp-route")
+def test_tokens_are_renewed_in_time_and_when_revoked(b, cloud):
     agent = b.agent()
     agent.expect("not held")
     cloud.secret, cloud.lifetime = "another", 1
@@ -177,8 +139,8 @@ def tokens_are_renewed_in_time_and_when_revoked(b, cloud):
     wait_for("tokens", lambda: sum(r.path.endswith("/token") for r in cloud.requests) >= 3, PATIENCE)
 
 
-@test("hetzner")
-def the_file_is_read_anew_and_never_quoted(b, cloud):
+@providers("hetzner")
+def test_the_file_is_read_anew_and_never_quoted(b, cloud):
     agent = b.agent(interval=0.1)
     cloud.write_credentials("# ours\nthe token is " + cloud.secret)
     agent.expect("unknown", cloud.file + ":2: write")
@@ -189,8 +151,8 @@ def the_file_is_read_anew_and_never_quoted(b, cloud):
     check(cloud.secret not in str(agent.statuses), "a secret in %s" % agent.statuses)
 
 
-@test("hetzner")
-def the_listing_is_searched_only_when_it_has_changed(b, cloud):
+@providers("hetzner")
+def test_the_listing_is_searched_only_when_it_has_changed(b, cloud):
     agent = b.agent()
     agent.take(1)
     equal(sum(request.query.get("page") == "1" for request in cloud.requests), 1, "requests for the first page")
@@ -198,14 +160,14 @@ def the_listing_is_searched_only_when_it_has_changed(b, cloud):
     wait_for("it to be back", lambda: cloud.is_at(0), PATIENCE)
 
 
-@test("hetzner")
-def an_ipv6_address_moves_its_network(b, cloud):
+@providers("hetzner")
+def test_an_ipv6_address_moves_its_network(b, cloud):
     cloud.address = "2001:db8:0:7::/64"
     b.agent(address="2001:db8:0:7::1").take(1)
 
 
-@test("hetzner")
-def certificates_are_verified(b, cloud):
+@providers("hetzner")
+def test_certificates_are_verified(b, cloud):
     pem = b.folder + "/api.pem"
     run("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=api", "-addext",
         "subjectAltName=IP:127.0.0.1", "-keyout", pem + ".key", "-out", pem)
@@ -217,8 +179,8 @@ def certificates_are_verified(b, cloud):
     b.agent(ca_file=pem, **options).take(1)
 
 
-@test("digitalocean")
-def retry_after_is_obeyed(b, cloud):
+@providers("digitalocean")
+def test_retry_after_is_obeyed(b, cloud):
     cloud.error = lambda status: (429, {}, {"Retry-After": "1"})
     b.fail("throttle", cloud.is_write)
     b.agent(interval=0.1).hold(1, 600)
@@ -226,8 +188,8 @@ def retry_after_is_obeyed(b, cloud):
     check(cloud.writes()[1].arrived - cloud.writes()[0].arrived >= 1, "too early")
 
 
-@test("digitalocean")
-def success_is_not_believed(b, cloud):
+@providers("digitalocean")
+def test_success_is_not_believed(b, cloud):
     dispatch = cloud.dispatch
     cloud.dispatch = lambda r: (201, cloud.action(1, "completed")) if cloud.is_write(r) else dispatch(r)
     agent = b.agent(interval=0.1)
@@ -236,8 +198,8 @@ def success_is_not_believed(b, cloud):
     check(all(status["state"] != "held" for status in agent.statuses), "it was believed")
 
 
-@test("digitalocean", "command")
-def nothing_is_sent_near_the_end_of_a_lease_or_under_an_old_one(b, cloud):
+@providers("digitalocean", "command")
+def test_nothing_is_sent_near_the_end_of_a_lease_or_under_an_old_one(b, cloud):
     agent = b.agent(ttl=600, interval=0.1)
     agent.hold(5, 290)
     agent.hold(4, 600)
@@ -246,10 +208,11 @@ def nothing_is_sent_near_the_end_of_a_lease_or_under_an_old_one(b, cloud):
     agent.take(5)
 
 
-@test("digitalocean", "command")
-def a_call_ends_with_the_lease_and_with_the_agent(b, cloud):
+@pytest.mark.timing
+@providers("digitalocean", "command")
+def test_a_call_ends_with_the_lease_and_with_the_agent(b, cloud):
     b.fail("timeout", cloud.is_write)
-    agent = b.agent()
+    agent = b.agent(timeout=3600, budget=3600)
     agent.hold(1, 600)
     call = b.victim()
     check(cloud.secret not in run("ps", "-eww", "-o", "args"), "a secret in the process list")
@@ -259,11 +222,11 @@ def a_call_ends_with_the_lease_and_with_the_agent(b, cloud):
     agent.hold(2, 600)
     call = b.victim()
     agent.kill()
-    check(call.given_up.wait(10), "the call outlives the agent")
+    check(call.given_up.wait(PATIENCE), "the call outlives the agent")
 
 
-@test("digitalocean")
-def who_wakes_up_after_the_lease_does_not_go_on(b, cloud):
+@providers("digitalocean")
+def test_who_wakes_up_after_the_lease_does_not_go_on(b, cloud):
     agent = b.agent(ttl=0.2, interval=0.1)
     go_on = b.keep_waiting("late answer", cloud.is_api)
     agent.hold(1, 600)
@@ -277,8 +240,8 @@ def who_wakes_up_after_the_lease_does_not_go_on(b, cloud):
     equal(cloud.writes(), [])
 
 
-@test("digitalocean")
-def a_request_that_is_caught_in_a_partition_is_not_delivered_later(b, cloud):
+@providers("digitalocean")
+def test_a_request_that_is_caught_in_a_partition_is_not_delivered_later(b, cloud):
     port = cloud.urls[0].rsplit(":", 1)[1]
     run("nft", "add table ip cut; add chain ip cut in { type filter hook input priority 0; };"
         "add rule ip cut in tcp dport %s @ih,0,32 0x%s counter drop" % (port, b"POST".hex()))
@@ -293,8 +256,8 @@ def a_request_that_is_caught_in_a_partition_is_not_delivered_later(b, cloud):
     equal(unsent, [], "what the kernel still tries to send")
 
 
-@test("command")
-def wrong_executables_are_explained(b, cloud):
+@providers("command")
+def test_wrong_executables_are_explained(b, cloud):
     for script, words in [("echo held", "no JSON line"), ("kill -9 $$", "status 137"), ("sleep 60", "timeout"),
                           ("yes", "timeout"), ("echo $TOKEN is wrong; exit 77", "refused: **** is wrong"),
                           ("""echo '{"state": "unknown", "reason": "fog"}'""", "fog")]:
@@ -302,8 +265,9 @@ def wrong_executables_are_explained(b, cloud):
     has(b.preflight(command=["/no/such/program"]), "missing: ", "cannot run /no/such/program")
 
 
-@test("azure-ip")
-def the_probe_is_answered_only_under_the_lease(b, cloud):
+@pytest.mark.timing
+@providers("azure-ip")
+def test_the_probe_is_answered_only_under_the_lease(b, cloud):
     def is_open():
         with socket.socket() as probe:
             return probe.connect_ex(("127.0.0.1", 61000)) == 0
@@ -321,30 +285,3 @@ def the_probe_is_answered_only_under_the_lease(b, cloud):
     agent.take(2)
     agent.hold(2)
     wait_for("the port to close with the lease", lambda: not is_open(), agent.ttl, 0.05)
-
-
-def inside(options):
-    seal(options.inside)
-    tests = importlib.import_module("judges").TESTS if options.judges else TESTS
-    chosen = [(function, provider) for function, provider in tests
-              if provider in (options.names or QUICK) or (function.__name__ in options.names and provider in QUICK)]
-    failed = 0
-    for function, provider in chosen:
-        begun = now()
-        try:
-            with Bench(options, provider) as bench:
-                function(bench, bench.cloud)
-            print("ok      %s: %s (%.1f s)" % (provider, function.__name__, now() - begun), flush=True)
-        except Exception:  # a broken test must not hide the others' results
-            failed += 1
-            print("FAILED  %s: %s\n%s" % (provider, function.__name__, traceback.format_exc(-3)), flush=True)
-    print("%d passed, %d failed" % (len(chosen) - failed, failed))
-    return 1 if failed or not chosen else 0
-
-
-def add_options(parser):
-    parser.add_argument("--judges", action="store_true", help="the tests of judges.py instead")
-
-
-if __name__ == "__main__":
-    sys.exit(in_namespaces(options_of(__doc__, add_options), inside))

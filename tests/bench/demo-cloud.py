@@ -1,12 +1,15 @@
-"""An Elastic IP follows PostgreSQL's primary through a failover and a switchover. AWS is moto. Root."""
+"""An Elastic IP follows PostgreSQL's primary through a failover and a switchover. AWS is moto.
 
+It needs root and an empty network namespace: "make demo-cloud" runs it in one."""
+
+import argparse
 import shutil
-import sys
+import tempfile
 
+from cloud import seal
+from cloud.rig import kind_of
 from expect import equal, now, run, wait_for
 from lab import SERVICE, Lab
-from rig import kind_of, seal
-from storelab import in_namespaces, options_of
 
 API = "10.77.0.1"
 
@@ -43,8 +46,8 @@ class AwsLab(Lab):
         print("\n%s# failoverctl %s\n%s" % (node.name, " ".join(words), wait_for(once, answer, 120, 0.3)), flush=True)
 
 
-def inside(options):
-    seal(options.inside)
+def demonstrate(options):
+    run("ip", "link", "set", "lo", "up")
     with AwsLab(options.build, extra="  ttl = %s\n" % options.ttl) as lab, lab.cloud:
         print("Two databases and a witness. moto plays EC2, and checks signatures and permissions.", flush=True)
         lab.start()
@@ -68,8 +71,16 @@ def inside(options):
         lab.db2.ctl("switchover", SERVICE, "--to", "db1")
         lab.wait_for_address(lab.db1, since)
     print("\n1 passed, 0 failed")
-    return 0
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--build", default="build")
+    parser.add_argument("--ttl", default="3s")
+    options = parser.parse_args()
+    with seal.importing_from(seal.fetch_packages()), tempfile.TemporaryDirectory() as home, seal.sealed(home):
+        demonstrate(options)
 
 
 if __name__ == "__main__":
-    sys.exit(in_namespaces(options_of(__doc__, lambda parser: parser.add_argument("--ttl", default="3s")), inside))
+    main()

@@ -1,18 +1,19 @@
-"""Three failoverds with a service that is an elastic address and a load balancer's probe, and no database. Root."""
+"""Three failoverds with a service that is an elastic address and a load balancer's probe, and no database."""
 
 import json
 import os
 import shutil
 import signal
 import socket
-import sys
+import tempfile
 
-from expect import check, equal, kill_pids, run, wait_for
-from rig import seal
-from standins import DigitalOcean
-from storelab import NETWORK, Store, StoreLab, ask, main_of_lab, options_of
+import pytest
 
-LIMIT = 60
+from cloud.rig import kind_of
+from cloud.seal import sealed
+from expect import LIMIT, check, equal, kill_pids, run, wait_for
+from harness.labs import shared_lab
+from storelab import NETWORK, Store, StoreLab, ask
 
 
 class Node(Store):
@@ -21,31 +22,30 @@ class Node(Store):
         with open(self.conf, encoding="ascii") as file:
             text = file.read().replace("snapshot_size", 'libexec_dir = "%s"  snapshot_size' % self.lab.dir)
         with open(self.conf, "w", encoding="ascii") as file:
-            file.write('%sservice "front" {\n  ttl = 5s\n%s'
+            file.write('%sservice "front" {\n%s'
                        '  elastic_ip { provider = azure-probe  address = "192.0.2.1"  user = "nobody" }\n}\n' %
                        (text, self.lab.cloud.block(number, "interval = 500ms  timeout = 3s  budget = 3s")))
 
     def answers_probe(self):
         with socket.socket() as probe:
-            probe.settimeout(2)
+            probe.settimeout(LIMIT)
             return probe.connect_ex((self.address, 61000)) == 0
 
     def agents(self):
         return set(map(int, run("pgrep", "-x", "failoverd-cloud", check=False).split())) & set(self.pids())
 
     def says(self, text, *command):
-        wait_for("%s to say %r" % (command, text), lambda: text in self.ctl(*command, check_status=False), LIMIT, 0.3)
+        wait_for("%s to say %r" % (command, text), lambda: text in self.ctl(*command, check_status=False), poll=0.3)
 
     def service(self):
         return ask(self.address, "GET", "/v1/status")[2]["services"][0]
 
 
 class CloudLab(StoreLab):
-    def __init__(self, options):
-        seal(options.inside)
-        super().__init__(options, kind=Node)
+    def __init__(self, build):
+        super().__init__(build, kind=Node, profile="cloud")
         shutil.copy(self.build + "/failoverd-cloud", self.dir)
-        self.cloud = DigitalOcean(self.dir, NETWORK + "1")
+        self.cloud = kind_of("digitalocean")(self.dir, NETWORK + "1")
         os.unlink(self.cloud.file)
         os.environ["DIGITALOCEAN_TOKEN"] = self.cloud.secret
         for number, node in enumerate(self.stores):
@@ -64,19 +64,38 @@ class CloudLab(StoreLab):
             holders = [n for n in nodes if n.name == service["holder"] and self.cloud.is_at(n.number)]
             return all(states[n.name] == ("held" if n in holders else "not held") for n in nodes) and holders
 
-        holder, = wait_for("the address to be with the master", master, LIMIT, 0.3)
+        holder, = wait_for("the address to be with the master", master, poll=0.3)
         equal([node.name for node in nodes if node.answers_probe()], [holder.name], "who answers the probe")
         return holder, next(node for node in nodes if node is not holder)
 
+    def restore(self):
+        self.fail("")
+        super().restore()
+        self.at_rest()
 
-def every_member_tells_where_it_is(lab):
+    def check_logs(self):
+        super().check_logs()
+        shown = run("ps", "-eww", "-o", "args") + "".join(node.log() for node in self.stores)
+        check(self.cloud.secret not in shown, "the token is in a log or among arguments")
+        equal(self.cloud.violations, [])
+
+
+@shared_lab
+def lab(build, packages):
+    with sealed(tempfile.mkdtemp()), CloudLab(build) as made, made.cloud:
+        made.start()
+        yield made
+
+
+@pytest.mark.own_lab
+def test_every_member_tells_where_it_is(lab):
     master, other = lab.at_rest()
     other.says("All is well", "status")
     other.says("elastic IP on %s: held" % master.name, "status")
     master.says("elastic IP on %s: not held: %s: it is at 42" % (other.name, lab.cloud.address), "why-not", "front")
 
 
-def preflight_finds_a_missing_right(lab):
+def test_preflight_finds_a_missing_right(lab):
     master, other = lab.at_rest()
     check(json.loads(master.ctl("-o", "json", "preflight", "front"))["ok"], "the master is not ready")
     lab.fail("refusal", lab.cloud.is_write)
@@ -84,7 +103,7 @@ def preflight_finds_a_missing_right(lab):
     lab.fail("")
 
 
-def config_check_finds_credentials_that_cannot_be_read(lab):
+def test_config_check_finds_credentials_that_cannot_be_read(lab):
     node = lab.stores[0]
     with open(node.conf, encoding="ascii") as file, open(node.conf + ".other", "w", encoding="ascii") as other:
         other.write(file.read().replace("budget = 3s", 'budget = 3s  credentials = "%s"' % lab.cloud.file))
@@ -94,20 +113,21 @@ def config_check_finds_credentials_that_cannot_be_read(lab):
     node.says("user nobody cannot read " + lab.cloud.file, *command)
     shutil.chown(lab.cloud.file, "nobody")
     node.says("user nobody can read " + lab.cloud.file, *command)
+    os.unlink(lab.cloud.file)
 
 
-def a_silent_cloud_moves_nothing_and_a_stranger_is_overruled(lab):
+def test_a_silent_cloud_moves_nothing_and_a_stranger_is_overruled(lab):
     master, other = lab.at_rest()
     epoch, first = master.service()["epoch"], len(lab.cloud.requests)
     lab.fail("throttle", lambda request: request.node == master.number)
     other.says("%s cannot tell where the elastic IP of service front is" % master.name, "status")
-    wait_for("twice the budget", lambda: lab.cloud.requests[-1].arrived > lab.cloud.requests[first].arrived + 6, LIMIT)
+    wait_for("twice the budget", lambda: lab.cloud.requests[-1].arrived > lab.cloud.requests[first].arrived + 6)
     lab.cloud.owner = other.number
     lab.fail("")
     equal(lab.at_rest()[0].service()["epoch"], epoch)
 
 
-def a_switchover_waits_for_a_change_that_is_under_way(lab):
+def test_a_switchover_waits_for_a_change_that_is_under_way(lab):
     master, other = lab.at_rest()
     first = len(lab.cloud.writes())
     overlaps = []
@@ -119,14 +139,14 @@ def a_switchover_waits_for_a_change_that_is_under_way(lab):
 
     lab.fail("timeout", is_to_hang)
     lab.cloud.owner = None
-    wait_for("a call that hangs", lambda: lab.cloud.writes()[first:], LIMIT)
+    wait_for("a call that hangs", lambda: lab.cloud.writes()[first:])
     master.ctl("switchover", "front", "--to", other.name)
     equal(lab.at_rest()[0].name, other.name)
     lab.fail("")
     equal(overlaps, [False], "whether a call of the old master hung, at each of the new one")
 
 
-def no_switchover_goes_to_one_whose_token_is_revoked(lab):
+def test_no_switchover_goes_to_one_whose_token_is_revoked(lab):
     master, other = lab.at_rest()
     lab.fail("revoked", lambda request: request.node == other.number)
     master.says("%s cannot tell where" % other.name, "status")
@@ -139,7 +159,7 @@ def no_switchover_goes_to_one_whose_token_is_revoked(lab):
     equal(lab.at_rest()[0].name, master.name)
 
 
-def agents_that_hang_or_die_are_replaced(lab):
+def test_agents_that_hang_or_die_are_replaced(lab):
     master, other = lab.at_rest()
     stopped = master.agents()
     kill_pids(stopped, signal.SIGSTOP)
@@ -149,20 +169,20 @@ def agents_that_hang_or_die_are_replaced(lab):
     killed = other.agents()
     kill_pids(killed)
     lab.cloud.owner = None
-    wait_for("new agents", lambda: len(other.agents() - killed) == 2 and other.answers_probe(), LIMIT, 0.3)
+    wait_for("new agents", lambda: len(other.agents() - killed) == 2 and other.answers_probe(), poll=0.3)
     equal(lab.at_rest()[0].name, other.name)
 
 
-def a_restart_of_failoverd_moves_nothing(lab):
+def test_a_restart_of_failoverd_moves_nothing(lab):
     master, _ = lab.at_rest()
     writes = len(lab.cloud.writes())
     master.kill()
     master.start()
-    wait_for("the probe", master.answers_probe, LIMIT, 0.3)
+    wait_for("the probe", master.answers_probe, poll=0.3)
     equal((lab.at_rest()[0].name, len(lab.cloud.writes())), (master.name, writes))
 
 
-def a_master_that_reaches_only_the_cloud_leaves_it_alone(lab):
+def test_a_master_that_reaches_only_the_cloud_leaves_it_alone(lab):
     master, _ = lab.at_rest()
     first = len(lab.cloud.writes())
     peers = [node.address for node in lab.stores if node is not master]
@@ -176,7 +196,8 @@ def a_master_that_reaches_only_the_cloud_leaves_it_alone(lab):
     check(all(call.node != master.number for call in lab.cloud.writes()[first:]), "it has taken it back")
 
 
-def who_cannot_get_it_hands_over_but_only_to_one_who_can(lab):
+@pytest.mark.own_lab
+def test_who_cannot_get_it_hands_over_but_only_to_one_who_can(lab):
     master, other = lab.at_rest()
     able = next(node for node in lab.stores if node not in (master, other))
     lab.fail("refusal", lambda r: r.node == other.number or (r.node == master.number and lab.cloud.is_write(r)))
@@ -188,18 +209,10 @@ def who_cannot_get_it_hands_over_but_only_to_one_who_can(lab):
     lab.fail("")
 
 
-def no_secret_is_shown(lab):
-    shown = run("ps", "-eww", "-o", "args") + "".join(node.log() for node in lab.stores)
-    check("not for ****" in shown and lab.cloud.secret not in shown, "the token is in a log or among arguments")
-    equal(lab.cloud.violations, [])
-
-
-TESTS = [every_member_tells_where_it_is, preflight_finds_a_missing_right,
-         a_silent_cloud_moves_nothing_and_a_stranger_is_overruled, agents_that_hang_or_die_are_replaced,
-         a_restart_of_failoverd_moves_nothing, a_master_that_reaches_only_the_cloud_leaves_it_alone,
-         who_cannot_get_it_hands_over_but_only_to_one_who_can, a_switchover_waits_for_a_change_that_is_under_way,
-         no_switchover_goes_to_one_whose_token_is_revoked, config_check_finds_credentials_that_cannot_be_read,
-         no_secret_is_shown]
-
-if __name__ == "__main__":
-    sys.exit(main_of_lab(options_of(__doc__), TESTS, dependent=True, make=CloudLab))
+def test_no_secret_is_shown(lab):
+    """The cloud quotes the token in its errors. check_logs() also runs after each of the other tests."""
+    master, _ = lab.at_rest()
+    first = len(master.log())
+    lab.fail("refusal", lambda request: request.node == master.number)
+    wait_for("the cloud's error in the log", lambda: "not for ****" in master.log()[first:], poll=0.1)
+    lab.check_logs()
