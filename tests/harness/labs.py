@@ -12,7 +12,6 @@ FAILED = pytest.StashKey[bool]()
 
 
 def pytest_addoption(parser):
-    parser.addoption("--build", default="build", metavar="FOLDER", help="where the programs are (default: build)")
     parser.addoption("--own-labs", action="store_true", help="give every test a new lab, as if it ran alone")
 
 
