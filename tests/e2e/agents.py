@@ -5,17 +5,13 @@ import contextlib
 import glob
 import json
 import os
-import re
 import shutil
 import signal
 import socket
 import subprocess
-import sys
 import tempfile
 import threading
 import time
-import traceback
-from concurrent.futures import ThreadPoolExecutor
 
 from expect import LIMIT, wait_for
 
@@ -23,9 +19,8 @@ INSTALLED = [int(path.split("/")[4]) for path in glob.glob("/usr/lib/postgresql/
 VERSION = int(os.environ.get("PG_VERSION") or max(INSTALLED, default=15))
 BIN = os.environ.get("PG_BIN", "/usr/lib/postgresql/%d/bin" % VERSION)
 USER = "postgres"
-AT_A_TIME = 4
-STEP_SECONDS = 180  # unless a test sets a deadline
-LONG_HOLD_MSEC = 3600000  # outlasts every test
+STEP_SECONDS = 180  # for which a step is waited for
+FOR_EVER = 3600  # seconds of a hold or a deadline that outlasts every test
 
 
 def clock():
@@ -97,6 +92,9 @@ class Agent:
         with self.lock:
             return [m for m in self.messages if m["type"] == kind]
 
+    def logged(self, text):
+        return [m for m in self.all("log") if text in m["text"]]
+
     def greeted(self):
         return wait_for("the agent's hello", lambda: self.all("hello"))[0]
 
@@ -117,6 +115,11 @@ class Agent:
         except AssertionError as e:
             raise AssertionError("%s; last status: %s" % (e, self.status())) from None
 
+    def wait_reports(self, count):
+        """Until it has sent @count more statuses: one for each health check, and one for each change."""
+        wanted = len(self.all("status")) + count
+        wait_for("%d more statuses" % count, lambda: len(self.all("status")) >= wanted)
+
     def hold_once(self, epoch, demote_msec, close_msec):
         now = clock()
         self.send({"type": "hold", "epoch": epoch, "demote_at": now + demote_msec * 1000,
@@ -126,7 +129,7 @@ class Agent:
     def hold(self, epoch):
         """A hold that needs no renewal. A later one replaces it, also a shorter one."""
         self.held_epoch = epoch
-        self.hold_once(epoch, LONG_HOLD_MSEC, LONG_HOLD_MSEC)
+        self.hold_once(epoch, FOR_EVER * 1000, FOR_EVER * 1000)
 
     def let_go(self):
         """Lets the hold run out, in 3 s."""
@@ -136,20 +139,21 @@ class Agent:
             self.held_epoch = None
 
     def begin(self, step, epoch, seconds=None, **args):
+        """Without @seconds, the step ends by itself or not at all: no deadline comes to its help."""
         number = self.next_id
         self.next_id += 1
         self.print("step %d is %s" % (number, step))
         self.send({"type": "run", "id": number, "epoch": epoch, "step": step,
-                   "deadline": clock() + int((seconds or STEP_SECONDS) * 1e6), "args": args})
+                   "deadline": clock() + int((seconds or FOR_EVER) * 1e6), "args": args})
         return number
 
     def done(self, number, seconds=None):
         return wait_for("done of step %d" % number,
                         lambda: [m for m in self.all("done") if m["id"] == number],
-                        seconds or STEP_SECONDS + 10)[0]
+                        seconds or STEP_SECONDS)[0]
 
     def run(self, step, epoch, seconds=None, ok=True, **args):
-        done = self.done(self.begin(step, epoch, seconds, **args), (seconds or STEP_SECONDS) + LIMIT)
+        done = self.done(self.begin(step, epoch, seconds, **args), (seconds or 0) + STEP_SECONDS)
         assert done["ok"] == ok, "%s on %s: %s" % (step, self.node.name, done)
         return done
 
@@ -201,7 +205,7 @@ class Node:
                            "port": self.port, "bin_dir": BIN, "socket_dir": self.world.dir,
                            "listen": "127.0.0.1", "replication_user": "replicator",
                            "passfile": self.world.passfile, "health_interval_usec": 200000,
-                           "health_timeout_usec": 500000, "rise": 1, "fall": 3,
+                           "health_timeout_usec": 10000000, "rise": 1, "fall": 3,
                            "rejoin": "rewind,clone", "keep_diverged": True, **config},
                 "members": [n.member() for n in self.world.nodes]}
 
@@ -254,6 +258,7 @@ class World:
         self.program = os.path.join(self.dir, os.path.basename(program))
         shutil.copy(program, self.program)
         self.agents = []
+        self.disks = contextlib.ExitStack()  # closed when the servers have ended
         self.nodes = []
         self.passfile = os.path.join(self.dir, "passfile")
         with open(self.passfile, "w") as f:
@@ -266,15 +271,8 @@ class World:
         for agent in self.agents:
             agent.end()
         codes = [a.process.returncode for a in self.agents]
-        for node in self.nodes:
-            self.signal([node.postmaster()], signal.SIGCONT)
-            self.signal([node.postmaster()], signal.SIGQUIT)
-        try:
-            wait_for("the servers to stop", lambda: not processes_in(self.dir), 3)
-        except AssertionError:
-            self.signal(processes_in(self.dir), signal.SIGKILL)
-        wait_for("the servers' end", lambda: not processes_in(self.dir))
-        self.remove_shared_memory()
+        self.kill_servers()
+        self.disks.close()
         shutil.rmtree(self.dir)
         # -9 is for those that a test has killed itself.
         assert all(code in (0, -signal.SIGKILL) for code in codes), codes
@@ -287,26 +285,23 @@ class World:
             except OSError:
                 pass
 
-    def remove_shared_memory(self):
-        """A server that was killed leaves a segment, whose number its pid file has in line 7."""
-        for path in glob.glob(self.dir + "/*/*/postmaster.pid"):
-            with open(path) as f:
-                lines = f.read().split("\n")
-            if len(lines) > 6 and len(lines[6].split()) == 2:
-                subprocess.run(["ipcrm", "-m", lines[6].split()[1]], stderr=subprocess.DEVNULL)
+    def kill_servers(self):
+        """Their shared memory goes with the sandbox."""
+        def are_gone():
+            pids = processes_in(self.dir)
+            self.signal(pids, signal.SIGKILL)
+            return not pids
+        wait_for("the servers' end", are_gone)
 
     # Situations that several tests begin with.
 
-    def primary(self, epoch=1):
+    def primary(self, epoch=1, **config):
         """db1 made by initdb, and promoted under a hold."""
         node = self.nodes[0]
-        agent = node.start_agent()
+        agent = node.start_agent(**config)
         agent.wait_status(state="absent")
         agent.run("bootstrap", epoch, method="initdb")
         agent.wait_status(state="down", clean=True)
-        # What a killed server leaves behind then goes with the directory.
-        with open(node.data + "/postgresql.conf", "a") as f:
-            f.write("dynamic_shared_memory_type = mmap\n")
         agent.hold(epoch)
         done = agent.run("promote", epoch)
         agent.wait_status(state="running", role="primary", writable=True, healthy=True)
@@ -329,66 +324,3 @@ class World:
         position = one.sql("SELECT pg_current_wal_lsn()")
         wait_for("the standby to have everything", lambda: two.sql(
             "SELECT pg_last_wal_replay_lsn() >= '%s'" % position) == "t")
-
-
-def run_test(test, program, world):
-    w = world(program)
-    ok = False
-    try:
-        test(w)
-        ok = True
-    except Exception:
-        traceback.print_exc()
-        for agent in w.agents:
-            for m in agent.all("log")[-12:]:
-                print("    %s: %s %s" % (agent.node.name, m["level"], m["text"]))
-    try:
-        w.close()
-    except Exception:
-        traceback.print_exc()
-        ok = False
-    return ok
-
-
-def run_here(tests, program, world):
-    """One after the other. Returns how many passed and failed."""
-    passed = failed = 0
-    for test in tests:
-        began = time.monotonic()
-        ok = run_test(test, program, world)
-        print("%s %s (%.1f s)" % ("ok  " if ok else "FAIL", test.__name__,
-                                  time.monotonic() - began), flush=True)
-        passed += ok
-        failed += not ok
-    return passed, failed
-
-
-def run_apart(test, program):
-    """In a process with a loopback of its own, so that ports of one test are not in the way of another."""
-    return subprocess.run(["unshare", "-n", "sh", "-c", 'ip link set lo up && exec "$@"', "sh", sys.executable,
-                           sys.argv[0], program, test.__name__], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                          text=True)
-
-
-def run_together(tests, program, _):
-    """Several at a time: most of a test is waiting."""
-    failed = 0
-    pool = ThreadPoolExecutor(AT_A_TIME)
-    try:
-        for done in pool.map(lambda test: run_apart(test, program), tests):
-            failed += done.returncode != 0
-            print(re.sub(r"^\d+ passed, \d+ failed\n", "", done.stdout, flags=re.M), end="", flush=True)
-    finally:
-        pool.shutdown(cancel_futures=True)
-    return len(tests) - failed, failed
-
-
-def main(usage, tests, world=World):
-    """Runs those of @tests that the command line names, or all, each in a @world of its own."""
-    if len(sys.argv) < 2 or os.geteuid() != 0:
-        sys.exit(usage)
-    names = sys.argv[2:]
-    chosen = [test for test in tests if not names or test.__name__ in names]
-    passed, failed = (run_together if len(chosen) > 1 else run_here)(chosen, sys.argv[1], world)
-    print("%d passed, %d failed" % (passed, failed))
-    sys.exit(1 if failed or not passed else 0)

@@ -25,12 +25,9 @@ bench: all $(E2E_TOOLS)
 	$(Q)$(SCRIPT) tests/bench/bench.py --build $(BUILD) $(DATABASE:%=--database %) $(BENCH)
 
 # The PostgreSQL agent alone against real servers.
-CHECKS_BESIDE += e2e-agent
-CHECK_e2e-agent = python3 tests/e2e/agent-postgres.py $(BUILD)/failoverd-postgres
-
 .PHONY: e2e-agent e2e-agent-versions
 e2e-agent: $(BUILD)/failoverd-postgres $(BUILD)/e2e/shim-rename.so
-	$(Q)$(CHECK_e2e-agent) $(TESTS)
+	$(Q)$(PYTEST) tests/e2e/postgres/test_agent_*.py
 
 # The same with other versions of PostgreSQL, built there by other compilers; VERSIONS=18 is one of them.
 VERSIONS ?= 13 17 18

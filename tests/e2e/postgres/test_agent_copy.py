@@ -1,37 +1,19 @@
 """Copies and rewinds where they are hard: disks of their own, full ones, and causes that no copy can mend."""
 import contextlib
-import ctypes
 import glob
 import os
 import shutil
 import subprocess
-import sys
 
 from agents import BIN, USER
-
-CLONE_NEWNS = 0x20000
-
-
-def own_folder(path, mode=0o700):
-    os.makedirs(path, exist_ok=True)
-    shutil.chown(path, USER, USER)
-    os.chmod(path, mode)
-    return path
+from expect import run
+from postgres.situations import copies, diverged, follows, own_folder
 
 
 def mount_disk(w, path, size="400m"):
     """A disk at @path, until the servers have ended."""
-    if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNS) != 0:
-        raise OSError(ctypes.get_errno(), "unshare")
-    subprocess.run(["mount", "--make-rprivate", "/"], check=True)
-    subprocess.run(["mount", "-t", "tmpfs", "-o", "mode=700,uid=%s,gid=%s,size=%s" % (USER, USER, size), "disk", path],
-                   check=True)
-    before = w.remove_shared_memory
-
-    def end():
-        before()
-        subprocess.run(["umount", "-l", path], check=True)
-    w.remove_shared_memory = end
+    run("mount", "-t", "tmpfs", "-o", "mode=700,uid=%s,gid=%s,size=%s" % (USER, USER, size), "disk", path)
+    w.disks.callback(run, "umount", "-l", path)
 
 
 def see_own(node, path):
@@ -45,35 +27,11 @@ def see_own(node, path):
     return own
 
 
-def copies(agent):
-    return [m["text"] for m in agent.all("log") if m["text"].startswith("copying ")]
-
-
 def leftovers(*places):
     return [path for place in places for path in glob.glob(place + "/**/failoverd-copy.*", recursive=True)]
 
 
-def follows(w, one, two, number):
-    one.sql("INSERT INTO t VALUES (%d)" % number)
-    w.caught_up(one, two)
-    assert two.sql("SELECT count(*) FROM t WHERE id = %d" % number) == "1"
-
-
-def diverged(w):
-    """db-2 is the primary now, and db1 has a commit that nobody else has, is closed, and needs a rewind."""
-    one, a1, two, a2 = w.pair()
-    w.caught_up(one, two)
-    a2.run("freeze", 1)
-    one.sql("INSERT INTO t VALUES (1000)")
-    a1.let_go()
-    a1.run("demote", 1, mode="fast")
-    a2.hold(2)
-    a2.run("promote", 2)
-    a2.run("checkpoint", 2)
-    return one, a1, two, a2
-
-
-def tablespaces_are_copied_again_and_again(w):
+def test_tablespaces_are_copied_again_and_again(w):
     disk = own_folder(os.path.join(w.dir, "disk"), 0o755)
     own = [own_folder(see_own(node, disk) + "/a=b") for node in w.nodes]
     one, a1, _ = w.primary()
@@ -98,7 +56,7 @@ def tablespaces_are_copied_again_and_again(w):
     assert not leftovers(*own, two.data)
 
 
-def tablespace_that_cannot_be_made_is_told_before_anything_is_closed(w):
+def test_tablespace_that_cannot_be_made_is_told_before_anything_is_closed(w):
     disk = own_folder(os.path.join(w.dir, "disk"), 0o755)
     own = [see_own(node, disk) for node in w.nodes]
     one, _, two, a2 = w.pair()
@@ -112,7 +70,7 @@ def tablespace_that_cannot_be_made_is_told_before_anything_is_closed(w):
     assert two.postmaster() == before
 
 
-def mount_point_and_the_disk_of_the_wal_stay(w):
+def test_mount_point_and_the_disk_of_the_wal_stay(w):
     two = w.nodes[1]
     mount_disk(w, own_folder(two.data))
     os.mkdir(two.data + "/lost+found")
@@ -143,12 +101,12 @@ def mount_point_and_the_disk_of_the_wal_stay(w):
     assert not copies(a2) and not leftovers(wal, two.data)
 
 
-def copy_takes_its_place_where_names_cannot_be_exchanged(w):
+def test_copy_takes_its_place_where_names_cannot_be_exchanged(w, build):
     """As on OpenZFS before 2.2; and it goes on where it was cut off."""
     two = w.nodes[1]
     shim = os.path.join(w.dir, "shim-rename.so")
     trace = os.path.join(w.dir, "trace")
-    shutil.copy(os.path.join(os.path.dirname(sys.argv[1]), "e2e/shim-rename.so"), shim)
+    shutil.copy(os.path.join(build, "e2e/shim-rename.so"), shim)
     with open(trace, "w", encoding="ascii"):
         os.chmod(trace, 0o666)
     inside = two.inside
@@ -170,7 +128,7 @@ def copy_takes_its_place_where_names_cannot_be_exchanged(w):
     assert not copies(a2) and not os.path.exists(two.data + ".arriving")
 
 
-def standby_that_was_promoted_by_hand_needs_no_copy(w):
+def test_standby_that_was_promoted_by_hand_needs_no_copy(w):
     one, _, two, a2 = w.pair()
     w.caught_up(one, two)
     before = len(copies(a2))
@@ -179,8 +137,7 @@ def standby_that_was_promoted_by_hand_needs_no_copy(w):
     two.sql("CHECKPOINT")  # a slow shutdown is cut off, and pg_rewind before 16 sees only timelines of checkpoints
     two.sql("INSERT INTO t VALUES (1000)")
     a2.wait_status(role="primary", writable=True)
-    done = a2.run("demote", 1, mode="fast")
-    print("    closed in %d ms" % (done["took_usec"] / 1000))
+    a2.run("demote", 1, mode="fast")
     a2.run("rejoin", 1, primary=one.member())
     assert len(copies(a2)) == before
     assert not glob.glob(two.data + "/pg_wal/00000003*"), "its own timeline is left"
@@ -188,7 +145,7 @@ def standby_that_was_promoted_by_hand_needs_no_copy(w):
     assert two.sql("SELECT count(*) FROM t") == "1"
 
 
-def standby_of_a_restored_primary_is_copied(w):
+def test_standby_of_a_restored_primary_is_copied(w):
     one, a1, two, a2 = w.pair()
     backup = w.dir + "/backup"
     subprocess.run(one.inside(BIN + "/pg_basebackup", "-h", w.dir, "-p", str(one.port), "-c", "fast", "-D", backup),
@@ -207,7 +164,7 @@ def standby_of_a_restored_primary_is_copied(w):
     assert two.sql("SELECT count(*) FROM t") == "2"
 
 
-def refused_connection_is_waited_for(w):
+def test_refused_connection_is_waited_for(w):
     one, a1, two, a2 = diverged(w)
     # Like a server that is full of clients: "too many connections", but not for replication.
     two.sql("ALTER DATABASE postgres CONNECTION LIMIT 0")
@@ -221,7 +178,7 @@ def refused_connection_is_waited_for(w):
     follows(w, two, one, 1)
 
 
-def full_disk_gets_no_copy(w):
+def test_full_disk_gets_no_copy(w):
     one = w.nodes[0]
     disk = own_folder(os.path.join(w.dir, one.name, "disk"))
     mount_disk(w, disk)
@@ -242,7 +199,7 @@ def full_disk_gets_no_copy(w):
     follows(w, two, one, 1)
 
 
-def server_that_lacks_a_library_gets_no_copy(w):
+def test_server_that_lacks_a_library_gets_no_copy(w):
     one, _, two, a2 = w.pair()
     a2.run("demote", 1, mode="fast")
     with open(two.data + "/postgresql.conf", "a", encoding="ascii") as file:
@@ -259,7 +216,7 @@ def server_that_lacks_a_library_gets_no_copy(w):
     follows(w, one, two, 1)
 
 
-def copy_that_does_not_start_is_not_made_again(w):
+def test_copy_that_does_not_start_is_not_made_again(w):
     one, _, two, a2 = w.pair()
     one.sql("ALTER SYSTEM SET shared_preload_libraries = 'not_installed'")
     for step in ("clone", "rejoin", "rejoin"):
@@ -273,7 +230,7 @@ def copy_that_does_not_start_is_not_made_again(w):
     follows(w, one, two, 1)
 
 
-def copy_that_was_started_to_follow_nobody_rejoins(w):
+def test_copy_that_was_started_to_follow_nobody_rejoins(w):
     """A power failure between a copy or rewind and its first WAL: the server waits for that, and answers nobody."""
     one, _, two, a2 = w.pair()
     a2.run("demote", 1, mode="fast")
@@ -283,22 +240,7 @@ def copy_that_was_started_to_follow_nobody_rejoins(w):
     one.sql("INSERT INTO t VALUES (1)")
     start = a2.begin("start", 2)
     a2.wait_status(state="starting")
-    a2.run("rejoin", 3, seconds=60, primary=one.member())
+    a2.run("rejoin", 3, primary=one.member())
     assert not a2.done(start)["ok"]
     a2.wait_status(state="running", role="standby", streaming=True)
     w.caught_up(one, two)
-
-
-TESTS = [
-    copy_that_was_started_to_follow_nobody_rejoins,
-    tablespaces_are_copied_again_and_again,
-    tablespace_that_cannot_be_made_is_told_before_anything_is_closed,
-    mount_point_and_the_disk_of_the_wal_stay,
-    copy_takes_its_place_where_names_cannot_be_exchanged,
-    standby_that_was_promoted_by_hand_needs_no_copy,
-    standby_of_a_restored_primary_is_copied,
-    refused_connection_is_waited_for,
-    full_disk_gets_no_copy,
-    server_that_lacks_a_library_gets_no_copy,
-    copy_that_does_not_start_is_not_made_again,
-]

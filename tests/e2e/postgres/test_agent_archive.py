@@ -5,7 +5,8 @@ import shutil
 import signal
 import subprocess
 
-from agents import BIN, USER, free_port, wait_for
+from agents import BIN, USER, free_port
+from expect import wait_for
 
 SEGMENT = re.compile(r"[0-9A-F]{24}$")
 # One that refuses what it has, as PostgreSQL wants it; whatever is archived twice blocks it.
@@ -57,7 +58,7 @@ def archive_is_complete(w, archive, primary):
     last = primary.sql("SELECT pg_walfile_name(pg_current_wal_insert_lsn())")
     expected = ids(primary)
     primary.sql("SELECT pg_switch_wal()")
-    wait_for("the last segment in the archive", lambda: os.path.exists(archive + "/" + last), 30)
+    wait_for("the last segment in the archive", lambda: os.path.exists(archive + "/" + last))
     data, port = w.dir + "/backup", free_port()
     with open(data + "/postgresql.auto.conf", "a") as f:
         f.write("restore_command = 'cp %s/%%f %%p'\narchive_mode = off\nport = %d\nlisten_addresses = ''\n"
@@ -74,7 +75,7 @@ def archive_is_complete(w, archive, primary):
     try:
         found = wait_for("the end of recovery", lambda: subprocess.run(
             [BIN + "/psql", "-XqAt", "-h", w.dir, "-p", str(port), "-d", "postgres", "-c",
-             "SELECT string_agg(id::text, ',' ORDER BY id) FROM t"], capture_output=True, **run).stdout, 30)
+             "SELECT string_agg(id::text, ',' ORDER BY id) FROM t"], capture_output=True, **run).stdout, poll=0.1)
         with open(w.dir + "/backup.log") as f:
             assert found.strip() == expected, "%s, not %s, with %s:\n%s" % (
                 found.strip(), expected, sorted(os.listdir(archive)), f.read())
@@ -82,19 +83,18 @@ def archive_is_complete(w, archive, primary):
         subprocess.run(pg_ctl + ["-m", "immediate", "stop"], check=True, stdout=subprocess.DEVNULL, **run)
 
 
-def switchover_with_a_slow_archive_leaves_no_hole(w):
+def test_switchover_with_a_slow_archive_leaves_no_hole(w):
     one, a1, two, a2, archive = archiving_pair(w)
     open(archive + "/slow", "w").close()
     write_segments(one, 1, 4)
     w.caught_up(one, two)
-    a1.let_go()
     a1.run("demote", 1, mode="fast")
     left = waiting(one)
     assert len(left) > 3, left
     a2.hold(2)
     a2.run("promote", 2)
     a1.run("rejoin", 2, primary=two.member())
-    wait_for("the files to be kept", lambda: not waiting(one), 10)
+    wait_for("the files to be kept", lambda: not waiting(one))
     # The standby has no use for them any more.
     write_segments(two, 100, 2)
     two.sql("CHECKPOINT")
@@ -104,7 +104,7 @@ def switchover_with_a_slow_archive_leaves_no_hole(w):
     assert not left & set(os.listdir(archive))
     os.unlink(archive + "/slow")
     a1 = one.start_agent()
-    wait_for("all of it in the archive", lambda: left <= set(os.listdir(archive)), 30)
+    wait_for("all of it in the archive", lambda: left <= set(os.listdir(archive)))
     archive_is_complete(w, archive, two)
     assert not unarchived(one)
     assert a1.status()["reason"] == "", a1.status()
@@ -121,13 +121,13 @@ def crash(w, copies):
     a1.kill()
     pid = one.postmaster()
     w.signal(one.processes(), signal.SIGKILL)
-    wait_for("the end of the server", lambda: not os.path.exists("/proc/%d" % pid) and not one.processes(), 10)
+    wait_for("the end of the server", lambda: not os.path.exists("/proc/%d" % pid) and not one.processes())
     left = waiting(one)
     a2.hold(2)
     a2.run("promote", 2)
     write_segments(two, 10, 2)
     a1 = one.start_agent(rejoin="clone" if copies else "rewind")
-    a1.run("rejoin", 2, seconds=60, primary=two.member())
+    a1.run("rejoin", 2, primary=two.member())
     a1.wait_status(state="running", role="standby", streaming=True)
     kept = unarchived(one)
     assert kept and kept < left, "%s of %s" % (kept, left)
@@ -135,50 +135,40 @@ def crash(w, copies):
     # The next try would come within a minute; a new agent begins with one.
     a1.kill()
     one.start_agent()
-    wait_for("all of it in the archive", lambda: kept <= set(os.listdir(archive)), 30)
+    wait_for("all of it in the archive", lambda: kept <= set(os.listdir(archive)))
     archive_is_complete(w, archive, two)
     assert not (left - kept) & set(os.listdir(archive)), "WAL that is not history is in the archive"
 
 
-def crash_and_rewind_leave_no_hole_in_the_archive(w):
+def test_crash_and_rewind_leave_no_hole_in_the_archive(w):
     crash(w, copies=False)
 
 
-def crash_and_copy_leave_no_hole_in_the_archive(w):
+def test_crash_and_copy_leave_no_hole_in_the_archive(w):
     crash(w, copies=True)
 
 
-def archive_that_refuses_wal_of_a_former_primary_is_named(w):
+def test_archive_that_refuses_wal_of_a_former_primary_is_named(w):
     one, a1, two, a2, archive = archiving_pair(w)
     open(archive + "/closed", "w").close()
     write_segments(one, 1, 3)
     w.caught_up(one, two)
-    a1.let_go()
     a1.run("demote", 1, mode="fast")
     a2.hold(2)
     a2.run("promote", 2)
     a1.run("rejoin", 2, primary=two.member())
     warning = "files of WAL are waiting for the archive in " + one.state
-    wait_for("a warning", lambda: warning in a1.status()["reason"], 20)
+    wait_for("a warning", lambda: warning in a1.status()["reason"])
     assert a1.status()["healthy"] and "archive_command failed" in a1.status()["reason"], a1.status()
     assert [m for m in a1.all("log") if m["level"] == "warning" and "waiting for the archive" in m["text"]]
     # Whoever is the primary again archives what it writes now by its server, and the rest by its agent.
     w.caught_up(two, one)
-    a2.let_go()
     a2.run("demote", 2, mode="fast")
     a1.hold(3)
     a1.run("promote", 3)
     os.unlink(archive + "/closed")
     a2.run("rejoin", 3, primary=one.member())
     write_segments(one, 20, 1)
-    wait_for("no warning", lambda: a1.status()["reason"] == "" and not unarchived(one), 90)
-    wait_for("the end of the other's", lambda: not waiting(two) and not unarchived(two), 90)
+    wait_for("no warning", lambda: a1.status()["reason"] == "" and not unarchived(one))
+    wait_for("the end of the other's", lambda: not waiting(two) and not unarchived(two))
     archive_is_complete(w, archive, one)
-
-
-TESTS = [
-    switchover_with_a_slow_archive_leaves_no_hole,
-    crash_and_rewind_leave_no_hole_in_the_archive,
-    crash_and_copy_leave_no_hole_in_the_archive,
-    archive_that_refuses_wal_of_a_former_primary_is_named,
-]

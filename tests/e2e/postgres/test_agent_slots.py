@@ -1,7 +1,7 @@
 """Replication slots: those of the members follow them, and none keeps WAL until the disk is full."""
 import os
 
-from agents import wait_for
+from expect import wait_for
 
 KEEP_LITTLE = ("max_wal_size = '32MB'", "min_wal_size = '32MB'", "wal_keep_size = 0")
 
@@ -12,7 +12,7 @@ def keep_little_wal(node, *settings):
     node.sql("SELECT pg_reload_conf()")
 
 
-def write_wal(node, segments):
+def write_wal_files(node, segments):
     for _ in range(segments):
         node.sql("SELECT pg_logical_emit_message(false, 'test', repeat('x', 100000))")
         node.sql("SELECT pg_switch_wal()")
@@ -24,82 +24,72 @@ def slots_of(node):
     return dict(line.split("|") for line in found if line)
 
 
-def slot_without_a_member_is_dropped(w):
+def test_slot_without_a_member_is_dropped(w):
     one, agent, _ = w.primary()
     for name in ("failoverd_gone", "backup"):
         one.sql("SELECT pg_create_physical_replication_slot('%s', true)" % name)
     agent.run("slots", 1)
-    wait_for("the end of the slot", lambda: "failoverd_gone" not in slots_of(one), 20)
+    wait_for("the end of the slot", lambda: "failoverd_gone" not in slots_of(one))
     assert len(slots_of(one)) == 2 and "backup" in slots_of(one), slots_of(one)
     said = [m["text"] for m in agent.all("log") if "failoverd_gone" in m["text"]]
     assert said == ["dropped slot failoverd_gone: it is of no member"], said
 
 
-def slot_that_nobody_reads_is_named(w):
+def test_slot_that_nobody_reads_is_named(w):
     """On the primary, and on a standby, where that of a former primary's backups may be left."""
     for node, agent in zip(*[iter(w.pair())] * 2):
         node.sql("SELECT pg_create_physical_replication_slot('backup', true)")
         keep_little_wal(node)
-        write_wal(w.nodes[0], 5)
+        write_wal_files(w.nodes[0], 5)
         w.caught_up(*w.nodes)
         node.sql("CHECKPOINT")
-        wait_for("a warning", lambda: "the unused slot backup keeps" in agent.status()["reason"], 30)
+        wait_for("a warning", lambda: "the unused slot backup keeps" in agent.status()["reason"])
         assert agent.status()["healthy"]
         node.sql("SELECT pg_drop_replication_slot('backup')")
-        wait_for("its end", lambda: agent.status()["reason"] == "", 30)
+        wait_for("its end", lambda: agent.status()["reason"] == "")
 
 
-def archive_that_takes_no_wal_is_named(w):
+def test_archive_that_takes_no_wal_is_named(w):
     node, agent, _ = w.primary()
     node.sql("ALTER SYSTEM SET archive_mode = 'on'")
     node.sql("ALTER SYSTEM SET archive_command = 'test -e %s/archive'" % w.dir)
     agent.run("demote", 1, mode="fast")
     agent.run("restart", 1)
-    write_wal(node, 2)
+    write_wal_files(node, 2)
     for entry in os.scandir(node.data + "/pg_wal/archive_status"):
         os.utime(entry, (0, 0))  # since long
-    wait_for("a warning", lambda: "2 files are waiting for archive_command" in agent.status()["reason"], 30)
+    wait_for("a warning", lambda: "2 files are waiting for archive_command" in agent.status()["reason"])
     open(w.dir + "/archive", "w").close()
-    write_wal(node, 1)  # wakes the archiver
-    wait_for("no warning", lambda: agent.status()["reason"] == "", 30)
+    write_wal_files(node, 1)  # wakes the archiver
+    wait_for("no warning", lambda: agent.status()["reason"] == "")
 
 
-def standby_whose_slot_has_lost_its_wal_gets_a_new_one(w):
+def test_standby_whose_slot_has_lost_its_wal_gets_a_new_one(w):
     one, _, two, a2 = w.pair()
     keep_little_wal(one, "max_slot_wal_keep_size = '16MB'")
     a2.run("demote", 1, mode="fast")
-    write_wal(one, 6)
-    wait_for("a lost slot", lambda: "lost" in slots_of(one).values() or not slots_of(one), 10)
+    write_wal_files(one, 6)
+    wait_for("a lost slot", lambda: "lost" in slots_of(one).values() or not slots_of(one))
     a2.run("rejoin", 1, primary=one.member())
     a2.wait_status(state="running", role="standby", streaming=True)
-    wait_for("a slot with WAL", lambda: set(slots_of(one).values()) == {"reserved"}, 10)
+    wait_for("a slot with WAL", lambda: set(slots_of(one).values()) == {"reserved"})
     w.caught_up(one, two)
 
 
-def slot_keeps_what_its_member_lacks(w):
+def test_slot_keeps_what_its_member_lacks(w):
     """A standby that was closed, and a former primary, for which the new one makes a slot before it comes."""
     one, a1, two, a2 = w.pair()
     keep_little_wal(one)
     a2.run("demote", 1, mode="fast")
-    write_wal(one, 6)
+    write_wal_files(one, 6)
     a2.run("rejoin", 1, primary=one.member(), method="rewind")
     w.caught_up(one, two)
-    a1.let_go()
     a1.run("demote", 1, mode="fast")
     a2.hold(2)
     a2.run("promote", 2)
     a2.run("slots", 2)
     keep_little_wal(two)
-    write_wal(two, 6)
+    write_wal_files(two, 6)
     a1.run("rejoin", 2, primary=two.member(), method="rewind")
     a1.wait_status(state="running", role="standby", streaming=True)
     w.caught_up(two, one)
-
-
-TESTS = [
-    slot_keeps_what_its_member_lacks,
-    slot_without_a_member_is_dropped,
-    slot_that_nobody_reads_is_named,
-    archive_that_takes_no_wal_is_named,
-    standby_whose_slot_has_lost_its_wal_gets_a_new_one,
-]

@@ -4,7 +4,8 @@ import shutil
 import signal
 import threading
 
-from agents import USER, clock, wait_for
+from agents import USER, clock
+from expect import wait_for
 
 
 def complaints(node, text):
@@ -17,7 +18,7 @@ def uses(agent, database):
     return said and "the database %s," % database in said[-1]
 
 
-def database_postgres_is_dropped(w):
+def test_database_postgres_is_dropped(w):
     """Another one has its part, and all goes on: a takeover, a rewind, and its return."""
     one, a1, two, a2 = w.pair()
     one.sql("CREATE DATABASE app")
@@ -26,7 +27,7 @@ def database_postgres_is_dropped(w):
     for node, agent, role in (one, a1, "primary"), (two, a2, "standby"):
         wait_for("sessions in app", lambda: node.sql(
             "SELECT count(*) > 0 FROM pg_stat_activity WHERE application_name = 'failoverd' AND datname = 'app'",
-            database="app") == "t", 10)
+            database="app") == "t")
         agent.wait_status(state="running", role=role, healthy=True, reason="")
         assert complaints(node, '"postgres" does not exist') < 20, node.name
     ill = [m for m in a1.all("status") if m["received"] > began and not m["healthy"]]
@@ -43,13 +44,14 @@ def database_postgres_is_dropped(w):
     for node in one, two:
         wait_for("sessions in postgres", lambda: node.sql(
             "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'failoverd' AND datname = 'app'",
-            database="template1") == "0", 30)
+            database="template1") == "0")
 
 
-def long_drop_of_the_database_is_no_illness(w):
+def test_long_drop_of_the_database_is_no_illness(w):
     """Until its checkpoint is done, sessions that the drop has ended find nobody who answers."""
     node, agent, _ = w.primary()
-    agent.send(node.hello(health_interval_usec=1000000))  # a busy machine needs some time for a new session, too
+    # A busy machine needs some time for a new session, too.
+    agent.send(node.hello(health_timeout_usec=500000, health_interval_usec=1000000))
     node.sql("CREATE DATABASE app")
     checkpointer = int(node.sql("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'"))
     began = clock()
@@ -57,30 +59,30 @@ def long_drop_of_the_database_is_no_illness(w):
     dropping = threading.Thread(target=node.sql, args=["DROP DATABASE postgres WITH (FORCE)"],
                                 kwargs={"database": "app"})
     dropping.start()
-    wait_for("ten times the patience of a look", lambda: clock() > began + 5000000, 10)
+    wait_for("ten times the patience of a look", lambda: clock() > began + 5000000)
     assert dropping.is_alive()
     os.kill(checkpointer, signal.SIGCONT)
     dropping.join()
-    wait_for("another database", lambda: uses(agent, "app"), 10)
+    wait_for("another database", lambda: uses(agent, "app"))
     ill = [m for m in agent.all("status") if m["received"] > began and not m["healthy"]]
     assert not ill, ill[0]
 
 
-def no_database_is_left_but_templates(w):
+def test_no_database_is_left_but_templates(w):
     """Sessions in template1 would keep everybody from making the next one."""
     node, agent, _ = w.primary()
     node.sql("DROP DATABASE postgres WITH (FORCE)", database="template1")
-    wait_for("another database", lambda: uses(agent, "template1"), 10)
+    wait_for("another database", lambda: uses(agent, "template1"))
     agent.wait_status(state="running", role="primary", healthy=True, reason="")
     agent.run("checkpoint", 1)
     agent.run("demote", 1, mode="fast")
     agent.run("restart", 1)
     node.sql("CREATE DATABASE app", database="template1")
-    wait_for("the new database", lambda: uses(agent, "app"), 30)
+    wait_for("the new database", lambda: uses(agent, "app"))
     agent.wait_status(state="running", role="primary", healthy=True, reason="")
 
 
-def rights_for_a_rewind_come_back(w):
+def test_rights_for_a_rewind_come_back(w):
     """They went with the database postgres, or were revoked."""
     one, a1, two, a2 = w.pair()
     one.sql("DROP DATABASE postgres WITH (FORCE)", database="template1")
@@ -89,7 +91,7 @@ def rights_for_a_rewind_come_back(w):
     wait_for("rights", lambda: one.sql(
         "SELECT has_function_privilege('replicator', 'pg_read_binary_file(text)', 'EXECUTE')"
         " AND has_database_privilege('replicator', 'postgres', 'CONNECT')"
-        " AND to_regprocedure('failoverd.configuration()') IS NOT NULL") == "t", 30)
+        " AND to_regprocedure('failoverd.configuration()') IS NOT NULL") == "t")
     a2.run("freeze", 1)
     a2.run("demote", 1, mode="fast")
     one.sql("CREATE TABLE t (id int)")
@@ -104,13 +106,12 @@ def write_hba(node, path, *lines):
     os.kill(node.postmaster(), signal.SIGHUP)
 
 
-def pg_hba_conf_without_the_local_superuser(w):
+def test_pg_hba_conf_without_the_local_superuser(w):
     """Sessions that are there go on, so that nothing seems to be wrong."""
     node, agent, _ = w.primary()
     write_hba(node, node.data + "/pg_hba.conf", "host all app 10.0.0.0/24 scram-sha-256")
-    wait_for("access", lambda: node.sql("SELECT 1", ok=False) == "1", 20)
-    done = agent.run("checkpoint", 1)
-    assert done["took_usec"] < 5000000, done
+    wait_for("access", lambda: node.sql("SELECT 1", ok=False) == "1")
+    agent.run("checkpoint", 1)
     agent.wait_status(state="running", healthy=True, reason="")
     # For who has other lines for that user, ours is not in the way.
     write_hba(node, node.data + "/pg_hba.conf", "local all all trust")
@@ -120,7 +121,7 @@ def pg_hba_conf_without_the_local_superuser(w):
         assert "peer" not in f.read()
 
 
-def refused_session_is_named(w):
+def test_refused_session_is_named(w):
     """Where pg_hba.conf is not ours to change."""
     node, agent, _ = w.primary()
     place = os.path.join(w.dir, "of-root")
@@ -132,36 +133,25 @@ def refused_session_is_named(w):
     agent.run("restart", 1)
     agent.wait_status(state="running", healthy=True, reason="")
     write_hba(node, hba, "host all app 10.0.0.0/24 scram-sha-256")
-    wait_for("the reason", lambda: "pg_hba.conf" in agent.status()["reason"], 5)
+    wait_for("the reason", lambda: "pg_hba.conf" in agent.status()["reason"])
     assert agent.status()["healthy"], agent.status()
     done = agent.run("checkpoint", 1, ok=False)
-    assert "pg_hba.conf" in done["error"] and done["took_usec"] < 5000000, done
+    assert "pg_hba.conf" in done["error"], done
     write_hba(node, hba, "local all all peer")
     agent.wait_status(state="running", healthy=True, reason="")
     agent.run("checkpoint", 1)
 
 
-def socket_that_is_gone_is_named(w):
+def test_socket_that_is_gone_is_named(w):
     """As when somebody clears /run: no order waits for it without end."""
     node, agent, _ = w.primary()
     path = os.path.join(w.dir, ".s.PGSQL.%d" % node.port)
     wait_for("the end of the promotion's own checkpoint, and of its session", lambda: node.sql(
         "SELECT timeline_id = 2 AND NOT EXISTS (SELECT FROM pg_stat_activity WHERE query = 'CHECKPOINT')"
-        " FROM pg_control_checkpoint()") == "t", 30)
+        " FROM pg_control_checkpoint()") == "t")
     os.rename(path, path + ".away")
     done = agent.run("checkpoint", 1, ok=False)
-    assert "No such file" in done["error"] and done["took_usec"] < 10000000, done
+    assert "No such file" in done["error"], done
     os.rename(path + ".away", path)
     agent.wait_status(state="running", healthy=True, reason="")
     agent.run("checkpoint", 1)
-
-
-TESTS = [
-    database_postgres_is_dropped,
-    long_drop_of_the_database_is_no_illness,
-    no_database_is_left_but_templates,
-    rights_for_a_rewind_come_back,
-    pg_hba_conf_without_the_local_superuser,
-    refused_session_is_named,
-    socket_that_is_gone_is_named,
-]

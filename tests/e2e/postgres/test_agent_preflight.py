@@ -2,13 +2,14 @@
 import json
 import subprocess
 
-from agents import BIN, USER, wait_for
+from agents import BIN, USER
+from expect import LIMIT, wait_for
 
 
 def ask(node, word, **hello):
     """What the agent's program says to a person, line by line."""
     r = subprocess.run(node.inside(node.world.program, word), input=json.dumps({**node.hello(), **hello}),
-                       capture_output=True, text=True, cwd="/", timeout=60)
+                       capture_output=True, text=True, cwd="/", timeout=LIMIT)
     assert r.returncode == 0, r
     return [json.loads(line) for line in r.stdout.splitlines()]
 
@@ -17,7 +18,7 @@ def missing(node, **hello):
     return [line["text"] for line in ask(node, "preflight", **hello) if line["verdict"] == "missing"]
 
 
-def printed_rights_are_enough(w):
+def test_printed_rights_are_enough(w):
     """In a cluster that another superuser has made."""
     one, two = w.nodes
     subprocess.run(node_command(one, "initdb", "-D", one.data, "-U", "admin", "--auth=trust"), check=True,
@@ -47,7 +48,7 @@ def node_command(node, program, *args):
     return node.inside(BIN + "/" + program, *args)
 
 
-def preflight_finds_what_a_pair_lacks(w):
+def test_preflight_finds_what_a_pair_lacks(w):
     """And changes nothing, on the primary as well as on the standby."""
     assert not missing(w.nodes[0]), missing(w.nodes[0])
     one, _, two, _ = w.pair()
@@ -60,11 +61,5 @@ def preflight_finds_what_a_pair_lacks(w):
     found = missing(two, primary=one.member())
     assert len(found) == 1 and "pg_rewind needs" in found[0], found
     one.sql("ALTER ROLE replicator PASSWORD 'another'")
-    found = wait_for("the refusal", lambda: missing(two, primary=one.member()), 5)
+    found = wait_for("the refusal", lambda: missing(two, primary=one.member()))
     assert len(found) == 1 and "cannot connect to db1" in found[0], found
-
-
-TESTS = [
-    printed_rights_are_enough,
-    preflight_finds_what_a_pair_lacks,
-]

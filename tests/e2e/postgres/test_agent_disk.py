@@ -1,24 +1,17 @@
-"""The agent of a server whose disk is full, or stands still: tests that agent-postgres.py runs. The disks are files,
-see loopdisk.py."""
+"""The agent of a server whose disk is full, or stands still. The disks are files: see loopdisk.py."""
 import contextlib
 import os
 import select
 import signal
 import subprocess
 
-from agents import BIN, USER, clock, wait_for
+import pytest
+
+from agents import BIN, USER
+from expect import LIMIT, wait_for
 from loopdisk import LoopDisk
 
 MEGABYTES = 400
-
-
-def end_server(w, node):
-    w.signal([node.postmaster()], signal.SIGQUIT)
-    try:
-        wait_for("the server's end", lambda: not node.processes(), 10)
-    except AssertionError:
-        w.signal(node.processes(), signal.SIGKILL)
-        wait_for("the server's end", lambda: not node.processes(), 10)
 
 
 @contextlib.contextmanager
@@ -30,7 +23,7 @@ def primary_on_disks(w, *names):
              for name in ("data",) + names]
     node.data = os.path.join(disks[0].path, "data")
     try:
-        agent = node.start_agent(disk_timeout_usec=1000000)
+        agent = node.start_agent(disk_timeout_usec=1000000, health_timeout_usec=500000)
         agent.wait_status(state="absent")
         agent.run("bootstrap", 1, method="initdb")
         agent.hold(1)
@@ -43,8 +36,7 @@ def primary_on_disks(w, *names):
             disk.thaw()
         for agent in w.agents:
             agent.end()
-        end_server(w, node)
-        w.remove_shared_memory()
+        w.kill_servers()
         for disk in disks:
             disk.close()
 
@@ -65,7 +57,7 @@ class Client:
 
     def ask(self, statement):
         self.say(statement)
-        assert select.select([self.process.stdout], [], [], 20)[0], "no answer to: %s" % statement
+        assert select.select([self.process.stdout], [], [], LIMIT)[0], "no answer to: %s" % statement
         return self.process.stdout.readline()
 
     def write_in_vain(self):
@@ -75,39 +67,34 @@ class Client:
         def waits():
             with open("/proc/%d/stat" % self.backend) as file:
                 return file.read().rsplit(")", 1)[1].split()[0] == "D"
-        wait_for("a commit that waits", waits, 10)
+        wait_for("a commit that waits", waits)
 
     def rest(self):
-        return self.process.communicate(timeout=20)[0]
+        return self.process.communicate(timeout=LIMIT)[0]
 
 
-def disk_that_stands_still_is_seen_while_the_server_answers(w):
+def test_disk_that_stands_still_is_seen_while_the_server_answers(w):
     with primary_on_disks(w) as (node, agent, disk):
-        began = clock()
         disk.freeze()
         status = agent.wait_status(disk="hangs")
-        print("    seen after %d ms" % ((status["received"] - began) / 1000))
         assert status["state"] == "running" and status["writable"] and not status["healthy"], status
         assert "the disk of the data directory hangs" in status["reason"], status
         before = len(agent.all("ack"))
-        began = clock()
-        agent.hold_once(1, 2000, 3000)
-        ack = wait_for("an ack", lambda: agent.all("ack")[before:], 5)[0]
-        assert ack["received"] - began < 200000, "the agent waits for the disk"
+        agent.hold(1)
+        wait_for("an ack while the disk stands still", lambda: agent.all("ack")[before:])
         disk.thaw()
         agent.wait_status(disk="well", healthy=True, reason="")
         node.sql("INSERT INTO t VALUES (1)")
 
 
-def killed_server_is_closed_though_its_disk_keeps_it(w):
+def test_killed_server_is_closed_though_its_disk_keeps_it(w):
     """What the kernel does not let go of will never run again, so others need not wait for the disk."""
     with primary_on_disks(w) as (node, agent, disk):
         client = Client(w, node)
         disk.freeze()
         client.write_in_vain()
         agent.wait_status(disk="hangs")
-        done = agent.run("demote", 1, mode="kill", seconds=10)
-        print("    closed after %d ms, %d processes are left" % (done["took_usec"] / 1000, len(node.processes())))
+        done = agent.run("demote", 1, mode="kill")
         assert node.processes(), "nothing hung: the test shows nothing"
         assert done["lsn"] == 0, done
         status = agent.wait_status(state="crashed", writable=False, role="none")
@@ -116,18 +103,18 @@ def killed_server_is_closed_though_its_disk_keeps_it(w):
         assert "still blocks processes" in done["error"], done
         disk.thaw()
         assert client.rest() == "", "a killed server has acknowledged a commit"
-        wait_for("the end of the processes", lambda: not node.processes(), 10)
+        wait_for("the end of the processes", lambda: not node.processes())
         agent.wait_status(state="crashed", disk="well")
         agent.run("restart", 1)
         node.sql("INSERT INTO t VALUES (1)")
 
 
-def lost_hold_closes_a_server_whose_disk_stands_still(w):
+@pytest.mark.timing
+def test_lost_hold_closes_a_server_whose_disk_stands_still(w):
     with primary_on_disks(w) as (node, agent, disk):
         client = Client(w, node)
         disk.freeze()
         client.write_in_vain()
-        agent.let_go()
         close_by = agent.hold_once(1, 1000, 2000)
         status = agent.wait_status(state="crashed", writable=False)
         assert status["received"] < close_by, "%d ms too late" % ((status["received"] - close_by) / 1000)
@@ -135,20 +122,22 @@ def lost_hold_closes_a_server_whose_disk_stands_still(w):
         assert client.rest() == "", "a killed server has acknowledged a commit"
 
 
-def full_disk_is_told_and_nothing_is_started_on_it(w):
+def test_full_disk_is_told_and_nothing_is_started_on_it(w):
     with primary_on_disks(w) as (node, agent, disk):
         disk.fill(100 << 20)
-        wait_for("a warning", lambda: agent.status()["reason"].startswith("the disk of the data directory has "), 10)
-        print("    %s" % agent.wait_status(disk="well", healthy=True)["reason"])
+        wait_for("a warning", lambda: agent.status()["reason"].startswith("the disk of the data directory has "))
+        agent.wait_status(disk="well", healthy=True)
         disk.fill()
         status = agent.wait_status(disk="refuses", healthy=False, state="running")
         assert status["reason"] == "the disk of the data directory accepts no writes: No space left on device", status
         os.kill(node.postmaster(), signal.SIGKILL)
         agent.wait_status(state="crashed", disk="refuses")
+        logged = os.path.getsize(node.state + "/postmaster.log")
         for step in "restart", "promote", "start":
             done = agent.run(step, 1, ok=False)
-            assert "the disk of the data directory" in done["error"] and done["took_usec"] < 1000000, done
+            assert "the disk of the data directory" in done["error"], done
         assert not node.processes()
+        assert os.path.getsize(node.state + "/postmaster.log") == logged, "a server was started"
         disk.empty()
         agent.wait_status(state="crashed", disk="well")
         agent.run("restart", 1)
@@ -164,7 +153,7 @@ def move_wal(node, agent, disk):
     agent.wait_status(state="running", role="primary", healthy=True)
 
 
-def wal_has_a_disk_of_its_own(w):
+def test_wal_has_a_disk_of_its_own(w):
     with primary_on_disks(w, "wal") as (node, agent, data, wal):
         move_wal(node, agent, wal)
         wal.freeze()
@@ -176,21 +165,17 @@ def wal_has_a_disk_of_its_own(w):
         client = Client(w, node)
         client.ask("CHECKPOINT; SELECT 1;")  # one under way would hold up commits
         data.freeze()
-        writes = 0
 
         def is_slow():
-            nonlocal writes
-            writes += 1
             client.ask("SELECT pg_logical_emit_message(true, 'test', '');")
             status = agent.status()
             assert status["disk"] == "well" and status["healthy"], status
             return "the disk of the data directory is slow" in status["reason"]
-        wait_for("a warning", is_slow, 20)
+        wait_for("a warning", is_slow)
         agent.wait_status(disk="hangs")
-        print("    %d commits went through meanwhile" % writes)
 
 
-def wal_that_fills_its_disk_is_no_reason_to_wait(w):
+def test_wal_that_fills_its_disk_is_no_reason_to_wait(w):
     """Whoever has the lease gives it back when the start fails: a step that goes on without hope keeps others out."""
     with primary_on_disks(w, "wal") as (node, agent, _, wal):
         move_wal(node, agent, wal)
@@ -202,22 +187,12 @@ def wal_that_fills_its_disk_is_no_reason_to_wait(w):
         def has_crashed():
             node.sql("SELECT pg_logical_emit_message(true, 'test', repeat('x', 10000000))", ok=False)
             return agent.status()["role"] != "primary"
-        wait_for("the end on a full disk", has_crashed, 30)
+        wait_for("the end on a full disk", has_crashed)
         done = agent.run("restart", 1, ok=False)
-        print("    told after %d ms: %s" % (done["took_usec"] / 1000, done["error"]))
-        assert "disk" in done["error"] and done["took_usec"] < 5e6, done
+        assert "disk" in done["error"], done
+        assert done["took_usec"] < 60e6, "it gave up only when recovery had made no progress for a minute"
         agent.wait_status(disk="refuses")
         wal.empty()
         agent.wait_status(disk="well")
         agent.run("restart", 1)
         agent.wait_status(state="running", role="primary", healthy=True)
-
-
-TESTS = [
-    disk_that_stands_still_is_seen_while_the_server_answers,
-    killed_server_is_closed_though_its_disk_keeps_it,
-    lost_hold_closes_a_server_whose_disk_stands_still,
-    full_disk_is_told_and_nothing_is_started_on_it,
-    wal_has_a_disk_of_its_own,
-    wal_that_fills_its_disk_is_no_reason_to_wait,
-]

@@ -3,13 +3,14 @@ import os
 import shutil
 import subprocess
 
-import agents as rig
-from agent_fit import own_settings, raise_on_primary
+from agents import BIN, VERSION
+from expect import wait_for
+from postgres.situations import own_settings, raise_on_primary
 
 
 def restart_by_hand(node):
     """As somebody does it who knows nothing of failoverd; a server that takes no writes yet is good enough for him."""
-    command = node.inside(rig.BIN + "/pg_ctl", "-D", node.data, "-l", node.state + "/by-hand.log", "-w", "restart")
+    command = node.inside(BIN + "/pg_ctl", "-D", node.data, "-l", node.state + "/by-hand.log", "-w", "restart")
     subprocess.run(command, cwd="/", check=True, stdout=subprocess.DEVNULL)
 
 
@@ -22,13 +23,12 @@ def raised_and_promoted(w):
     one, a1, two, a2 = w.pair()
     own_settings(two, "max_connections = 60")
     raise_on_primary(one, a1, max_connections=150)
-    if rig.VERSION < 14:  # its server ends then, and the daemon starts it
+    if VERSION < 14:  # its server ends then, and the daemon starts it
         a2.wait_status(state="down")
         a2.run("start", 1, primary=one.member())
-    rig.wait_for("as much as the primary has", lambda: limit(two) == "150", 20)
+    wait_for("as much as the primary has", lambda: limit(two) == "150")
     a2.wait_status(streaming=True)
     a1.run("demote", 1, mode="fast", target="db-2")
-    a1.let_go()
     a2.hold(2)
     a2.run("promote", 2)
     a1.run("rejoin", 2, primary=two.member(), method="auto")
@@ -37,11 +37,10 @@ def raised_and_promoted(w):
 
 def restart_in_good_order(agent):
     agent.run("demote", 2, mode="fast")
-    done = agent.run("restart", 2)
-    print("    started in %d ms" % (done["took_usec"] / 1000))
+    agent.run("restart", 2)
 
 
-def raised_limit_counts_until_the_files_say_otherwise(w):
+def test_raised_limit_counts_until_the_files_say_otherwise(w):
     _, _, two, a2 = raised_and_promoted(w)
     for own, wanted in ((None, "150"), (200, "200"), (120, "120")):
         if own:
@@ -50,39 +49,38 @@ def raised_limit_counts_until_the_files_say_otherwise(w):
         assert limit(two) == wanted, (own, limit(two))
 
 
-def restart_by_others_takes_over_the_files(w):
+def test_restart_by_others_takes_over_the_files(w):
     one, a1, two, a2 = raised_and_promoted(w)
     for own, wanted in ((None, "150"), (200, "200"), (220, "220")):
         if own:
             own_settings(two, "max_connections = %d" % own)
         restart_by_hand(two)
         a2.wait_status(role="standby")
-        done = a2.run("restart", 2)
-        print("    taken over in %d ms" % (done["took_usec"] / 1000))
+        a2.run("restart", 2)
         two.sql("INSERT INTO t VALUES (%s)" % wanted)
         assert limit(two) == wanted, (own, limit(two))
-        if rig.VERSION < 14 and own:
-            a1.wait_status(state="down", seconds=30)
+        if VERSION < 14 and own:
+            a1.wait_status(state="down")
             a1.run("start", 2, primary=two.member())
             a1.wait_status(streaming=True)
-    rig.wait_for("the standby to have as much", lambda: limit(one) == "220", 30)
+    wait_for("the standby to have as much", lambda: limit(one) == "220")
 
 
-def standby_restarted_by_others_takes_over_the_files(w):
+def test_standby_restarted_by_others_takes_over_the_files(w):
     one, a1, two, a2 = w.pair()
     own_settings(two, "max_connections = 60")
     raise_on_primary(one, a1, max_connections=150)
-    if rig.VERSION < 14:
+    if VERSION < 14:
         a2.wait_status(state="down")
         a2.run("start", 1, primary=one.member())
-    rig.wait_for("as much as the primary has", lambda: limit(two) == "150", 20)
+    wait_for("as much as the primary has", lambda: limit(two) == "150")
     own_settings(two, "max_connections = 170")
     restart_by_hand(two)
-    rig.wait_for("what its files say", lambda: limit(two) == "170", 20)
+    wait_for("what its files say", lambda: limit(two) == "170")
     a2.wait_status(healthy=True, streaming=True, reason="")
 
 
-def daemon_ends_what_the_agent_has_begun(w):
+def test_daemon_ends_what_the_agent_has_begun(w):
     """A standby that restarts with raised settings is found closed, and started; nothing was given up."""
     one, a1, two, a2 = w.pair()
     own_settings(two, "max_connections = 60")
@@ -90,15 +88,16 @@ def daemon_ends_what_the_agent_has_begun(w):
     a2.run("start", 1, primary=one.member())
     a2.wait_status(streaming=True)
     raise_on_primary(one, a1, max_connections=150)
-    if rig.VERSION >= 14:
-        rig.wait_for("its restart", lambda: [m for m in a2.all("log") if "as much as its primary has" in m["text"]], 20)
-        a2.wait_status(state="stopping")
+    if VERSION >= 14:
+        began = wait_for("its restart", lambda: a2.logged("as much as its primary has"))[0]["received"]
+        wait_for("its shutdown", lambda: [m for m in a2.all("status") if m["received"] > began
+                                          and m["state"] == "stopping"])
     a2.run("rejoin", 1, primary=one.member(), method="auto")
     assert limit(two) == "150"
-    assert not [m for m in a2.all("log") if "was cancelled" in m["text"]], a2.all("log")
+    assert not a2.logged("was cancelled"), a2.all("log")
 
 
-def error_in_the_files_is_told_before_the_server_closes(w):
+def test_error_in_the_files_is_told_before_the_server_closes(w):
     node, agent, _ = w.primary()
     agent.run("checkpoint", 1, restart=True)
     own_settings(node, "max_connections = many")
@@ -110,28 +109,18 @@ def error_in_the_files_is_told_before_the_server_closes(w):
     assert "syntax error in file" in done["error"], done
 
 
-def replaced_programs_ask_for_a_restart(w):
+def test_replaced_programs_ask_for_a_restart(w):
     node = w.nodes[0]
     programs = os.path.join(w.dir, "bin")
-    shutil.copytree(rig.BIN, programs)
+    shutil.copytree(BIN, programs)
     inside = node.inside
     node.inside = lambda *command: ["unshare", "-m", "sh", "-euc", 'mount --bind "$0" "$1"; shift; exec "$@"', programs,
-                                    rig.BIN, *inside(*command)]
+                                    BIN, *inside(*command)]
     _, agent, _ = w.primary()
     assert not agent.status()["outdated"], agent.status()
     shutil.copy(programs + "/postgres", programs + "/postgres.new")
     os.rename(programs + "/postgres.new", programs + "/postgres")
-    agent.wait_status(outdated=True, seconds=40)
+    agent.wait_status(outdated=True)
     agent.run("demote", 1, mode="fast")
     agent.run("restart", 1)
     agent.wait_status(outdated=False, state="running")
-
-
-TESTS = [
-    error_in_the_files_is_told_before_the_server_closes,
-    daemon_ends_what_the_agent_has_begun,
-    raised_limit_counts_until_the_files_say_otherwise,
-    restart_by_others_takes_over_the_files,
-    standby_restarted_by_others_takes_over_the_files,
-    replaced_programs_ask_for_a_restart,
-]

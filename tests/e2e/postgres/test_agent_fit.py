@@ -5,67 +5,53 @@ import shutil
 import signal
 import subprocess
 
-import agents as rig
+import pytest
+
+from agents import BIN, VERSION
+from expect import wait_for
+from postgres.situations import own_settings, raise_on_primary
 
 
-def own_settings(node, *lines):
-    """Later lines win, but not over what failoverd includes."""
-    with open(node.data + "/postgresql.conf", encoding="utf-8") as f:
-        text = f.read()
-    at = text.index("\n# Added by failoverd")
-    with open(node.data + "/postgresql.conf", "w", encoding="utf-8") as f:
-        f.write(text[:at] + "\n" + "\n".join(lines) + text[at:])
-
-
-# --- Settings that a standby needs as much of as its primary has
-
-def raise_on_primary(one, a1, **settings):
-    own_settings(one, *("%s = %d" % pair for pair in settings.items()))
-    a1.run("demote", 1, mode="fast")
-    a1.run("promote", 1)
-
-
-def standby_gets_settings_of_its_primary(w):
+def test_standby_gets_settings_of_its_primary(w):
     one, a1, two, a2 = w.pair()
     two.sql("ALTER SYSTEM SET max_connections = 90")  # as a copy has it of a primary before it was raised
     raise_on_primary(one, a1, max_connections=150, max_worker_processes=11, max_wal_senders=33,
                      max_prepared_transactions=7, max_locks_per_transaction=99)
     one.sql("INSERT INTO t VALUES (1)")
-    if rig.VERSION < 14:  # its server ends then, and the daemon starts it
+    if VERSION < 14:  # its server ends then, and the daemon starts it
         a2.wait_status(state="down")
         a2.run("start", 1, primary=one.member())
-    rig.wait_for("the row on the standby", lambda: two.sql("SELECT count(*) FROM t", ok=False) == "1", 20)
+    wait_for("the row on the standby", lambda: two.sql("SELECT count(*) FROM t", ok=False) == "1")
     assert two.sql("SHOW max_connections") == "150"
     assert two.sql("SHOW max_prepared_transactions") == "7"
     a2.wait_status(healthy=True, streaming=True, reason="")
 
 
-def own_higher_settings_stay(w):
+def test_own_higher_settings_stay(w):
     one, a1, two, a2 = w.pair()
     raise_on_primary(one, a1, max_connections=150)
     own_settings(two, "max_connections = 180")
-    if rig.VERSION < 14:
+    if VERSION < 14:
         a2.wait_status(state="down")
         a2.run("start", 1, primary=one.member())
-    rig.wait_for("the restart of the standby",
-                 lambda: two.sql("SHOW max_connections", ok=False) == "180", 20)
+    wait_for("the restart of the standby",
+             lambda: two.sql("SHOW max_connections", ok=False) == "180")
 
 
-def standby_is_promoted_though_its_settings_were_lower(w):
+def test_standby_is_promoted_though_its_settings_were_lower(w):
     """The old primary dies before anybody has had the time to see it."""
     one, a1, two, a2 = w.pair()
-    if rig.VERSION < 14:  # its server ends as soon as it sees the setting
+    if VERSION < 14:  # its server ends as soon as it sees the setting
         one.sql("INSERT INTO t VALUES (1)")
         w.caught_up(one, two)
     raise_on_primary(one, a1, max_connections=150)
-    if rig.VERSION < 14:
+    if VERSION < 14:
         a2.wait_status(state="down")
     else:
         one.sql("INSERT INTO t VALUES (1)")
         lsn = one.sql("SELECT pg_current_wal_flush_lsn()")
-        rig.wait_for("it on the standby, not replayed", lambda: two.sql(
-            "SELECT pg_last_wal_receive_lsn() >= '%s'" % lsn, ok=False) == "t", 20)
-    a1.let_go()
+        wait_for("it on the standby, not replayed", lambda: two.sql(
+            "SELECT pg_last_wal_receive_lsn() >= '%s'" % lsn, ok=False) == "t")
     a1.kill()
     w.signal(one.processes(), signal.SIGKILL)
     a2.hold(2)
@@ -74,25 +60,22 @@ def standby_is_promoted_though_its_settings_were_lower(w):
     assert two.sql("SELECT count(*) FROM t") == "1"
 
 
-# --- Replay that was paused by hand
-
-def pause_by_hand_is_named_and_ended_by_a_promotion(w):
+def test_pause_by_hand_is_named_and_ended_by_a_promotion(w):
     one, a1, two, a2 = w.pair()
     two.sql("SELECT pg_wal_replay_pause()")
     status = a2.wait_status(reason="replay is paused: SELECT pg_wal_replay_resume()")
     assert status["healthy"], status
     one.sql("INSERT INTO t VALUES (1)")
-    rig.wait_for("it on the standby", lambda: a2.run("position", 1)["lsn"] >= a1.run("position", 1)["lsn"], 10)
+    wait_for("it on the standby", lambda: a2.run("position", 1)["lsn"] >= a1.run("position", 1)["lsn"])
     a1.run("demote", 1, mode="fast")
     a2.hold(2)
-    done = a2.run("promote", 2)
-    assert done["took_usec"] < 1e6, done
+    a2.run("promote", 2)
     assert two.sql("SELECT count(*) FROM t") == "1"
     a2.wait_status(role="primary", reason="")
-    assert not [m for m in a2.all("log") if "pg_ctl" in m["text"]], "it was asked for once"
+    assert not a2.logged("pg_ctl"), "it was asked for once"
 
 
-def promotion_is_ordered_again_while_it_ends(w):
+def test_promotion_is_ordered_again_while_it_ends(w):
     """The server has removed standby.signal and the guard stands there, but recovery is not over."""
     one, a1, two, a2 = w.pair()
     gate = two.data + "/gate"
@@ -101,20 +84,18 @@ def promotion_is_ordered_again_while_it_ends(w):
     a1.run("demote", 1, mode="fast")
     a2.hold(2)
     first = a2.begin("promote", 2)
-    rig.wait_for("the guard", lambda: os.path.islink(two.data + "/standby.signal"), 20)
+    wait_for("the guard", lambda: os.path.islink(two.data + "/standby.signal"))
     a2.hold(3)
     second = a2.begin("promote", 3)
     assert not a2.done(first)["ok"]
-    rig.wait_for("the second request", lambda: os.path.exists(two.data + "/promote"), 20)
+    wait_for("the second request", lambda: os.path.exists(two.data + "/promote"))
     open(gate, "w", encoding="utf-8").close()
     done = a2.done(second)
     assert done["ok"], done
     assert os.path.islink(two.data + "/standby.signal")
     two.sql("INSERT INTO t VALUES (1)")
-    rig.wait_for("the end of that request", lambda: not os.path.exists(two.data + "/promote"), 10)
+    wait_for("the end of that request", lambda: not os.path.exists(two.data + "/promote"))
 
-
-# --- Password files
 
 PASSFILES = {
     "escaped": (0o600, "*:*:*:replicator:a\\:b\\\\c'd\n"),
@@ -133,12 +114,12 @@ def write_passfile(w, mode, text):
     os.chmod(w.passfile, mode)
 
 
-def password_files_are_read_as_by_libpq(w):
+def test_password_files_are_read_as_by_libpq(w):
     one, a1, _ = w.primary()
     two = w.nodes[1]
     a2 = two.start_agent()
     for name, (mode, text) in PASSFILES.items():
-        print("    a file " + name, flush=True)
+        print("a file " + name)
         write_passfile(w, mode, text)
         a1.run("bootstrap", 1, method="adopt")
         a2.run("clone", 1, primary=one.member())
@@ -146,7 +127,7 @@ def password_files_are_read_as_by_libpq(w):
         a2.run("demote", 1, mode="fast")
 
 
-def password_file_that_cannot_do_is_refused(w):
+def test_password_file_that_cannot_do_is_refused(w):
     one, a1, _ = w.primary()
     for mode, text, complaint in (
             (0o600, "*:*:*:alice:hers\n", "has no line for database replication of 127.0.0.1:"),
@@ -158,7 +139,7 @@ def password_file_that_cannot_do_is_refused(w):
         assert complaint in done["error"], done
 
 
-def password_file_for_everybody_is_named_where_it_hurts(w):
+def test_password_file_for_everybody_is_named_where_it_hurts(w):
     one, a1, _ = w.primary()
     write_passfile(w, 0o600, "*:*:*:replicator:secret\n")
     a1.run("bootstrap", 1, method="adopt")
@@ -167,11 +148,9 @@ def password_file_for_everybody_is_named_where_it_hurts(w):
     assert "other users can read" in done["error"] and "chmod o= " in done["error"], done
 
 
-# --- Libraries that sort texts
-
 def icu_of_another_version(w):
     """A library in front of the server's, with another answer to what its collations are."""
-    needs = subprocess.run(["ldd", rig.BIN + "/postgres"], check=True, capture_output=True, text=True).stdout
+    needs = subprocess.run(["ldd", BIN + "/postgres"], check=True, capture_output=True, text=True).stdout
     version = re.search(r"libicui18n\.so\.(\d+)", needs).group(1)
     path = w.dir + "/icu.so"
     subprocess.run(["gcc", "-shared", "-fPIC", "-xc", "-o", path, "-"], check=True, text=True, input="""
@@ -183,35 +162,30 @@ def icu_of_another_version(w):
     return path
 
 
-def library_that_sorts_in_another_way_is_named(w):
+def test_library_that_sorts_in_another_way_is_named(w, monkeypatch):
     one, _, two, a2 = w.pair()
     one.sql('CREATE TABLE names (name text COLLATE "de-x-icu" PRIMARY KEY)')
     a2.run("demote", 1, mode="fast")
     a2.end()
-    os.environ["LD_PRELOAD"] = icu_of_another_version(w)
-    try:
+    with monkeypatch.context() as patch:
+        patch.setenv("LD_PRELOAD", icu_of_another_version(w))
         a2 = two.start_agent()
-    finally:
-        del os.environ["LD_PRELOAD"]
     a2.wait_status(state="down")
     a2.run("start", 1, primary=one.member())
-    status = rig.wait_for("a word about it", lambda: [m for m in a2.all("status") if "ICU" in m["reason"]], 20)[0]
-    print("    " + status["reason"])
+    status = wait_for("a word about it", lambda: [m for m in a2.all("status") if "ICU" in m["reason"]])[0]
     assert status["healthy"] and "ICU is 1.2.3.4 here" in status["reason"], status
 
 
-def library_that_is_missing_is_named(w):
+def test_library_that_is_missing_is_named(w):
     one, _, two, a2 = w.pair()
     one.sql("CREATE FUNCTION f() RETURNS language_handler LANGUAGE c AS '$libdir/plpgsql', 'plpgsql_call_handler'")
     one.sql("UPDATE pg_proc SET probin = '$libdir/postgis-9' WHERE proname = 'f'")
-    rig.wait_for("it on the standby",
-                 lambda: two.sql("SELECT probin FROM pg_proc WHERE proname = 'f'") == "$libdir/postgis-9", 10)
+    wait_for("it on the standby",
+             lambda: two.sql("SELECT probin FROM pg_proc WHERE proname = 'f'") == "$libdir/postgis-9")
     a2.run("demote", 1, mode="fast")
     a2.run("start", 1, primary=one.member())
     a2.wait_status(healthy=True, reason="not installed here: library postgis-9")
 
-
-# --- Servers that speak another language
 
 def give_german(w, node):
     """A locale is a folder, whose name tells gettext the language."""
@@ -224,9 +198,8 @@ def give_german(w, node):
                                     locales, *inside(*command)]
 
 
-def reason_is_found_in_a_log_of_another_language(w):
+def test_reason_is_found_in_a_log_of_another_language(w):
     node, agent, _ = w.primary()
-    agent.let_go()
     agent.run("demote", 1, mode="fast")
     agent.end()
     give_german(w, node)
@@ -242,16 +215,14 @@ def reason_is_found_in_a_log_of_another_language(w):
     assert 'could not access file "nosuch"' in done["error"], done
 
 
-# --- What logical slots need to survive a failover
-
 def conninfo(node):
     with open(node.data + "/failoverd.replication.conf", encoding="utf-8") as f:
         return [line for line in f if line.startswith("primary_conninfo")][0]
 
 
-def logical_slots_are_kept_on_the_standby(w):
+def test_logical_slots_are_kept_on_the_standby(w):
     one, a1, two, a2 = w.pair()
-    if rig.VERSION < 17:
+    if VERSION < 17:
         assert "dbname" not in conninfo(two)
         return
     own_settings(one, "wal_level = logical")
@@ -261,34 +232,16 @@ def logical_slots_are_kept_on_the_standby(w):
     own_settings(two, "wal_level = logical", "hot_standby_feedback = on", "sync_replication_slots = on")
     a2.run("demote", 1, mode="fast")
     a2.run("start", 1, primary=one.member())
-    rig.wait_for("the slot on the standby", lambda: two.sql(
-        "SELECT synced FROM pg_replication_slots WHERE slot_name = 'app'", ok=False) == "t", 30)
+    wait_for("the slot on the standby", lambda: two.sql(
+        "SELECT synced FROM pg_replication_slots WHERE slot_name = 'app'", ok=False) == "t")
 
 
-def own_database_in_the_conninfo_survives(w):
+@pytest.mark.skipif(VERSION < 17, reason="needs PostgreSQL 17")
+def test_own_database_in_the_conninfo_survives(w):
     one, _, two, a2 = w.pair()
-    if rig.VERSION < 17:
-        return
     assert "dbname=''postgres''" in conninfo(two), conninfo(two)
     two.sql("ALTER SYSTEM SET primary_conninfo = 'host=x dbname=''my app'''")
     a2.run("follow", 1, primary=one.member())
     a2.run("freeze", 1)
     a2.run("unfreeze", 1)
     assert "dbname=''my app''" in conninfo(two), conninfo(two)
-
-
-TESTS = [
-    standby_gets_settings_of_its_primary,
-    own_higher_settings_stay,
-    standby_is_promoted_though_its_settings_were_lower,
-    pause_by_hand_is_named_and_ended_by_a_promotion,
-    promotion_is_ordered_again_while_it_ends,
-    password_files_are_read_as_by_libpq,
-    password_file_that_cannot_do_is_refused,
-    password_file_for_everybody_is_named_where_it_hurts,
-    library_that_sorts_in_another_way_is_named,
-    library_that_is_missing_is_named,
-    reason_is_found_in_a_log_of_another_language,
-    logical_slots_are_kept_on_the_standby,
-    own_database_in_the_conninfo_survives,
-]

@@ -1,0 +1,50 @@
+"""Situations and checks that several tests of the PostgreSQL agent share."""
+import os
+import shutil
+
+from agents import USER
+
+
+def own_folder(path, mode=0o700):
+    os.makedirs(path, exist_ok=True)
+    shutil.chown(path, USER, USER)
+    os.chmod(path, mode)
+    return path
+
+
+def copies(agent):
+    return [m["text"] for m in agent.all("log") if m["text"].startswith("copying ")]
+
+
+def follows(w, one, two, number):
+    one.sql("INSERT INTO t VALUES (%d)" % number)
+    w.caught_up(one, two)
+    assert two.sql("SELECT count(*) FROM t WHERE id = %d" % number) == "1"
+
+
+def diverged(w):
+    """db-2 is the primary now, and db1 has a commit that nobody else has, is closed, and needs a rewind."""
+    one, a1, two, a2 = w.pair()
+    w.caught_up(one, two)
+    a2.run("freeze", 1)
+    one.sql("INSERT INTO t VALUES (1000)")
+    a1.run("demote", 1, mode="fast")
+    a2.hold(2)
+    a2.run("promote", 2)
+    a2.run("checkpoint", 2)
+    return one, a1, two, a2
+
+
+def own_settings(node, *lines):
+    """Later lines win, but not over what failoverd includes."""
+    with open(node.data + "/postgresql.conf", encoding="utf-8") as f:
+        text = f.read()
+    at = text.index("\n# Added by failoverd")
+    with open(node.data + "/postgresql.conf", "w", encoding="utf-8") as f:
+        f.write(text[:at] + "\n" + "\n".join(lines) + text[at:])
+
+
+def raise_on_primary(one, a1, **settings):
+    own_settings(one, *("%s = %d" % pair for pair in settings.items()))
+    a1.run("demote", 1, mode="fast")
+    a1.run("promote", 1)

@@ -1,0 +1,101 @@
+"""The PostgreSQL agent follows the progress of crash recovery."""
+import contextlib
+import os
+import re
+import signal
+import time
+
+import pytest
+
+from agents import VERSION, clock
+from expect import LIMIT, wait_for
+
+
+def process_called(node, name):
+    """A process of the server by its title, or nothing."""
+    for pid in node.processes():
+        with contextlib.suppress(OSError), open("/proc/%d/cmdline" % pid, "rb") as f:
+            if f.read().startswith(b"postgres: " + name.encode()):
+                return pid
+    return None
+
+
+def stop_recovery(node):
+    """Returns the process. It is over in a moment, and a look at all processes of a busy machine takes as long."""
+    end = time.monotonic() + LIMIT
+    while time.monotonic() < end:
+        with contextlib.suppress(OSError), open("/proc/{0}/task/{0}/children".format(node.postmaster()), "rb") as f:
+            for pid in map(int, f.read().split()):
+                with open("/proc/%d/cmdline" % pid, "rb") as title:
+                    if title.read().startswith(b"postgres: startup"):
+                        os.kill(pid, signal.SIGSTOP)
+                        return pid
+        time.sleep(0.001)
+    raise AssertionError("waited in vain for recovery")
+
+
+def write_wal(node, megabytes):
+    node.sql("SELECT count(pg_logical_emit_message(false, 'x', repeat('x', 1000000))) FROM generate_series(1, %d)"
+             % megabytes)
+
+
+def replayed(node):
+    return int(node.sql("SELECT pg_last_wal_replay_lsn() - '0/0'"))
+
+
+def test_recovering_primary_says_where_its_wal_ends(w):
+    """What a standby must have so that nothing acknowledged is lost."""
+    node, agent, _ = w.primary()
+    for round_number in range(2):
+        began = clock()
+        write_wal(node, 200)  # so that recovery takes a moment
+        node.sql("INSERT INTO t VALUES (%d)" % round_number)
+        w.signal([process_called(node, "checkpointer")], signal.SIGKILL)
+        startup = stop_recovery(node)
+        status = agent.wait_status(since=began, state="starting", role="primary", writable=False)
+        assert "recovery" in status["reason"], status
+        assert status["lsn"] > 0, status
+        w.signal([startup], signal.SIGCONT)
+        agent.wait_status(since=status["received"], state="running", role="standby")
+        # It may answer before it has replayed all.
+        wait_for("all to be replayed", lambda: replayed(node) >= status["lsn"])
+        assert replayed(node) == status["lsn"], (replayed(node), status)
+        agent.run("restart", 1)
+        agent.wait_status(state="running", role="primary")
+
+
+def segment_of(startup):
+    """The number of the WAL file that it recovers, by its title; 0 before the first."""
+    with open("/proc/%d/cmdline" % startup, "rb") as f:
+        name = re.search(rb"[0-9A-F]{24}", f.read())
+    return int(name[0][-8:], 16) if name else 0
+
+
+@pytest.mark.skipif(VERSION < 14, reason="PostgreSQL 13 first syncs each file, which shows no progress in such slices")
+def test_slow_recovery_is_waited_for_and_one_that_stands_still_is_not(w):
+    """For longer than the minute that a step has if nothing goes on."""
+    one, a1, two, a2 = w.pair()
+    write_wal(one, 400)
+    a2.run("demote", 1, mode="fast")
+    with open(two.data + "/postgresql.conf", "r+") as f:
+        text = f.read()
+        f.seek(0)
+        f.write("restore_command = 'sleep 1000'\n" + text)
+    w.signal(one.processes(), signal.SIGKILL)
+    a1.wait_status(state="crashed")
+    slow, dead = a1.begin("restart", 1, 300), a2.begin("start", 1, 300)
+    pid = stop_recovery(one)
+    began, first = time.monotonic(), segment_of(pid)
+    while time.monotonic() < began + 65:  # a few milliseconds of work in each 1.5 s, as if from a slow disk
+        os.kill(pid, signal.SIGSTOP)
+        time.sleep(1.5)
+        # A busy machine makes them longer, and the WAL has to last: it ends in its 26th file.
+        if segment_of(pid) < first + (20 - first) * (time.monotonic() - began) / 65:
+            os.kill(pid, signal.SIGCONT)
+            time.sleep(0.001)
+    os.kill(pid, signal.SIGCONT)
+    done = a1.done(slow)
+    assert done["ok"] and done["took_usec"] > 65e6, done
+    failed = a2.done(dead)
+    assert not failed["ok"] and "is waiting for restore_command" in failed["error"], failed
+    assert failed["took_usec"] < 300e6, "it was ended by its deadline"

@@ -1,0 +1,152 @@
+"""What a fast shutdown waits for, and what it does not."""
+import contextlib
+import os
+import pathlib
+import signal
+import socket
+import struct
+import subprocess
+import threading
+import time
+
+from agents import BIN
+from expect import run, wait_for
+
+STARVED_SECONDS = 0.3  # for which an agent gets no processor
+
+
+@contextlib.contextmanager
+def receiver_that_hangs(w, node):
+    """A backup program that receives WAL, until it is stopped and confirms nothing any more."""
+    folder = os.path.join(w.dir, "received")
+    os.makedirs(folder, exist_ok=True)
+    os.chmod(folder, 0o777)
+    program = subprocess.Popen(node.inside(BIN + "/pg_receivewal", "-D", folder, "-h", w.dir,
+                                           "-p", str(node.port), "--no-loop"), cwd="/", stderr=subprocess.DEVNULL)
+    try:
+        wait_for("its first bytes", lambda: node.sql(
+            "SELECT count(*) FROM pg_stat_replication WHERE application_name = 'pg_receivewal'"
+            " AND state = 'streaming'") == "1")
+        os.kill(program.pid, signal.SIGSTOP)
+        yield
+    finally:
+        program.kill()
+        program.wait()
+
+
+def was_closed_without_the_receiver(agent):
+    """By a fast shutdown alone, which would wait for that receiver for ever."""
+    agent.wait_status(state="down", clean=True)
+    return agent.logged("does not wait for pg_receivewal") and not agent.logged("an immediate shutdown")
+
+
+def fill_buffers(node):
+    node.sql("SELECT count(pg_logical_emit_message(false, 'x', repeat('x', 1000000))) FROM generate_series(1, 32)")
+
+
+def test_hand_over_does_not_wait_for_a_stuck_receiver(w):
+    one, a1, two, a2 = w.pair()
+    with receiver_that_hangs(w, one):
+        one.sql("INSERT INTO t VALUES (1)")
+        done = a1.run("demote", 1, mode="fast", target="db-2")
+    assert was_closed_without_the_receiver(a1)
+    wait_for("the shutdown checkpoint on the other", lambda: a2.run("position", 1)["lsn"] > done["lsn"])
+
+
+def test_receiver_with_full_buffers_does_not_keep_the_server_open(w):
+    """The server waits for it before it writes its last checkpoint."""
+    node, agent, _ = w.primary()
+    with receiver_that_hangs(w, node):
+        fill_buffers(node)
+        agent.run("demote", 1, mode="fast")
+    assert was_closed_without_the_receiver(agent)
+
+
+def test_slow_agent_waits_no_longer_for_a_receiver(w):
+    """Its patience is a second by the clock, however few turns its event loop makes in that time."""
+    node, agent, _ = w.primary()
+    with receiver_that_hangs(w, node):
+        fill_buffers(node)
+        number = agent.begin("demote", 1, mode="fast")
+        wait_for("the shutdown", lambda: "stopping" in pathlib.Path(node.data, "postmaster.pid").read_text())
+        for _ in range(10):
+            os.kill(agent.process.pid, signal.SIGSTOP)
+            time.sleep(STARVED_SECONDS)
+            os.kill(agent.process.pid, signal.SIGCONT)
+            acks = len(agent.all("ack"))
+            agent.hold(1)
+            wait_for("a turn of its loop", lambda: agent.all("ack")[acks:])
+        assert agent.logged("does not wait for pg_receivewal")
+        assert agent.done(number)["ok"]
+
+
+def test_hand_over_waits_for_its_target(w):
+    """Not even for a moment less than it takes: what it does not get now, it never will."""
+    one, a1, two, a2 = w.pair()
+    receiver = int(two.sql("SELECT pid FROM pg_stat_wal_receiver"))
+    with receiver_that_hangs(w, one):
+        w.signal([receiver], signal.SIGSTOP)
+        number = a1.begin("demote", 1, mode="fast", target="db-2")
+        a1.wait_status(state="stopping")
+        wait_for("the last checkpoint", lambda: "shut down" in run(BIN + "/pg_controldata", one.data))
+        a1.wait_reports(8)  # longer than its patience with any receiver
+        assert not [m for m in a1.all("done") if m["id"] == number], "it did not wait"
+        w.signal([receiver], signal.SIGCONT)
+        done = a1.done(number)
+    assert done["ok"], done
+    assert a2.run("position", 1)["lsn"] > done["lsn"]
+
+
+@contextlib.contextmanager
+def clients_that_come_again(node):
+    """Each is refused while the server stops, by a process that the postmaster starts for it."""
+    over = threading.Event()
+
+    def knock():
+        while not over.is_set():
+            with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", node.port), 1) as s:
+                s.sendall(struct.pack("!II", 8 + 15, 3 << 16) + b"user\0postgres\0\0")
+                s.recv(1)
+            time.sleep(0.01)
+
+    thread = threading.Thread(target=knock)
+    thread.start()
+    try:
+        yield
+    finally:
+        over.set()
+        thread.join()
+
+
+def test_fast_demotion_does_not_wait_for_the_archiver(w):
+    node, agent, _ = w.primary()
+    node.sql("ALTER SYSTEM SET archive_mode = on")
+    node.sql("ALTER SYSTEM SET archive_command = 'sleep 1000'")
+    agent.run("demote", 1, mode="fast")
+    agent.run("restart", 1)
+    node.sql("INSERT INTO t VALUES (1)")
+    node.sql("SELECT pg_switch_wal()")
+    with clients_that_come_again(node):
+        agent.run("demote", 1, mode="fast")
+    agent.wait_status(state="down", clean=True)
+
+
+def test_stop_command_that_waits_is_not_waited_for(w):
+    """As systemctl does when the machine goes down: its job stands behind the stop of failoverd."""
+    one, _ = w.nodes
+    a = one.start_agent(stop_command=["/bin/sleep", "1000"])
+    a.run("bootstrap", 1, method="initdb")
+    a.hold(1)
+    a.run("promote", 1)
+    a.run("demote", 1, mode="fast")
+    a.wait_status(state="down", clean=True)
+
+
+def test_shutdown_that_was_cut_short_names_no_end(w):
+    """By its last checkpoint, a standby would have all that the primary had."""
+    node, agent, _ = w.primary()
+    node.sql("INSERT INTO t VALUES (1)")
+    os.kill(int(node.sql("SELECT pid FROM pg_stat_activity WHERE backend_type = 'walwriter'")), signal.SIGSTOP)
+    done = agent.run("demote", 1, seconds=10, mode="fast")
+    agent.wait_status(state="crashed", clean=False)
+    assert (done["timeline"], done["lsn"]) == (0, 0), done
