@@ -3,8 +3,6 @@
 SHIM_CLOCK := $(BUILD)/e2e/shim-clock.so
 
 E2E_TOOLS += $(SHIM_CLOCK)
-CHECKS += e2e-handlers
-CHECK_e2e-handlers = python3 tests/e2e/handlers.py --build $(BUILD)
 
 # For any program, so without the sanitizers of ours.
 $(SHIM_CLOCK): tests/e2e/shim-clock.c
@@ -14,4 +12,4 @@ $(SHIM_CLOCK): tests/e2e/shim-clock.c
 
 .PHONY: e2e-handlers
 e2e-handlers: $(BUILD)/failoverd $(BUILD)/failoverctl $(SHIM_CLOCK)
-	$(Q)$(CHECK_e2e-handlers) $(TESTS)
+	$(Q)$(PYTEST) tests/e2e/gossip/test_handlers.py tests/e2e/gossip/test_serf_pair.py
