@@ -13,7 +13,7 @@ import threading
 import time
 import urllib.parse
 
-from expect import check, equal, run, wait_for
+from expect import LIMIT, check, equal, run, wait_for
 from storelab import API, FORM, NETWORK, Store, StoreLab
 
 DAY = 86400
@@ -91,7 +91,6 @@ class Authority:
 
 class Member(Store):
     tls_block = ""  # what stands in it; None: there is none
-    profile = "lan"
     more = ""  # other blocks
 
     def __init__(self, lab, name, number):
@@ -102,7 +101,7 @@ class Member(Store):
 
     def configure(self):
         super().configure()
-        text = read(self.conf).replace("profile = lan", "profile = " + self.profile) + self.more
+        text = read(self.conf) + self.more
         text += 'service "%s" { vip { address = "%s100/24"  interface = "eth0" } }\n' % (SERVICE, NETWORK)
         replace(self.conf, text + ("" if self.tls_block is None else "tls { %s }\n" % self.tls_block))
 
@@ -117,7 +116,7 @@ class Member(Store):
     def restart(self):
         known = len(self.log())
         self.children[-1].send_signal(signal.SIGTERM)
-        self.children[-1].wait(30)
+        self.children[-1].wait(LIMIT)
         self.start()
         self.wait_said("has caught up with the cluster", known)
 
@@ -143,13 +142,13 @@ class Member(Store):
         return json.loads(said) if '"handshakes"' in said else {}
 
     def wait_tls(self, what, condition):
-        return wait_for("%s: %s" % (self.name, what), lambda: (tls := self.tls()) and condition(tls), 40, 0.2)
+        return wait_for("%s: %s" % (self.name, what), lambda: (tls := self.tls()) and condition(tls), poll=0.2)
 
     def wait_problem(self, words):
         self.wait_tls(words, lambda tls: any(words in problem for problem in tls["problems"]))
 
     def wait_said(self, words, since=0):
-        wait_for("%s to say: %s" % (self.name, words), lambda: words in self.log()[since:], 30, 0.1)
+        wait_for("%s to say: %s" % (self.name, words), lambda: words in self.log()[since:], poll=0.1)
 
     @contextlib.contextmanager
     def refusing(self, reason, words):
@@ -179,11 +178,13 @@ def request(connection, method, path, form=None):
 
 
 class TlsLab(StoreLab):
-    def __init__(self, options, kind=Member):
-        super().__init__(options, kind=kind)
+    """By default with a lease that a busy machine keeps, also across a restart of the master."""
+
+    def __init__(self, build, kind=Member, profile="cloud"):
+        super().__init__(build, kind=kind, profile=profile)
         self.ca = self.dir + "/ca.crt"  # what the tests' clients trust
 
-    def start(self, limit=30):
+    def start(self, limit=LIMIT):
         for member in self.stores:
             member.start()
         self.certify("--init-ca")
@@ -199,7 +200,7 @@ class TlsLab(StoreLab):
         shutil.copy(first.tls_dir + "/ca.crt", self.ca)
 
     def connect(self, member, identity=None):
-        return http.client.HTTPSConnection(member.address, API, timeout=20, context=context_of(self.ca, identity))
+        return http.client.HTTPSConnection(member.address, API, timeout=LIMIT, context=context_of(self.ca, identity))
 
     def ask(self, member, method, path, form=None, identity=None):
         with contextlib.closing(self.connect(member, identity)) as connection:
@@ -216,7 +217,7 @@ class TlsLab(StoreLab):
         for member in self.stores:
             member.wait_tls("the certificates", lambda tls: {m["name"]: m["serial"] for m in tls["members"]} == wanted)
 
-    def wait_ready(self, limit=30, without=None):
+    def wait_ready(self, limit=LIMIT, without=None):
         self.wait_certificates()
         self.mastership()
 
@@ -227,7 +228,7 @@ class TlsLab(StoreLab):
             answer = json.loads(said) if '"epoch"' in said else {}
             return answer.get("master") and (answer["master"], answer["epoch"])
 
-        return wait_for("a master", ask, 40, 0.2)
+        return wait_for("a master", ask, poll=0.2)
 
     @contextlib.contextmanager
     def keeping_the_lease(self):
@@ -261,7 +262,7 @@ class Writers:
     def wait_progress(self):
         known = len(self.acknowledged)
         wait_for("writes at each member", lambda: len({key.split("-")[0] for key in self.acknowledged[known:]}) ==
-                 len(self.threads), 30, 0.1)
+                 len(self.threads), poll=0.1)
 
     def __enter__(self):
         for thread in self.threads:

@@ -1,17 +1,13 @@
-#!/usr/bin/env python3
-"""The cluster's own CA, where members have come and gone and the others' files do not say so. Root.
-
-tls-members.py --build FOLDER [NAME]...
-"""
+"""The cluster's own CA, where members have come and gone and the others' files do not say so."""
 
 import os
 import re
 import shutil
-import sys
+
+import pytest
 
 from expect import check, equal, wait_for
-from storelab import main_of_lab, options_of
-from tlslab import SERVICE, Member, TlsLab, read, token_in
+from tlslab import SERVICE, Member, read, token_in
 
 EX_USAGE = 64
 
@@ -33,10 +29,11 @@ def add_observer(lab):
 
 def wait_noted(member, name, is_listed):
     wait_for("the member list of " + member.name,
-             lambda: ('"%s"' % name in read(member.dir + "/run/members")) == is_listed, 30, 0.1)
+             lambda: ('"%s"' % name in read(member.dir + "/run/members")) == is_listed, poll=0.1)
 
 
-def certificates_go_by_the_list_of_the_cluster(lab):
+@pytest.mark.own_lab
+def test_certificates_go_by_the_list_of_the_cluster(lab):
     n1 = lab.stores[0]
     client = n1.issue("n4")
     n4 = add_observer(lab)
@@ -55,9 +52,3 @@ def certificates_go_by_the_list_of_the_cluster(lab):
     n1.ctl("member", "remove", goes)
     wait_noted(n1, goes, False)
     equal(invited(n1.failoverd("--init-ca")), [stays, "n4"])
-
-
-TESTS = [certificates_go_by_the_list_of_the_cluster]
-
-if __name__ == "__main__":
-    sys.exit(main_of_lab(options_of(__doc__), TESTS, make=TlsLab))

@@ -1,34 +1,45 @@
-#!/usr/bin/env python3
-"""A cluster of commit 0448447 goes over to TLS member by member while clients write, and back. Root.
+"""A cluster of commit 0448447 goes over to TLS member by member while clients write, and back."""
 
-tls-rolling.py --build FOLDER
-"""
-
-import os
 import shutil
-import subprocess
-import sys
 
+import pytest
+
+from earlier import build_of
 from expect import equal
-from mixed import NO_HISTORY, ROOT
-from storelab import StoreLab, ask, main_of_lab, options_of
+from harness.labs import shared_lab
+from storelab import StoreLab, ask
 from tlslab import OPTIONAL, Member, TlsLab, Writers, token_in
 
-COMMIT = "0448447"
+pytestmark = pytest.mark.own_lab
 
 
 class OldMember(Member):
     tls_block = None
-    profile = "cloud"  # a restart of the master fits into its lease on a busy machine, too
 
     def __init__(self, lab, name, number):
         super().__init__(lab, name, number)
-        self.build = lab.options.old
+        self.build = lab.old_build
 
 
 class OldLab(TlsLab):
     start = StoreLab.start
     wait_ready = StoreLab.wait_ready
+
+    def __init__(self, build, old_build):
+        self.old_build = old_build
+        super().__init__(build, OldMember)
+
+
+@pytest.fixture(scope="module")
+def old_build():
+    return build_of("0448447")
+
+
+@shared_lab
+def lab(build, old_build):
+    with OldLab(build, old_build) as lab:
+        lab.start()
+        yield lab
 
 
 def go_over(lab, writers):
@@ -59,28 +70,13 @@ def go_back(lab, writers):
             writers.wait_progress()
     lab.wait_connections("clear")
     for member in lab.stores:
-        member.build = lab.options.old
+        member.build = lab.old_build
         member.restart()
         writers.wait_progress()
 
 
-def over_and_back(lab):
+def test_over_and_back(lab):
     with lab.keeping_the_lease(), Writers(lab) as writers:
         go_over(lab, writers)
         go_back(lab, writers)
     print("    %d writes were acknowledged, and none is lost" % len(writers.acknowledged))
-
-
-def main():
-    options = options_of(__doc__)
-    built = subprocess.run([os.path.join(ROOT, "tests/lib/commit.sh"), COMMIT], text=True, stdout=subprocess.PIPE)
-    if built.returncode == NO_HISTORY:
-        print("SKIPPED: a cluster of commit %s goes over to TLS\n0 passed, 0 failed" % COMMIT)
-        return 0
-    built.check_returncode()
-    options.old = os.path.join(built.stdout.strip(), "build")
-    return main_of_lab(options, [over_and_back], dependent=True, make=lambda o: OldLab(o, OldMember))
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,8 +1,4 @@
-#!/usr/bin/python3
-"""Roles, tokens, passwords, local users and the audit, on three members that guard an address. Needs root.
-
-access.py --build FOLDER [NAME]...
-"""
+"""Roles, tokens, passwords, local users and the audit, on three members that guard an address."""
 
 import base64
 import contextlib
@@ -12,16 +8,18 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 from concurrent.futures import ThreadPoolExecutor
 
-import etcd
-import etcd.auth
+import pytest
 
-from expect import check, equal, now, run, wait_for
-from storelab import API, FORM, NETWORK, Store, StoreLab, main_of_lab, options_of
+from earlier import ROOT, build_of
+from expect import LIMIT, check, equal, now, run, wait_for
+from harness.labs import shared_lab
+from storelab import API, FORM, NETWORK, Store, StoreLab, takes_writes
 
-PAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../docs/access.md")
+pytestmark = pytest.mark.own_lab  # each test changes the policy
+
+PAGE = ROOT / "docs/access.md"
 RIGHTS = ["none", "health", "read", "operate", "admin"]
 ALICE, BOB = 61001, 61002  # she is in the group failoverd
 PAUSE, RESUME = "/v1/services/web/pause", "/v1/services/web/resume"
@@ -32,7 +30,7 @@ class Member(Store):
     def configure(self):
         super().configure()
         with open(self.conf, "a", encoding="ascii") as file:
-            file.write('service "web" { ttl = 5s  vip { address = "%s100/24"  interface = "eth0" } }\n'
+            file.write('service "web" { vip { address = "%s100/24"  interface = "eth0" } }\n'
                        'gossip { rpc_listen = "127.0.0.1:7373" }\n' % NETWORK)
 
     def command(self, uid, *words):
@@ -45,8 +43,8 @@ class Member(Store):
 
 
 class AccessLab(StoreLab):
-    def __init__(self, options):
-        super().__init__(options, kind=Member)
+    def __init__(self, build):
+        super().__init__(build, kind=Member, profile="cloud")
         self.first = self.stores[0]
         self.failoverctl = shutil.copy(os.path.join(self.build, "failoverctl"), self.dir)
         self.n_sources = 0
@@ -54,16 +52,20 @@ class AccessLab(StoreLab):
         self.overlay("group", "failoverd:x:61000:alice\n")
 
     def overlay(self, name, lines):
-        """Only in the mounts of this test."""
+        """Only in the mounts of this worker, until the lab is closed."""
         with open("/etc/" + name, encoding="utf-8") as file:
             run("mount", "--bind", self.write(name, (lines + file.read()).encode()), "/etc/" + name)
+
+    def close(self):
+        super().close()
+        run("umount", "--lazy", "/etc/passwd", "/etc/group")
 
     def write(self, name, content):
         with open(os.path.join(self.dir, name), "wb") as file:
             file.write(content)
             return file.name
 
-    def wait_ready(self, limit=30, without=None):
+    def wait_ready(self, limit=LIMIT, without=None):
         for member in self.stores:
             wait_for("%s to serve" % member.name, lambda m=member: m.attempt(
                 "--endpoint", "127.0.0.1", "who-is-master")[0] == 0, limit, 0.2)
@@ -105,7 +107,14 @@ class AccessLab(StoreLab):
 
     def recorded(self, text):
         wait_for("in the journal: " + text, lambda: text in self.first.log())
-        wait_for("in the history: " + text, lambda: text in self.stores[1].ctl("history"), 20, 0.2)
+        wait_for("in the history: " + text, lambda: text in self.stores[1].ctl("history"), poll=0.2)
+
+
+@shared_lab
+def lab(build):
+    with AccessLab(build) as lab:
+        lab.start()
+        yield lab
 
 
 def outcome(command, text="", timeout=60):
@@ -122,23 +131,21 @@ def basic(pair):
     return "Basic " + base64.b64encode(pair.encode()).decode()
 
 
-def an_older_member_is_upgraded_first(lab):
-    status, said = outcome([os.path.join(os.path.dirname(PAGE), "../tests/lib/commit.sh"), "0448447"], timeout=1200)
-    if status == 3:
-        print("SKIPPED " + said)
-        return
-    equal(status, 0, said)
+@pytest.fixture(scope="module")
+def old_build():
+    return build_of("0448447")
+
+
+def test_an_older_member_is_upgraded_first(old_build, lab):
     old = lab.stores[2]
     old.kill()
-    old.spawn(said.strip() + "/build/failoverd", "-c", old.conf)
-    wait_for("its start", old.answers, 30, 0.1)
+    old.spawn(old_build + "/failoverd", "-c", old.conf)
+    wait_for("it to take part", lambda: takes_writes(old.address), poll=0.1)
     for line in "auth enable", "user add early":
         says(lab.first.attempt(*line.split(), text="x\n"), 4, "upgrade it first")
-    old.kill()
-    lab.restore()
 
 
-def local_orders_need_root_or_the_group(lab):
+def test_local_orders_need_root_or_the_group(lab):
     says(lab.first.attempt("pause", "web", uid=BOB), 4, "in the group failoverd")
     says(lab.first.attempt("who-is-master", uid=BOB), 0, NETWORK)
     says(lab.first.attempt("pause", "web", uid=ALICE), 0, "")
@@ -148,7 +155,7 @@ def local_orders_need_root_or_the_group(lab):
     lab.recorded("local user root from 127.0.0.1: POST %s: accepted" % RESUME)
 
 
-def a_closed_socket_is_not_roots(lab):
+def test_a_closed_socket_is_not_roots(lab):
     """The kernel shows user 0 for it. The engine stands still until the client has gone."""
     script = "printf 'POST %s?to=gone HTTP/1.0\\n\\n' >/dev/tcp/127.0.0.1/%d" % (PAUSE, API)
     lab.first.freeze()
@@ -158,7 +165,8 @@ def a_closed_socket_is_not_roots(lab):
     lab.wait_ready()
 
 
-def serfs_port_has_the_same_rules(lab):
+@pytest.mark.needs("serf")
+def test_serfs_port_has_the_same_rules(lab):
     says(outcome(lab.first.command(BOB, "serf", "members")), 0, "alive")
     says(outcome(lab.first.command(BOB, "serf", "event", "x")), 1, "Permission denied")
     says(outcome(lab.first.command(ALICE, "serf", "event", "x")), 0, "dispatched")
@@ -168,8 +176,7 @@ def serfs_port_has_the_same_rules(lab):
     says(outcome(lab.first.command(BOB, "serf", "members")), 1, "Permission denied")
 
 
-def a_token_gives_orders_from_elsewhere(lab):
-    lab.admin("auth", "disable")
+def test_a_token_gives_orders_from_elsewhere(lab):
     token = lab.admin("token", "add", "deploy", "operate")
     remote = [lab.failoverctl, "--endpoint", lab.first.address]
     says(outcome([*remote, "pause", "web"]), 4, "needs the role operate")
@@ -185,13 +192,13 @@ def a_token_gives_orders_from_elsewhere(lab):
           in [event.get("details") for event in lab.events()], "the fields of the record")
 
 
-def etcdctl_manages_users_and_roles(lab):
+@pytest.mark.needs("etcd-client")
+def test_etcdctl_manages_users_and_roles(lab):
     def etcdctl(*words, text="", here=False):
         command = ["etcdctl", "--no-sync", "--timeout", "20s", "--total-timeout", "30s", "--endpoints",
                    lab.urls(lab.first), *words]
         return outcome(lab.first.command(0, *command) if here else command, text)
 
-    lab.admin("auth", "disable")
     says(etcdctl("user", "add", "root:mine"), 1, "needs the role admin")
     says(etcdctl("auth", "enable", here=True), 1, "No root user")
     says(etcdctl("user", "add", "root:sesame", here=True), 0, "User root created")
@@ -212,7 +219,9 @@ def etcdctl_manages_users_and_roles(lab):
     says(etcdctl("-u", "root:sesame", "auth", "disable"), 0, "Authentication Disabled")
 
 
-def python_etcd_manages_users_and_roles(lab):
+def test_python_etcd_manages_users_and_roles(lab):
+    etcd = pytest.importorskip("etcd", reason="needs the package python3-etcd")
+    pytest.importorskip("etcd.auth")
     lab.admin("auth", "enable")
     admin = etcd.Client(lab.first.address, API, username="any", password=lab.admin("token", "add", "py", "admin"))
     role, user = etcd.auth.EtcdRole(admin, "snakes"), etcd.auth.EtcdUser(admin, "kaa")
@@ -238,7 +247,7 @@ def documented_requests():
             for front, words, back in re.findall(r"`(/[^`{]*)(?:{(.*?)})?([^`]*)`", paths) for word in words.split(",")]
 
 
-def each_route_needs_what_the_page_says(lab):
+def test_each_route_needs_what_the_page_says(lab):
     """Query and body are malformed, so that what is let in does nothing."""
     def refused():
         return json.loads(lab.ask("GET", "/v1/status", logins[-1])[1])["access"]["refused"]
@@ -266,7 +275,7 @@ def each_route_needs_what_the_page_says(lab):
     print("        %d requests by %d callers" % (len(requests), len(logins)))
 
 
-def keys_are_granted_by_their_paths(lab):
+def test_keys_are_granted_by_their_paths(lab):
     lab.admin("auth", "enable")
     lab.admin("role", "add", "one")
     lab.admin("role", "grant", "one", "readwrite", "/one")
@@ -280,7 +289,8 @@ def keys_are_granted_by_their_paths(lab):
         equal(lab.status(method, "/v2/keys" + path, login), int(status), line)
 
 
-def no_secret_can_be_read(lab):
+def test_no_secret_can_be_read(lab):
+    lab.admin("auth", "enable")
     login = lab.token("curious", "admin")
     index = lab.begin("HEAD", "/v2/keys/", login).headers["X-Etcd-Index"]
     lab.admin("user", "add", "secretive", text="open-sesame\r\n")
@@ -300,14 +310,13 @@ def no_secret_can_be_read(lab):
     equal(re.findall("scrypt|open-sesame|[0-9A-F]{64}", shown), [])
 
 
-def a_watch_ends_with_its_right(lab):
+def test_a_watch_ends_with_its_right(lab):
     def rest_of(stream):
         with contextlib.suppress(http.client.IncompleteRead):
             return stream.read1()
         return b""
 
     path = "/v2/keys/watched?wait=true&stream=true"
-    lab.admin("auth", "disable")
     anonymous = lab.begin("GET", path)
     lab.admin("auth", "enable")
     removed, kept = (lab.begin("GET", path, lab.token(name, "keys")) for name in ("removed", "kept"))
@@ -319,7 +328,8 @@ def a_watch_ends_with_its_right(lab):
     says(lab.ask("GET", "/liveness", brief), 401, "has expired")
 
 
-def bad_input_is_explained(lab):
+def test_bad_input_is_explained(lab):
+    lab.admin("auth", "enable")
     login = lab.token("clumsy", "admin")
     for line, status, words in (("token add a opreate", 2, "Built in are read, operate"), ("token add", 2, "usage"),
                                 ("token add clumsy", 4, "already exists"), ("token add a keys:/x/*", 2, "a directory"),
@@ -332,10 +342,11 @@ def bad_input_is_explained(lab):
         equal(lab.status("GET", "/v2/auth/users", wrong), 401, wrong)
 
 
-def changes_at_once_are_all_kept(lab):
+def test_changes_at_once_are_all_kept(lab):
     def add(i):
         return lab.status("PUT", "/v1/auth/tokens/many%d" % i, login, "{}", lab.stores[i % 3])
 
+    lab.admin("auth", "enable")
     login = lab.token("busy", "admin")
     lab.spread()
     with ThreadPoolExecutor(12) as threads:
@@ -343,7 +354,7 @@ def changes_at_once_are_all_kept(lab):
     equal(lab.admin("token", "list").count("many"), 12)
 
 
-def wrong_passwords_hold_up_nobody(lab):
+def test_wrong_passwords_hold_up_nobody(lab):
     lab.admin("auth", "enable")
     lab.admin("user", "add", "honest", "read", text="right\n")
     lab.spread()
@@ -364,30 +375,20 @@ def wrong_passwords_hold_up_nobody(lab):
         check(0 < record.count("user honest from " + source) <= 40, "records of refusals")
 
 
-def a_member_that_starts_alone_stays_closed(lab):
+def test_a_member_that_starts_alone_stays_closed(lab):
     lab.admin("auth", "enable")
     token = lab.admin("token", "add", "lasting", "read")
     lab.spread()
     lab.first.kill()
-    wait_for("a leader", lambda: lab.stores[1].attempt("ls")[0] == 0, 20, 0.2)
+    wait_for("a leader", lambda: lab.stores[1].attempt("ls")[0] == 0, poll=0.2)
     says(lab.first.attempt("history", "web"), 3, "failoverctl.token")
     lab.write("n1/failoverctl.token", token.encode())
     says(lab.first.attempt("history", "web"), 0, "order")
     for member in lab.stores:
         member.kill()
     lab.first.start()
-    wait_for("its start", lab.first.answers, 30, 0.1)
+    wait_for("its start", lab.first.answers, poll=0.1)
     equal([lab.status("GET", path) for path in ("/liveness", "/v1/status", "/v2/keys/")], [200, 503, 500])
     says(lab.first.attempt("status"), 3, "n1")
     lab.restore()
     equal([lab.status("GET", "/v1/status", login) for login in (None, "Bearer " + token)], [401, 200])
-
-
-TESTS = [local_orders_need_root_or_the_group, a_closed_socket_is_not_roots, serfs_port_has_the_same_rules,
-         a_token_gives_orders_from_elsewhere, etcdctl_manages_users_and_roles, python_etcd_manages_users_and_roles,
-         each_route_needs_what_the_page_says, keys_are_granted_by_their_paths, no_secret_can_be_read,
-         a_watch_ends_with_its_right, bad_input_is_explained, changes_at_once_are_all_kept,
-         wrong_passwords_hold_up_nobody, a_member_that_starts_alone_stays_closed, an_older_member_is_upgraded_first]
-
-if __name__ == "__main__":
-    sys.exit(main_of_lab(options_of(__doc__), TESTS, make=AccessLab))

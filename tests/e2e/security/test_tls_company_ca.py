@@ -1,0 +1,114 @@
+"""TLS with a CA that an administrator has made: rotation, bad files, bad certificates, and expiry."""
+
+import json
+import time
+
+import pytest
+
+from expect import check, equal, wait_for
+from security.connections import fails, greet, metric
+from tlslab import DAY, Authority, read, replace
+
+pytestmark = pytest.mark.own_lab
+
+SHORT_LIFE = 20  # seconds for which a certificate is valid that expires during a test
+
+
+def own_authority(lab):
+    """The cluster goes over to a CA that an administrator has made."""
+    own = Authority(lab, "company")
+    both = read(lab.ca) + read(own.certificate)
+    for member in lab.stores:
+        member.identity = member.dir + "/own"
+        member.install(own.issue(member.name, member.address))
+        replace(member.dir + "/cas", "\ufeff" + both.replace("\n", "\r\n").rstrip())
+        replace(member.dir + "/crl", own.revocation_list())
+        member.reload('ca_file = "{0}/cas"  cert_file = "{0}/own.crt"  key_file = "{0}/own.key"  crl_file = "{0}/crl"'
+                      .format(member.dir))
+    replace(lab.ca, read(own.certificate))
+    lab.wait_certificates()
+    return own
+
+
+def test_certificates_change_without_a_restart(lab):
+    engines = [m.engine() for m in lab.stores]
+    with lab.keeping_the_lease():
+        own = own_authority(lab)
+        for member in lab.stores:
+            member.install(own.issue(member.name, member.address))
+        lab.wait_certificates()
+    equal([m.engine() for m in lab.stores], engines, "the engines")
+
+
+def test_bad_files_replace_nothing(lab):
+    own, n1 = own_authority(lab), lab.stores[0]
+    with lab.keeping_the_lease():
+        for identity, words in ((own.issue("n2"), 'must have "n1"'), (own.issue("n1", seconds=-DAY), "has expired"),
+                                (own.issue("n1", usage="serverAuth"), "both serverAuth and clientAuth")):
+            n1.install(identity)
+            n1.wait_problem(words)
+        replace(n1.identity + ".crt", read(own.certificate) + read(n1.identity + ".crt"))
+        n1.wait_problem("must begin with this member's certificate")
+        replace(n1.identity + ".key", read(own.issue("n1") + ".key"))
+        n1.wait_problem("is not the key of")
+        replace(n1.identity + ".crt", read(n1.identity + ".crt")[:-200])
+        n1.wait_problem("whole certificates")
+        equal(lab.ask(n1, "GET", "/version")[0], 200)
+        n1.install(own.issue(n1.name, n1.address))
+        lab.wait_certificates()
+
+
+def test_bad_certificates_are_refused(lab):
+    own, (n1, n2, n3) = own_authority(lab), lab.stores
+    revoked, known = own.issue("n3"), len(n1.log())
+    replace(n1.dir + "/crl", own.revocation_list(revoked))
+    n1.wait_said("using certificate", known)
+    everywhere = [(Authority(lab, "foreign").issue("n3"), "foreign", 'local issuer certificate ("n3"'),
+                  (own.issue("n3", seconds=-DAY), "expired", 'has expired ("n3"'),
+                  (revoked, "revoked", 'revoked ("n3"'),
+                  (own.issue("n3", usage="serverAuth"), "wrong", "certificate purpose")]
+    as_member = [(None, "missing", "it has no certificate"),
+                 (n2.identity, "wrong", 'not that of member n3 ("n2"'),
+                 (own.issue("n3", usage="clientAuth"), "wrong", "certificate purpose")]
+    with lab.keeping_the_lease():
+        wait_for("the greeting of n3 itself to be read", lambda: greet(lab, n3.identity)[0], poll=0.2)
+        for identity, reason, words in everywhere + as_member:
+            with n1.refusing(reason, words):
+                check(not greet(lab, identity)[0], "a greeting is read: " + words)
+        for identity, reason, words in everywhere:
+            with n1.refusing(reason, words):
+                fails(lambda i=identity: lab.ask(n1, "GET", "/version", identity=i), "alert")
+
+
+def test_expiry_is_told_30_days_before(lab):
+    own, (n1, n2, _) = own_authority(lab), lab.stores
+    n2.more = 'gossip { handler "certificate-expiring" { command = "cat >%s/told"  user = "root" } }\n' % n2.dir
+    n2.reload(n2.tls_block)
+    n2.install(own.issue(n2.name, n2.address, 31 * DAY))
+    lab.wait_certificates()
+    equal(n2.tls()["problems"], [], "31 days before")
+    n2.install(own.issue(n2.name, n2.address, 29 * DAY))
+    lab.wait_certificates()
+    for member in (n1, n2):
+        check("the certificate of n2, or its CA, expires on" in member.ctl("status", check_status=False),
+              "the status of %s does not warn" % member.name)
+    expires = json.loads(wait_for("the handler", lambda: read(n2.dir + "/told"), poll=0.1))["expires"]
+    check(28 * DAY < expires - time.time() <= 29 * DAY, "the handler is told %s" % expires)
+    equal(metric(lab, n2, "tls_certificate_expiry_timestamp_seconds"), expires, "the metric")
+
+
+def test_no_mastership_is_lost_to_a_date(lab):
+    own = own_authority(lab)
+    with lab.keeping_the_lease():
+        for member in lab.stores:
+            member.install(own.issue(member.name, member.address, SHORT_LIFE))
+        lab.wait_certificates()
+        for member in lab.stores:
+            member.wait_problem("%s, or its CA, expired" % member.name)
+        for member in lab.stores:
+            if member.name != lab.mastership()[0]:
+                member.restart()
+                lab.wait_certificates()
+        for member in lab.stores:
+            member.install(own.issue(member.name, member.address))
+        lab.wait_certificates()
