@@ -1,10 +1,11 @@
-# A stop that is known beforehand moves services; a restart moves nothing. Root; half a minute.
+# A stop that is known beforehand moves services; a restart moves nothing. Root.
 
 E2E_TOOLS += $(BUILD)/e2e/pinger
 
-CHECKS += e2e-stop
-CHECK_e2e-stop = python3 tests/e2e/stop.py --build $(BUILD)
-
-.PHONY: e2e-stop
+.PHONY: e2e-stop bench-stop
 e2e-stop: all $(E2E_TOOLS)
-	$(Q)$(CHECK_e2e-stop) $(TESTS)
+	$(Q)$(PYTEST) tests/e2e/addresses/test_stop.py
+
+bench-stop: all $(E2E_TOOLS)
+	$(Q)tests/lib/deps.sh keepalived
+	$(Q)$(SCRIPT) tests/harness/init.py $(PYTHON) tests/bench/bench-stop.py $(BUILD)

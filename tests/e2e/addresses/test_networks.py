@@ -1,13 +1,18 @@
-#!/usr/bin/env python3
 """What happens to service addresses and their interfaces on other people's networks: three machines without a
-database, in namespaces of their own. eth0 is the network of the members, eth1 that of the clients. Root."""
+database. eth0 is the network of the members, eth1 that of the clients."""
 
 import json
-import subprocess
-import sys
 
-from expect import Failure, check, equal, now, run, wait_for
-from storelab import Store, StoreLab, ask, main_of_lab, options_of
+import pytest
+
+from addresses.holders import reaches
+from expect import LIMIT, check, equal, now, run, wait_for
+from harness.labs import shared_lab
+from storelab import Store, StoreLab, ask
+
+pytestmark = pytest.mark.own_lab
+
+SHORT_LEASE = pytest.mark.parametrize("profile", ["lan"])
 
 FRONT, BACK, SIX = "10.88.0.100", "10.88.0.101", "fd88::100"
 MEMBERS = "10.79.0.100"  # as README's example: beside the members' own addresses
@@ -19,17 +24,6 @@ service "back"  { vip { address = "%s/24"  interface = "eth1" } }
 service "home"  { vip { address = "%s/24" } }
 service "any"   { vip { address = "%s/24"  interface = "lo" } }
 """ % (FRONT, SIX, BACK, MEMBERS, ANYCAST)
-
-# Whoever refuses the connection is there.
-CONNECT = """
-import socket, sys
-try:
-    socket.create_connection((sys.argv[1], 9), timeout=0.5)
-except ConnectionRefusedError:
-    sys.exit(0)
-except OSError:
-    sys.exit(1)
-"""
 
 
 class Node(Store):
@@ -73,19 +67,27 @@ class Node(Store):
 
 
 class AddressLab(StoreLab):
-    def __init__(self, options):
+    def __init__(self, build, profile):
         run("ip", "link", "add", "br1", "type", "bridge")
         run("ip", "link", "set", "br1", "up")
         run("ip", "addr", "add", "10.88.0.1/24", "dev", "br1")
         run("ip", "addr", "add", "fd88::1/64", "dev", "br1", "nodad")
-        super().__init__(options, kind=Node)
+        super().__init__(build, kind=Node, profile=profile)
 
-    def holder(self, address=FRONT, limit=15):
+    def start(self, limit=LIMIT):
+        super().start(limit)
+        for service, address in ("front", FRONT), ("back", BACK), ("home", MEMBERS), ("any", ANYCAST):
+            master = self.holder(address)
+            wait_for("%s to be served" % service, lambda: master.is_primary(service)[0] == 200, poll=0.1)
+            wait_for("two candidates", lambda: master.ctl("why-not", service, check_status=False).count("  could") == 2,
+                     poll=0.1)
+
+    def holder(self, address=FRONT):
         """The one machine that has the address."""
         def found():
             nodes = [n for n in self.stores if n.has(address)]
             return nodes[0] if len(nodes) == 1 else None
-        return wait_for("%s to be on one machine" % address, found, limit)
+        return wait_for("%s to be on one machine" % address, found, poll=0.1)
 
     def move(self, service, target, address):
         """The service goes to @target, whoever has it."""
@@ -95,18 +97,40 @@ class AddressLab(StoreLab):
         wait_for("%s to have it" % target.name, lambda: target.has(address))
 
 
+@pytest.fixture
+def profile():
+    return "cloud"
+
+
+@shared_lab
+def lab(build, profile):
+    with AddressLab(build, profile) as lab:
+        lab.start()
+        yield lab
+
+
 def line_of(node, service, name):
     """What why-not says about one node."""
     return "".join(line for line in node.ctl("why-not", service, check_status=False).split("\n")
                    if line.strip().startswith(name + " "))
 
 
-def reaches(address):
-    """Whether a client on the same network does."""
-    return subprocess.run([sys.executable, "-c", CONNECT, address], check=False).returncode == 0
+def front(node):
+    return next(s for s in ask(node.address, "GET", "/v1/status", timeout=LIMIT)[2]["services"] if s["name"] == "front")
 
 
-def own_address_survives_whatever_comes_first(lab):
+def outlast_lease(node):
+    """Until the service "front" has a lease that was renewed after the present one would have expired."""
+    expiry = now() + front(node)["lease_left_ms"] / 1000
+
+    def renewed():
+        asked, service = now(), front(node)
+        return service["holder"] and asked - (service["ttl_ms"] - service["lease_left_ms"]) / 1000 > expiry
+
+    wait_for("a renewal past the lease's deadline", renewed, poll=0.2)
+
+
+def test_own_address_survives_whatever_comes_first(lab):
     """What ifdown and ifup, a DHCP client and network managers do, beside one service address and beside two."""
     for device, address, vips in ("eth0", "10.79.0.%d/24", [MEMBERS]), ("eth1", "10.88.0.%d/24", [FRONT, BACK]):
         node = lab.holder(vips[0])
@@ -129,7 +153,7 @@ def own_address_survives_whatever_comes_first(lab):
         check("is unreachable here" not in node.log(), "they are back before anybody misses them")
 
 
-def clients_reach_an_interface_without_an_address_of_its_own(lab):
+def test_clients_reach_an_interface_without_an_address_of_its_own(lab):
     node = lab.holder()
     for vip in FRONT, SIX:
         check(reaches(vip), "%s is not reached at first" % vip)
@@ -146,7 +170,7 @@ def clients_reach_an_interface_without_an_address_of_its_own(lab):
     check(reaches(FRONT) and reaches(SIX), "they are reached all the same")
 
 
-def address_on_loopback_takes_no_network_away(lab):
+def test_address_on_loopback_takes_no_network_away(lab):
     """As routers announce it: the others of its network are where they were."""
     node = lab.holder(ANYCAST)
     node.ip("route", "replace", "default", "via", "10.79.0.1")
@@ -154,7 +178,9 @@ def address_on_loopback_takes_no_network_away(lab):
     check("192.0.2" not in node.ip("route"), node.ip("route"))
 
 
-def nothing_is_left_when_all_of_failoverd_is_dead(lab):
+@pytest.mark.timing
+@SHORT_LEASE
+def test_nothing_is_left_when_all_of_failoverd_is_dead(lab):
     node = lab.holder()
     node.own("del")
     wait_for("our routes", lambda: "proto 250" in node.ip("route") and "proto 250" in node.ip("-6", "route"))
@@ -165,10 +191,10 @@ def nothing_is_left_when_all_of_failoverd_is_dead(lab):
     lab.holder()
     node.own("add")
     node.start()
-    wait_for("it to be back", lambda: "  could" in line_of(node, "front", node.name), 20)
+    wait_for("it to be back", lambda: "  could" in line_of(node, "front", node.name), poll=0.1)
 
 
-def master_without_its_interface_gives_way(lab):
+def test_master_without_its_interface_gives_way(lab):
     """In each of these ways, and is a candidate again when that is over."""
     def pull(n):
         run("ip", "link", "set", "q" + n.name, "down")
@@ -206,58 +232,50 @@ def master_without_its_interface_gives_way(lab):
         wait_for("%s to be fit again" % node.name, lambda n=node, o=other: "  could" in line_of(o, "front", n.name))
 
 
-def address_that_nobody_can_have_stays_with_its_master(lab):
+def test_address_that_nobody_can_have_stays_with_its_master(lab):
     node = lab.holder()
     others = [n for n in lab.stores if n is not node]
     for n in others + [node]:
         n.ip("link", "set", "eth1", "down")
     wait_for("/primary to say so", lambda: node.is_primary()[0] == 503)
-    epoch = ask(node.address, "GET", "/v1/status")[2]["services"][0]["epoch"]
+    epoch = front(node)["epoch"]
     lines = len(node.log().split("\n"))
-    try:
-        wait_for("somebody else", lambda: ask(node.address, "GET", "/v1/status")[2]["services"][0]["epoch"] != epoch, 3)
-        raise Failure("the lease has changed hands")
-    except Failure as failure:
-        check("in vain" in str(failure), failure)
+    outlast_lease(node)
+    equal(front(node)["epoch"], epoch, "the epoch")
     check(len(node.log().split("\n")) < lines + 5, "the journal is calm")
     check("%s is the master of service front, but: address" % node.name in node.ctl("status", check_status=False),
           "status says what is wrong")
     node.ip("link", "set", "eth1", "up")
-    wait_for("it to serve again", lambda: node.is_primary()[0] == 200 and reaches(FRONT), 2)
-    for n in others:
-        n.ip("link", "set", "eth1", "up")
+    wait_for("it to serve again", lambda: node.is_primary()[0] == 200 and reaches(FRONT), poll=0.1)
+    equal(front(node)["epoch"], epoch, "the epoch when it serves again")
 
 
-def address_that_is_removed_for_ever_is_served_by_another(lab):
+def test_address_that_is_removed_for_ever_is_served_by_another(lab):
     """A script that removes it on one machine, more often than it is worth to put it back."""
     node = lab.holder()
-    wait_for("another one that could", lambda: "  could," in node.ctl("why-not", "front", check_status=False))
-    begun = now()
-    while node.is_primary()[0] == 200 or now() < begun + 1:
-        node.ip("addr", "del", FRONT + "/32", "dev", "eth1", check_status=False)
-        check(now() < begun + 10, "it goes on for ever")
 
     def moved():
         node.ip("addr", "del", FRONT + "/32", "dev", "eth1", check_status=False)
         return next((n for n in lab.stores if n is not node and n.has(FRONT)), None)
-    wait_for("another one", moved, 15)
+    wait_for("another one", moved)
     check("keeps removing it" in node.log(), "the journal says why")
     put_back = node.log().count(": restored")
     check(put_back < 60, "it was put back %d times" % put_back)
 
 
-def end_of_a_lease_is_nobodys_removal(lab):
+@SHORT_LEASE
+def test_end_of_a_lease_is_nobodys_removal(lab):
     """The kernel takes the addresses of a master that is cut off."""
     node = lab.holder()
     since = len(node.log())
     node.isolate()
     wait_for("another one", lambda: any(s.has(FRONT) for s in lab.stores if s is not node))
     node.heal()
-    wait_for("it to be fit again", lambda: "  could" in line_of(node, "front", node.name), 20)
+    wait_for("it to be fit again", lambda: "  could" in line_of(node, "front", node.name), poll=0.1)
     check("somebody removed" not in node.log()[since:], node.log()[since:])
 
 
-def address_of_somebody_else_makes_no_candidate(lab):
+def test_address_of_somebody_else_makes_no_candidate(lab):
     node = next(n for n in lab.stores if n is not lab.holder())
     node.ip("addr", "add", FRONT + "/32", "dev", "lo")
     wait_for("why-not to say so", lambda: "somebody else" in line_of(node, "front", node.name))
@@ -265,7 +283,7 @@ def address_of_somebody_else_makes_no_candidate(lab):
     wait_for("it to be fit again", lambda: "  could" in line_of(node, "front", node.name))
 
 
-def address_that_somebody_adopts_on_the_master_moves_with_the_lease(lab):
+def test_address_that_somebody_adopts_on_the_master_moves_with_the_lease(lab):
     """What network managers do, and a second entry by hand: the next master is alone with it."""
     for way in ("change %s/32 dev eth1 valid_lft forever preferred_lft forever" % FRONT, "add %s/24 dev eth1" % FRONT,
                 "add %s/32 dev lo" % FRONT, "change %s/128 dev eth1 valid_lft forever preferred_lft forever" % SIX):
@@ -282,7 +300,7 @@ def address_that_somebody_adopts_on_the_master_moves_with_the_lease(lab):
         wait_for("%s to be fit" % node.name, lambda n=node, t=target: "  could" in line_of(t, "front", n.name))
 
 
-def member_without_its_own_address_gives_no_advice_on_services(lab):
+def test_member_without_its_own_address_gives_no_advice_on_services(lab):
     """As when DHCP is late at boot: it knows nothing yet of what the cluster has decided."""
     node = next(n for n in lab.stores if n is not lab.holder())
     node.kill()
@@ -299,15 +317,3 @@ def member_without_its_own_address_gives_no_advice_on_services(lab):
     finally:
         node.ip("addr", "add", node.address + "/24", "dev", "eth0")
     wait_for("it to know the master", lambda: "Service front: master " in node.ctl("status", check_status=False))
-
-
-TESTS = [own_address_survives_whatever_comes_first, clients_reach_an_interface_without_an_address_of_its_own,
-         address_on_loopback_takes_no_network_away, nothing_is_left_when_all_of_failoverd_is_dead,
-         master_without_its_interface_gives_way, address_that_nobody_can_have_stays_with_its_master,
-         address_that_somebody_adopts_on_the_master_moves_with_the_lease,
-         address_that_is_removed_for_ever_is_served_by_another, address_of_somebody_else_makes_no_candidate,
-         end_of_a_lease_is_nobodys_removal, member_without_its_own_address_gives_no_advice_on_services]
-
-
-if __name__ == "__main__":
-    sys.exit(main_of_lab(options_of(__doc__), TESTS, make=AddressLab))

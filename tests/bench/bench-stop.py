@@ -1,54 +1,23 @@
-#!/usr/bin/env python3
-"""A stop of failoverd that is known beforehand, done as the unit does it: the master hands over first. What
-clients miss meanwhile, of a database and of an address alone, the latter beside keepalived. Root.
+"""What clients miss when failoverd is stopped, of a database and of an address alone, the latter beside keepalived.
+Fails if a target is missed. Needs root.
 
-    stop.py [--build DIR] [--rounds N] [TEST...]"""
+    [ROUNDS=N] bench-stop.py BUILD"""
 
 import os
 import signal
 import statistics
 import sys
 
-from expect import check, equal, kill_pids, now, run, wait_for
+from addresses.holders import ADDRESS, HolderLab, holder_of, start_node, stop_node, without_service_manager
+from expect import check, equal, kill_pids, now, wait_for
+from harness.isolation import sandbox
 from lab import SERVICE, Lab, Writer
-from storelab import Store, StoreLab, in_namespaces, options_of, run_tests
 
-ADDRESS, ADDRESS_OF_OTHER = "10.79.0.100", "10.79.0.101"
+ROUNDS = int(os.environ.get("ROUNDS", 3))
+ADDRESS_OF_OTHER = "10.79.0.101"
 
 ADDRESS_LIMIT = 0.050  # seconds: the promise for an address alone
 DATABASE_LIMIT = 1.0  # a third of the lease, which a master that does not hand over costs
-
-
-def has_address(machine, address):
-    return address in run("ip", "-n", machine.name, "-4", "addr", "show", "dev", "eth0")
-
-
-def holder_of(lab, address=ADDRESS):
-    def one():
-        found = [m for m in lab.stores if has_address(m, address)]
-        return found[0] if len(found) == 1 else None
-
-    return wait_for("one machine with %s" % address, one, 20)
-
-
-class Holder(Store):
-    """A machine that may hold the address."""
-
-    def configure(self):
-        super().configure()
-        with open(self.conf, "a", encoding="ascii") as file:
-            file.write('service "web" { vip { address = "%s"  interface = "eth0" } }\n' % ADDRESS)
-
-    def end(self):
-        """What a restart has of a stop."""
-        executor = self.children.pop()
-        kill_pids([executor.pid], signal.SIGTERM)
-        equal(executor.wait(timeout=10), 0, "the status of the executor")
-
-    def stop(self):
-        self.ctl("drain", "--for-stop")
-        self.end()
-        check(not has_address(self, ADDRESS), "%s kept the address" % self.name)
 
 
 class Router:
@@ -114,13 +83,13 @@ def outages_of_keepalived(lab, priority, rounds):
 
 def address_is_handed_over(lab):
     outages = []
-    for _ in range(lab.options.rounds):
-        master = holder_of(lab)
+    for _ in range(ROUNDS):
+        master = lab.wait_whole()
         outages.append(outage_of(lab, ADDRESS, master.stop))
         master.start()
         lab.wait_ready()
     ours = describe("failoverd is stopped:", outages)
-    for what, priority, rounds in (("its best", 254, lab.options.rounds), ("its default", 100, 1)):
+    for what, priority, rounds in (("its best", 254, ROUNDS), ("its default", 100, 1)):
         other = describe("keepalived, with %s priority, %d:" % (what, priority),
                          outages_of_keepalived(lab, priority, rounds))
         print("    which is %.1f times as long" % (other / ours))
@@ -128,7 +97,7 @@ def address_is_handed_over(lab):
 
 
 def address_stays_at_a_restart(lab):
-    master = holder_of(lab)
+    master = lab.wait_whole()
 
     def restart():
         master.end()
@@ -143,7 +112,7 @@ def address_stays_at_a_restart(lab):
 
 def address_is_given_back_without_a_majority(lab):
     """Nobody can take it, nor the lease: that costs a stop no time."""
-    master = holder_of(lab)
+    master = lab.wait_whole()
     for other in lab.stores:
         if other is not master:
             other.kill()
@@ -155,21 +124,15 @@ def address_is_given_back_without_a_majority(lab):
     holder_of(lab)
 
 
-def start_node(node):
-    begun = len(node.log())
-    node.start()
-    wait_for("%s to have caught up" % node.name, lambda: "has caught up with the cluster" in node.log()[begun:], 20)
-
-
 def outage_of_database(lab, number, change):
     primary, standby = lab.wait_whole()
     client = lab.write_by_address(number * 10 ** 7)
-    wait_for("the client's first writes", lambda: len(client.acks()) > 50, 20)
+    wait_for("the client's first writes", lambda: len(client.acks()) > 50, poll=0.1)
     since = now()
     change(primary)
-    wait_for("%s to be master" % standby.name, lambda: lab.master() == standby.name, 20)
+    wait_for("%s to be master" % standby.name, lambda: lab.master() == standby.name, poll=0.1)
     moved = now()
-    wait_for("the client to write again", lambda: client.last_ack() > moved + 0.1, 20)
+    wait_for("the client to write again", lambda: client.last_ack() > moved + 0.1, poll=0.1)
     client.stop()
     lab.followers.remove(client)
     if not primary.supervisor:
@@ -179,77 +142,24 @@ def outage_of_database(lab, number, change):
     return client.outage(since)
 
 
-def stop_node(node):
-    said = node.ctl("drain", "--for-stop")
-    node.stop()
-    return said
-
-
 def database_is_handed_over(lab):
     medians = []
     for kind, (what, change) in enumerate((("a switchover:", lambda node: node.ctl("switchover", SERVICE)),
                                            ("failoverd is stopped:", stop_node))):
         medians.append(describe(what, [outage_of_database(lab, kind * 100 + n + 1, change)
-                                       for n in range(lab.rounds)]))
+                                       for n in range(ROUNDS)]))
     check(medians[1] < DATABASE_LIMIT, "clients miss the database for %.0f ms" % (medians[1] * 1000))
 
 
-def database_is_closed_if_nobody_can_take_over(lab):
-    primary, standby = lab.wait_whole()
-    standby.crash()
-    begun = now()
-    said = stop_node(primary)
-    print("    the stop took %.2f s: %s" % (now() - begun, said.strip()))
-    check("%s is closed: %s " % (SERVICE, standby.name) in said, said)
-    state = run(lab.bin + "/pg_controldata", primary.data_dir)
-    check("shut down" in state, state)
-    begun = now()
-    primary.start()
-    wait_for("the primary to be one again", primary.is_primary, 20)
-    print("    it was writable %.2f s after its start" % (now() - begun))
-    standby.boot()
-    lab.wait_whole()
-
-
-OF_ADDRESS = [address_is_handed_over, address_stays_at_a_restart, address_is_given_back_without_a_majority]
-OF_DATABASE = [database_is_handed_over, database_is_closed_if_nobody_can_take_over]
-
-
-def test_address(options, tests):
-    lab = StoreLab(options, kind=Holder)
-    try:
+def main(build):
+    with sandbox(), without_service_manager(), HolderLab(build) as lab:
         lab.start()
-        return run_tests(lab, tests)
-    finally:
-        lab.close()
-
-
-def test_database(options, tests):
-    with Lab(build=options.build) as lab:
-        lab.rounds = options.rounds
-        lab.start()
-        lab.make_pair()
-        return run_tests(lab, tests, dependent=True)
-
-
-def main():
-    options = options_of(__doc__, lambda parser: parser.add_argument("--rounds", type=int, default=3))
-
-    def inside(_):
-        if os.path.exists("/run/systemd"):  # the host's service manager knows nothing of us
-            run("mount", "-t", "tmpfs", "tmpfs", "/run/systemd")
-        passed = failed = 0
-        for kind, tests in ((test_address, OF_ADDRESS), (test_database, OF_DATABASE)):
-            tests = [t for t in tests if not options.names or t.__name__ in options.names]
-            if tests:
-                result = kind(options, tests)
-                passed += result[0]
-                failed += result[1]
-        print("%d passed, %d failed" % (passed, failed))
-        return 1 if failed or not passed else 0
-
-    return in_namespaces(options, inside)
+        address_is_handed_over(lab)
+        address_stays_at_a_restart(lab)
+        address_is_given_back_without_a_majority(lab)
+    with sandbox(on_disk=True), without_service_manager(), Lab(build=build) as lab:
+        database_is_handed_over(lab.start_pair())
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main(sys.argv[1])
