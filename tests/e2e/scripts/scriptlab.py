@@ -2,20 +2,10 @@
 
 import os
 import re
-import subprocess
 from datetime import datetime
 
-from expect import check, run, wait_for
+from expect import LIMIT, check, run, wait_for
 from lab import SERVICE, VIP, Lab
-
-
-def have(*packages):
-    """Installs them if they are missing; says so if that is not possible."""
-    deps = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib/deps.sh")
-    if subprocess.call([deps, "--demo", *packages]) == 0:
-        return True
-    print("SKIPPED what needs %s, which cannot be installed" % " and ".join(packages))
-    return False
 
 
 def write(path, text):
@@ -27,7 +17,7 @@ def write(path, text):
 
 
 def service_at(node):
-    return wait_for("the status of " + node.name, lambda: node.ctl_json("status"), 30, 0.1)["services"][0]
+    return wait_for("the status of " + node.name, lambda: node.ctl_json("status"), poll=0.1)["services"][0]
 
 
 def verdict(node, about):
@@ -60,7 +50,7 @@ class AddressLab(ScriptLab):
     def make_pair(self):
         pass
 
-    def wait_whole(self, limit=60):
+    def wait_whole(self, limit=LIMIT):
         def whole():
             states = [node.get("state") for node in service_at(self.witness)["nodes"]]
             pairs = {("master", "standby"): (self.db1, self.db2), ("standby", "master"): (self.db2, self.db1)}
@@ -69,7 +59,7 @@ class AddressLab(ScriptLab):
         return wait_for("a master and a standby", whole, limit, 0.1)
 
     def wait_master(self, node):
-        wait_for(node.name + " to be the master", lambda: self.wait_whole()[0] is node, 60, 0.1)
+        wait_for(node.name + " to be the master", lambda: self.wait_whole()[0] is node, poll=0.1)
 
 
 class AddressRecord:
@@ -80,7 +70,7 @@ class AddressRecord:
         ids = run("ip", "-n", lab.switch, "netns", "list-id")
         self.nodes = {re.search(r"nsid (\d+) .*%s\)" % node.namespace, ids).group(1): node for node in lab.databases()}
         self.monitor = lab.follow_program(lab.switch, "ip", "-o", "-ts", "monitor", "address", "all-nsid")
-        wait_for("a renewal of the address", self.changes, 30)
+        wait_for("a renewal of the address", self.changes, poll=0.1)
 
     def changes(self):
         """(wall-clock time, node, whether it has the address); renewals are among them."""
@@ -91,7 +81,7 @@ class AddressRecord:
     def arrival(self, node, since):
         return wait_for("the address on " + node.name,
                         lambda: [at for at, who, has in self.changes() if who is node and has and at > since],
-                        60, 0.05)[0]
+                        poll=0.05)[0]
 
     def check_never_two(self):
         self.monitor.stop()

@@ -1,21 +1,23 @@
-#!/usr/bin/env python3
-"""pgbench through PgBouncer, with the hooks of docs/examples: a switchover is a pause and no error. Root.
-
-    [SWITCHOVERS=N] pgbouncer.py [--build DIR] [TEST...]"""
+"""pgbench through PgBouncer, with the hooks of docs/examples: a switchover is a pause and no error."""
 
 import os
 import pathlib
 import re
 import signal
 import statistics
-import sys
 import time
 
-from expect import check, equal, kill_pids, run, wait_for
-from lab import SERVICE, VIP, main_of_cluster
-from scriptlab import ScriptLab, have, verdict, write
+import pytest
 
-EXAMPLES = pathlib.Path(__file__).resolve().parents[2] / "docs/examples"
+from expect import LIMIT, check, equal, kill_pids, run, wait_for
+from harness.labs import shared_lab
+from lab import SERVICE, VIP
+from scripts.scriptlab import ScriptLab, verdict, write
+
+pytestmark = [pytest.mark.needs("pgbouncer"), pytest.mark.own_lab]
+
+SWITCHOVERS = int(os.environ.get("SWITCHOVERS", 2))
+EXAMPLES = pathlib.Path(__file__).resolve().parents[3] / "docs/examples"
 BOUNCER = "10.77.0.50"
 SHOP = "host=%s port=6432 user=app dbname=shop" % BOUNCER
 INI = """[databases]
@@ -45,12 +47,18 @@ class BouncerLab(ScriptLab):
         return run("ip", "netns", "exec", self.client, "psql", "-XAtq", SHOP, "-c", statement, check=False).strip()
 
     def wait_served(self):
-        wait_for("a primary behind PgBouncer", lambda: self.ask("SELECT pg_is_in_recovery()") == "f", 60, 0.2)
+        wait_for("a primary behind PgBouncer", lambda: self.ask("SELECT pg_is_in_recovery()") == "f", poll=0.2)
 
     def wait_fit(self):
         master, standby = self.wait_whole()
-        wait_for("a fit standby", lambda: verdict(master, standby)["reason"] == "the best candidate", 60, 0.2)
+        wait_for("a fit standby", lambda: verdict(master, standby)["reason"] == "the best candidate", poll=0.2)
         return master, standby
+
+
+@shared_lab
+def lab(build):
+    with BouncerLab(build) as lab:
+        yield lab.start_pair()
 
 
 def transactions(lab):
@@ -64,22 +72,23 @@ def pauses(lab, switchovers):
     return [max(b - a for a, b in zip(ends, ends[1:]) if b > since and a < until) for since, until in switchovers]
 
 
-def switchovers_are_pauses(lab):
+@pytest.mark.timeout(600 + 30 * SWITCHOVERS)
+def test_switchovers_are_pauses(lab):
     run("ip", "netns", "exec", lab.client, lab.bin + "/pgbench", "--initialize", SHOP, timeout=300)
     bench = lab.follow_program(lab.client, lab.bin + "/pgbench", "--no-vacuum", "--client=4", "--rate=100",
                                "--time=86400", "--log", "--log-prefix=%s/bench" % lab.dir, SHOP)
-    wait_for("pgbench to work", lambda: transactions(lab) > 0, 60, 0.2)
+    wait_for("pgbench to work", lambda: transactions(lab) > 0, poll=0.2)
     switchovers = []
-    for _ in range(int(os.environ.get("SWITCHOVERS", 2))):
+    for _ in range(SWITCHOVERS):
         master, standby = lab.wait_fit()
         since = time.time()
         master.ctl("switchover", SERVICE)
         equal(lab.master(), standby.name, "the master")
         known = transactions(lab)
-        wait_for("pgbench to go on: %s" % bench.lines, lambda: transactions(lab) > known, 60, 0.2)
+        wait_for("pgbench to go on: %s" % bench.lines, lambda: transactions(lab) > known, poll=0.2)
         switchovers.append((since, time.time()))
     kill_pids([bench.process.pid], signal.SIGALRM)  # its time is over
-    status = bench.process.wait(timeout=60)
+    status = bench.process.wait(timeout=LIMIT)
     bench.thread.join()
     said = "\n".join(bench.lines)
     check(status == 0 and "error" not in said and not re.search("failed transactions: [^0]", said), said)
@@ -90,11 +99,12 @@ def switchovers_are_pauses(lab):
           (len(found), done, statistics.median(found), max(found)))
 
 
-def long_transaction_calls_the_switchover_off(lab):
+def test_long_transaction_calls_the_switchover_off(lab):
     lab.use(lab.extra.replace("timeout = 10s", "timeout = 2s"))
     master, _ = lab.wait_fit()
     client = lab.follow_program(lab.client, "psql", "-X", SHOP, "-c", "SELECT pg_sleep(1000)")
-    wait_for("the long one", lambda: master.sql("SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'"), 60, 0.2)
+    wait_for("the long one", lambda: master.sql("SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'"),
+             poll=0.2)
     said = master.ctl("switchover", SERVICE, check=False)
     check("hook pause: it ran longer than 2 s" in said, said)
     lab.wait_served()
@@ -102,28 +112,21 @@ def long_transaction_calls_the_switchover_off(lab):
     client.stop()
 
 
-def dead_pgbouncer_keeps_no_other_paused(lab):
+def test_dead_pgbouncer_keeps_no_other_paused(lab):
     hooks = lab.extra
     before, _, behind = hooks.rpartition(" shop ")
     lab.use("%s shop 'host=%s port=6433' %s" % (before, BOUNCER, behind))
     master, standby = lab.wait_fit()
     master.ctl("switchover", SERVICE)
     lab.wait_served()
-    wait_for("the complaint", lambda: "hook resume: exit status 2" in standby.ctl("status", check=False), 60, 0.2)
+    wait_for("the complaint", lambda: "hook resume: exit status 2" in standby.ctl("status", check=False), poll=0.2)
     lab.use(hooks)
-    wait_for("the retry", lambda: "hook resume" not in standby.ctl("status", check=False), 90, 0.2)
+    wait_for("the retry", lambda: "hook resume" not in standby.ctl("status", check=False), poll=0.2)
 
 
-def failover_needs_no_pause(lab):
+def test_failover_needs_no_pause(lab):
     master, standby = lab.wait_fit()
     known = len(standby.log())
     kill_pids([master.postmaster()])
-    wait_for("the hook", lambda: "resume succeeded: RECONNECT" in standby.log()[known:], 60, 0.2)
+    wait_for("the hook", lambda: "resume succeeded: RECONNECT" in standby.log()[known:], poll=0.2)
     lab.wait_served()
-
-
-TESTS = [switchovers_are_pauses, dead_pgbouncer_keeps_no_other_paused, long_transaction_calls_the_switchover_off,
-         failover_needs_no_pause]
-
-if __name__ == "__main__" and have("pgbouncer"):
-    sys.exit(main_of_cluster(__doc__, TESTS, BouncerLab))

@@ -1,18 +1,20 @@
-#!/usr/bin/env python3
-"""An address follows the checks of its service: real plugins, a real HAProxy. Root.
-
-    checks.py [--build DIR] [TEST...]"""
+"""An address follows the checks of its service: real plugins, a real HAProxy."""
 
 import os
 import signal
 import statistics
-import sys
 import time
 
-from expect import check, equal, kill_pids, wait_for
-from lab import SERVICE, main_of_cluster
-from scriptlab import AddressLab, AddressRecord, have, service_at, verdict, write
+import pytest
 
+from expect import check, equal, kill_pids, wait_for
+from harness.labs import shared_lab
+from lab import SERVICE
+from scripts.scriptlab import AddressLab, AddressRecord, service_at, verdict, write
+
+pytestmark = pytest.mark.own_lab
+
+UNITS = os.path.join(os.path.dirname(__file__), "../tools/units.py")
 PLUGINS = "/usr/lib/nagios/plugins/"
 INTERVAL, FALL = 0.2, 3
 
@@ -29,12 +31,14 @@ BUS = """<busconfig><listen>%s</listen><policy context="default">
 <allow user="*"/><allow own="*"/><allow send_destination="*"/><allow receive_sender="*"/></policy></busconfig>"""
 
 
-class CheckLab(AddressLab):
-    """Its system bus is its own."""
-
-    def start(self):
-        os.environ["DBUS_SYSTEM_BUS_ADDRESS"] = "unix:path=%s/bus" % self.dir
-        super().start()
+@shared_lab
+def lab(build):
+    """Its system bus is its own. No check may end an engine."""
+    with AddressLab(build) as lab, pytest.MonkeyPatch.context() as patch:
+        patch.setenv("DBUS_SYSTEM_BUS_ADDRESS", "unix:path=%s/bus" % lab.dir)
+        yield lab.start_pair()
+        for node in lab.databases():
+            equal(node.log().count("the engine is ready"), 1, "starts of the engine")
 
 
 def blocks(**options):
@@ -46,7 +50,7 @@ def expect(node, key, **wanted):
     def found():
         return {c["name"]: c[key] for c in service_at(node).get("checks_here", [])}
 
-    wait_for("%s on %s" % (wanted, node.name), lambda: wanted.items() <= found().items(), 60, 0.1)
+    wait_for("%s on %s" % (wanted, node.name), lambda: wanted.items() <= found().items(), poll=0.1)
 
 
 def start_haproxy(node):
@@ -61,7 +65,8 @@ def say(node, status):
 DUMMY = 'plugin = "%scheck_dummy `cat @HERE@/status` $FAILOVER_ROLE-`id -un`"' % PLUGINS
 
 
-def address_follows_haproxy(lab):
+@pytest.mark.needs("haproxy", "monitoring-plugins-basic")
+def test_address_follows_haproxy(lab):
     proxies = {node: start_haproxy(node) for node in lab.databases()}
     record = AddressRecord(lab)
     for subject in ('http = "http://127.0.0.1/health"', 'plugin = "%scheck_http -I 127.0.0.1 -u /health"' % PLUGINS):
@@ -79,36 +84,34 @@ def address_follows_haproxy(lab):
         print("    %s: the other one has the address after %.3f s (median), %.3f s (longest); %d looks are %.1f s" %
               (subject.split()[0], statistics.median(times), max(times), FALL, FALL * INTERVAL))
     record.check_never_two()
-    lab.use("")
-    for proxy in proxies.values():
-        proxy.stop()
 
 
-def red_master_waits_for_a_green_standby(lab):
+@pytest.mark.needs("monitoring-plugins-basic")
+def test_red_master_waits_for_a_green_standby(lab):
     master, standby = lab.wait_whole()
     epoch = service_at(master)["epoch"]
     say(master, 1)
     say(standby, 2)
     lab.use(blocks(app=DUMMY))
     expect(master, "state", app="green")
-    wait_for("the standby to be no candidate", lambda: not verdict(lab.witness, standby)["eligible"], 60, 0.1)
+    wait_for("the standby to be no candidate", lambda: not verdict(lab.witness, standby)["eligible"], poll=0.1)
     equal(verdict(lab.witness, standby)["reason"], "check app is red: CRITICAL: standby-nobody")
     check("check app is red" in master.ctl("switchover", SERVICE, check=False), "a switchover is not refused")
 
     lab.use(blocks(app=DUMMY + "  warning_is_bad = true"))
     wait_for("the witness to name it", lambda: "on %s: check app is red: WARNING: master-nobody" % master.name
-             in lab.witness.ctl("status", check=False), 60, 0.1)
+             in lab.witness.ctl("status", check=False), poll=0.1)
     say(standby, 3)
     expect(standby, "result", app="UNKNOWN")
     expect(standby, "state", app="red")
     equal(service_at(master)["epoch"], epoch, "the epoch")
     say(standby, 0)
     lab.wait_master(standby)
-    wait_for("the cause in the history", lambda: "app is red: WARNING" in lab.witness.ctl("history", SERVICE), 60, 0.1)
-    lab.use("")
+    wait_for("the cause in the history", lambda: "app is red: WARNING" in lab.witness.ctl("history", SERVICE), poll=0.1)
 
 
-def checks_run_in_their_role(lab):
+@pytest.mark.needs("monitoring-plugins-basic")
+def test_checks_run_in_their_role(lab):
     master, standby = lab.wait_whole()
     say(master, 0)
     say(standby, 0)
@@ -118,10 +121,10 @@ def checks_run_in_their_role(lab):
     say(master, 2)
     expect(standby, "state", serves="green", waits="unchecked")
     expect(master, "state", serves="unchecked", waits="green")
-    lab.use("")
 
 
-def search_for_a_process_does_not_find_itself(lab):
+@pytest.mark.needs("monitoring-plugins-basic", "procps")
+def test_search_for_a_process_does_not_find_itself(lab):
     name = lab.dir + "/server"
     write(name, "")
     for search in ("pgrep -f %s || exit 2", PLUGINS + "check_procs -c 1: -a %s"):
@@ -131,19 +134,18 @@ def search_for_a_process_does_not_find_itself(lab):
         expect(lab.db1, "state", runs="green")
         server.stop()
         expect(lab.db1, "state", runs="red")
-    lab.use("")
 
 
-def scripts_of_keepalived_vote_on_request(lab):
+def test_scripts_of_keepalived_vote_on_request(lab):
     for failure in ("echo refused >&2; exit 1", "exit 7", "sleep 1000"):
         master, standby = lab.wait_whole()
         lab.use(blocks(script='plugin = "[ $FAILOVER_SELF = %s ] && exit; %s"  timeout = 500ms  unknown_is_bad = true' %
                        (standby.name, failure)))
         lab.wait_master(standby)
-    lab.use("")
 
 
-def servers_are_judged(lab):
+@pytest.mark.needs("haproxy")
+def test_servers_are_judged(lab):
     proxy = start_haproxy(lab.db1)
     lab.use(blocks(name='tcp = "localhost:80"', closed='tcp = "127.0.0.1:81"',
                    page='http = "http://[::1]/health"  timeout = 300ms', error='http = "http://localhost"'))
@@ -155,7 +157,7 @@ def servers_are_judged(lab):
     kill_pids([proxy.process.pid])
 
 
-def files_are_judged(lab):
+def test_files_are_judged(lab):
     path = lab.db1.dir + "/beat"
     os.mkdir(lab.db1.dir + "/closed", 0o700)
     lab.use(blocks(fresh='file = "@HERE@/beat"  max_age = 1h', there='file = "@HERE@/beat"',
@@ -167,21 +169,22 @@ def files_are_judged(lab):
     expect(lab.db1, "result", fresh="CRITICAL", there="OK")
 
 
-def units_are_judged(lab):
+@pytest.mark.needs("dbus-daemon", "python3-jeepney")
+def test_units_are_judged(lab):
     bus = os.environ["DBUS_SYSTEM_BUS_ADDRESS"]
     lab.use(blocks(web='unit = "web@1.service"'))
     expect(lab.db1, "result", web="UNKNOWN")
     write(lab.dir + "/bus.conf", BUS % bus)
     daemon = lab.follow_program(lab.client, "dbus-daemon", "--print-address", "--config-file", lab.dir + "/bus.conf")
-    wait_for("the bus", lambda: any(line.startswith(bus) for line in daemon.lines), 30)
-    lab.follow_program(lab.client, "/usr/bin/python3", os.path.dirname(__file__) + "/units.py", bus, lab.dir)
+    wait_for("the bus", lambda: any(line.startswith(bus) for line in daemon.lines), poll=0.1)
+    lab.follow_program(lab.client, "/usr/bin/python3", UNITS, bus, lab.dir)
     expect(lab.db1, "text", web="there is no unit web@1.service")
     for state, result in (("active", "OK"), ("failed", "CRITICAL"), ("reloading", "OK"), ("activating", "CRITICAL")):
         write(lab.dir + "/web@1.service", state)
         expect(lab.db1, "result", web=result)
 
 
-def mistakes_are_named(lab):
+def test_mistakes_are_named(lab):
     path = lab.dir + "/wrong.conf"
     for options, words in (("", "looks at nothing"), ('tcp = "a:1" file = "/a"', "several things"),
                            ('tcp = "localhost"', "not a host with a port"), ('http = "https://a/"', "check_http"),
@@ -190,16 +193,3 @@ def mistakes_are_named(lab):
         write(path, 'service "x" {\ncheck "c" { %s }\n}\n' % options + lab.configuration(lab.db1))
         said = lab.db1.ctl("config", "check", path, check=False)
         check("wrong.conf:2" in said and words in said, "%s: %s" % (options, said))
-
-
-def engine_was_never_replaced(lab):
-    for node in lab.databases():
-        equal(node.log().count("the engine is ready"), 1, "starts of the engine")
-
-
-TESTS = [address_follows_haproxy, red_master_waits_for_a_green_standby, checks_run_in_their_role, servers_are_judged,
-         search_for_a_process_does_not_find_itself, scripts_of_keepalived_vote_on_request,
-         files_are_judged, units_are_judged, mistakes_are_named, engine_was_never_replaced]
-
-if __name__ == "__main__" and have("monitoring-plugins-basic", "haproxy", "dbus-daemon", "python3-jeepney"):
-    sys.exit(main_of_cluster(__doc__, TESTS, CheckLab))

@@ -1,14 +1,17 @@
-#!/usr/bin/env python3
 """The master's plugins go wrong in all ways at once, beside a green standby: nothing moves and nothing piles up.
-At the end one says CRITICAL, to show that a single vote would have been enough. Root."""
+At the end one says CRITICAL, to show that a single vote would have been enough."""
 
-import argparse
 import os
-import sys
 import time
 
+import pytest
+
 from expect import check, equal, now, wait_for
-from scriptlab import AddressLab, service_at, write
+from harness.labs import shared_lab
+from scripts.scriptlab import AddressLab, service_at, write
+
+SECONDS = 60 * float(os.environ.get("MINUTES", 0.05))  # for which the plugins go wrong
+INTERVAL = int(os.environ.get("INTERVAL", 1))  # seconds between two runs of a plugin
 
 SHELL = "#!/bin/sh\n"
 WRONG = {
@@ -28,6 +31,15 @@ WRONG = {
 BLOCK = 'check "%s" { plugin = "@HERE@/%s"  interval = %ds  timeout = 1s  fall = 1  warning_is_bad = true }\n'
 
 
+@shared_lab
+def lab(build):
+    with AddressLab(build, "ttl = 30s\n" + "".join(BLOCK % (name, name, INTERVAL) for name in WRONG)) as lab:
+        for node in lab.databases():
+            for name in WRONG:
+                write(os.path.join(node.dir, name), SHELL + "echo OK")
+        yield lab.start_pair()
+
+
 def results(node):
     return {c["result"] for c in service_at(node)["checks_here"]}
 
@@ -41,7 +53,9 @@ def footprint(node, pids):
     return len(node.pids()), sum(len(os.listdir("/proc/%d/fd" % pid)) for pid in pids), pages * 4
 
 
-def endure(lab, seconds):
+@pytest.mark.own_lab
+@pytest.mark.timeout(600 + SECONDS)
+def test_wrong_plugins_move_nothing(lab):
     master, standby = lab.wait_whole()
     for node in lab.databases():
         wait_for("good results", lambda: results(node) == {"OK"}, 120, 0.5)
@@ -56,8 +70,8 @@ def endure(lab, seconds):
     wait_for("all to be UNKNOWN", lambda: results(master) == {"UNKNOWN"}, 120, 0.5)
     print(master.ctl("status", check=False), flush=True)
     begun = now()
-    while now() < begun + seconds:
-        time.sleep(min(60, seconds))  # nothing is to happen, and no condition shows that
+    while now() < begun + SECONDS:
+        time.sleep(min(60, SECONDS))  # the fault lasts
         equal((lab.master(), service_at(master)["epoch"]), (master.name, epoch), "master and epoch")
         equal(results(master), {"UNKNOWN"}, "the results")
         found = footprint(master, pids)
@@ -65,23 +79,3 @@ def endure(lab, seconds):
         check(all(found[i] <= before[i] + 5 * len(WRONG) for i in (0, 1)), "processes or descriptors pile up")
     write(os.path.join(master.dir, "missing"), SHELL + "echo CRITICAL; exit 2")
     lab.wait_master(standby)
-
-
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--build", default="build")
-    parser.add_argument("--seconds", type=int, default=3)
-    parser.add_argument("--interval", type=int, default=1, help="seconds between two looks")
-    options = parser.parse_args()
-    blocks = "".join(BLOCK % (name, name, options.interval) for name in WRONG)
-    with AddressLab(options.build, "ttl = 30s\n" + blocks) as lab:
-        for node in lab.databases():
-            for name in WRONG:
-                write(os.path.join(node.dir, name), SHELL + "echo OK")
-        lab.start()
-        endure(lab, options.seconds)
-    print("1 passed, 0 failed")
-
-
-if __name__ == "__main__":
-    sys.exit(main())
