@@ -56,7 +56,7 @@ class Nagios:
         (self.dir / "main.cfg").write_text(NAGIOS.format(dir=self.dir, share=share))
         run("nagios4", "-v", str(self.dir / "main.cfg"))
         lab.follow_program(lab.client, "nagios4", str(self.dir / "main.cfg"))
-        wait_for("Nagios", lambda: "command file worker" in (self.dir / "log").read_text(), 60, 0.1)
+        wait_for("Nagios", lambda: "command file worker" in (self.dir / "log").read_text(), poll=0.1)
 
     def state(self, node, mode):
         """By a check that it makes now."""
@@ -67,7 +67,7 @@ class Nagios:
         commands = os.open(self.dir / "commands", os.O_WRONLY | os.O_NONBLOCK)
         os.write(commands, ("[%d] SCHEDULE_FORCED_SVC_CHECK;%s;%s;%d\n" % (at, node.name, mode, at)).encode())
         os.close(commands)
-        return wait_for("a result in Nagios", lambda: results()[before:], 60, 0.1)[-1]
+        return wait_for("a result in Nagios", lambda: results()[before:], poll=0.1)[-1]
 
 
 class Prometheus:
@@ -93,7 +93,7 @@ class Prometheus:
         return answer["data"]["result"]
 
     def shows(self, expression):
-        return wait_for(expression, lambda: self.query(expression), 60, 0.3)
+        return wait_for(expression, lambda: self.query(expression), poll=0.3)
 
     def alerts(self, *names):
         """Pending counts: the minutes until they fire are Prometheus's business."""
