@@ -42,6 +42,15 @@ static size_t count_ours(struct netlink *nl)
         return n;
 }
 
+static uint64_t setup_msec;
+
+/* The kernel counts a lifetime down, but by no more than the test has taken. */
+static void assert_lifetime(uint32_t found_sec, uint32_t given_sec)
+{
+        assert_true(found_sec <= given_sec);
+        assert_true(given_sec - found_sec <= (deadline_now_msec() - setup_msec) / 1000 + 1);
+}
+
 /* Each test begins with a fresh pair of interfaces: d0, which has 10.1.0.1/24 and fd01::1/64, and d1. */
 static int setup(void **state)
 {
@@ -50,6 +59,7 @@ static int setup(void **state)
                           "ip addr add 10.1.0.1/24 dev d0 &&"
                           "ip addr add fd01::1/64 dev d0 nodad") != 0)
                 return -1;
+        setup_msec = deadline_now_msec();
         return netlink_new((struct netlink **)state);
 }
 
@@ -71,7 +81,7 @@ static void address_that_is_set_is_there_until_removed(void **state)
         assert_true(s.present);
         assert_false(s.foreign);
         assert_int_equal(s.found.prefix_len, 32);
-        assert_in_range(s.found.valid_sec, 29, 30);
+        assert_lifetime(s.found.valid_sec, 30);
         assert_int_equal(s.found.tag, VIP_TAG);
         assert_int_equal(namespace_run("ip -4 addr show dev d0 | grep -q 'inet 10.1.0.100/32 '"),
                          0);
@@ -87,9 +97,9 @@ static void setting_and_removing_again_changes_nothing(void **state)
 
         assert_int_equal(netlink_vip_set(*state, &vip, 5), 0);
         assert_int_equal(netlink_vip_set(*state, &vip, 60), 0);
-        assert_in_range(look(*state, &vip).found.valid_sec, 59, 60);
+        assert_lifetime(look(*state, &vip).found.valid_sec, 60);
         assert_int_equal(netlink_vip_set(*state, &vip, 7), 0);
-        assert_in_range(look(*state, &vip).found.valid_sec, 6, 7);
+        assert_lifetime(look(*state, &vip).found.valid_sec, 7);
         assert_int_equal(count_ours(*state), 1);
         assert_int_equal(netlink_vip_remove(*state, &vip), 0);
         assert_int_equal(netlink_vip_remove(*state, &vip), 0);
@@ -101,7 +111,7 @@ static void renewal_needs_to_know_the_interface_only(void **state)
 
         assert_int_equal(netlink_vip_set(*state, &vip, 5), 0);
         assert_int_equal(netlink_vip_renew(*state, &vip, if_nametoindex("d0"), 60), 0);
-        assert_in_range(look(*state, &vip).found.valid_sec, 59, 60);
+        assert_lifetime(look(*state, &vip).found.valid_sec, 60);
         assert_int_equal(count_ours(*state), 1);
         assert_int_equal(netlink_vip_renew(*state, &vip, 9999, 60), -ENODEV);
         assert_int_equal(netlink_vip_renew(*state, &vip, 0, 60), -EINVAL);
@@ -114,7 +124,7 @@ static void forever_is_a_lifetime_too(void **state)
         assert_int_equal(netlink_vip_set(*state, &vip, VIP_FOREVER), 0);
         assert_int_equal(look(*state, &vip).found.valid_sec, VIP_FOREVER);
         assert_int_equal(netlink_vip_set(*state, &vip, 9), 0);
-        assert_in_range(look(*state, &vip).found.valid_sec, 8, 9);
+        assert_lifetime(look(*state, &vip).found.valid_sec, 9);
 }
 
 /* For deadline_wait(): an address that is looked at, and renewed from time to time. */
@@ -123,7 +133,6 @@ struct watched {
         struct vip vip;
         unsigned renew_msec; /* 0: never */
         uint64_t renewed_msec;
-        uint64_t gap_msec; /* the longest time between two renewals */
         unsigned n_renewed;
 };
 
@@ -134,8 +143,6 @@ static bool is_gone(void *userdata)
 
         if (w->renew_msec && now >= w->renewed_msec + w->renew_msec) {
                 assert_int_equal(netlink_vip_set(w->nl, &w->vip, 1), 0);
-                if (now - w->renewed_msec > w->gap_msec)
-                        w->gap_msec = now - w->renewed_msec;
                 w->renewed_msec = now;
                 w->n_renewed++;
         }
@@ -159,21 +166,13 @@ static void kernel_removes_what_nobody_renews(void **state)
 
 static void renewed_address_never_vanishes(void **state)
 {
-        struct watched w;
-        bool gone;
+        struct watched w = { .nl = *state,
+                             .vip = make_vip("10.1.0.100", 32),
+                             .renew_msec = 300,
+                             .renewed_msec = deadline_now_msec() };
 
-        /* A machine so busy that a renewal comes too late proves nothing: try again. */
-        for (unsigned i = 0; i < 5; i++) {
-                w = (struct watched){ .nl = *state,
-                                      .vip = make_vip("10.1.0.100", 32),
-                                      .renew_msec = 300,
-                                      .renewed_msec = deadline_now_msec() };
-                assert_int_equal(netlink_vip_set(*state, &w.vip, 1), 0);
-                gone = deadline_wait(is_gone, &w, 2500);
-                if (!gone || w.gap_msec < 900)
-                        break;
-        }
-        assert_false(gone);
+        assert_int_equal(netlink_vip_set(*state, &w.vip, 1), 0);
+        assert_false(deadline_wait(is_gone, &w, 2500));
         assert_in_range(w.n_renewed, 2, 9);
 }
 
@@ -275,7 +274,7 @@ static void address_is_taken_from_others_in_any_form(void **state)
                 s = look(*state, vip);
                 assert_true(s.present);
                 assert_false(s.foreign || s.stray);
-                assert_in_range(s.found.valid_sec, 29, 30);
+                assert_lifetime(s.found.valid_sec, 30);
                 assert_int_equal(netlink_vip_remove(*state, vip), 0);
 
                 assert_int_equal(namespace_run("ip addr %s", forms[i].how), 0);
@@ -402,11 +401,11 @@ static void ipv6_address_is_usable_at_once_and_never_a_source(void **state)
         assert_false(s.found.tentative);
         assert_false(s.found.duplicate);
         assert_int_equal(s.found.preferred_sec, 0);
-        assert_in_range(s.found.valid_sec, 29, 30);
+        assert_lifetime(s.found.valid_sec, 30);
         assert_int_equal(netlink_vip_set(*state, &vip, 60), 0);
         s = look(*state, &vip);
         assert_int_equal(s.found.preferred_sec, 0);
-        assert_in_range(s.found.valid_sec, 59, 60);
+        assert_lifetime(s.found.valid_sec, 60);
         assert_int_equal(namespace_run("ip -6 route get fd01::77 | grep -q 'src fd01::1 '"), 0);
         assert_int_equal(netlink_vip_remove(*state, &vip), 0);
         assert_int_equal(namespace_run("ip -6 addr show dev d0 | grep -q fd01::1/64"), 0);
