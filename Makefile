@@ -27,9 +27,9 @@ SANITIZERS := -fsanitize=address,undefined -fno-sanitize-recover=undefined -fno-
 SANITIZE := $(if $(SAN),$(SANITIZERS))
 CFLAGS   ?= -O2 -g
 override CFLAGS += -std=c17 -D_GNU_SOURCE -I. $(WARNINGS) $(if $(WERROR),-Werror) $(SANITIZE)
-pkg_cflags = $(shell pkg-config --cflags $(1) 2>/dev/null)
-pkg_libs   = $(shell pkg-config --libs $(1) 2>/dev/null)
-override CFLAGS += -isystem /usr/include/postgresql -isystem /usr/include/mariadb
+
+.DEFAULT_GOAL := all
+include packaging/make/libraries.mk packaging/make/jobs.mk
 
 # A room is a folder; it becomes an archive. Programs are made of archives, innermost last.
 ROOM_base        := election/base
@@ -102,7 +102,7 @@ $(foreach database,$(DATABASES),$(eval $(call database_variables,$(database))))
 UNIT_SOURCES := $(wildcard tests/unit/*/test-*.c)
 UNIT := $(addprefix $(BUILD)/unit/,$(basename $(notdir $(UNIT_SOURCES))))
 
-.PHONY: all everything check list-checks demo deps clean help install unit lint
+.PHONY: all everything check check-rest check-all demo deps clean help install unit lint
 all: $(addprefix $(BUILD)/,$(PROGRAMS))
 
 define room_rules
@@ -124,7 +124,7 @@ $(foreach program,$(PROGRAMS),$(eval $(call program_rules,$(program))))
 $(BUILD)/%.o: %.c
 	@mkdir -p $(@D)
 	@echo "  CC   $<"
-	$(Q)$(CC) $(CPPFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
+	$(Q)$(CC) $(CPPFLAGS) $(CFLAGS) $(INCLUDES) -MMD -MP -c -o $@ $<
 
 # tests/unit/*/test-ROOM-*.c is linked with what ROOM needs.
 .SECONDEXPANSION:
@@ -132,15 +132,12 @@ unit_object = $(patsubst %.c,$(BUILD)/%.o,$(filter %/test-$(1).c,$(UNIT_SOURCES)
 $(BUILD)/unit/test-%: $$(call unit_object,$$*) $$(call archives,testlib $$(NEEDS_$$(firstword $$(subst -, ,$$*))))
 	@mkdir -p $(@D)
 	@echo "  LD   $@"
-	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(call pkg_libs,cmocka $(PKG_CONFIG_LIBS)) -lpthread -lm
+	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -Wl,--wrap=_cmocka_run_group_tests -o $@ $^ $(call pkg_libs,cmocka $(PKG_CONFIG_LIBS)) -lpthread -lm
 
 # Debian's own Python has the packages that tests import. TESTS="a b" selects tests by parts of their names.
 PYTHON ?= /usr/bin/python3
 PYTEST = $(PYTHON) -m pytest --build $(BUILD) $(if $(TESTS),-k '$(subst $() , or ,$(strip $(TESTS)))')
 SCRIPT = PYTHONPATH=tests:tests/e2e $(PYTHON)
-
-CHECKS += pytest
-CHECK_pytest = $(PYTEST) -n 3 -m "not long and not timing" && $(PYTEST) -m "timing and not long"
 
 -include packaging/*.mk tests/*/*.mk
 
@@ -153,20 +150,22 @@ demo:
 	$(Q)$(MAKE) --no-print-directory all $(BUILD)/e2e/writer
 	$(Q)python3 tests/e2e/demo.py --build $(BUILD)
 
-# Installs what is missing, builds with both compilers, and passes all tests.
-check: deps
-	$(Q)tests/lib/check.sh
+# The quick tier of the tests, the rest, and both. Each installs what it needs.
+check:
+	$(Q)tests/lib/deps.sh check
+	$(Q)BUILD=$(BUILD) tests/lib/check.sh run quick
+
+check-rest:
+	$(Q)tests/lib/deps.sh all
+	$(Q)BUILD=$(BUILD) tests/lib/check.sh run rest
+
+check-all:
+	$(Q)BUILD=$(BUILD) .ci/run
 
 everything: all $(UNIT) $(E2E_TOOLS) $(BUILD)/sim $(BUILD)/pool
 
-# One line "NAME COMMAND" for each check that is more than a unit test; tests/lib/check.py says what "+" and "~" mean.
-list-checks:
-	@$(foreach check,$(CHECKS),echo '$(check) $(CHECK_$(check))';)
-	@$(foreach check,$(CHECKS_BESIDE),echo '+$(check) $(CHECK_$(check))';)
-	@$(foreach check,$(CHECKS_SPARE),echo '~$(check) $(CHECK_$(check))';)
-
 unit: $(UNIT)
-	$(Q)python3 tests/lib/check.py --logs $(BUILD)/check $(foreach test,$(UNIT),$(notdir $(test)) $(test) --)
+	$(Q)$(PYTEST) -q tests/unit -m quick
 
 lint: $(call archives,base raft store gossip failover node)
 	$(Q)python3 tests/lint/lint.py $(BUILD)

@@ -1,3 +1,9 @@
 """Loads the project's pytest plugins. docs/contributing.md explains how to run and write tests."""
 
+import os
+
 pytest_plugins = ["harness.isolation", "harness.labs", "harness.selection", "harness.summary"]
+
+# Some tests run make, which must not inherit the options and the job server of the make that runs pytest.
+for name in ("MAKEFLAGS", "MFLAGS", "MAKELEVEL"):
+    os.environ.pop(name, None)

@@ -40,8 +40,10 @@ $(BUILD)/fuzz/fuzz-%: $$(call fuzz_objects,$$*)
 	$(Q)clang -fsanitize=fuzzer,address,undefined -o $@ $^ \
 		$(call pkg_libs,libconfuse libevent_core jansson libsystemd libssl libcrypto $(LIBS_gossip)) -lm
 
-.PHONY: fuzz fuzz-corpus
-fuzz: $(FUZZ:%=$(BUILD)/fuzz/fuzz-%)
+.PHONY: fuzzers fuzz fuzz-corpus
+fuzzers: $(FUZZ:%=$(BUILD)/fuzz/fuzz-%)
+
+fuzz: fuzzers
 	$(Q)for target in $(FUZZ); do \
 		mkdir -p $(BUILD)/fuzz/corpus-$$target && \
 		$(BUILD)/fuzz/fuzz-$$target -max_total_time=$(FUZZ_SECONDS) $(BUILD)/fuzz/corpus-$$target \
@@ -49,13 +51,5 @@ fuzz: $(FUZZ:%=$(BUILD)/fuzz/fuzz-%)
 	done
 
 # Once over what is committed: no finding comes back.
-CHECKS_SPARE += fuzz-corpus
-CHECK_fuzz-corpus = make --no-print-directory -j $(JOBS) BUILD=$(BUILD) fuzz-corpus
-
-fuzz-corpus: $(FUZZ:%=$(BUILD)/fuzz/fuzz-%)
-	$(Q)for target in $(FUZZ); do \
-		$(BUILD)/fuzz/fuzz-$$target -runs=0 -artifact_prefix=$(BUILD)/fuzz/ tests/fuzz/corpus/$$target \
-			>$(BUILD)/fuzz/corpus-$$target.log 2>&1 || \
-			{ cat $(BUILD)/fuzz/corpus-$$target.log; exit 1; }; \
-	done
-	$(Q)echo "$(words $(FUZZ)) passed, 0 failed"
+fuzz-corpus: fuzzers
+	$(Q)$(PYTEST) tests/fuzz

@@ -1,51 +1,77 @@
-#!/bin/sh
-# All tests: both compilers without a warning, the rules of the house, unit tests plain, sanitized and
-# under valgrind, stories, simulation, and the whole on real servers. Ends with the sum.
-set -u
+#!/bin/bash
+# Runs a tier of the tests, or adds up the results of tiers that have run. Both end with "N passed, N failed".
+#
+#     check.sh run quick|rest
+#     check.sh sum TIER...
+#
+# Output, JUnit XML and the logs of failed labs go to $BUILD/check/TIER/.
+set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
 
-jobs=$(nproc)
-build() { # build FOLDER VARIABLES...: all programs and tests, warnings are errors
-        folder=$1
-        shift
-        make --no-print-directory -j "$jobs" BUILD="$folder" WERROR=1 "$@" everything
+build=${BUILD:-build}
+cores=$(nproc)
+unset MAKEFLAGS MFLAGS MAKELEVEL # the builds below choose their own variables, and use all cores
+
+# Warnings are errors. A failed build ends the run, because nothing after it would mean anything.
+compile() { # compile FOLDER MAKE-ARGUMENT...
+        echo "building $*"
+        make --no-print-directory WERROR=1 BUILD="$1" "${@:2}" >"$results/build.txt" 2>&1 && return
+        grep -vE '^  (CC|LD) ' "$results/build.txt"
+        printf 'FAILED the build in %s\n0 passed, 1 failed\n' "$1" >"$results/build.log"
+        return 1
 }
 
-# Builds that fail are said at once: nothing that follows would mean anything. Of clang only the warnings are
-# wanted, which do not depend on optimisation.
-mkdir -p build/check
-for kind in "build" "build/clang CC=clang CFLAGS=-O0" "build/sanitized SAN=1"; do
-        # shellcheck disable=SC2086 # a folder and variables
-        build $kind >build/check/build.log 2>&1 || {
-                cat build/check/build.log
-                echo "0 passed, 1 failed"
-                exit 1
-        }
-done
-
-jobs_file=$(mktemp)
-# Hundreds of databases are made and removed, which takes many times longer on a disk. Units and whole machines stay
-# on the disk, and so does everything where memory is scarce.
-memory=$(mktemp -d /tmp/mem.XXX) || exit 1
-trap 'umount -lq "$memory"; rm -rf "$jobs_file" "$memory"' EXIT
-trap 'exit 1' INT TERM
-chmod 1777 "$memory"
-if [ "$(awk '/^MemAvailable:/ { print int($2 / 1048576) }' /proc/meminfo)" -ge 8 ]; then
-        mount -t tmpfs -o mode=1777 tmpfs "$memory"
-fi
-
-job() { # job NAME COMMAND...
-        echo "$*" >>"$jobs_file"
+compile_quick() {
+        compile "$build" everything
 }
 
-job lint python3 tests/lint/lint.py build
-job '~lint-checkers' python3 tests/lint/checkers.py
-for test in build/unit/test-*; do
-        name=$(basename "$test")
-        job "$name" "$test"
-        job "$name-sanitized" "build/sanitized/unit/$name"
-done
-tests/lib/valgrind.sh list build | while read -r name command; do echo "$name $command"; done >>"$jobs_file"
-make --no-print-directory -s list-checks | sed -E "s,^\\+?(e2e|cloud)-[^ ]+ ,&TMPDIR=$memory ," >>"$jobs_file"
+# Only the warnings of clang are of interest, and those do not depend on optimization.
+compile_rest() {
+        compile_quick && compile "$build/sanitized" SAN=1 everything || return
+        command -v clang >/dev/null || return 0
+        compile "$build/clang" CC=clang CFLAGS=-O0 everything && compile "$build" fuzzers
+}
 
-python3 tests/lib/check.py --logs build/check --limit 900 --file "$jobs_file"
+phase() { # phase NAME WORKERS MARKERS
+        echo "== $tier: $1"
+        FAILOVERD_LAB_LOGS=$results/labs "${PYTHON:-/usr/bin/python3}" -m pytest -q --build "$build" -n "$2" \
+                -m "$markers and $3" --junitxml "$results/$1.xml" --durations 5 </dev/null 2>&1 | tee "$results/$1.log"
+        # 1 means failed tests, which are counted already.
+        [ "${PIPESTATUS[0]}" -le 1 ] && tail -n 1 "$results/$1.log" | grep -qE '^[0-9]+ passed, [0-9]+ failed$' ||
+                printf 'FAILED pytest itself, in %s\n0 passed, 1 failed\n' "$1" >>"$results/$1.log"
+}
+
+run() {
+        tier=$1 results=$build/check/$1
+        case $tier in
+        quick) markers=quick ;;
+        rest) markers='not quick and not long' ;;
+        esac
+        rm -rf "$results"
+        mkdir -p "$results"
+        "compile_$tier" || return
+
+        # Without root the workers would share one network, and with it their ports.
+        [ "$(id -u)" -eq 0 ] || cores=0
+        phase busy "$cores" busy
+        phase labs "${LABS:-$((3 * cores))}" 'not busy and not timing' # labs mostly wait
+        phase timing 0 timing
+}
+
+sum() {
+        echo "== summary"
+        for tier; do cat "$build/check/$tier"/*.log || echo '0 passed, 1 failed'; done | awk '
+                /^(SKIPPED|FAILED|ERROR) (tests|pytest|the build)/ { print substr($0, 1, 240); skipped += /^SKIPPED/ }
+                /^[0-9]+ passed, [0-9]+ failed$/ { passed += $1; failed += $3 }
+                END {
+                        if (skipped) print skipped " skipped"
+                        print passed + 0 " passed, " failed + 0 " failed"
+                        exit failed || !passed
+                }'
+}
+
+case "$*" in
+"run quick" | "run rest") run "$2" ;&
+sum\ *) sum "${@:2}" ;;
+*) echo "usage: $0 run quick|rest, or $0 sum TIER..." >&2 && exit 2 ;;
+esac

@@ -13,7 +13,3 @@ everything: $(BUILD)/scenarios
 
 scenarios: $(BUILD)/scenarios
 	$(Q)$< $(if $(REWRITE),--rewrite) $(STORIES)
-
-CHECKS += scenarios scenarios-sanitized
-CHECK_scenarios = $(BUILD)/scenarios $(STORIES)
-CHECK_scenarios-sanitized = $(BUILD)/sanitized/scenarios $(STORIES)

@@ -16,7 +16,7 @@ sim: $(BUILD)/sim
 
 # Members come and go in each seed, 500 times and more.
 sim-members: $(BUILD)/sim
-	$(Q)$(CHECK_sim-members)
+	$(Q)$< --seeds 100001-100100 --seconds $(SECONDS) --changes 500 --jobs $(JOBS)
 
 # Synchronous replication in each seed. SEEDS=1-160000 are two hundred thousand simulated minutes.
 sim-sync: $(BUILD)/sim
@@ -28,13 +28,3 @@ sim-self-test: $(BUILD)/sim
 # Deliberate bugs, each in a copy of the tree, that the simulator must find. MUTANT=04 tries one.
 mutants:
 	$(Q)sh tests/mutants/run.sh $(abspath $(BUILD))/mutants $(MUTANT)
-
-CHECKS_SPARE += sim sim-members sim-sync sim-findings sim-sanitized sim-replay
-CHECK_sim = $(BUILD)/sim --seeds 1-2000 --seconds 60 --jobs $(JOBS) --quiet
-CHECK_sim-members = $(BUILD)/sim --seeds 100001-100100 --seconds 60 --changes 500 --jobs $(JOBS) --quiet
-CHECK_sim-sync = $(BUILD)/sim --sync --seeds 1-1000 --seconds 60 --jobs $(JOBS) --quiet
-# Rare ones, which once failed.
-CHECK_sim-findings = for seed in 1718 1874 11313 30164 45278 55789 70756; do \
-	$(BUILD)/sim --sync --seed $$seed --seconds 60 || exit 1; done
-CHECK_sim-sanitized = $(BUILD)/sanitized/sim --seeds 1-40 --seconds 30 --jobs $(JOBS) --quiet
-CHECK_sim-replay = $(BUILD)/sim --self-test --seeds 1-20 --seconds 20

@@ -24,6 +24,7 @@
 #include "system/files.h"
 #include "tests/lib/deadline.h"
 #include "tests/lib/scratch.h"
+#include "tests/lib/skip.h"
 
 enum {
         PATIENCE_MSEC = 20000,
@@ -429,7 +430,7 @@ static void need_pidfd(void)
         int fd = (int)syscall(SYS_pidfd_open, getpid(), 0);
 
         if (fd < 0)
-                skip();
+                skip_because("no pidfd");
         close(fd);
 }
 
@@ -462,7 +463,7 @@ static void hold_that_ends_closes_any_server(void **state)
         assert_false(instant_reached(close_by, clock_now()));
 }
 
-/* In the last half second, for which a busy machine may have no time left: tests/e2e/agent-postgres.py looks at that. */
+/* In the last half second, for which a busy machine may have no time left: test_agent_hold.py looks at that. */
 static void server_that_does_not_end_is_killed(void **state)
 {
         (void)lose_hold(*state, true, SIGKILL);

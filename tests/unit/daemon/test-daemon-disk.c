@@ -21,6 +21,7 @@
 #include "election/base/memory.h"
 #include "tests/lib/deadline.h"
 #include "tests/lib/scratch.h"
+#include "tests/lib/skip.h"
 
 enum {
         WAIT_MSEC = 10000,
@@ -282,6 +283,13 @@ static bool has_no_room(void *userdata)
         return f->progress.space_error == -ENOSPC;
 }
 
+static bool has_come_or_no_room(void *userdata)
+{
+        struct fixture *f = userdata;
+
+        return has_come(f) || f->progress.space_error == -ENOSPC;
+}
+
 static bool has_room_again(void *userdata)
 {
         struct fixture *f = userdata;
@@ -301,6 +309,8 @@ static unsigned fill_disk(struct fixture *f)
                 if (submit(f, i, bytes, sizeof(bytes)) < 0)
                         return 0;
                 f->generation = i;
+                /* A slow write ends the filling only after the disk has been reported full. */
+                (void)deadline_wait(has_come_or_no_room, f, WAIT_MSEC);
         } while (deadline_wait(has_come, f, 300) && i < 1000);
         return i;
 }
@@ -315,7 +325,7 @@ static void full_disk_is_waited_out(void **state)
 
         disk_stop(TAKE_PTR(f->d));
         if (mount("tmpfs", f->dir, "tmpfs", 0, "size=512k") < 0)
-                skip();
+                skip_because("cannot mount a tmpfs");
         if (start(f, &recovered) == 0) {
                 wal_recovered_done(&recovered);
                 n = fill_disk(f);
@@ -344,7 +354,7 @@ static void full_disk_does_not_hinder_the_end(void **state)
 
         disk_stop(TAKE_PTR(f->d));
         if (mount("tmpfs", f->dir, "tmpfs", 0, "size=512k") < 0)
-                skip();
+                skip_because("cannot mount a tmpfs");
         if (start(f, &recovered) == 0) {
                 wal_recovered_done(&recovered);
                 n = fill_disk(f);

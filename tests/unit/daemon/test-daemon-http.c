@@ -20,6 +20,7 @@
 #include "daemon/http/http.h"
 #include "tests/lib/deadline.h"
 #include "tests/lib/namespace.h"
+#include "tests/lib/skip.h"
 
 enum {
         KEPT_MAX = 16,
@@ -404,7 +405,7 @@ static void who_is_silent_makes_room_and_who_waits_does_not(void **state)
         int waiting, silent, last;
 
         if (!f->has_few)
-                skip();
+                skip_because("cannot lower the limit of open files");
         waiting = connect_client(f);
         send_text(waiting, "GET /kept HTTP/1.1\r\nHost: h\r\n\r\n");
         WAIT_FOR(f, f->n_kept == 1);
@@ -426,7 +427,7 @@ static void a_part_of_the_connections_is_not_for_those_who_wait(void **state)
         struct fixture *f = *state;
 
         if (!f->has_few)
-                skip();
+                skip_because("cannot lower the limit of open files");
         for (int i = 0; i < FEW; i++) {
                 int fd = connect_client(f);
 

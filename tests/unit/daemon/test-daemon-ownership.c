@@ -13,6 +13,7 @@
 
 #include <cmocka.h>
 
+#include "tests/lib/skip.h"
 #include "tests/lib/tempdir.h"
 
 enum { ENGINE = 4242, AGENT = 4343 };
@@ -61,7 +62,7 @@ static uid_t owner(const struct fixture *f, const char *name)
 static void only_root_can_try_it(void)
 {
         if (geteuid() != 0)
-                skip();
+                skip_because("needs root");
 }
 
 /* As after a start by hand, or by a service manager that gives the whole directory to root. */

@@ -24,6 +24,7 @@
 #include "election/base/memory.h"
 #include "election/base/random.h"
 #include "tests/lib/deadline.h"
+#include "tests/lib/skip.h"
 
 enum {
         N = 3,
@@ -955,7 +956,7 @@ static void members_talk_over_ipv6(void **state)
                         endpoint_parse("::1", (uint16_t)(port + i), &f->config.members[i].endpoint),
                         0);
         if (!has_ipv6())
-                skip();
+                skip_because("no IPv6");
         start_all(f);
         assert_int_equal(send_number(f, 1, 2, 0, 100), 0);
         assert_true(wait_until(f, has_heard, 2, 1));

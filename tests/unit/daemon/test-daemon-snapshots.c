@@ -29,6 +29,7 @@
 #include "election/base/memory.h"
 #include "tests/lib/deadline.h"
 #include "tests/lib/scratch.h"
+#include "tests/lib/skip.h"
 
 static const uint64_t CLUSTER = 0x5678deadbeef;
 
@@ -679,7 +680,7 @@ static void full_disk_is_told_and_leaves_room(void **state)
 
         snapshots_free(TAKE_PTR(f->s));
         if (mount("tmpfs", f->dir, "tmpfs", 0, "size=512k") < 0)
-                skip();
+                skip_because("cannot mount a tmpfs");
         start(f, (struct snapshot_id){ 0 });
         taken = take(f, first);
         for (size_t at = 0; at < CONTENT_BYTES; at += 200000)

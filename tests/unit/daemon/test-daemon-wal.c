@@ -31,6 +31,7 @@
 #include "election/base/random.h"
 #include "tests/lib/deadline.h"
 #include "tests/lib/scratch.h"
+#include "tests/lib/skip.h"
 
 static const uint64_t CLUSTER = 0x5678deadbeef;
 
@@ -1376,7 +1377,7 @@ static void full_disk_is_an_error_that_passes(void **state)
         int r = 0, again = 0, later = -1;
 
         if (mount("tmpfs", f->dir, "tmpfs", 0, "size=2m") < 0)
-                skip();
+                skip_because("cannot mount a tmpfs");
         r = reopen(f);
         if (r == 0)
                 r = fill_disk(f, &index);
@@ -1496,7 +1497,7 @@ static void full_disk_is_noticed_while_there_is_still_room(void **state)
         int r = 0, written = -1;
 
         if (mount("tmpfs", f->dir, "tmpfs", 0, "size=64k") < 0)
-                skip();
+                skip_because("cannot mount a tmpfs");
         if (open_in(f, f->dir, 40 << 10) == 0) {
                 while ((r = wal_prepare(f->w)) > 0)
                         ;
@@ -1535,7 +1536,7 @@ static void full_disk_lets_a_member_start_on_a_shorter_segment(void **state)
         int opened, written = -1, full = -1, again = -1;
 
         if (mount("tmpfs", f->dir, "tmpfs", 0, "size=16m") < 0)
-                skip();
+                skip_because("cannot mount a tmpfs");
         opened = open_in(f, f->dir, 4 << 20);
         if (opened == 0)
                 opened = put_entry(f, 1, 1, "before");
@@ -1579,7 +1580,7 @@ static void full_disk_lets_a_member_start_on_what_was_laid_out(void **state)
         uint64_t index = 0;
 
         if (mount("tmpfs", f->dir, "tmpfs", 0, "size=16m") < 0)
-                skip();
+                skip_because("cannot mount a tmpfs");
         opened = open_in(f, f->dir, 4 << 20);
         while (opened == 0 && (prepared = wal_prepare(f->w)) > 0)
                 ;
@@ -1606,7 +1607,7 @@ static void full_disk_lets_a_member_start_on_a_segment_that_nobody_needs(void **
         int opened;
 
         if (mount("tmpfs", f->dir, "tmpfs", 0, "size=16m") < 0)
-                skip();
+                skip_because("cannot mount a tmpfs");
         opened = open_in(f, f->dir, 4 << 20);
         for (int i = 0; opened == 0 && i < 3; i++)
                 opened = nearly_fill_segment(f, &index);

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "system/session.h"
+#include "tests/lib/skip.h"
 
 enum { PRIORITY = -10, TRIES = 100, PAUSE_MSEC = 50, UNKNOWN = 100 };
 
@@ -54,7 +55,7 @@ static void session_has_the_priority_of_its_leader(void **state)
 {
         (void)state;
         if (geteuid() != 0 || priority_of_session() == UNKNOWN)
-                skip();
+                skip_because("needs root and a kernel with autogroups");
         assert_int_equal(prefer_in_child(PRIORITY, true), PRIORITY);
 }
 

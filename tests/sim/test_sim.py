@@ -1,0 +1,42 @@
+"""The simulator finds no violation. A failure prints the command that replays its seed."""
+
+import os
+
+import pytest
+
+from expect import run
+
+pytestmark = [pytest.mark.busy, pytest.mark.timeout(1800)]
+
+
+def simulate(program, *options):
+    run(program, "--jobs", str(os.cpu_count()), "--quiet", *options, timeout=None)
+
+
+@pytest.mark.parametrize("seeds", [pytest.param("1-200", marks=pytest.mark.quick), "201-2000"])
+def test_random_faults(build, seeds):
+    simulate(build + "/sim", "--seeds", seeds, "--seconds", "60")
+
+
+@pytest.mark.parametrize("seeds", [pytest.param("1-100", marks=pytest.mark.quick), "101-1000"])
+def test_synchronous_replication(build, seeds):
+    simulate(build + "/sim", "--sync", "--seeds", seeds, "--seconds", "60")
+
+
+def test_members_come_and_go(build):
+    simulate(build + "/sim", "--seeds", "100001-100100", "--seconds", "60", "--changes", "500")
+
+
+def test_with_sanitizers(build):
+    simulate(build + "/sanitized/sim", "--seeds", "1-40", "--seconds", "30")
+
+
+@pytest.mark.quick
+@pytest.mark.parametrize("seed", ["1718", "1874", "11313", "30164", "45278", "55789", "70756"])
+def test_rare_case_of_synchronous_replication(build, seed):
+    run(build + "/sim", "--sync", "--seed", seed, "--seconds", "60", timeout=None)
+
+
+@pytest.mark.quick
+def test_a_seed_replays_exactly(build):
+    run(build + "/sim", "--self-test", "--seeds", "1-20", "--seconds", "20", timeout=None)

@@ -1,0 +1,74 @@
+"""Makes a pytest item of each test in the cmocka programs, such as
+tests/unit/raft/test-raft-vote.c::vote_is_durable. Each runs in a process of its own, once more with sanitizers, and
+with its whole program under valgrind."""
+
+import contextlib
+import os
+import re
+import subprocess
+
+import pytest
+
+from harness import init, isolation
+from harness.labs import build_folder
+
+VALGRIND = ["valgrind", "-q", "--error-exitcode=9", "--leak-check=full", "--errors-for-leak-kinds=definite"]
+# Valgrind is thirty times slower: random tests get fewer seeds, and those that move many megabytes are left out.
+VALGRIND_SIZES = {"RAFT_SEEDS": "20", "WAL_SEEDS": "10", "NODE_SNAPSHOT_TESTS": "11"}
+
+TIMING = {
+    "test-netlink-socket": ["silent_kernel_is_waited_for_only_so_long"],
+    "test-netlink-vip": ["kernel_removes_what_nobody_renews", "renewed_address_never_vanishes",
+                         "route_of_the_network_ends_with_the_address"],
+}
+
+
+def pytest_collect_file(file_path, parent):
+    if file_path.match("test-*.c"):
+        return Program.from_parent(parent, path=file_path)
+    return None
+
+
+class Program(pytest.File):
+    def collect(self):
+        name = self.path.stem
+        plain, sanitized = (os.path.join(build_folder(self.config), kind, name) for kind in ("unit", "sanitized/unit"))
+        timing = TIMING.get(name, [])
+        for test in self.list_tests(plain):
+            how = pytest.mark.timing if test in timing else pytest.mark.busy
+            yield self.item(test, [plain], {"UNIT_TEST": test}, how, pytest.mark.quick)
+            yield self.item(test + "[sanitized]", [sanitized], {"UNIT_TEST": test}, how)
+        yield self.item("all[valgrind]", [*VALGRIND, plain], VALGRIND_SIZES,
+                        pytest.mark.timing if timing else pytest.mark.busy, pytest.mark.needs("valgrind"))
+
+    def list_tests(self, program):
+        if not os.path.exists(program):
+            raise self.CollectError('%s is missing: run "make everything"' % program)
+        done = subprocess.run([program], env={**os.environ, "UNIT_LIST": "1"}, capture_output=True, text=True,
+                              check=False)
+        if done.returncode != 0 or not done.stdout:
+            raise self.CollectError("%s cannot list its tests:\n%s" % (program, done.stdout + done.stderr))
+        return done.stdout.split()
+
+    def item(self, name, command, variables, *marks):
+        item = Test.from_parent(self, name=name)
+        item.command, item.variables = command, variables
+        for mark in marks:
+            item.add_marker(mark)
+        return item
+
+
+class Test(pytest.Item):
+    def runtest(self):
+        with isolation.private_network() if init.is_isolated() else contextlib.nullcontext():
+            done = subprocess.run(self.command, env={**os.environ, **self.variables}, cwd=self.config.rootpath,
+                                  stdout=subprocess.PIPE, stderr=subprocess.STDOUT, errors="replace", check=False)
+        reason = re.search(r"^(?:skipped|left out): (.*)", done.stdout, re.M)
+        if done.returncode == 0 and "[       OK ]" in done.stdout:
+            return
+        if done.returncode == 0 and reason:
+            pytest.skip(reason[1])
+        pytest.fail("exit status %d\n%s" % (done.returncode, done.stdout), pytrace=False)
+
+    def reportinfo(self):
+        return self.path, 0, "%s %s" % (self.path.stem, self.name)
