@@ -20,7 +20,7 @@ on_mysql = databases(long=["mysql"])
 USER = "mysql"
 CLIENT = ("mariadb", "--no-defaults", "--skip-ssl")
 POLL = 0.05  # for conditions that start a client
-PATIENT_USEC = 30000000  # a health_timeout for tests in which a slow answer must not count as a failure
+HEALTH_TIMEOUT_USEC = 5000000  # a busy machine is not a failure; tests of hung servers set their own
 MARIADB_OPTIONS = """[mariadb]
 log_bin = mysql-bin
 log_slave_updates = ON
@@ -59,7 +59,7 @@ class Node(agents.Node):
                            "bin_dir": self.world.bin, "config_file": self.options, "replication_user": "replicator",
                            "copy_port": self.copy_port,
                            "passfile": self.world.passfile, "health_interval_usec": 200000,
-                           "health_timeout_usec": 500000, "rise": 1, "fall": 3, "rejoin": "clone",
+                           "health_timeout_usec": HEALTH_TIMEOUT_USEC, "rise": 1, "fall": 3, "rejoin": "clone",
                            "keep_diverged": True, **config},
                 "members": [n.member() for n in self.world.nodes]}
 

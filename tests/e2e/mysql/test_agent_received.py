@@ -192,7 +192,6 @@ def leave_behind(w):
     w.caught_up(one, three)
     kill(one)
     three.agent.run("freeze", 2)
-    two.agent.send(two.hello(health_timeout_usec=5000000))  # on a busy machine
     return two, three
 
 

@@ -6,7 +6,7 @@ import subprocess
 
 from agents import STEP_SECONDS
 from expect import LIMIT, wait_for
-from mysql.servers import PATIENT_USEC, POLL, on_both, on_mysql
+from mysql.servers import POLL, on_both, on_mysql
 from mysql.steps import ask, missing
 
 
@@ -39,7 +39,7 @@ def test_printed_rights_are_enough(w):
     one.sql("CREATE DATABASE test; CREATE TABLE test.t (id int PRIMARY KEY);"
             "CREATE EVENT test.e ON SCHEDULE EVERY 1 DAY DO DELETE FROM test.t WHERE id < 0", user="root")
     assert any("mysql" in text for text in missing(one)), missing(one)
-    a1, a2 = (node.start_agent(health_timeout_usec=PATIENT_USEC) for node in w.nodes)
+    a1, a2 = one.start_agent(), two.start_agent()
     done = a1.run("bootstrap", 1, method="adopt", seconds=10, ok=False)
     assert "Access denied" in done["error"] and "failoverctl grants test" in done["error"], done
     one.sql("\n".join(line["statement"] for line in ask(one, "grants")), user="root")

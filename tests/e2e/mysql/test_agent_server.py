@@ -10,7 +10,7 @@ import pytest
 from agents import closed_at
 from expect import LIMIT, wait_for
 from harness.selection import databases
-from mysql.servers import PATIENT_USEC, has_told, on_both, on_mariadb, on_mysql
+from mysql.servers import has_told, on_both, on_mariadb, on_mysql
 from mysql.steps import WRITE
 
 
@@ -128,7 +128,6 @@ def test_who_holds_a_lock_does_not_hold_up_the_end(w):
 def test_what_keeps_clients_from_writing_is_told(w):
     """None of it is a reason to leave a master that lives."""
     node, agent, _ = w.primary()
-    agent.send(node.hello(health_timeout_usec=PATIENT_USEC))
     lock = node.lock("FLUSH TABLES WITH READ LOCK")
     node.client(WRITE)
     wait_for("the reason", lambda: "somebody has locked all tables" in agent.status()["reason"])

@@ -89,6 +89,7 @@ def test_events_of_root_run_on_no_standby(lab):
     for node in (standby, primary):
         with open(os.path.join(node.dir, "my.cnf"), "a", encoding="ascii") as file:
             file.write("event_scheduler = ON\n")
+    primary.sql("SET GLOBAL event_scheduler = ON")  # as if it had started with those files
     primary.sql("CREATE TABLE test.ticks (n INT AUTO_INCREMENT PRIMARY KEY, server BIGINT)")
     primary.sql("CREATE EVENT test.tick ON SCHEDULE EVERY 1 SECOND"
                 " DO INSERT INTO test.ticks (server) VALUES (@@server_id)")
