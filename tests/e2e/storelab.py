@@ -9,7 +9,6 @@
 
 restore() and the end of the "with" block fail if a log shows a crash or a sanitizer's report."""
 
-import argparse
 import contextlib
 import glob
 import http.client
@@ -180,14 +179,8 @@ class StoreLab:
 
     def __init__(self, build, names=("n1", "n2", "n3"), kind=Store, profile="lan"):
         self.profile = profile
-        if isinstance(build, argparse.Namespace):  # from main_of_lab()
-            self.options = build
-            self.build, self.dir = os.path.abspath(build.build), build.inside
-            kind = Etcd if build.etcd and kind is Store else kind
-            run("ip", "link", "set", "lo", "up")
-        else:
-            self.build, self.dir = os.path.abspath(build), tempfile.mkdtemp()
-            os.chmod(self.dir, 0o755)
+        self.build, self.dir = os.path.abspath(build), tempfile.mkdtemp()
+        os.chmod(self.dir, 0o755)
         run("ip", "link", "add", "br0", "type", "bridge")
         run("ip", "addr", "add", NETWORK + "1/24", "dev", "br0")
         run("ip", "link", "set", "br0", "up")
@@ -315,70 +308,3 @@ def run_tests(lab, tests, dependent=False):
                 break
             lab.restore()
     return passed, failed
-
-
-def options_of(description, add=None):
-    parser = argparse.ArgumentParser(description=description)
-    parser.add_argument("--build", default="build")
-    parser.add_argument("--etcd", action="store_true", help="test etcd in place of failoverd")
-    parser.add_argument("--inside", metavar="FOLDER", help=argparse.SUPPRESS)
-    parser.add_argument("names", nargs="*", help="the tests, all if none is named")
-    if add:
-        add(parser)
-    return parser.parse_args()
-
-
-def in_namespaces(options, inside):
-    """Calls inside(options) in namespaces of its own, with a folder of its own; the exit status."""
-    if options.inside:
-        return as_first_process(lambda: inside(options))
-    folder = tempfile.mkdtemp(prefix="failoverd-store-")
-    os.chmod(folder, 0o755)
-    try:
-        return subprocess.call(["unshare", "--net", "--mount", "--ipc", "--pid", "--fork", "--mount-proc",
-                                "--kill-child", sys.executable, os.path.abspath(sys.argv[0]), "--inside",
-                                folder, *sys.argv[1:]])
-    finally:
-        end = now() + 10
-        while os.path.exists(folder) and now() < end:
-            shutil.rmtree(folder, ignore_errors=True)
-
-
-def as_first_process(body):
-    """Does what an init owes to processes whose parents are gone: Patroni waits for their end."""
-    for folder in ("/run/netns", "/dev/shm"):
-        os.makedirs(folder, exist_ok=True)
-        run("mount", "-t", "tmpfs", "tmpfs", folder)
-    child = os.fork()
-    if child == 0:
-        # Not by os._exit(): what the test has printed must come out.
-        sys.exit(body())
-    # The child is told, too, and ends in order.
-    signal.signal(signal.SIGTERM, signal.SIG_IGN)
-    signal.signal(signal.SIGINT, signal.SIG_IGN)
-    while True:
-        pid, status = os.wait()
-        if pid == child:
-            return 0 if status == 0 else 1
-
-
-def main_of_lab(options, tests, dependent=False, make=StoreLab):
-    """Runs the named tests, or all, on one lab, make(options), in its own namespaces; prints the sum."""
-    tests = [t for t in tests if not options.names or t.__name__ in options.names]
-
-    def inside(_):
-        lab = make(options)
-        try:
-            lab.start()
-            passed, failed = run_tests(lab, tests, dependent)
-            if lab.faults():
-                failed += 1
-                print("FAILED  the logs show faults: %s" % lab.faults()[:5])
-            if failed:
-                lab.show_logs()
-        finally:
-            lab.close()
-        print("%d passed, %d failed" % (passed, failed))
-        return 1 if failed or not passed else 0
-
-    return in_namespaces(options, inside)
