@@ -41,8 +41,8 @@ static const struct {
         { "#!/usr/bin/nosuch -u\n", 21, 0755, "%s",
           " needs /usr/bin/nosuch, which does not exist" },
         { "#!/usr/bin/nosuch\n", 18, 0755, "/bin/sh %s", NULL },
-        { "#!/bin/sh\ntrue\n", 15, 0750, "%s", "user nobody cannot run /" },
-        { "#!/bin/sh\ntrue\n", 15, 0640, "/bin/sh %s", "user nobody cannot read /" },
+        { "#!/bin/sh\ntrue\n", 15, 0750, "%s", "user daemon cannot run /" },
+        { "#!/bin/sh\ntrue\n", 15, 0640, "/bin/sh %s", "user daemon cannot read /" },
 };
 
 static void what_the_kernel_cannot_start_is_named(void **state)
@@ -62,7 +62,7 @@ static void what_the_kernel_cannot_start_is_named(void **state)
                 tempdir_write(&dir, "script", cases[i].text, cases[i].n);
                 assert_int_equal(chmod(path, cases[i].mode), 0);
                 flaw[0] = '\0';
-                assert_int_equal(conf_command_has_flaw(command, "nobody", flaw, sizeof(flaw)),
+                assert_int_equal(conf_command_has_flaw(command, "daemon", flaw, sizeof(flaw)),
                                  cases[i].flaw != NULL);
                 if (cases[i].flaw && !strstr(flaw, cases[i].flaw))
                         fail_msg("%s: %s", command, flaw);
@@ -81,10 +81,10 @@ static void directories_that_a_user_cannot_enter_are_found(void **state)
         assert_int_equal(mkdir(tempdir_path(&dir, "a/b", path), 0755), 0);
         assert_int_equal(chmod(tempdir_path(&dir, "", path), 0755), 0);
         (void)tempdir_path(&dir, "a/b", path);
-        assert_true(conf_way_is_closed(path, 65534, 65534, found));
+        assert_true(conf_way_is_closed(path, 4711, 4711, found));
         assert_string_equal(found, closed);
         assert_int_equal(chmod(closed, 0711), 0);
-        assert_false(conf_way_is_closed(path, 65534, 65534, found));
+        assert_false(conf_way_is_closed(path, 4711, 4711, found));
         tempdir_remove(&dir);
 }
 

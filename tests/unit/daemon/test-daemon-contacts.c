@@ -20,6 +20,7 @@
 #include "daemon/gossip/contacts.h"
 #include "election/base/names.h"
 #include "tests/lib/deadline.h"
+#include "tests/lib/namespace.h"
 
 enum { WAIT_MSEC = 20000 };
 
@@ -211,6 +212,8 @@ int main(void)
                                                 start, stop),
         };
 
+        if (namespace_enter() < 0)
+                return EXIT_FAILURE;
         mount_resolver();
         return cmocka_run_group_tests(tests, NULL, NULL);
 }
