@@ -2,7 +2,6 @@
 installed, a real PostgreSQL, and clients beside them. Everything that is made here is removed by
 close(), also after a failure; processes are ended by their numbers."""
 
-import argparse
 import glob
 import json
 import os
@@ -16,7 +15,6 @@ import threading
 import time
 
 from expect import check, kill_pids, now, run, wait_for
-from storelab import run_tests
 
 VIP = "10.77.0.100"
 SERVICE = "orders"
@@ -566,22 +564,6 @@ service "%s" {
         shutil.rmtree(self.memory, ignore_errors=True)
         if not self.keep:
             shutil.rmtree(self.dir, ignore_errors=True)
-
-
-def main_of_cluster(description, tests, make=Lab):
-    """Runs the named tests, or all, until one fails: the next one needs a whole cluster. Prints the sum."""
-    parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--build", default="build")
-    parser.add_argument("names", nargs="*", metavar="TEST")
-    options = parser.parse_args()
-    tests = [t for t in tests if not options.names or t.__name__ in options.names]
-    with make(build=options.build) as lab:
-        lab.start()
-        lab.make_pair()
-        lab.wait_whole()
-        passed, failed = run_tests(lab, tests, dependent=True)
-    print("%d passed, %d failed" % (passed, failed))
-    return 1 if failed or not passed else 0
 
 
 def timeline(nodes, since_wall):
