@@ -1,29 +1,25 @@
-#!/usr/bin/env python3
-"""Members of an earlier commit and of today are one cluster while they are replaced. Needs root.
-
-    mixed.py [--build DIR] [COMMIT]
+"""Members of an earlier commit and of today are one cluster while they are replaced.
 
 Three members of that commit keep a database, to which clients write. Program by program and machine by
 machine today's take their places; the master goes back to the old ones once. Nothing may move by that, and
 a switchover works in both directions. Then the old failoverctl gives all of its commands to today's members."""
 
-import argparse
 import os
 import re
 import shlex
 import signal
 import subprocess
-import sys
-import traceback
 
-from expect import Failure, check, equal, kill_pids, now, run, wait_for
-from observer import Observer
+import pytest
+
+from earlier import COMMITS, build_of
+from expect import LIMIT, Failure, check, equal, kill_pids, run, wait_for
+from harness.labs import shared_lab
 from lab import SERVICE, Lab
+from observer import Observer
 
-ROOT = os.path.normpath(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../.."))
-NO_HISTORY = 3  # the status of commit.sh without that commit
-
-# Exit status and words, as the old members answer them; 124: it goes on until it is ended.
+# Exit status and words, as the old members answer them; 124: it goes on until it is ended. A commit is given the
+# commands that it has.
 COMMANDS = """
 0 who-is-master orders
 0 status
@@ -35,6 +31,18 @@ COMMANDS = """
 4 bootstrap orders --adopt
 4 clone orders
 0 config check
+0 can-failover orders
+0 check cluster
+0 lost orders
+0 preflight orders
+0 grants orders
+0 reload
+0 auth status
+0 token add deploy operate
+0 user list
+0 client-cert add alice read
+0 role add web
+0 tls status
 0 mkdir /d
 0 set /d/a 1
 0 mk /d/b 2
@@ -70,7 +78,21 @@ COMMANDS = """
 0 leave
 0 switchover orders --to {standby}
 0 failover orders --to {standby} --yes
+0 restart orders
+0 drain
 """
+
+
+@pytest.fixture(scope="module", params=COMMITS)
+def old_build(request):
+    return build_of(request.param)
+
+
+@shared_lab
+def lab(build, old_build):
+    with Lab(build=old_build, profile="cloud") as lab:
+        lab.build = build  # whose clients are used
+        yield lab.start_pair()
 
 
 def restart(lab, node):
@@ -79,8 +101,8 @@ def restart(lab, node):
     node.stop()
     node.start()
     wait_for("%s to have caught up" % node.name,
-             lambda: "has caught up with the cluster" in node.log()[known:], 20)
-    lab.wait_whole(20)
+             lambda: "has caught up with the cluster" in node.log()[known:], poll=0.1)
+    lab.wait_whole()
 
 
 def replace(lab, node, build, number):
@@ -89,8 +111,8 @@ def replace(lab, node, build, number):
     for old in node.processes("agent"):
         known = len(node.log())
         kill_pids([old], number)
-        wait_for("another agent on " + node.name, lambda n=known: "found the server" in node.log()[n:], 10)
-    lab.wait_whole(20)
+        wait_for("another agent on " + node.name, lambda n=known: "found the server" in node.log()[n:], poll=0.1)
+    lab.wait_whole()
     restart(lab, node)
 
 
@@ -98,7 +120,7 @@ def fit_pair(lab):
     """Master and standby, as soon as the one finds that the other could take over."""
     master, standby = lab.wait_whole()
     wait_for("%s to be fit" % standby.name,
-             lambda: "best candidate" in master.ctl("why-not", SERVICE, check=False), 20, 0.1)
+             lambda: "best candidate" in master.ctl("why-not", SERVICE, check=False), poll=0.1)
     return master, standby
 
 
@@ -107,9 +129,8 @@ def masters(lab):
     return [words[2] for words in lines if words[1] == "epoch"]
 
 
-def members_are_replaced(lab, old, new):
+def replace_members(lab, old, new):
     observer = Observer(lab, patience_msec=5000)
-    began = now()
     before = masters(lab)
     for node in (lab.witness, lab.db2, lab.db1):
         replace(lab, node, new, signal.SIGKILL)
@@ -125,8 +146,6 @@ def members_are_replaced(lab, old, new):
     observer.check_one_writer(2)
     acks = [a for w in [*observer.local.values(), observer.client] for a in w.acks()]
     equal(lab.missing(acks), [], "acknowledged writes that are missing")
-    print("    replaced within %.0f s, the longest outage %.0f ms" %
-          (now() - began, observer.client.outage(began) * 1000))
 
 
 def nobody_complains(lab):
@@ -140,51 +159,22 @@ def nobody_complains(lab):
 def old_commands_work(lab, old):
     program = os.path.join(old, "failoverctl")
     names = set(re.findall(r"^  ([a-z-]+) ", run(program, "--help").split("Options:")[0], re.M))
-    commands = [line.split(" ", 1) for line in COMMANDS.strip().splitlines()]
+    commands = [line.split(" ", 1) for line in COMMANDS.strip().splitlines() if line.split()[1] in names]
     equal({words.split()[0] for _, words in commands}, names, "commands")
     master, standby = lab.wait_whole()
     for status, words in commands:
         if "{standby}" in words:
             master, standby = fit_pair(lab)
         words = words.format(dir=master.dir, standby=standby.name)
-        limit = "1" if status == "124" else "30"
+        limit = "1" if status == "124" else str(LIMIT)
         done = subprocess.run(master.inside("timeout", limit, program, "-c", master.conf, *shlex.split(words)),
                               stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                              text=True, timeout=60)
+                              text=True, timeout=LIMIT + 10)
         check(done.returncode == int(status), "%s: status %d\n%s" % (words, done.returncode, done.stdout))
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--build", default="build")
-    parser.add_argument("commit", nargs="?", default="0448447")
-    options = parser.parse_args()
-    built = subprocess.run([os.path.join(ROOT, "tests/lib/commit.sh"), options.commit], text=True,
-                           stdout=subprocess.PIPE)
-    if built.returncode == NO_HISTORY:
-        print("SKIPPED: members of commit %s and today's in one cluster" % options.commit)
-        print("0 passed, 0 failed")
-        return 0
-    if built.returncode != 0:
-        print("commit %s cannot be built\n0 passed, 1 failed" % options.commit)
-        return 1
-    old, new = os.path.join(built.stdout.strip(), "build"), os.path.abspath(options.build)
-    try:
-        with Lab(build=old) as lab:
-            lab.build = new  # whose clients are used
-            lab.start()
-            lab.make_pair()
-            lab.wait_whole()
-            members_are_replaced(lab, old, new)
-            nobody_complains(lab)
-            old_commands_work(lab, old)
-    except Exception:
-        traceback.print_exc(file=sys.stdout)
-        print("0 passed, 1 failed")
-        return 1
-    print("1 passed, 0 failed")
-    return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+@pytest.mark.own_lab
+def test_members_are_replaced(lab, old_build, build):
+    replace_members(lab, old_build, build)
+    nobody_complains(lab)
+    old_commands_work(lab, old_build)
