@@ -65,6 +65,7 @@ static void promote(struct failover *f, const struct failover_view *v)
             own->role != FAILOVER_ROLE_PRIMARY)
                 set_cause(f, "completed after a restart");
         care_drop(f);
+        f->apart_since = INSTANT_NEVER;
         f->bootstrapped = false;
         f->frozen_epoch = 0;
         if (f->began.usec == 0)

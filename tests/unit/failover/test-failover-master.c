@@ -1306,6 +1306,32 @@ static void rejoin_is_no_matter_for_complaint_at_first(void **state)
         failover_free(w.f);
 }
 
+static void rejoin_after_a_mastership_is_timed_afresh(void **state)
+{
+        struct world w;
+
+        (void)state;
+        follow(&w, false);
+        look(&w);
+        have_lease(&w);
+        look(&w);
+        end_step(&w, FAILOVER_STEP_PROMOTE, true, 0);
+        w.view.reports[1] = primary(20, 5000);
+        end_step(&w, FAILOVER_STEP_ADDRESS_ADD, true, 0);
+        assert_int_equal(failover_state(w.f), FAILOVER_MASTER);
+
+        w.view.now = instant_after(w.view.now, 60 * USEC_PER_SEC);
+        w.view.lease = FAILOVER_LEASE_THEIRS;
+        w.view.holder = 2;
+        look(&w);
+        end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, true, 0);
+        w.view.reports[1] = standby(NODE_NOBODY, 5000);
+        end_step(&w, FAILOVER_STEP_DEMOTE, true, 0);
+        assert_int_equal(failover_state(w.f), FAILOVER_STANDBY);
+        assert_true(failover_is_rejoining(w.f, &w.view));
+        failover_free(w.f);
+}
+
 static void node_without_a_place_for_the_address_is_no_candidate(void **state)
 {
         struct failover_config c = config();
@@ -1499,6 +1525,7 @@ int main(void)
                 cmocka_unit_test(intruder_is_closed_before_anything_else),
                 cmocka_unit_test(copy_waits_until_the_old_database_is_closed),
                 cmocka_unit_test(rejoin_is_no_matter_for_complaint_at_first),
+                cmocka_unit_test(rejoin_after_a_mastership_is_timed_afresh),
                 cmocka_unit_test(node_without_a_place_for_the_address_is_no_candidate),
                 cmocka_unit_test(second_writable_database_is_certain_when_it_is_said_again),
                 cmocka_unit_test(old_reports_that_come_in_bursts_raise_no_alarm),
