@@ -5,6 +5,7 @@ from expect import kill_pids, now, run, wait_for
 from harness.selection import databases
 from lab import SERVICE, VIP
 from observer import PATIENT, Observer, whole_again
+from pairlab import fit_pair
 from synclab import service
 
 
@@ -64,7 +65,7 @@ def test_restart_within_the_ttl_moves_nothing(lab):
 
 @databases("mysql", "redis", quick=["postgres", "mariadb"])
 def test_killed_postmaster_fails_over(lab):
-    primary, standby = lab.wait_whole()
+    primary, standby = fit_pair(lab)
     observer = Observer(lab)
     since = now()
     kill_pids([primary.postmaster()])
@@ -75,7 +76,7 @@ def test_killed_postmaster_fails_over(lab):
 
 @databases("mariadb", "mysql", "redis", quick=["postgres"])
 def test_killed_node_fails_over_and_comes_back(lab):
-    primary, standby = lab.wait_whole()
+    primary, standby = fit_pair(lab)
     observer = Observer(lab)
     since = now()
     primary.die()
@@ -88,7 +89,7 @@ def test_killed_node_fails_over_and_comes_back(lab):
 @databases("mariadb", "mysql", "redis", quick=["postgres"])
 def test_isolated_primary_lets_go_first(lab):
     """Its address is gone and its database refuses writes before the other accepts its first."""
-    primary, standby = lab.wait_whole()
+    primary, standby = fit_pair(lab)
     observer = Observer(lab)
     since = now()
     primary.isolate()
@@ -112,7 +113,7 @@ def test_isolated_primary_lets_go_first(lab):
 
 @databases("redis", quick=["postgres", "mariadb"], long=["mysql"])
 def test_switchover_loses_nothing(lab):
-    primary, standby = lab.wait_whole()
+    primary, standby = fit_pair(lab)
     observer = Observer(lab)
     since = now()
     lab.witness.ctl("switchover", SERVICE, "--to", standby.name)
