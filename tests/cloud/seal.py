@@ -25,9 +25,10 @@ def fetch_packages():
 
 @contextlib.contextmanager
 def importing_from(folder):
-    """The packages are large: what is used of them is compiled once, beside them."""
-    with mock.patch.multiple(sys, path=[folder, *sys.path], dont_write_bytecode=False,
-                             pycache_prefix=folder + "-compiled"):
+    """The folder takes the place of Debian's packages, whose versions do not match its own. What is used of it is
+    compiled once."""
+    path = [folder, *(entry for entry in sys.path if not entry.endswith("dist-packages"))]
+    with mock.patch.multiple(sys, path=path, dont_write_bytecode=False, pycache_prefix=folder + "-compiled"):
         yield
 
 
