@@ -66,8 +66,9 @@ static void labels_are_escaped_and_the_unknown_is_left_out(void **state)
         exposition_begin(&x, "n_total", "Help.");
         exposition_put(&x, &label, 123456789012345);
         buffer_put_u8(&text, 0);
-        assert_string_equal(text.bytes, "# HELP n_total Help.\n# TYPE n_total counter\n"
-                                        "n_total{l=\"a\\\"b\\\\c\\n\"} 123456789012345\n");
+        assert_string_equal((const char *)text.bytes,
+                            "# HELP n_total Help.\n# TYPE n_total counter\n"
+                            "n_total{l=\"a\\\"b\\\\c\\n\"} 123456789012345\n");
         buffer_done(&text);
 }
 
