@@ -177,8 +177,10 @@ def test_a_release_disarms_only_what_is_closed(host):
     hold(engine, epoch=6)
     engine.hear("ack", epoch=6)
     engine.say(type="release", service="orders", epoch=6)
-    check(agent.hear("run", step="demote")["epoch"] == 6,
-          "what still serves is closed at once")
+    demote = agent.hear("run", step="demote")
+    check(demote["epoch"] == 6, "what still serves is closed at once")
+    agent.say(type="done", id=demote["id"], epoch=6, ok=True, error="", took_usec=1)
+    check(engine.hear("closed", epoch=6)["ok"], "closed")
 
 
 def test_a_database_whose_processes_nobody_names_is_closed_when_the_machine_goes_down(host):

@@ -90,7 +90,7 @@ def test_restarted_agent_adopts_the_database(w):
     node, agent, _ = w.primary()
     pid = node.postmaster()
     agent.kill()
-    agent = node.start_agent(health_interval_usec=3600 * 10**6)  # no health check will find the crash
+    agent = node.start_agent(health_interval_usec=600 * 10**6)  # no health check will find the crash
     agent.wait_status(state="running", role="primary", writable=True, postmaster=pid)
     agent.hold(1)
     agent.run("promote", 1)
