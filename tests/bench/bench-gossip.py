@@ -18,6 +18,7 @@ from expect import kill_pids, now, run, wait_for
 from gossip.pool import PoolLab
 from lab import Follower
 from script import parser_of, sandbox
+from storelab import ask
 
 
 # Seconds, as a median, until the last survivor knows; in a mixed pool: until the last serf agent does.
@@ -42,6 +43,13 @@ class Pool(PoolLab):
         for agent in self.agents:
             agent.start()
         self.wait_pool()
+
+    def wait_quiet(self):
+        """Nobody has more to spread."""
+        for machine in self.stores:
+            wait_for("%s to have said all" % machine.name, lambda m=machine: all(
+                ask(m.address, "GET", "/v1/gossip")[2][queue] == 0
+                for queue in ("member_queue", "intent_queue", "event_queue")), poll=0.1)
 
 
 class LogWatch:

@@ -69,8 +69,10 @@ def test_leader_knows_how_soon_the_others_answer(lab):
 def test_disk_does_not_grow_for_ever(lab):
     leader = lab.leader()
     first = min(glob.glob(os.path.join(leader.dir, "lib", "raft", "wal-0*")))
-    for _ in range(6):
-        fill(leader, "grow", 1000, 8000)
+    for _ in range(40):  # of 3 MB; a segment that is no longer needed stays until it is reused
+        fill(leader, "grow", 1000, 3000)
+        if not os.path.exists(first):
+            break
     wait_for("old segments to go", lambda: not os.path.exists(first) and size_of(leader) < 100 << 20)
     wait_for("one snapshot and a spare one", lambda: len(snapshots_of(leader)) <= 2)
 
