@@ -59,8 +59,6 @@ struct node *engine_node(const struct engine *e);
 json_t *engine_checks_json(const struct engine *e, size_t service);
 /* NULL: it is off. */
 struct gossiper *engine_gossiper(const struct engine *e);
-/* Of this process, as node_config. */
-uint64_t engine_incarnation(const struct engine *e);
 
 /* The same on all members, however each of them is configured. */
 uint64_t engine_cluster_id(const struct engine *e);

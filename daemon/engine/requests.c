@@ -129,11 +129,6 @@ struct node *engine_node(const struct engine *e)
         return e->node;
 }
 
-uint64_t engine_incarnation(const struct engine *e)
-{
-        return e->incarnation;
-}
-
 uint64_t engine_cluster_id(const struct engine *e)
 {
         return e->cluster_id;
