@@ -14,6 +14,7 @@ from monitoring.watched import MODES, can_failover, configured
 pytestmark = pytest.mark.needs("curl", "prometheus", "nagios4-core")
 
 
+@pytest.mark.own_lab
 def test_all_is_green_at_first(lab):
     for mode in MODES:
         lab.turns(lab.db2, mode, "OK")
@@ -70,6 +71,7 @@ def test_with_access_control_the_plugin_needs_a_token(lab):
     lab.prometheus.alerts("RequestsRefused")
 
 
+@pytest.mark.own_lab
 def test_a_switchover_is_no_failover(lab):
     lab.turns(lab.witness, "service", "OK")
     lab.witness.ctl("switchover", SERVICE)

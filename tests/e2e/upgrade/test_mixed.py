@@ -81,6 +81,7 @@ COMMANDS = """
 0 restart orders
 0 drain
 """
+NEED_A_FIT_STANDBY = ("can-failover", "switchover", "failover", "restart", "drain")
 
 
 @pytest.fixture(scope="module", params=COMMITS)
@@ -163,7 +164,7 @@ def old_commands_work(lab, old):
     equal({words.split()[0] for _, words in commands}, names, "commands")
     master, standby = lab.wait_whole()
     for status, words in commands:
-        if "{standby}" in words:
+        if words.split()[0] in NEED_A_FIT_STANDBY:
             master, standby = fit_pair(lab)
         words = words.format(dir=master.dir, standby=standby.name)
         limit = "1" if status == "124" else str(LIMIT)
