@@ -1,17 +1,16 @@
 """What clients miss when failoverd is stopped, of a database and of an address alone, the latter beside keepalived.
 Fails if a target is missed. Needs root.
 
-    [ROUNDS=N] bench-stop.py BUILD"""
+    [ROUNDS=N] bench-stop.py [--build DIR]"""
 
 import os
 import signal
 import statistics
-import sys
 
 from addresses.holders import ADDRESS, HolderLab, holder_of, start_node, stop_node, without_service_manager
 from expect import check, equal, kill_pids, now, wait_for
-from harness.isolation import sandbox
 from lab import SERVICE, Lab, Writer
+from script import parser_of, sandbox
 
 ROUNDS = int(os.environ.get("ROUNDS", 3))
 ADDRESS_OF_OTHER = "10.79.0.101"
@@ -157,9 +156,9 @@ def main(build):
         address_is_handed_over(lab)
         address_stays_at_a_restart(lab)
         address_is_given_back_without_a_majority(lab)
-    with sandbox(on_disk=True), without_service_manager(), Lab(build=build) as lab:
+    with sandbox(), without_service_manager(), Lab(build=build) as lab:
         database_is_handed_over(lab.start_pair())
 
 
 if __name__ == "__main__":
-    main(sys.argv[1])
+    main(parser_of(__doc__).parse_args().build)

@@ -8,4 +8,4 @@ e2e-stop: all $(E2E_TOOLS)
 
 bench-stop: all $(E2E_TOOLS)
 	$(Q)tests/lib/deps.sh keepalived
-	$(Q)$(SCRIPT) tests/harness/init.py $(PYTHON) tests/bench/bench-stop.py $(BUILD)
+	$(Q)$(SCRIPT) tests/bench/bench-stop.py --build $(BUILD)
