@@ -115,6 +115,7 @@ uint64_t lost_list_read(FILE *evidence, struct loss *loss)
                 line[strcspn(line, "\n")] = '\0';
                 take_line(&l, line);
         }
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): _cleanup_ frees the line */
         end_transaction(&l);
         return l.n_seen;
 }

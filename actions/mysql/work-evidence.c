@@ -86,6 +86,7 @@ static int disown(const char *path, int fd)
         for (off_t at = 0; r == 0 && (length = getline(&line, &size, f)) > 0; at += length)
                 if (strncmp(line, words, n) == 0 && pwrite(fd, instead, n, at) != (ssize_t)n)
                         r = -EIO;
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): _cleanup_ frees the line */
         if (r == 0 && !feof(f))
                 r = -EIO;
         (void)fclose(f); /* read only */
@@ -125,6 +126,7 @@ static uint64_t count_rows(const char *path, char ret_tables[static TABLES_SIZE]
                 add_table(ret_tables, table);
                 n++;
         }
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): _cleanup_ frees the line */
         if (f)
                 (void)fclose(f); /* read only */
         return n;

@@ -286,6 +286,7 @@ bool wal_read(struct work *w, const struct wal_span *span, const struct wal_read
                 if (instant_reached(reader->deadline, clock_now()))
                         (void)kill(pid, SIGKILL); /* may have ended */
         }
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): _cleanup_ frees the line */
         (void)fclose(output); /* read only */
         while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
                 ;

@@ -113,6 +113,7 @@ static int talk(struct reloading *r, int fd)
 
                 is_complete = message && take_message(r, message);
         }
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): _cleanup_ frees the line */
         result = is_complete ? 0 : errno == EAGAIN ? -ETIMEDOUT : -ECONNRESET;
         (void)fclose(answer); /* only read from */
         return result;

@@ -16,12 +16,14 @@
         })
 
 /* Defines x_freep() for _cleanup_() out of x_free(), which must accept NULL. */
+/* NOLINTBEGIN(bugprone-macro-parentheses): a type cannot stand in parentheses */
 #define DEFINE_CLEANUP(type, function)                                                             \
         static inline void function##p(type *p)                                                    \
         {                                                                                          \
                 if (*p)                                                                            \
                         function(*p);                                                              \
         }
+/* NOLINTEND(bugprone-macro-parentheses) */
 
 /* For memory from malloc(): _cleanup_(freep) char *s = NULL; */
 static inline void freep(void *p)

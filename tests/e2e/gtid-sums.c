@@ -53,8 +53,10 @@ int main(void)
                      *b = strsep(&rest, "\t\n");
                 struct gtid_set first, second;
 
-                if (!a || !b)
+                if (!a || !b) {
+                        free(line);
                         return 2;
+                }
                 first = read_set(a);
                 second = read_set(b);
                 calculate(operation, &first, &second);
