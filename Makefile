@@ -142,11 +142,11 @@ SCRIPT = PYTHONPATH=tests:tests/e2e $(PYTHON)
 -include packaging/*.mk tests/*/*.mk
 
 deps:
-	$(Q)tests/lib/deps.sh
+	$(Q)tests/lib/deps.sh $(or $(TIER),all)
 
 # Installs what the demonstration needs and is missing, and shows the main job live.
 demo:
-	$(Q)tests/lib/deps.sh --demo
+	$(Q)tests/lib/deps.sh demo
 	$(Q)$(MAKE) --no-print-directory all $(BUILD)/e2e/writer
 	$(Q)python3 tests/e2e/demo.py --build $(BUILD)
 
@@ -198,7 +198,7 @@ help:
 	@echo 'make demo-cloud   an elastic address follows a failover, against moto (root)'
 	@echo 'make check        install what is missing, build, pass all tests (root)'
 	@echo 'make              build the programs into build/'
-	@echo 'make deb          build/failoverd_VERSION_ARCH.deb, for Debian 12'
+	@echo 'make deb          build/failoverd_VERSION_ARCH.deb, for this release of Debian'
 	@echo 'make install      DESTDIR= PREFIX=/usr/local'
 	@echo 'make unit lint    the quick checks'
 	@echo 'make sim          SEEDS=1-2000 SECONDS=60, or SEED=7 for one story'

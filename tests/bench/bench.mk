@@ -10,7 +10,7 @@ $(BUILD)/bench/%: $(BUILD)/tests/bench/%.o $(BUILD)/tests/bench/connection.o
 
 .PHONY: bench-store
 bench-store: all $(BENCH_TOOLS)
-	$(Q)tests/lib/deps.sh etcd-server
+	$(Q)tests/lib/deps.sh demo etcd-server
 	$(Q)python3 tests/bench/bench-store.py --build $(BUILD) $(BENCH)
 
 # A million keys: memory, starts, and pauses of the loop while snapshots are taken and sent, and while the keys are
@@ -39,7 +39,7 @@ gossip-stress: all
 # How soon a lock is handed over, beside "etcdctl lock".
 .PHONY: bench-lock
 bench-lock: all
-	$(Q)tests/lib/deps.sh etcd-server
+	$(Q)tests/lib/deps.sh demo etcd-server
 	$(Q)$(SCRIPT) tests/bench/bench-lock.py --build $(BUILD) $(BENCH)
 	$(Q)$(SCRIPT) tests/bench/bench-lock.py --etcd $(BENCH)
 

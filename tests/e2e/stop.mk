@@ -7,5 +7,5 @@ e2e-stop: all $(E2E_TOOLS)
 	$(Q)$(PYTEST) tests/e2e/addresses/test_stop.py
 
 bench-stop: all $(E2E_TOOLS)
-	$(Q)tests/lib/deps.sh keepalived
+	$(Q)tests/lib/deps.sh demo keepalived
 	$(Q)$(SCRIPT) tests/bench/bench-stop.py --build $(BUILD)

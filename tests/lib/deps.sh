@@ -112,16 +112,15 @@ hold_back_servers()
 
 case ${1:-} in
 build) tiers='build' ;;
-demo | --demo) tiers='build|demo' ;;
+demo) tiers='build|demo' ;;
 check) tiers='build|demo|check' ;;
-all | '') tiers='build|demo|check|all' ;;
-etcd-server) tiers='build|demo' && set -- demo "$@" ;;
+all) tiers='build|demo|check|all' ;;
 *)
         echo "usage: $0 build|demo|check|all [PACKAGE...]" >&2
         exit 2
         ;;
 esac
-[ $# -eq 0 ] || shift
+shift
 
 if ! command -v apt-get >/dev/null || ! command -v dpkg-query >/dev/null; then
         report_without_apt "$@"

@@ -83,7 +83,7 @@ class Checker:
     def identity(self) -> bytes:
         program = shutil.which(self.command[0])
         if not program:
-            sys.exit(f'{self.command[0]} is not installed: run "make deps"')
+            sys.exit(f'{self.command[0]} is not installed: run "make deps TIER=check"')
         return repr((self.command, self.trailer, os.stat(program).st_mtime)).encode()
 
     def stamp(self, name: str) -> Path:
