@@ -31,7 +31,7 @@ FUZZ_CFLAGS := -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover
 $(BUILD)/fuzz/obj/election/base/version.o: FUZZ_CFLAGS += -DFAILOVERD_VERSION='"fuzz"'
 $(BUILD)/fuzz/obj/%.o: %.c
 	@mkdir -p $(@D)
-	$(Q)clang $(FUZZ_CFLAGS) -MMD -MP -c -o $@ $<
+	$(Q)clang $(FUZZ_CFLAGS) $(INCLUDES) -MMD -MP -c -o $@ $<
 
 fuzz_objects = $(patsubst %.c,$(BUILD)/fuzz/obj/%.o,tests/fuzz/fuzz-$(1).c $(FUZZ_SOURCES_$(1)) $(wildcard election/base/*.c system/*.c))
 
