@@ -13,14 +13,15 @@
 #include "actions/postgres/text.h"
 #include "actions/postgres/titles.h"
 
-enum {
-        /* Of a close, 10 ms each: until a receiver is sent away, when all others have everything, */
-        RECEIVER_ROUNDS = 5,
-        /* and when it keeps the server from writing its last checkpoint. */
-        RECEIVER_ROUNDS_BEFORE = 100,
-};
+/* Until a receiver is sent away: when all others have everything, */
+#define PATIENCE (50 * USEC_PER_MSEC)
+/* and when it keeps the server from writing its last checkpoint. */
+#define PATIENCE_BEFORE_CHECKPOINT USEC_PER_SEC
 
-#define ASK_LIMIT (200 * USEC_PER_MSEC)
+/* For the server's answer: a part of the time that the shutdown has, within these limits. */
+#define ASK_PART 10
+#define ASK_MIN (200 * USEC_PER_MSEC)
+#define ASK_MAX (2 * USEC_PER_SEC)
 
 static void put_name(struct buffer *b, const char *separator, const char *name)
 {
@@ -49,7 +50,15 @@ static void on_answer(const PGresult *result, int error, const char *why, void *
         step_poll(a);
 }
 
-void receivers_ask(struct agent *a, const char *target)
+/* A primary without a hold must stop writing now, whatever that does to its shutdown. */
+static usec_t ask_limit(const struct agent *a, struct instant deadline)
+{
+        usec_t part = a->hold.armed ? instant_until(deadline, clock_now()) / ASK_PART : 0;
+
+        return part < ASK_MIN ? ASK_MIN : part > ASK_MAX ? ASK_MAX : part;
+}
+
+void receivers_ask(struct agent *a, const char *target, struct instant deadline)
 {
         const struct settings *s = &a->settings;
         _cleanup_(buffer_done) struct buffer sql = { 0 };
@@ -68,7 +77,7 @@ void receivers_ask(struct agent *a, const char *target)
         buffer_put_text(&sql, ")");
         buffer_put_u8(&sql, '\0');
         a->server->receivers.is_asked = session_query(a->server->acting, (const char *)sql.bytes,
-                                                      ASK_LIMIT, on_answer, a) == 0;
+                                                      ask_limit(a, deadline), on_answer, a) == 0;
 }
 
 void receivers_forget(struct agent *a)
@@ -103,6 +112,8 @@ static void send_away(struct agent *a, const pid_t *pids, int n)
 void receivers_hurry(struct agent *a, const pid_t *pids, int n, bool has_checkpoint)
 {
         struct receivers *r = &a->server->receivers;
+        usec_t patience = has_checkpoint ? PATIENCE : PATIENCE_BEFORE_CHECKPOINT;
+        struct instant now = clock_now();
         unsigned others = 0, awaited = 0;
 
         for (int i = 0; i < n && r->n > 0; i++) {
@@ -111,10 +122,13 @@ void receivers_hurry(struct agent *a, const pid_t *pids, int n, bool has_checkpo
                 else if (has_checkpoint && title_is(pids[i], "walsender"))
                         awaited++;
         }
-        r->rounds = others > 0 && awaited == 0 ? r->rounds + 1 : 0;
-        if (r->rounds >= (has_checkpoint ? RECEIVER_ROUNDS : RECEIVER_ROUNDS_BEFORE)) {
-                send_away(a, pids, n);
-                /* One whose buffers are full wants to say good-bye first, and is told twice. */
-                r->rounds -= RECEIVER_ROUNDS;
+        if (others == 0 || awaited > 0) {
+                r->alone_since = INSTANT_NEVER;
+                return;
         }
+        if (r->alone_since.usec == INSTANT_NEVER.usec)
+                r->alone_since = now;
+        /* In every round from then on: one whose buffers are full wants to say good-bye first. */
+        if (instant_reached(instant_after(r->alone_since, patience), now))
+                send_away(a, pids, n);
 }

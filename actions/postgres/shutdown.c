@@ -9,10 +9,7 @@
 #include "actions/postgres/server.h"
 #include "actions/postgres/titles.h"
 
-enum {
-        ARCHIVER_ROUNDS = 20, /* in which only the archiver is waited for, before it is cut short */
-};
-
+#define ARCHIVER_PATIENCE (200 * USEC_PER_MSEC) /* when nobody else is waited for */
 #define UNHELD_PATIENCE (300 * USEC_PER_MSEC) /* with clients that may write and do not go */
 
 /*
@@ -61,11 +58,15 @@ static bool look_at_the_rest(struct agent *a)
                 return false;
         n = cluster_processes(&postgres_signs, a->watch.data_dir, pids);
         receivers_hurry(a, pids, n, has_checkpoint);
+        if (!has_checkpoint || !is_archiver_waited_for(pids, n)) {
+                s->archiver_alone_since = INSTANT_NEVER;
+                return false;
+        }
+        if (s->archiver_alone_since.usec == INSTANT_NEVER.usec)
+                s->archiver_alone_since = clock_now();
         /* Its command may take for ever. The data are final: an immediate shutdown loses nothing. */
-        s->archiver_alone = has_checkpoint && is_archiver_waited_for(pids, n)
-                                    ? s->archiver_alone + 1
-                                    : 0;
-        return s->archiver_alone == ARCHIVER_ROUNDS;
+        return instant_reached(instant_after(s->archiver_alone_since, ARCHIVER_PATIENCE),
+                               clock_now());
 }
 
 /* A shutdown that has ended all who could write has these left. */

@@ -5,7 +5,7 @@
 
 struct shutdown {
         struct instant begun; /* the close that this is about */
-        unsigned archiver_alone; /* rounds in which only the archiver was left */
+        struct instant archiver_alone_since; /* only the archiver has been left; or INSTANT_NEVER */
         bool has_sent_away; /* clients that may write and did not go */
 };
 

@@ -171,7 +171,7 @@ const struct step_kind step_restart = {
 static enum progress demote_ask(struct agent *a, struct step *s)
 {
         if (s->fresh && s->mode == CLOSE_FAST && !a->closing.active)
-                receivers_ask(a, s->target);
+                receivers_ask(a, s->target, step_deadline(a, s));
         return a->server->receivers.is_asked && a->watch.state == WATCH_ALIVE ? STEP_WAIT : STEP_NEXT;
 }
 

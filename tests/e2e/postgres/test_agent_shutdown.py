@@ -80,6 +80,29 @@ def test_slow_agent_waits_no_longer_for_a_receiver(w):
         assert agent.done(number)["ok"]
 
 
+def test_busy_server_gets_time_to_name_its_receivers(w):
+    """Without its answer, the shutdown would wait for all of them."""
+    node, agent, _ = w.primary()
+    # Keeps the agent's question waiting for half a second. LOCK would also lock pg_authid, and so all logins.
+    delay = """BEGIN; SET allow_system_table_mods = on; ALTER VIEW pg_stat_replication SET (security_barrier);
+        DO $$ BEGIN
+        WHILE NOT EXISTS (SELECT FROM pg_locks JOIN pg_stat_activity USING (pid) WHERE NOT granted
+                          AND query LIKE 'SELECT pid, application_name%') LOOP
+            PERFORM pg_sleep(0.01), pg_stat_clear_snapshot();
+        END LOOP;
+        PERFORM pg_sleep(0.5); END $$; ROLLBACK"""
+    with receiver_that_hangs(w, node):
+        busy = threading.Thread(target=node.sql, args=[delay, False])
+        busy.start()
+        wait_for("the lock", lambda: node.sql(
+            "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'") == "1")
+        number = agent.begin("demote", 1, mode="fast")
+        busy.join()
+        assert not agent.logged("cannot find out who receives WAL")
+        assert agent.done(number)["ok"]
+    assert was_closed_without_the_receiver(agent)
+
+
 def test_hand_over_waits_for_its_target(w):
     """Not even for a moment less than it takes: what it does not get now, it never will."""
     one, a1, two, a2 = w.pair()
