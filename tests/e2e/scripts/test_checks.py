@@ -94,8 +94,10 @@ def test_red_master_waits_for_a_green_standby(lab):
     say(standby, 2)
     lab.use(blocks(app=DUMMY))
     expect(master, "state", app="green")
-    wait_for("the standby to be no candidate", lambda: not verdict(lab.witness, standby)["eligible"], poll=0.1)
-    equal(verdict(lab.witness, standby)["reason"], "check app is red: CRITICAL: standby-nobody")
+    for node in lab.witness, master:
+        wait_for(node.name + " to know why the standby is no candidate",
+                 lambda n=node: verdict(n, standby)["reason"] == "check app is red: CRITICAL: standby-nobody", poll=0.1)
+        check(not verdict(node, standby)["eligible"], "the standby is a candidate")
     check("check app is red" in master.ctl("switchover", SERVICE, check=False), "a switchover is not refused")
 
     lab.use(blocks(app=DUMMY + "  warning_is_bad = true"))

@@ -1,7 +1,6 @@
 """The examples of docs/security.md, word for word but for addresses and the folder, on three members that require
 TLS: failoverctl, curl, etcdctl, HAProxy and Patroni."""
 
-import json
 import os
 import re
 import shutil
@@ -36,10 +35,12 @@ def test_commands_read_a_key(lab):
 
 @pytest.mark.needs("haproxy")
 def test_haproxy_finds_the_master(lab):
-    if lab.mastership()[0] != "n1":
-        wait_for("n1 to be fit", lambda: any(v["node"] == "n1" and v["eligible"] for v in json.loads(
-            lab.stores[0].ctl("-o", "json", "why-not", SERVICE, check_status=False))["verdicts"]), poll=0.1)
-        lab.stores[0].ctl("switchover", SERVICE, "--to", "n1")
+    name = lab.mastership()[0]
+    master, = (member for member in lab.stores if member.name == name)
+    if name != "n1":
+        wait_for("the master to find n1 fit",
+                 lambda: "  could," in master.ctl("why-not", SERVICE, "n1", check_status=False), poll=0.1)
+        master.ctl("switchover", SERVICE, "--to", "n1")
     proxy = lab.add(Machine, "proxy", 20)
     replace(proxy.dir + "/conf", "global\n log stdout format raw daemon\n"
             "defaults\n log global\n option log-health-checks\n"
