@@ -10,6 +10,10 @@ import pytest
 from agents import VERSION, clock
 from expect import LIMIT, wait_for
 
+# A recovery as if from a slow disk.
+WORK_SECONDS = 0.001
+PAUSE_SECONDS = 1.5
+
 
 def process_called(node, name):
     """A process of the server by its title, or nothing."""
@@ -86,13 +90,13 @@ def test_slow_recovery_is_waited_for_and_one_that_stands_still_is_not(w):
     slow, dead = a1.begin("restart", 1, 300), a2.begin("start", 1, 300)
     pid = stop_recovery(one)
     began, first = time.monotonic(), segment_of(pid)
-    while time.monotonic() < began + 65:  # a few milliseconds of work in each 1.5 s, as if from a slow disk
+    while time.monotonic() < began + 65:
         os.kill(pid, signal.SIGSTOP)
-        time.sleep(1.5)
+        time.sleep(PAUSE_SECONDS)
         # A busy machine makes them longer, and the WAL has to last: it ends in its 26th file.
         if segment_of(pid) < first + (20 - first) * (time.monotonic() - began) / 65:
             os.kill(pid, signal.SIGCONT)
-            time.sleep(0.001)
+            time.sleep(WORK_SECONDS)
     os.kill(pid, signal.SIGCONT)
     done = a1.done(slow)
     assert done["ok"] and done["took_usec"] > 65e6, done
