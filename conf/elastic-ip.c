@@ -68,10 +68,11 @@ static int parse_address_text(const struct conf_option *o, const char *value, vo
 
 static int parse_url(const struct conf_option *o, const char *value, void *field)
 {
+        const char *form = strstr(value, ":/") ? "http?(s)://[!/]*" : "[!/:]*";
+
         (void)o;
-        return is_empty_or_like(value, "http?(s)://[!/]*") && !strpbrk(value, " \t?#@")
-                       ? text_set(value, field)
-                       : -EINVAL;
+        return is_empty_or_like(value, form) && !strpbrk(value, " \t?#@") ? text_set(value, field)
+                                                                          : -EINVAL;
 }
 
 static int parse_route_table(const struct conf_option *o, const char *value, void *field)

@@ -2,6 +2,7 @@
 #include "actions/cloud/azure.h"
 
 #include <fnmatch.h>
+#include <string.h>
 
 #define METADATA_HEADER "Metadata: true"
 
@@ -9,7 +10,8 @@ static int fetch_token(struct cloud *c)
 {
         const char *client = call_escape(c, credential(c, "AZURE_CLIENT_ID"));
         const char *secret = call_escape(c, credential(c, "AZURE_CLIENT_SECRET"));
-        const char *resource = call_escape(c, cloud_text(c, "%s/", c->settings.endpoint));
+        const char *scheme = strstr(c->settings.endpoint, "://") ? "" : "https://";
+        const char *resource = call_escape(c, cloud_text(c, "%s%s/", scheme, c->settings.endpoint));
         struct call call = { .is_harmless = true };
         int r;
 

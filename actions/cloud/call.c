@@ -101,7 +101,9 @@ static bool set_connection(struct transfer *t)
 {
         const struct settings *s = &t->cloud->settings;
 
-        return SET(PROTOCOLS_STR, "http,https") && SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) &&
+        /* Left to itself, libcurl takes http for a URL without a scheme. Only metadata services need that. */
+        return SET(DEFAULT_PROTOCOL, t->call->is_metadata ? "http" : "https") &&
+               SET(PROTOCOLS_STR, "http,https") && SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) &&
                SET(PROXY, t->call->is_metadata ? "" : credential(t->cloud, "HTTPS_PROXY")) &&
                SET(NOPROXY, credential(t->cloud, "NO_PROXY")) && SET(FORBID_REUSE, 1L) &&
                SET(TIMEOUT_MS, (long)(s->timeout / USEC_PER_MSEC)) && SET(NOSIGNAL, 1L) &&

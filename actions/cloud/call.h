@@ -7,7 +7,7 @@ enum { CALL_HEADERS_MAX = 4 };
 
 struct call {
         const char *method; /* NULL: GET, or POST if there is a body */
-        const char *url;
+        const char *url; /* without a scheme: https, or http for the metadata */
         const char *headers[CALL_HEADERS_MAX]; /* "Name: value", or NULL */
         json_t *json; /* the body, which is taken over; or */
         const char *form;

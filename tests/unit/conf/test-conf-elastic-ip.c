@@ -41,7 +41,11 @@ static void mistakes_are_named_with_their_line(void **state)
                   "route_tables: provider aws-route needs it" },
                 { SERVICE(ADDRESS "provider = aws-route route_tables = { main }"), "rtb-" },
                 { SERVICE(ADDRESS "provider = command"), "command: provider command needs it" },
-                { SERVICE(ADDRESS "provider = hetzner endpoint = api.invalid"), "https://" },
+                { SERVICE(ADDRESS "provider = hetzner endpoint = \"ftp://a.invalid\""),
+                  "https://" },
+                { SERVICE(ADDRESS "provider = hetzner endpoint = \"http:/a.invalid\""),
+                  "https://" },
+                { SERVICE(ADDRESS "provider = hetzner endpoint = \"/v1\""), "https://" },
                 { SERVICE(ADDRESS "provider = hetzner budget = 1s"), "longer than budget" },
                 { SERVICE(ADDRESS "provider = aws } elastic_ip { provider = aws" ADDRESS),
                   "write it once" },
@@ -61,7 +65,8 @@ static void a_dump_loads(void **state)
 {
         struct conf_complaint complaint;
         struct conf *conf = load(
-                SERVICE("provider = aws-route address = \"FD00:0::1\" route_tables = { rtb-1, rtb-2 } }"
+                SERVICE("provider = aws-route address = \"FD00:0::1\" route_tables = { rtb-1, rtb-2 }"
+                        "endpoint = \"ec2.invalid:8443/v1\" }"
                         "elastic_ip { provider = azure-probe" ADDRESS),
                 &complaint);
         char *text = NULL;
@@ -76,6 +81,7 @@ static void a_dump_loads(void **state)
         assert_non_null(conf);
         assert_string_equal(conf->services[0]->elastic_ips[0]->address, "fd00::1");
         assert_string_equal(conf->services[0]->elastic_ips[0]->route_tables[1], "rtb-2");
+        assert_string_equal(conf->services[0]->elastic_ips[0]->endpoint, "ec2.invalid:8443/v1");
         conf_free(conf);
         free(text);
 }
