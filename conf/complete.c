@@ -184,19 +184,21 @@ static int complete_holders(const struct loading *l, struct conf_service *s)
         int r;
 
         s->has_member_list = places_find(l->places, s, "members") != NULL;
-        if (!s->has_member_list) {
-                conf_let_all_hold(s, &l->conf->cluster);
-                return 0;
-        }
         for (size_t i = 0; i < l->places->n; i++) {
                 const struct place *place = &l->places->entries[i];
 
                 if (place->object != s || !place->key || strcmp(place->key, "members") != 0)
                         continue;
+                if (strcmp(place->value, CONF_ALL_MEMBERS) == 0) {
+                        s->has_member_list = false;
+                        continue;
+                }
                 r = add_holder(l, s, place);
                 if (r < 0)
                         return r;
         }
+        if (!s->has_member_list)
+                conf_let_all_hold(s, &l->conf->cluster);
         qsort(s->members, s->n_members, sizeof(s->members[0]), compare_ids);
         return 0;
 }

@@ -65,7 +65,7 @@ void conf_print_value(const struct conf *conf, const struct conf_option *option,
                 dump_text(&d, option, field);
 }
 
-/* Only a comment can say "all that there will be": a list of names would close the service to others. */
+/* Scripts read the names, but these alone would close the service to members that join later. */
 static bool is_open_list(const struct conf_option *option, const void *object)
 {
         return !option->type->parse && !((const struct conf_service *)object)->has_member_list;
@@ -76,12 +76,14 @@ static void dump_options(const struct dump *d, const struct conf_section *sectio
 {
         for (const struct conf_option *o = NULL; (o = conf_option_next(section, o));) {
                 indent(d);
-                fprintf(d->file, "%s%s = ", is_open_list(o, block) ? "# " : "", o->key);
-                if (is_open_list(o, block))
-                        fputs(o->computed, d->file);
-                else
-                        conf_print_value(d->conf, o, block, d->file);
+                fprintf(d->file, "%s = ", o->key);
+                conf_print_value(d->conf, o, block, d->file);
                 fputc('\n', d->file);
+                if (is_open_list(o, block)) {
+                        indent(d);
+                        fprintf(d->file, "%s += { \"" CONF_ALL_MEMBERS "\" } # %s\n", o->key,
+                                o->computed);
+                }
         }
 }
 

@@ -181,7 +181,7 @@ const struct conf_option conf_options[] = {
         { "service", "on_upgrade", &type_mode, SERVICE(on_upgrade), BY_RELOAD, .defaults = { "automatic" },
           .meaning = "Whether a database whose programs were upgraded is restarted automatically, a master after a switchover, or waits for an operator." },
         { "service", "members", &type_members, 0, BY_ALL, .computed = "all with role member",
-          .meaning = "Who may hold the service." },
+          .meaning = "Who may hold the service. \"*\" in the list stands for all with role member, including those that join later." },
 
         { "postgres", "data_dir", &type_path, POSTGRES(database.data_dir), BY_STANDBY,
           .meaning = "The data directory of the database." },

@@ -4,6 +4,9 @@
 #include "conf/conf.h"
 #include "conf/values.h"
 
+/* In the members of a service: all with role member, whichever others are named. */
+#define CONF_ALL_MEMBERS "*"
+
 /* How a change of an option takes effect; change.c has what to type. */
 enum conf_effect {
         BY_NOTHING, /* nobody has thought about it: a test finds that */

@@ -298,6 +298,8 @@ static int set_option(struct file_reader *reader, const cfg_t *cfg, const cfg_op
         char plain[CONF_VALUE_MAX + 1];
         int r;
 
+        if (!option->type->parse && strcmp(value, CONF_ALL_MEMBERS) == 0)
+                list_max++; /* it may follow the names of a full cluster */
         if (list_max > 0 && opt->nvalues > list_max)
                 return complain(reader->complaint, reader->file, line,
                                 "%s: the list has more than %u values", option->key, list_max);

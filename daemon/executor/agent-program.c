@@ -30,7 +30,7 @@ size_t agent_program_split(const char *command, struct agent_program *ret)
  * "/usr/sbin/failoverd" has its agents in "/usr/libexec/failoverd", also when another program was installed in
  * its place meanwhile, which only adds a word to its name.
  */
-static int print_directory(const struct conf_node *node, char ret[static CONF_VALUE_MAX])
+int agent_program_directory(const struct conf_node *node, char ret[static CONF_VALUE_MAX])
 {
         ssize_t n;
 
@@ -74,7 +74,7 @@ int agent_program_find_own(const struct conf_node *node, const char *kind,
         char directory[CONF_VALUE_MAX];
         int r;
 
-        r = print_directory(node, directory);
+        r = agent_program_directory(node, directory);
         if (r < 0)
                 return r;
         (void)snprintf(ret->text, sizeof(ret->text), "%s/failoverd-%s", directory, kind); /* fits */

@@ -9,6 +9,9 @@ struct agent_program {
         char text[2 * CONF_VALUE_MAX]; /* all of the above */
 };
 
+/* Where the agents are installed: libexec_dir, or below the running program's prefix. */
+int agent_program_directory(const struct conf_node *node, char ret[static CONF_VALUE_MAX]);
+
 /*
  * The command of @database; without one failoverd-KIND, from where the agents are installed. Returns 0 or a negative
  * errno. @ret refers to itself: it cannot be copied.

@@ -1,6 +1,7 @@
 /* config: the files as the daemon reads them, also when no daemon runs. */
 #include <string.h>
 
+#include "daemon/executor/agent-program.h"
 #include "daemon/executor/member-list.h"
 #include "daemon/failoverctl/machine.h"
 #include "election/base/memory.h"
@@ -128,6 +129,16 @@ static enum ctl_exit check(struct ctl *c, const char *path, bool here)
         return r < 0 ? CTL_NO : CTL_YES;
 }
 
+static void fill_in_libexec_dir(struct conf_node *node)
+{
+        char directory[CONF_VALUE_MAX];
+
+        if (agent_program_directory(node, directory) < 0)
+                return; /* empty means the same */
+        free(node->libexec_dir);
+        node->libexec_dir = must_copy(directory, strlen(directory));
+}
+
 static enum ctl_exit dump(struct ctl *c, const char *path)
 {
         struct conf_complaint error = { 0 };
@@ -138,6 +149,7 @@ static enum ctl_exit dump(struct ctl *c, const char *path)
                 print_complaint(c, &error, "error", CTL_RED);
                 return CTL_NO;
         }
+        fill_in_libexec_dir(&conf->node);
         r = conf_dump(conf, stdout);
         conf_free(conf);
         if (r < 0 || fflush(stdout) != 0) {
