@@ -110,6 +110,7 @@ static void refuse(struct visit *v, const char *why)
                 api_keys_unauthorized(v->gate->api, r);
                 return;
         }
+        api_put_cluster_id(v->gate->api, r);
         if (kind == CALLER_ANONYMOUS || kind == CALLER_LOCAL)
                 advice =
                         "; show a token, or use failoverctl on a member as root or in the group " LOGINS_GROUP;
