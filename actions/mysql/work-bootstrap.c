@@ -112,7 +112,7 @@ static int check_running(struct work *w, MYSQL *m)
                 return 0;
         return work_fail(
                 w, "the server runs without what its option files say now, and must be restarted: "
-                   "bootstrap with --adopt-restart");
+                   "bootstrap with --adopt --restart");
 }
 
 int work_bootstrap(struct work *w)

@@ -2,4 +2,4 @@
 
 .PHONY: extending
 extending: all
-	$(Q)$(PYTEST) tests/docs
+	$(Q)$(PYTEST) tests/docs/test_extending.py

@@ -1,0 +1,163 @@
+"""Every command and option that a message, a page or the sample configuration mentions exists.
+
+What exists is what the programs' --help lists. Two rules apply:
+
+- A command line that begins with failoverctl or failoverd has only that program's commands and options.
+- An option that is mentioned without its program is one of ours, or is listed in FOREIGN."""
+
+import collections
+import pathlib
+import re
+import subprocess
+
+import pytest
+
+pytestmark = pytest.mark.quick
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+SOURCES = ["%s/**/*.[ch]" % folder for folder in ("actions", "conf", "daemon", "election", "netlink", "system")]
+PAGES = ["README.md", "docs/**/*.md"]
+PLAIN = ["conf/failoverd.conf", "docs/examples/*.conf", "packaging/failoverd.catalog"]
+TROFF = ["packaging/manual/*.[158].in"]
+
+# Options of other programs: systemctl, useradd, the simulator, and the command in an example of "lock".
+FOREIGN = {"--now", "--system", "--seconds", "--full"}
+
+# Where nothing marks code, as in a message, these may follow "failoverctl" without being meant as a command.
+PROSE = {"itself", "on", "shows"}
+
+# The page on extending failoverd has the reader add these.
+EXERCISES = {"docs/extending.md": {"leader"}}
+
+OPTION = re.compile(r"(?<![\w-])--[a-z][a-z0-9-]*[a-z0-9]")
+PROGRAM = re.compile(r"(?<!-u )(?:^|(?<=[\s\"'(`])|(?<=bin/)|(?<=build/))(failoverctl|failoverd) +(?=([^\n]*))", re.M)
+END_OF_COMMAND = re.compile(r"[;,.:](?:\s|$)|[\"'`()#]|\s(?:\||&&|--|and|or|then)(?:\s|$)")
+C_TOKEN = re.compile(r"""/\*.*?\*/|//[^\n]*|'(?:\\.|[^\\'])*'|((?:"(?:\\.|[^\\"])*"\s*)+)""", re.S)
+
+Command = collections.namedtuple("Command", "options subcommands")
+
+
+def options_in(help_text):
+    """Maps each option to whether it takes a value."""
+    found = {}
+    for short, name, value in re.findall(r"^  (?:(-\w), |    )(--[\w-]+)( [A-Z]| \w+\|)?", help_text, re.M):
+        found.update(dict.fromkeys(filter(None, (short, name)), bool(value)))
+    for short, name in re.findall(r"^ +(?=--.*?or (-\w):)(--[\w-]+)", help_text, re.M):
+        found[short] = found[name]
+    return found
+
+
+class Interface:
+    """The commands and options of the programs in a build."""
+
+    def __init__(self, build):
+        def help_of(program, *words):
+            return subprocess.run([build + "/" + program, *words, "--help"], capture_output=True, text=True,
+                                  check=True).stdout
+
+        overview = help_of("failoverctl")
+        self.daemon, self.common = options_in(help_of("failoverd")), options_in(overview)
+        self.daemon["--guard"], self.common["--endpoints"] = False, True  # --help omits this mode and this synonym
+        self.commands = {}
+        for name, choices in re.findall(r"^  ([a-z][\w-]*) +([a-z]+(?:\|[a-z]+)+)?", overview, re.M):
+            self.commands[name] = Command({**self.common, **options_in(help_of("failoverctl", name))},
+                                          choices.split("|") if choices else [])
+        self.options = set(self.daemon).union(*(command.options for command in self.commands.values()))
+
+    def unknown_to_failoverd(self, words):
+        is_command_line = words and words[0].startswith("-")
+        return [o for o in OPTION.findall(" ".join(words)) if o not in self.daemon] if is_command_line else []
+
+    def unknown_to_failoverctl(self, words):
+        while words and words[0].split("=")[0] in self.common:
+            words = words[2 if self.common.get(words[0]) else 1:]
+        if not words or not re.fullmatch(r"(--)?[a-z][a-z-]*", words[0]):
+            return []
+        command = self.commands.get(words[0])
+        if not command:
+            return words[:1]
+        unknown = [o for o in OPTION.findall(" ".join(words)) if o not in command.options]
+        if command.subcommands and len(words) > 1 and re.fullmatch(r"[a-z][a-z|-]*", words[1]):
+            unknown += [word for word in words[1].split("|") if word not in command.subcommands]
+        return unknown
+
+    def mistakes(self, text, is_code):
+        """The words in @text that should name a command or an option, and do not."""
+        found = []
+        for program, rest in PROGRAM.findall(text):
+            words = END_OF_COMMAND.split(rest)[0].split()
+            judge = self.unknown_to_failoverd if program == "failoverd" else self.unknown_to_failoverctl
+            found += [word for word in judge(words) if is_code or word not in PROSE]
+        first, _, rest = text.partition(" ")
+        if is_code and first in self.commands and OPTION.search(rest):
+            found += self.unknown_to_failoverctl(END_OF_COMMAND.split(text)[0].split())
+        elif not is_code or text.startswith("--"):
+            found += [option for option in OPTION.findall(text) if option not in self.options | FOREIGN]
+        return sorted(set(found))
+
+
+# Each of these yields the parts of a file as (text, whether it is code).
+
+def messages(source):
+    """Strings without a blank, and those like --name=value, are arguments of other programs and are left out."""
+    for run in filter(None, C_TOKEN.findall(source)):
+        text = "".join(re.findall(r'"((?:\\.|[^\\"])*)"', run)).replace("\\n", "\n").replace('\\"', '"')
+        if " " in text and not re.match(r"--[\w-]+=", text):
+            yield text, False
+
+
+def markdown(page):
+    parts = re.split(r"(^ *```.*?^ *```|(?<=\n\n)(?: {4}[^\n]*\n+)+)", page, flags=re.M | re.S)
+    for block in parts[1::2]:
+        for line in block.replace("\\\n", " ").splitlines():
+            is_typed = re.match(r"\s*(\S*[$#] )?(sudo )?(\S*/)?failoverctl ", line)
+            if is_typed or PROGRAM.search(line):
+                yield line.strip(), bool(is_typed)
+    for prose in parts[::2]:
+        for i, text in enumerate(re.sub(r"\]\([^)]*\)", "]", prose).split("`")):
+            if i % 2 == 1:
+                yield " ".join(text.replace("\\|", "|").split()), True
+            else:  # outside of backticks, "failoverctl" is the subject of a sentence
+                yield " ".join(OPTION.findall(text)), False
+
+
+def plain(text):
+    yield text, False
+
+
+def troff(page):
+    yield re.sub(r"\\f[BIRP]", "", page).replace("\\-", "-"), False
+
+
+@pytest.fixture(scope="module")
+def interface(build):
+    return Interface(build)
+
+
+@pytest.mark.parametrize("patterns, parts_of", [(SOURCES, messages), (PAGES, markdown), (PLAIN, plain), (TROFF, troff)],
+                         ids=["messages", "pages", "samples", "manual-pages"])
+def test_what_is_mentioned_exists(interface, patterns, parts_of):
+    problems = []
+    for pattern in patterns:
+        paths = sorted(ROOT.glob(pattern))
+        assert paths, "no file matches " + pattern
+        for path in paths:
+            name = str(path.relative_to(ROOT))
+            problems += ["%s: %s in %r" % (name, word, text[max(0, text.find(word) - 50):][:100])
+                         for text, is_code in parts_of(path.read_text(encoding="utf-8"))
+                         for word in interface.mistakes(text, is_code) if word not in EXERCISES.get(name, ())]
+    assert not problems, "\n".join(problems)
+
+
+@pytest.mark.parametrize("parts_of, text, wanted", [
+    (messages, 'fail("bootstrap with --adopt-"\n "restart");', ["--adopt-restart"]),
+    (messages, 'fail("run \\"failoverctl rejoin %s\\"");', ["rejoin"]),
+    (markdown, "Run `failoverctl -c FILE member\nevict db1`.", ["evict"]),
+    (markdown, "Run `pause orders --to db2`.", ["--to"]),
+    (markdown, "Run:\n\n    $ sudo failoverctl switchover orders --yes\n", ["--yes"]),
+    (markdown, "Run `failoverctl -o json switchover orders --to db2 --timeout 5s`.", []),
+    (plain, "# See failoverd --initdb.", ["--initdb"]),
+    (troff, r"\fBfailoverd \-\-init\-db\fR", ["--init-db"]),
+])
+def test_mistakes_are_found(interface, parts_of, text, wanted):
+    assert [word for part in parts_of(text) for word in interface.mistakes(*part)] == wanted
