@@ -1,4 +1,4 @@
-# Alert rules for Prometheus; monitoring.md explains them. Scrape every member, witnesses included.
+# Alert rules for Prometheus; metrics.md lists them. Scrape every member, witnesses included.
 groups:
   - name: failoverd
     rules:
