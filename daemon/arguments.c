@@ -22,9 +22,9 @@ static const struct arguments_option options[] = {
                                                              "BACKUP is a file from \"failoverctl backup\"" },
         { "init-ca",    0,   NULL,     FIELD(inits_ca),      "create the cluster's CA if there is none, and a certificate for\n"
                                                              "this member; print a token for each of the others, and exit" },
-        { "replace-ca", 0,   NULL,     FIELD(replaces_ca),   "the same with a new CA; the old one stays trusted" },
+        { "replace-ca", 0,   NULL,     FIELD(replaces_ca),   "like --init-ca, but with a new CA; the old one stays trusted" },
         { "issue",      0,   "NAME",   FIELD(issue),         "write NAME.crt, NAME.key and ca.crt for a client, and exit" },
-        { "days",       0,   "N",      FIELD(days),          "with --issue: how long it is valid; default: 3650" },
+        { "days",       0,   "N",      FIELD(days),          "with --issue: days for which it is valid; default: 3650" },
         { "engine",     0,   NULL,     FIELD(is_engine),     "internal: run as the unprivileged engine" },
         { "version",    0,   NULL,     FIELD(wants_version), "print the version" },
         { "help",       'h', NULL,     FIELD(wants_help),    "print this help" },

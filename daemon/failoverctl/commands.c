@@ -9,13 +9,13 @@
 #define VALUE_DETAILS "Without VALUE, the value is read from standard input."
 #define ROLE_DETAILS                                                                               \
         "add, grant and revoke take NAME ROLE..., remove takes NAME. A ROLE is read, operate, admin,\n" \
-        "keys, keys:/DIRECTORY, read:/DIRECTORY, or one that \"role add\" has made.\n"
+        "keys, keys:/DIRECTORY, read:/DIRECTORY, or a role created with \"role add\".\n"
 #define LOCK_DETAILS                                                                                \
-        "Waits for its turn, at most for --timeout. The command finds FAILOVER_EPOCH in its\n"      \
-        "environment, a number that grows with every turn. The command is killed before anybody\n"  \
-        "else can have the turn, even if failoverctl itself is killed. Without COMMAND, prints the\n" \
-        "key and keeps the turn until standard input ends or a signal arrives. Exit status: that of\n" \
-        "the command; 1 the key was removed, 3 no majority confirmed the turn in time, 5 timed out."
+        "Waits for the lock, at most for --timeout. The command gets FAILOVER_EPOCH in its\n"       \
+        "environment, a number that grows with each holder. The command is killed before anyone\n"  \
+        "else can take the lock, even if failoverctl itself is killed. Without COMMAND, prints the\n" \
+        "key and holds the lock until standard input ends or a signal arrives. Exit status: that of\n" \
+        "the command; 1 the key was removed, 3 no majority confirmed the lock in time, 5 timed out."
 
 /* clang-format off */
 static const struct ctl_command commands[] = {
@@ -25,7 +25,7 @@ static const struct ctl_command commands[] = {
           "1 there is none, 3 unknown, because no majority answers." },
         { "status", "", "show members, services and problems",
           0, 0, 0, false, true, ctl_status,
-          "Shows the view of one member: this machine's, or the first one that answers.\n"
+          "Shows the view of one member: the local one, or else the first one that answers.\n"
           "Exit status: 0 all is well, 1 there are problems, 3 no majority or no answer." },
         { "switchover", "SERVICE [--to NODE]", "move the master without losing data",
           1, 1, CTL_OPTION_TO, false, true, ctl_switchover,
@@ -33,14 +33,14 @@ static const struct ctl_command commands[] = {
           "Exit status: 0 done, 1 failed and undone, 4 refused for safety, 5 timed out." },
         { "failover", "SERVICE --to NODE", "make NODE the master, even if that loses data",
           1, 1, CTL_OPTION_TO | CTL_OPTION_YES, false, true, ctl_failover,
-          "For when the master is lost and no node may take over automatically; see why-not first.\n"
+          "Use this if the master is lost and no node can take over automatically. Run why-not first.\n"
           "Asks for confirmation; --yes skips the question." },
         { "cancel", "SERVICE", "cancel a switchover or failover that has not begun",
           1, 1, 0, false, true, ctl_cancel, NULL },
-        { "drain", "", "hand over all services that this machine is master of",
+        { "drain", "", "switch over all services that this node is master of",
           0, 0, CTL_OPTION_FOR_STOP, false, true, ctl_drain,
-          "Hands over the leadership of the cluster, too. Waits until it is done, and prints what stays and why.\n"
-          "--for-stop is for whatever stops failoverd: a service that no other node can take over is shut\n"
+          "Also transfers the cluster's leadership. Waits until it is done, and prints what stays and why.\n"
+          "Use --for-stop just before failoverd stops: a service that no other node can take over is shut\n"
           "down cleanly; if the service manager only restarts failoverd, nothing is done. Exit status:\n"
           "0 everything has moved or was shut down, 1 something stays, 3 no answer, 5 timed out." },
         { "pause", "SERVICE", "suspend automatic failover and repairs of the service",
@@ -50,74 +50,74 @@ static const struct ctl_command commands[] = {
         { "why-not", "SERVICE [NODE]", "show which nodes could take over, and why others could not",
           1, 2, 0, false, true, ctl_why_not,
           "Exit status with NODE: 0 it could take over, 1 it could not." },
-        { "can-failover", "[SERVICE]", "tell whether another node would take over if the master died now",
+        { "can-failover", "[SERVICE]", "report whether another node would take over if the master died now",
           0, 1, 0, false, true, ctl_can_failover,
           "Considers the standbys, the quorum without the master, and whether the service is paused or manual.\n"
           "Exit status: 0 yes, 1 no for at least one service, 3 the member cannot tell." },
         { "check", "MODE [SERVICE]", "check one member, as a plugin for Nagios or Icinga",
           1, 2, CTL_OPTION_PLUGIN, false, false, ctl_plugin,
-          "check_failoverd is the same. The modes, and what their thresholds apply to:\n"
+          "check_failoverd is the same program. The modes, and what their thresholds apply to:\n"
           "cluster (voters that may still fail), service (seconds left of the lease),\n"
-          "can-failover (standbys that are ready), lag (seconds), address (nodes that cannot have it),\n"
-          "two-masters (seconds since then), divergence (standbys), disk (percent free),\n"
-          "clock (seconds of offset), last-failover (seconds since then).\n"
+          "can-failover (standbys that are ready), lag (seconds), address (nodes unable to take the VIP),\n"
+          "two-masters (seconds since it happened), divergence (standbys), disk (percent free),\n"
+          "clock (seconds of offset), last-failover (seconds since it happened).\n"
           "A range is 10, 10:, ~:10, 10:20, or @10:20 to alert inside. -t is --timeout, 10 s by default.\n"
           "Exit status: 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN, also for wrong usage." },
         { "history", "[SERVICE]", "list past changes of master and other events",
           0, 1, 0, false, true, ctl_history, NULL },
         { "lost", "[SERVICE]", "show the transactions that failovers have lost",
           0, 1, 0, false, true, ctl_lost,
-          "They are known once the old master is back. On its machine, as root, each transaction is listed." },
-        { "bootstrap", "SERVICE --initdb|--adopt [--restart]", "make this machine the first master",
+          "They are known once the old master is back. Run this as root on that node to list each transaction." },
+        { "bootstrap", "SERVICE --initdb|--adopt [--restart]", "make this node the first master",
           1, 1, CTL_OPTION_BOOTSTRAP | CTL_OPTION_YES, false, true, ctl_bootstrap,
           "--initdb creates a new database, --adopt uses the one in the data directory. If new settings\n"
-          "require a restart of its server, --restart allows that; without it, the command says what is\n"
-          "missing. If the database of another machine was used more, it asks first; --yes skips the question.\n"
-          "Waits until this machine is the master, or prints what failed." },
-        { "clone", "SERVICE", "make this machine a standby with a copy of the master's database",
+          "require a restart of its server, --restart allows that; without it, the command reports what is\n"
+          "missing. If another node's database was used more, it asks first; --yes skips the question.\n"
+          "Waits until this node is the master, or prints what failed." },
+        { "clone", "SERVICE", "make this node a standby by cloning the master's database",
           1, 1, 0, false, true, ctl_clone,
-          "Waits until the database here streams from the master, or prints what failed." },
-        { "restart", "SERVICE", "restart this machine's database without a failover",
+          "Waits until the local database streams from the master, or prints what failed." },
+        { "restart", "SERVICE", "restart this node's database without a failover",
           1, 1, 0, false, true, ctl_restart,
-          "Applies settings that need a restart. The checkpoint comes first, so clients of a master lose it\n"
+          "Applies settings that need a restart. A checkpoint runs first, so a master is unavailable\n"
           "for only a fraction of a second. If the server's configuration has an error, nothing is stopped.\n"
           "Also restarts the database of a paused service, which stays paused, and starts a stopped one." },
-        { "preflight", "SERVICE", "check what the service needs on this machine",
+        { "preflight", "SERVICE", "check that this node has what the service needs",
           1, 1, 0, false, true, ctl_preflight,
-          "Looks at the database's accounts, settings, programs, units, disk and ports, and logs in to every\n"
+          "Checks the database's accounts, settings, programs, units, disk and ports, and logs in to every\n"
           "member's database. Changes nothing, and also works before failoverd has been started. Needs root.\n"
-          "Prints ok, warn or missing, and what to run. Exit status: 0 the service could begin here,\n"
+          "Prints ok, warn or missing, and what to run. Exit status: 0 the service could start here,\n"
           "1 something is missing." },
         { "grants", "SERVICE", "print the statements that create failoverd's database accounts",
           1, 1, 0, false, true, ctl_grants,
-          "They grant no more than failoverd needs, and are for an administrator of the master's database.\n"
+          "They grant only what failoverd needs. Run them on the master as a database administrator.\n"
           "They contain the password for replication. Needs root." },
         { "config", "check|dump [FILE]", "check the configuration, or print it with all defaults",
           1, 2, 0, false, false, ctl_config,
-          "Without FILE, check also examines this machine: addresses, interfaces, ports, users, programs,\n"
+          "Without FILE, check also examines this host: addresses, interfaces, ports, users, programs,\n"
           "data directories, free space, clock. Exit status: 1 if failoverd would refuse the configuration." },
-        { "reload", "", "apply the changed configuration on this machine",
+        { "reload", "", "apply the changed configuration on this node",
           0, 0, 0, false, false, ctl_reload,
           "Needs root; systemctl reload failoverd does the same. Prints what has changed, and what needs a\n"
           "restart. Exit status: 0 done, 1 refused, nothing has changed, 3 failoverd is not running." },
         { "auth", "status|enable|disable|anonymous ...", "show or change whether clients need credentials",
           1, 2, 0, false, true, ctl_auth,
           "After enable, keys and the state of the cluster need a token, a password or a certificate. Root and\n"
-          "the group failoverd on a member never do. \"auth anonymous none|health|read\" says what is left\n"
-          "to everybody; the default is health." },
+          "the group failoverd on a member never do. \"auth anonymous none|health|read\" sets what anonymous\n"
+          "clients can do; the default is health." },
         { "token", "list|add|grant|revoke|remove ...", "manage the tokens of clients",
           1, CTL_ARGUMENTS_MAX, CTL_OPTION_TTL, false, true, ctl_token,
           ROLE_DETAILS "add prints the token; it cannot be shown again." },
         { "user", "list|add|passwd|grant|revoke|remove ...", "manage users with passwords",
           1, CTL_ARGUMENTS_MAX, 0, false, true, ctl_user,
           ROLE_DETAILS "add and passwd read the password from standard input." },
-        { "client-cert", "list|add|grant|revoke|remove ...", "give roles to certificates of clients",
+        { "client-cert", "list|add|grant|revoke|remove ...", "give roles to client certificates",
           1, CTL_ARGUMENTS_MAX, 0, false, true, ctl_client_cert,
           ROLE_DETAILS "NAME is the common name in the certificate." },
-        { "role", "list|add|grant|revoke|remove ...", "manage named sets of keys, as etcd has them",
+        { "role", "list|add|grant|revoke|remove ...", "manage roles that grant access to keys, as in etcd",
           1, CTL_ARGUMENTS_MAX, 0, false, true, ctl_role,
-          "grant and revoke take NAME read|write|readwrite PATH... A star at the end of a PATH stands for\n"
-          "any rest. The role guest is for clients without credentials." },
+          "grant and revoke take NAME read|write|readwrite PATH... A * at the end of a PATH matches\n"
+          "any suffix. The role guest is for clients without credentials." },
         { "get", "KEY", "print the value of a key",
           1, 1, CTL_OPTION_READ | CTL_OPTION_SORT, false, true, ctl_get, READ_DETAILS },
         { "set", "KEY [VALUE]", "set a key",
@@ -158,7 +158,7 @@ static const struct ctl_command commands[] = {
           1, 4, 0, false, true, ctl_member,
           "member list\n"
           "member add NAME ADDRESS [witness|observer]\n"
-          "                          prints a token for failoverd --join on the new machine\n"
+          "                          prints a token for failoverd --join on the new node\n"
           "member token NAME         prints the token again\n"
           "member promote|remove ID\n"
           "member update ID ADDRESS [ADDRESS-FOR-CLIENTS]\n"
@@ -166,8 +166,8 @@ static const struct ctl_command commands[] = {
         { "tls", "status|token|revoke ...", "show, renew or revoke certificates",
           1, 2, 0, false, true, ctl_tls,
           "tls status          certificates, connections and refusals; exit status 1: there are problems\n"
-          "tls token MEMBER    prints a token by which failoverd --join gets a new certificate there\n"
-          "tls revoke SERIAL   all members refuse the certificate with this serial number, for good" },
+          "tls token MEMBER    prints a token for failoverd --join, which renews that member's certificate\n"
+          "tls revoke SERIAL   all members refuse the certificate with this serial number, permanently" },
         { "backup", "FILE", "write a backup of the store to a file",
           1, 1, 0, false, true, ctl_backup,
           "Run it on a member, as root or as failoverd's own user. failoverd --restore creates a new\n"
@@ -179,11 +179,11 @@ static const struct ctl_command commands[] = {
           1, CTL_ARGUMENTS_MAX, 0, false, true, ctl_join,
           "An address may be a host name, and may have a port. Members of the cluster find each other without this." },
         { "leave", "", "leave the gossip pool until the next start",
-          0, 0, 0, false, true, ctl_leave, "This machine keeps its vote and its services." },
+          0, 0, 0, false, true, ctl_leave, "This node keeps its vote and its services." },
         { "force-leave", "NODE", "mark a failed member of the gossip pool as left",
           1, 1, CTL_OPTION_PRUNE, false, true, ctl_force_leave, NULL },
-        { "tags", "--set KEY=VALUE|--delete KEY", "change this machine's tags in the gossip pool",
-          0, 0, CTL_OPTION_SET, false, true, ctl_tags, "The change lasts until the next start; permanent tags stand in the configuration." },
+        { "tags", "--set KEY=VALUE|--delete KEY", "change this node's tags in the gossip pool",
+          0, 0, CTL_OPTION_SET, false, true, ctl_tags, "The change lasts until the next start; set permanent tags in the configuration." },
         { "event", "NAME [PAYLOAD]", "send an event to the gossip pool",
           1, 2, CTL_OPTION_COALESCE, false, true, ctl_event, NULL },
         { "query", "NAME [PAYLOAD]", "send a query to the gossip pool, and print the answers",
@@ -195,7 +195,7 @@ static const struct ctl_command commands[] = {
           0, 0, 0, false, true, ctl_reachability, "Exit status: 0 all have answered, 1 at least one has not." },
         { "rtt", "NODE [NODE]", "estimate the round-trip time between two members",
           1, 2, 0, false, true, ctl_rtt,
-          "With one NODE, the other end is this machine. Exit status: 1 there is no estimate yet." },
+          "With one NODE, the other end is this node. Exit status: 1 there is no estimate yet." },
         { "keys", "list|install|use|remove [KEY]", "manage the gossip encryption keys of the whole pool",
           1, 2, 0, false, true, ctl_keys,
           "To change the key: install the new one, use it, remove the old one. Exit status: 1 at least one\n"
