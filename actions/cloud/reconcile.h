@@ -3,7 +3,7 @@
 
 #include "actions/cloud/cloud.h"
 
-/* Works for the executor until that is gone; the messages are in docs/cloud.md. */
+/* Works for the executor until that is gone; the messages are in docs/executor.md. */
 int reconcile(struct cloud *c);
 
 /* Reads one hello, and prints findings for "failoverctl preflight". */
