@@ -79,8 +79,8 @@ class AddressLab(StoreLab):
         for service, address in ("front", FRONT), ("back", BACK), ("home", MEMBERS), ("any", ANYCAST):
             master = self.holder(address)
             wait_for("%s to be served" % service, lambda: master.is_primary(service)[0] == 200, poll=0.1)
-            wait_for("two candidates", lambda: master.ctl("why-not", service, check_status=False).count("  could,") == 2,
-                     poll=0.1)
+            wait_for("two candidates",
+                     lambda: master.ctl("why-not", service, check_status=False).count("  could,") == 2, poll=0.1)
 
     def holder(self, address=FRONT):
         """The one machine that has the address."""
