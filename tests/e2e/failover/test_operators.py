@@ -81,7 +81,7 @@ def test_pause_keeps_everything_as_it_is(lab):
     lab.witness.ctl("pause", SERVICE)
     try:
         kill_pids([primary.postmaster()])
-        wait_for("the crash to be known", lambda: reported(standby, primary).get("database") == "down", poll=0.1)
+        wait_for("the crash to be known", lambda: reported(standby, primary).get("database") == "crashed", poll=0.1)
         hold_fault(6, until=standby.is_primary)
         assert not standby.is_primary(), "a pause did not keep the standby"
         status, text = exit_of(standby, "status")
