@@ -59,7 +59,7 @@ inside()
                 pivot_root . mnt
                 cd /src
                 umount -l /mnt
-                unset TMPDIR
+                unset TMPDIR MAKEFLAGS MFLAGS MAKELEVEL # the job server of an outer make is out of reach
                 exec "$@"' sh "$tree" "$here" "$@"
 }
 
