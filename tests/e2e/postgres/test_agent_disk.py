@@ -104,6 +104,7 @@ def test_killed_server_is_closed_though_its_disk_keeps_it(w):
         disk.thaw()
         assert client.rest() == "", "a killed server has acknowledged a commit"
         wait_for("the end of the processes", lambda: not node.processes())
+        wait_for("the agent to see it", lambda: agent.logged("the database is shut down"))
         agent.wait_status(state="crashed", disk="well")
         agent.run("restart", 1)
         node.sql("INSERT INTO t VALUES (1)")
