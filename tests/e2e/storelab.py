@@ -17,13 +17,11 @@ import os
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import time
-import traceback
 import urllib.parse
 
-from expect import LIMIT, equal, kill_pids, now, run, wait_for
+from expect import LIMIT, equal, kill_pids, run, wait_for
 
 API, RAFT = 4001, 7001
 NETWORK = "10.79.0."
@@ -288,23 +286,3 @@ def takes_writes(address, timeout=2.0):
     with contextlib.suppress(OSError, http.client.HTTPException):
         return key(address, "PUT", "/ready", {"value": "1"}, timeout=timeout)[0] in (200, 201)
     return False
-
-
-def run_tests(lab, tests, dependent=False):
-    """(passed, failed) of tests that share a lab; those behind a failure are left out if @dependent."""
-    passed = failed = 0
-    for test in tests:
-        begun = now()
-        try:
-            test(lab)
-            passed += 1
-            print("ok      %s (%.1f s)" % (test.__name__, now() - begun), flush=True)
-        except Exception as problem:  # a broken test must not hide the others' results
-            failed += 1
-            print("FAILED  %s: %s: %s" % (test.__name__, type(problem).__name__, problem), flush=True)
-            traceback.print_exc(file=sys.stdout)
-            lab.keep_logs(test.__name__)
-            if dependent:
-                break
-            lab.restore()
-    return passed, failed
