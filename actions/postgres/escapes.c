@@ -125,6 +125,16 @@ static int look_at_log(struct work *w, PGconn *conn)
         return 0;
 }
 
+void escapes_begin(struct work *w, PGconn *conn)
+{
+        char path[PATH_SIZE];
+        struct stat st;
+
+        work_state_path(w, LOG_MARK, path);
+        if (stat(path, &st) < 0)
+                (void)look_at_log(w, conn); /* on failure, the first search sets the mark */
+}
+
 int escapes_find(struct work *w, PGconn *conn)
 {
         char *escape = w->sync_found.escape;

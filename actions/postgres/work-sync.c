@@ -188,6 +188,7 @@ int work_synchronize(struct work *w)
         if (r < 0)
                 return r;
         is_changed = r == 0;
+        escapes_begin(w, conn);
         if (is_changed && w->sync_found.id == w->sync->id)
                 escapes_note(w, "somebody changed " SETTING ", which was set back");
         r = is_changed ? change(w, value, &conn) : 0;
