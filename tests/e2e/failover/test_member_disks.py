@@ -76,12 +76,12 @@ for n in range(100):
 
 
 def use_up_log(lab, node, journal):
-    """Writes keys until the log of @node has no room for what it must promise."""
+    """Writes keys until @node has no room for the next segment of its log."""
     other = next(n for n in lab.nodes.values() if n is not node)
     writer = subprocess.Popen(["ip", "netns", "exec", lab.client, sys.executable, "-c", KEYS,
                                "%s:%d" % (other.address, API_PORT)])
     try:
-        journal.wait("the engine has ended")
+        journal.wait("no space for the next segment of the log")
     finally:
         writer.kill()
         writer.wait()

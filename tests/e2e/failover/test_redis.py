@@ -203,9 +203,10 @@ def test_standby_that_has_more_than_its_master(lab):
     """It keeps its data until somebody decides."""
     primary, standby = lab.wait_whole()
     at = standby.ask("GET", "failoverd").split(":")
-    for words in ("CONFIG SET replica-read-only no", "REPLICAOF 127.0.0.1 %d" % PORT, "SADD ledger only-here",
-                  "SET failoverd at:%s:%d" % (at[1], int(at[2]) + 10 ** 12)):
-        standby.ask(*words.split())
+    # In one transaction: the agent must not make it follow again before it has more.
+    commands = ["CONFIG SET replica-read-only no", "MULTI", "REPLICAOF 127.0.0.1 %d" % PORT, "SADD ledger only-here",
+                "SET failoverd at:%s:%d" % (at[1], int(at[2]) + 10 ** 12), "EXEC", ""]
+    run(*standby.inside("redis-cli", "-p", str(PORT)), input="\n".join(commands))
     wait_for("the reason", lambda: "data that the master lacks" in primary.ctl("status", check=False))
     assert "only-here" in standby.ledger()
     standby.ctl("clone", SERVICE)
