@@ -134,6 +134,7 @@ class World(agents.World):
             client.kill()
             client.wait()
         for agent in self.agents:
+            agent.print("last status: %s" % agent.status())
             agent.end()
         codes = [a.process.returncode for a in self.agents]
         kill_pids(pid for node in self.nodes for pid in node.processes())
