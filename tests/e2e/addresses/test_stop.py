@@ -1,5 +1,5 @@
-"""A stop of failoverd that is known beforehand moves services; a restart moves nothing. The leases outlast every wait
-of these tests, so whatever moves was handed over. tests/bench/bench-stop.py measures what clients miss."""
+"""A stop of failoverd that is known beforehand moves services; a restart moves nothing.
+tests/bench/bench-stop.py measures what clients miss."""
 
 import json
 
@@ -13,27 +13,40 @@ from lab import SERVICE, Follower, Lab
 
 pytestmark = pytest.mark.own_lab
 
-TTL = "5min"
+
+@pytest.fixture
+def ttl():
+    return "30s"
 
 
 @shared_lab
-def lab(build):
-    with without_service_manager(), HolderLab(build, TTL, "cloud") as lab:
+def lab(build, ttl):
+    with without_service_manager(), HolderLab(build, ttl, "cloud") as lab:
         lab.start()
         yield lab
 
 
 @shared_lab
 def pair(build):
-    with without_service_manager(), Lab(build=build, profile="cloud", extra="  ttl = %s\n" % TTL) as lab:
+    with without_service_manager(), Lab(build=build, profile="cloud") as lab:
         yield lab.start_pair()
+
+
+def check_handed_over(service, old, new):
+    """By the history: no lease has expired."""
+    def last():
+        entry = json.loads(new.ctl("-o", "json", "history", service))["history"][-1]
+        return entry["node"] == new.name and entry["text"]
+
+    equal(wait_for("the new master in the history", last, poll=0.1), "handed over by " + old.name)
 
 
 def test_address_is_handed_over(lab):
     for _ in range(3):
         master = lab.wait_whole()
         master.stop()
-        check(holder_of(lab) is not master and reaches(ADDRESS), "clients do not reach another holder")
+        check_handed_over("web", master, holder_of(lab))
+        check(reaches(ADDRESS), "clients do not reach the new holder")
         master.start()
         lab.wait_ready()
 
@@ -60,9 +73,10 @@ def test_address_stays_at_a_restart(lab):
     check(reaches(ADDRESS), "clients do not reach the address")
 
 
+@pytest.mark.parametrize("ttl", ["5min"])
 def test_address_is_given_back_without_a_majority(lab):
     """Nobody can take it, nor the lease. A stop that waited for either would outlast the limit of ctl()."""
-    master = lab.wait_whole()
+    master = holder_of(lab)
     for other in lab.stores:
         if other is not master:
             other.kill()
@@ -78,6 +92,7 @@ def test_database_is_handed_over(pair):
         wait_for("the client's first writes", client.acks)
         said = stop_node(primary)
         check("%s has moved to %s" % (SERVICE, standby.name) in said, said)
+        check_handed_over(SERVICE, primary, standby)
         known = len(client.acks())
         wait_for("the client to write again", lambda: len(client.acks()) > known + 10, poll=0.05)
         client.stop()
