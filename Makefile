@@ -102,7 +102,7 @@ $(foreach database,$(DATABASES),$(eval $(call database_variables,$(database))))
 UNIT_SOURCES := $(wildcard tests/unit/*/test-*.c)
 UNIT := $(addprefix $(BUILD)/unit/,$(basename $(notdir $(UNIT_SOURCES))))
 
-.PHONY: all everything check check-rest check-all demo deps clean help install unit lint
+.PHONY: all everything check check-rest check-all demo demo-cloud deps clean help install unit lint
 all: $(addprefix $(BUILD)/,$(PROGRAMS))
 
 define room_rules
@@ -136,10 +136,10 @@ $(BUILD)/unit/test-%: $$(call unit_object,$$*) $$(call archives,testlib $$(NEEDS
 
 # Debian's own Python has the packages that tests import. TESTS="a b" selects tests by parts of their names.
 PYTHON ?= /usr/bin/python3
-PYTEST = $(PYTHON) -m pytest --build $(BUILD) $(if $(TESTS),-k '$(subst $() , or ,$(strip $(TESTS)))')
+PYTEST = $(PYTHON) -m pytest --build=$(BUILD) $(if $(TESTS),-k '$(subst $() , or ,$(strip $(TESTS)))')
 SCRIPT = PYTHONPATH=tests:tests/e2e $(PYTHON)
 
--include packaging/*.mk tests/*/*.mk
+-include packaging/*.mk tests/*/*.mk tests/targets.mk
 
 deps:
 	$(Q)tests/lib/deps.sh $(or $(TIER),all)
@@ -149,6 +149,12 @@ demo:
 	$(Q)tests/lib/deps.sh demo
 	$(Q)$(MAKE) --no-print-directory all $(BUILD)/e2e/writer
 	$(Q)python3 tests/e2e/demo.py --build $(BUILD)
+
+demo-cloud:
+	$(Q)tests/lib/deps.sh demo python3-venv
+	$(Q)$(MAKE) --no-print-directory all
+	$(Q)tests/cloud/fetch.sh $(PYTHON) >/dev/null
+	$(Q)$(SCRIPT) tests/harness/init.py unshare --net $(PYTHON) tests/bench/demo-cloud.py --build $(BUILD)
 
 # The quick tier of the tests, the rest, and both. Each installs what it needs.
 check:
@@ -194,38 +200,25 @@ install: all
 	install -m 755 docs/examples/cloud-command.sh docs/examples/redis-guard.py docs/examples/pgbouncer-hook $(DESTDIR)/usr/share/doc/failoverd/examples/
 
 help:
-	@echo 'make demo         install what is missing, and show the main job live (root)'
-	@echo 'make demo-cloud   an elastic address follows a failover, against moto (root)'
-	@echo 'make check        install what is missing, build, pass all tests (root)'
-	@echo 'make              build the programs into build/'
-	@echo 'make deb          build/failoverd_VERSION_ARCH.deb, for this release of Debian'
-	@echo 'make install      DESTDIR= PREFIX=/usr/local'
-	@echo 'make unit lint    the quick checks'
-	@echo 'make sim          SEEDS=1-2000 SECONDS=60, or SEED=7 for one story'
-	@echo 'make mutants      deliberate bugs that the simulator must find'
-	@echo 'make e2e          TESTS="..." one fault at a time on a real cluster (root)'
-	@echo 'make machines     the package on whole Debian machines (root)'
-	@echo 'make power-failures restarts  twenty of the master there, fifty of failoverd (root)'
-	@echo 'make isolation    twenty cut-off primaries (root)'
-	@echo 'make e2e-agent-versions  the agent with PostgreSQL 13, 17 and 18 (root)'
-	@echo 'make e2e-store    three stores under 200 rounds of kill -9 (root)'
-	@echo 'make e2e-stored   data of earlier versions opens with all that was in it (root)'
-	@echo 'make e2e-clients  etcdctl, python-etcd and curl on three stores (root)'
-	@echo 'make e2e-disk     full, failing and rotten disks under three stores (root)'
-	@echo 'make e2e-patroni  a real Patroni pair on three stores (root)'
-	@echo 'make e2e-gossip   a pool with real serf agents, open and sealed (root)'
-	@echo 'make pool         a thousand gossip members in one process'
-	@echo 'make e2e-takeover from the end of a lease to the promotion (root)'
-	@echo 'make bench        outages and idle cost; DATABASE=postgres, mariadb or mysql for one (root)'
-	@echo 'make mariadb-matrix mysql-matrix  eleven faults, ten rounds of each (root)'
-	@echo 'make bench-gossip how soon a death is known, beside serf (root)'
-	@echo 'make gossip-stress STRESS=cpu or loss, HOURS=1: nobody is taken for dead (root)'
-	@echo 'make bench-lock   how soon a lock is handed over, beside etcd (root)'
-	@echo 'make bench-store  the store beside etcd 3.4 in one run (root)'
-	@echo 'make big-store    a million keys: memory, starts, pauses (root)'
-	@echo 'make mixed-load   MINUTES=60 of all that clients do at once, with a million keys (root)'
-	@echo 'make fuzz         FUZZ=wal FUZZ_SECONDS=60'
-	@echo 'V=1 shows commands, SAN=1 builds with sanitizers, CC=clang, WERROR=1'
+	@echo 'make demo        show a failover live (root); demo-cloud: with an elastic IP'
+	@echo 'make             build the programs into build/'
+	@echo 'make deb         build the package for this release of Debian'
+	@echo 'make install     install; DESTDIR= PREFIX=/usr/local'
+	@echo 'make deps        install what all tests need (root); TIER=build for less'
+	@echo
+	@echo 'make check       the quick tests, in under ten minutes (root)'
+	@echo 'make check-all   the tests that CI runs (root)'
+	@echo 'make unit        the unit tests'
+	@echo 'make lint        layers, formatting and static checkers'
+	@echo 'make e2e         one fault at a time on a real cluster (root); TESTS="a b"'
+	@echo 'make machines    the package on booted Debian machines (root)'
+	@echo 'make sim         the simulator; SEEDS=1-2000, or SEED=7 for one story'
+	@echo 'make mutants     deliberate bugs that the simulator must find'
+	@echo 'make fuzz        the fuzzers; FUZZ=wal FUZZ_SECONDS=60'
+	@echo 'make bench       outages as a client sees them (root)'
+	@echo
+	@echo 'Variables: V=1 prints commands; SAN=1, CC=clang, WERROR=1, BUILD=FOLDER'
+	@echo 'More targets: docs/contributing.md (tests), docs/measurements.md (benchmarks)'
 
 clean:
 	rm -rf $(BUILD)

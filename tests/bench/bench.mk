@@ -1,4 +1,4 @@
-# The store beside etcd 3.4, both in network namespaces of this machine. Root.
+# The benchmarks; docs/measurements.md describes them. Most need root.
 
 BENCH_TOOLS := $(BUILD)/bench/kv-load $(BUILD)/bench/kv-watch $(BUILD)/bench/kv-probe \
                $(BUILD)/bench/kv-pulse
@@ -8,6 +8,25 @@ $(BUILD)/bench/%: $(BUILD)/tests/bench/%.o $(BUILD)/tests/bench/connection.o
 	@echo "  LD   $@"
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(call pkg_libs,libssl libcrypto)
 
+.PHONY: bench bench-replication bench-stop e2e-takeover
+bench bench-replication bench-stop e2e-takeover: all $$(E2E_TOOLS)
+
+# The outage that a client sees, for each kind of fault.
+bench:
+	$(Q)$(SCRIPT) tests/bench/bench.py --build $(BUILD) $(DATABASE:%=--database %) $(BENCH)
+
+bench-replication:
+	$(Q)$(SCRIPT) tests/bench/bench-replication.py --build $(BUILD)
+
+bench-stop:
+	$(Q)tests/lib/deps.sh demo keepalived
+	$(Q)$(SCRIPT) tests/bench/bench-stop.py --build $(BUILD)
+
+# The time from the end of a dead master's lease to the promotion: the timelines of fifteen rounds.
+e2e-takeover:
+	$(Q)$(SCRIPT) tests/bench/takeover.py --build $(BUILD)
+
+# The store, compared with etcd.
 .PHONY: bench-store
 bench-store: all $(BENCH_TOOLS)
 	$(Q)tests/lib/deps.sh demo etcd-server
@@ -18,7 +37,7 @@ bench-store: all $(BENCH_TOOLS)
 .PHONY: big-store
 big-store: all $(BENCH_TOOLS)
 	$(Q)$(SCRIPT) tests/bench/big-store.py --build $(BUILD) $(BENCH)
-	$(Q)KEYS=1000000 $(PYTEST) -s tests/e2e/store/test_pauses.py
+	$(Q)KEYS=1000000 $(PYTEST) --timeout 0 -s tests/e2e/store/test_pauses.py
 
 # All kinds of load at once, on a million keys: MINUTES=60.
 E2E_TOOLS += $(BUILD)/bench/kv-load $(BUILD)/bench/kv-pulse
@@ -52,3 +71,12 @@ bench-outage: all
 .PHONY: pool
 pool: $(BUILD)/pool
 	$(Q)$(BUILD)/pool $(POOL)
+
+# The store's state machine alone: make store-apply KEYS=1000000 CHANGES=1000000 VALUE=100.
+.PHONY: store-apply
+store-apply: $(BUILD)/store-apply
+	$(Q)$< $(or $(KEYS),100000) $(or $(CHANGES),1000000) $(or $(VALUE),64)
+
+$(BUILD)/store-apply: $(BUILD)/tests/bench/store-apply.o $(call archives,$(NEEDS_store))
+	@echo "  LD   $@"
+	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^

@@ -12,6 +12,8 @@ FAILED = pytest.StashKey[bool]()
 
 
 def pytest_addoption(parser):
+    # Write it as --build=FOLDER: until pytest has loaded this file, it takes a separate word for a path of tests.
+    parser.addoption("--build", default="build", metavar="FOLDER", help="where the programs are (default: build)")
     parser.addoption("--own-labs", action="store_true", help="give every test a new lab, as if it ran alone")
 
 

@@ -34,8 +34,8 @@ compile_rest() {
 
 phase() { # phase NAME WORKERS MARKERS
         echo "== $tier: $1"
-        FAILOVERD_LAB_LOGS=$results/labs "${PYTHON:-/usr/bin/python3}" -m pytest -q --build "$build" -n "$2" \
-                -m "$markers and $3" --junitxml "$results/$1.xml" --durations 5 </dev/null 2>&1 | tee "$results/$1.log"
+        FAILOVERD_LAB_LOGS=$results/labs "${PYTHON:-/usr/bin/python3}" -m pytest -q --build="$build" -n "$2" \
+                -m "$markers and $3" --junitxml="$results/$1.xml" --durations 5 </dev/null 2>&1 | tee "$results/$1.log"
         # 1 means failed tests, which are counted already.
         [ "${PIPESTATUS[0]}" -le 1 ] && tail -n 1 "$results/$1.log" | grep -qE '^[0-9]+ passed, [0-9]+ failed$' ||
                 printf 'FAILED pytest itself, in %s\n0 passed, 1 failed\n' "$1" >>"$results/$1.log"

@@ -1,0 +1,134 @@
+# Make targets that run a selection of the tests; docs/contributing.md describes them.
+# suite.TARGET has pytest's arguments, and env.TARGET the variables that enlarge its tests.
+
+# $(call e2e,SUBJECT,NAMES) is tests/e2e/SUBJECT/test_NAME.py for each name.
+e2e = $(patsubst %,tests/e2e/$(1)/test_%.py,$(2))
+
+FAULT_TESTS  = $(call e2e,failover,faults stopped)
+MYSQL_AGENT  = $(call e2e,mysql,agent_*)
+MYSQL_PAIR   = $(call e2e,mysql,switchover recovery)
+MYSQL_MATRIX = $(call e2e,mysql,matrix)
+
+suite.e2e                   = $(FAULT_TESTS) -m postgres
+suite.isolation             = $(call e2e,failover,faults)::test_isolated_primary_lets_go_first -m postgres --repeat 20
+suite.adverse               = $(call e2e,failover,*_faults member_disks operators)
+suite.e2e-three             = $(call e2e,failover,three)
+suite.e2e-lost              = $(call e2e,failover,lost) -m $(or $(DATABASE),postgres)
+suite.e2e-redis             = $(call e2e,failover,redis) $(FAULT_TESTS) -m redis
+suite.commits               = $(call e2e,failover,commits) -s -m $(or $(DATABASE),postgres)
+env.commits                 = FAULTS=$(or $(FAULTS),100) SEED=$(or $(SEED),1)
+
+suite.e2e-agent             = $(call e2e,postgres,agent_*)
+suite.e2e-database-disk     = $(call e2e,postgres,cluster_disks)
+suite.e2e-first             = $(call e2e,postgres,first_master)
+suite.e2e-logical           = $(call e2e,postgres,logical_subscriber)
+suite.e2e-reload            = $(call e2e,postgres,reload)
+suite.e2e-replication       = $(call e2e,postgres,replication)
+suite.e2e-replication-told  = $(call e2e,postgres,replication_status)
+suite.e2e-restart           = $(call e2e,postgres,restart_command)
+suite.e2e-unhealthy         = $(call e2e,postgres,unhealthy)
+
+suite.e2e-agent-mariadb     = $(MYSQL_AGENT) -m mariadb
+suite.e2e-agent-mysql       = $(MYSQL_AGENT) -m mysql
+suite.e2e-mariadb           = $(MYSQL_PAIR) -m mariadb
+suite.e2e-mysql             = $(MYSQL_PAIR) -m mysql
+suite.mariadb-faults        = $(FAULT_TESTS) -m mariadb --repeat $(or $(ROUNDS),10)
+suite.mysql-faults          = $(FAULT_TESTS) -m mysql
+suite.mariadb-matrix        = $(MYSQL_MATRIX) -m mariadb
+env.mariadb-matrix          = ROUNDS=$(or $(ROUNDS),5)
+suite.mysql-matrix          = $(MYSQL_MATRIX) -m mysql
+env.mysql-matrix            = $(env.mariadb-matrix)
+suite.e2e-galera            = $(call e2e,mysql,groups) -m mariadb
+suite.e2e-group-replication = $(call e2e,mysql,groups) -m mysql
+suite.e2e-gtids             = $(call e2e,mysql,gtids)
+
+suite.e2e-api               = $(call e2e,store,api api_services refusals) $(call e2e,cli,commands config_dump)
+suite.e2e-ctl               = $(call e2e,cli,keys locks)
+suite.e2e-v2                = $(call e2e,store,v2)
+suite.e2e-clients           = $(call e2e,store,clients)
+suite.e2e-patroni           = $(call e2e,store,patroni) -s
+suite.e2e-store             = $(call e2e,store,linear losses histories)
+env.e2e-store               = ROUNDS=$(or $(ROUNDS),200) LOSSES=$(or $(LOSSES),20)
+suite.e2e-disk              = $(call e2e,store,disk)
+suite.e2e-power             = $(call e2e,store,power)
+suite.e2e-members           = $(call e2e,store,members)
+suite.e2e-late              = $(call e2e,store,late)
+suite.e2e-memory            = $(call e2e,store,memory)
+suite.e2e-many-clients      = $(call e2e,store,many_clients)
+suite.e2e-many-services     = $(call e2e,store,many_services)
+suite.e2e-pauses            = $(call e2e,store,pauses) -s
+
+suite.e2e-addresses         = $(call e2e,addresses,failover networks)
+suite.e2e-stop              = $(call e2e,addresses,stop)
+suite.e2e-executor          = tests/e2e/executor
+suite.e2e-gossip            = $(call e2e,gossip,pool failures keys)
+suite.e2e-handlers          = $(call e2e,gossip,handlers serf_pair)
+suite.e2e-checks            = $(call e2e,scripts,checks) -s
+suite.e2e-hooks             = $(call e2e,scripts,hooks)
+suite.wrong-plugins         = $(call e2e,scripts,wrong_plugins) -s
+env.wrong-plugins           = INTERVAL=5 MINUTES=$(or $(MINUTES),60)
+suite.pgbouncer-switchovers = $(call e2e,scripts,pgbouncer) -s
+env.pgbouncer-switchovers   = SWITCHOVERS=$(or $(SWITCHOVERS),50)
+suite.e2e-monitoring        = tests/e2e/monitoring
+suite.e2e-journal           = $(call e2e,monitoring,journal)
+
+suite.e2e-tls               = $(call e2e,security,tls tls_company_ca tls_limits)
+suite.e2e-tls-members       = $(call e2e,security,tls_members)
+suite.e2e-tls-clients       = $(call e2e,security,tls_clients)
+suite.e2e-access            = $(call e2e,security,access)
+suite.e2e-access-clients    = $(call e2e,security,access_clients)
+suite.e2e-tls-rolling       = $(call e2e,upgrade,tls_rolling)
+suite.e2e-stored            = $(call e2e,upgrade,stored)
+suite.e2e-mixed             = $(call e2e,upgrade,mixed)
+
+suite.e2e-cloud             = tests/cloud --ignore tests/cloud/test_schedules.py -m 'not long'
+suite.cloud-schedules       = tests/cloud/test_schedules.py -s
+env.cloud-schedules         = SCHEDULES=$(or $(SCHEDULES),200) JOBS=12
+
+suite.machines              = tests/machines -m 'not long'
+suite.power-failures        = tests/machines/test_endurance.py::test_power_failures -s
+suite.restarts              = tests/machines/test_endurance.py::test_restarts -s
+suite.package               = tests/package
+suite.extending             = tests/docs/test_extending.py
+
+SUITES := $(patsubst suite.%,%,$(filter suite.%,$(.VARIABLES)))
+OTHER_SUITES := e2e-agent-versions e2e-agent-mysql-versions e2e-mariadb-11 e2e-mysql-debian e2e-openstack
+
+.PHONY: $(SUITES) $(OTHER_SUITES) machines-shell fixture
+$(SUITES) $(OTHER_SUITES): all $(E2E_TOOLS)
+
+# Somebody chose these tests and may have enlarged them, so only their own waits limit them.
+RUN_SUITE = $(PYTEST) --timeout 0
+
+$(SUITES):
+	$(Q)$(env.$@) $(RUN_SUITE) $(suite.$@)
+
+# Each version is built and tested on the Debian release that has it.
+e2e-agent-versions:
+	$(Q)for version in $(or $(VERSIONS),13 17 18); do \
+		MAKEFLAGS= tests/lib/postgres.sh $$version \
+			make WERROR=1 BUILD=build/postgres-$$version e2e-agent TESTS="$(TESTS)" || exit 1; \
+	done
+
+e2e-agent-mysql-versions:
+	$(Q)for version in $(or $(MYSQL_VERSIONS),8.0 8.4 9); do \
+		MYSQL=$$version $(RUN_SUITE) $(suite.e2e-agent-mysql) || exit 1; \
+	done
+
+e2e-mariadb-11:
+	$(Q)tests/lib/mariadb.sh $(RUN_SUITE) $(MYSQL_PAIR) $(MYSQL_MATRIX) -m mariadb
+
+e2e-mysql-debian:
+	$(Q)tests/lib/mysql-debian.sh $(RUN_SUITE) $(MYSQL_PAIR) $(MYSQL_MATRIX) -m mysql
+
+e2e-openstack:
+	$(Q)tests/cloud/unpack-openstack.sh /var/cache/failoverd-tests/openstack
+	$(Q)$(RUN_SUITE) tests/cloud/test_agent.py -m long
+	$(Q)$(env.cloud-schedules) PROVIDERS=openstack JOBS=2 $(RUN_SUITE) $(suite.cloud-schedules)
+
+machines-shell:
+	$(Q)$(SCRIPT) tests/machines/shell.py $(BUILD)
+
+# Writes tests/fixtures/$(COMMIT) with the programs of that commit.
+fixture:
+	$(Q)$(SCRIPT) tests/harness/init.py $(PYTHON) tests/fixtures/make.py $(COMMIT)
