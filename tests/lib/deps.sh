@@ -41,10 +41,10 @@ check python3-pytest-xdist   module  xdist
 
 # Tier, and packages that only some tests need. Those tests are skipped without them.
 OPTIONAL='
-check curl etcd-client mariadb-backup mariadb-server nftables openssl postgresql-client serf
+check curl etcd-client mariadb-backup mariadb-server nftables openssl postgresql-client serf xz-utils
 all   clang libclang-rt-dev valgrind patch git
 all   bash-completion debhelper lintian man-db
-all   debootstrap dbus-daemon e2fsprogs systemd systemd-container xz-utils
+all   debootstrap dbus-daemon e2fsprogs systemd systemd-container
 all   haproxy keepalived patroni pgbouncer redis-server
 all   libfaketime monitoring-plugins-basic nagios4-core prometheus
 all   ca-certificates python3-etcd python3-idna python3-jeepney python3-venv
