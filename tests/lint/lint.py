@@ -68,6 +68,7 @@ abort assert __assert_fail calloc malloc realloc reallocarray free
 memcpy memmove memset memcmp memchr memrchr memmem
 strlen strnlen strcmp strncmp strchr strrchr strstr strcpy strncpy strcspn strspn strcasecmp strncasecmp
 strtoul strtoull strtol strtoll sscanf __isoc99_sscanf __isoc99_strtoull
+__isoc23_strtoul __isoc23_strtoull __isoc23_strtol __isoc23_strtoll __isoc23_sscanf
 snprintf vsnprintf __snprintf_chk __vsnprintf_chk __memcpy_chk __memset_chk __memmove_chk
 qsort bsearch inet_pton inet_ntop __ctype_b_loc __ctype_tolower_loc tolower toupper
 log log10 floor fmax fmin sqrt
