@@ -167,7 +167,7 @@ class Machine:
     def start(self) -> None:
         """Switches it on."""
         self.network.plug(self.name, self.address)
-        # It ends with this program, however that ends. Its /tmp is on the disk, as Debian has it.
+        # It ends with this program, however that ends. Its /tmp is as its release has it.
         shell = self.group.enter() + ('export SYSTEMD_NSPAWN_TMPFS_TMP=0\n'
                                       'exec setpriv --pdeathsig KILL systemd-nspawn "$@"')
         namespace = self.network.namespace(self.name)
@@ -230,9 +230,8 @@ class Machine:
         os.chmod(target, 0o644)
 
     def copy(self, path: str, folder: str) -> str:
-        """Puts a file of this machine there, and returns its name on the other."""
-        os.makedirs(self.root + folder, exist_ok=True)
-        shutil.copy(path, self.root + folder)
+        """Puts a file of this machine into a folder of the other, which must be on. Returns its name there."""
+        shutil.copy(path, "/proc/%d/root%s" % (self._init(), folder))  # Debian 13 has /tmp in memory
         return os.path.join(folder, os.path.basename(path))
 
     def cut(self) -> None:
