@@ -37,6 +37,12 @@ def etcdctl(store, *words, status=0, sync=False, flags=(), inside=(), timeout=LI
     return done.stdout.strip("\n")
 
 
+def usage_status():
+    """What etcdctl exits with when an argument is missing."""
+    version = subprocess.check_output(["etcdctl", "--version"], env=ENVIRONMENT, text=True)
+    return 1 if "version: 3.4." in version else 128
+
+
 @shared_lab
 def lab(build):
     with StoreLab(build, kind=Etcd if os.environ.get("ETCD") else Store, profile="cloud") as lab:
@@ -112,8 +118,8 @@ def test_etcdctl_sets_gets_and_removes(store, base):
     refused(store, 100, "rm", base + "/a")
     equal(etcdctl(store, "set", base + "/odd", "a b&c=d+e%20<\u00e9>\ttab"), "a b&c=d+e%20<\u00e9>\ttab")
     equal(etcdctl(store, "get", base + "/odd"), "a b&c=d+e%20<\u00e9>\ttab")
-    etcdctl(store, "set", base + "/odd", status=1)
-    etcdctl(store, "get", status=1)
+    etcdctl(store, "set", base + "/odd", status=usage_status())
+    etcdctl(store, "get", status=usage_status())
 
 
 @pytest.mark.quick
