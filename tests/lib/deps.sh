@@ -41,7 +41,7 @@ check python3-pytest-xdist   module  xdist
 
 # Tier, and packages that only some tests need. Those tests are skipped without them.
 OPTIONAL='
-check curl etcd-client mariadb-backup mariadb-server nftables openssl postgresql-client serf xz-utils xz-utils
+check curl etcd-client mariadb-backup mariadb-server nftables openssl postgresql-client serf xz-utils
 all   clang libclang-rt-dev valgrind patch git
 all   bash-completion debhelper lintian man-db
 all   debootstrap dbus-daemon e2fsprogs systemd systemd-container
