@@ -143,7 +143,8 @@ static void adjust(struct place *p, const struct gossip_coordinate *there, doubl
                                                            plain_distance(&p->coordinate, there);
         for (size_t i = 0; i < COORDINATE_RESIDUES; i++)
                 sum += p->residues[i];
-        p->coordinate.adjustment = sum / COORDINATE_RESIDUES / 2; /* the other one has its half */
+        /* the other one has its half */
+        p->coordinate.adjustment = sum / (double)COORDINATE_RESIDUES / 2;
 }
 
 /* Or all together would drift away, which no spring resists (Ledlie et al. 2007). */

@@ -86,7 +86,7 @@ static usec_t time_to_refute(const struct gossip *g, unsigned n_confirmed)
         unsigned k = accusers_wanted(g);
         double scale = floor(fmax(1, log10((double)g->n_listed)) * 1000) / 1000;
         double least = g->times.suspicion_mult * scale * (double)g->times.probe_interval;
-        double most = SUSPICION_MAX_MULT * least;
+        double most = (double)SUSPICION_MAX_MULT * least;
 
         if (k == 0)
                 return (usec_t)least;

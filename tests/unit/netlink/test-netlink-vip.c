@@ -604,7 +604,7 @@ static void time_of_a_call_is_printed(void **state)
         for (unsigned i = 0; i < CALLS; i++)
                 assert_int_equal(netlink_vip_set(*state, &vip, 30), 0);
         print_message("netlink_vip_set: first call %.1f us, renewal %.1f us\n",
-                      (double)first / 1000, (double)(now_nsec() - start) / 1000 / CALLS);
+                      (double)first / 1000, (double)(now_nsec() - start) / 1000 / (double)CALLS);
         assert_int_equal(count_ours(*state), 1);
 }
 
