@@ -26,8 +26,8 @@ FOREIGN = {"--now", "--system", "--seconds", "--full"}
 # Where nothing marks code, as in a message, these may follow "failoverctl" without being meant as a command.
 PROSE = {"itself", "on", "shows"}
 
-# The page on extending failoverd has the reader add these.
-EXERCISES = {"docs/extending.md": {"leader"}}
+# Allowed on one page: the command that its reader adds, and pytest's options.
+EXCEPTIONS = {"docs/extending.md": {"leader"}, "docs/contributing.md": {"--build", "--repeat", "--own-labs"}}
 
 OPTION = re.compile(r"(?<![\w-])--[a-z][a-z0-9-]*[a-z0-9]")
 PROGRAM = re.compile(r"(?<!-u )(?:^|(?<=[\s\"'(`])|(?<=bin/)|(?<=build/))(failoverctl|failoverd) +(?=([^\n]*))", re.M)
@@ -145,7 +145,7 @@ def test_what_is_mentioned_exists(interface, patterns, parts_of):
             name = str(path.relative_to(ROOT))
             problems += ["%s: %s in %r" % (name, word, text[max(0, text.find(word) - 50):][:100])
                          for text, is_code in parts_of(path.read_text(encoding="utf-8"))
-                         for word in interface.mistakes(text, is_code) if word not in EXERCISES.get(name, ())]
+                         for word in interface.mistakes(text, is_code) if word not in EXCEPTIONS.get(name, ())]
     assert not problems, "\n".join(problems)
 
 
