@@ -10,6 +10,8 @@ from xdist.scheduler import LoadScopeScheduling
 
 # Tests of one file run on one worker, unless they differ in one of these parameters.
 GROUPS = ("postgres", "mariadb", "mysql", "redis", "sanitized", "valgrind")
+# These start first, or one worker would still be busy with them when the others have finished.
+SLOWEST = ("tests/machines/", "tests/package/", "tests/docs/", "tests/lint/", "tests/sim/")
 PACKAGES = {"postgres": ["postgresql-common"], "mariadb": ["mariadb-server", "mariadb-backup"], "mysql": [],
             "redis": ["redis-server"]}
 
@@ -65,7 +67,8 @@ def group_of(nodeid):
 def pytest_collection_modifyitems(items):
     """Tests that can share a lab follow each other."""
     places = {}
-    items.sort(key=lambda item: places.setdefault(group_of(item.nodeid), len(places)))
+    items.sort(key=lambda item: (not item.nodeid.startswith(SLOWEST),
+                                 places.setdefault(group_of(item.nodeid), len(places))))
 
 
 class GroupScheduling(LoadScopeScheduling):

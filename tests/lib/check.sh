@@ -25,10 +25,14 @@ compile_quick() {
         compile "$build" everything
 }
 
-# Only the warnings of clang are of interest, and those do not depend on optimization.
 compile_rest() {
         compile_quick && compile "$build/sanitized" SAN=1 everything || return
+        # The tests that need the package would build it too, but many times slower among the labs.
+        if command -v dh >/dev/null; then
+                compile "$build" deb || return
+        fi
         command -v clang >/dev/null || return 0
+        # Only clang's warnings are of interest, and those do not depend on optimization.
         compile "$build/clang" CC=clang CFLAGS=-O0 everything && compile "$build" fuzzers
 }
 
