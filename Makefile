@@ -31,7 +31,8 @@ override CFLAGS += -std=c17 -D_GNU_SOURCE -I. $(WARNINGS) $(if $(WERROR),-Werror
 .DEFAULT_GOAL := all
 include packaging/make/libraries.mk packaging/make/jobs.mk
 
-# A room is a folder; it becomes an archive. Programs are made of archives, innermost last.
+# A room is a folder, with those of its subfolders that are not rooms themselves; it becomes an archive.
+# Programs are made of archives, innermost last.
 ROOM_base        := election/base
 ROOM_raft        := election/raft
 ROOM_store       := election/store
@@ -105,8 +106,13 @@ UNIT := $(addprefix $(BUILD)/unit/,$(basename $(notdir $(UNIT_SOURCES))))
 .PHONY: all everything check check-rest check-all demo demo-cloud deps clean help install unit lint
 all: $(addprefix $(BUILD)/,$(PROGRAMS))
 
+rooms_below = $(filter $(1)/%,$(foreach room,$(ROOMS),$(ROOM_$(room))))
+c_files_below = $(wildcard $(1)/*.c) $(foreach folder,$(wildcard $(1)/*/.),$(call c_files_below,$(folder:/.=)))
+sources_in = $(filter-out %/main.c $(addsuffix /%,$(call rooms_below,$(1))),$(call c_files_below,$(1)))
+
+# ar knows members by their base names. Only in a new archive does it keep two that have the same one.
 define room_rules
-SOURCES_$(1) := $$(filter-out %/main.c,$$(wildcard $(ROOM_$(1))/*.c))
+SOURCES_$(1) := $(call sources_in,$(ROOM_$(1)))
 $(BUILD)/lib$(1).a: $$(patsubst %.c,$(BUILD)/%.o,$$(SOURCES_$(1)))
 	$$(Q)rm -f $$@ && ar rcs $$@ $$^
 endef

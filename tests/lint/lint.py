@@ -3,12 +3,14 @@
 public headers only, that the pure rooms call nothing that could reach the world, and that files
 are clean. Ends with the number of complaints as its verdict."""
 
+import glob
 import os
 import re
 import subprocess
 import sys
 
 # A room: its folder, its public headers (None: all), what it may include besides itself.
+# A subfolder that is not listed here belongs to the room of its parent.
 ROOMS = {
     "base": ("election/base", None, []),
     "raft": ("election/raft", ["raft.h"], ["base"]),
@@ -93,11 +95,8 @@ def complain(path, line, text):
 
 
 def room_of(path):
-    folder = os.path.dirname(path)
-    for name, (where, _, _) in ROOMS.items():
-        if folder == where:
-            return name
-    return None
+    around = [name for name, (where, _, _) in ROOMS.items() if path.startswith(where + "/")]
+    return max(around, key=lambda name: len(ROOMS[name][0]), default=None)
 
 
 def check_include(path, number, room, header):
@@ -112,7 +111,7 @@ def check_include(path, number, room, header):
         complain(path, number, "room %s may not include room %s (%s)" % (room, target, header))
         return
     public = ROOMS[target][1]
-    if public is not None and os.path.basename(header) not in public:
+    if public is not None and os.path.relpath(header, ROOMS[target][0]) not in public:
         complain(path, number, "%s is a private header of room %s" % (header, target))
 
 
@@ -182,17 +181,14 @@ def check_purity(build):
 
 def main():
     build = sys.argv[1] if len(sys.argv) > 1 else "build"
-    n = 0
-    for where, _, _ in ROOMS.values():
-        for name in sorted(os.listdir(where)):
-            if name.endswith((".c", ".h")):
-                check_source(os.path.join(where, name))
-                n += 1
+    paths = {path for where, _, _ in ROOMS.values() for path in glob.glob(where + "/**/*.[ch]", recursive=True)}
+    for path in sorted(paths):
+        check_source(path)
     check_tables()
     check_purity(build)
     for text in complaints:
         print(text)
-    print("lint: %d files, %d complaints" % (n, len(complaints)))
+    print("lint: %d files, %d complaints" % (len(paths), len(complaints)))
     return 1 if complaints else 0
 
 
