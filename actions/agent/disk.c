@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "actions/agent/agent.h"
-#include "actions/agent/disk-write.h"
+#include "actions/agent/jobs/disk-write.h"
 
 enum {
         SEGMENTS_TO_START = 2, /* a server that opens with less room ends soon, and again */

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "actions/agent/agent.h"
-#include "actions/agent/evidence.h"
+#include "actions/agent/jobs/evidence.h"
 #include "election/base/charset.h"
 #include "system/files.h"
 

@@ -5,8 +5,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "actions/agent/advice.h"
 #include "actions/agent/agent.h"
+#include "actions/agent/jobs/advice.h"
 #include "election/base/memory.h"
 #include "election/base/version.h"
 #include "system/oom.h"

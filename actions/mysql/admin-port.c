@@ -1,7 +1,7 @@
 /* A job finds the port in the option files and tries it, since the server cannot be asked. */
 #include "actions/mysql/admin-port.h"
 
-#include "actions/agent/advice.h"
+#include "actions/agent/jobs/advice.h"
 #include "actions/mysql/preflight-rights.h"
 #include "actions/mysql/replica.h"
 #include "actions/mysql/server.h"

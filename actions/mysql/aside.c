@@ -3,7 +3,7 @@
 
 #include <sys/stat.h>
 
-#include "actions/agent/swap.h"
+#include "actions/agent/jobs/swap.h"
 
 static void set_mode(const struct work *w, mode_t mode)
 {

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/agent/swap.h"
+#include "actions/agent/jobs/swap.h"
 #include "actions/mysql/accounts.h"
 #include "actions/mysql/clone.h"
 #include "actions/mysql/create.h"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/agent/swap.h"
+#include "actions/agent/jobs/swap.h"
 #include "actions/mysql/replica.h"
 #include "actions/mysql/tables.h"
 #include "election/base/cleanup.h"

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/agent/advice.h"
+#include "actions/agent/jobs/advice.h"
 #include "actions/mysql/preflight-rights.h"
 #include "election/base/cleanup.h"
 

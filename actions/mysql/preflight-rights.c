@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/agent/advice.h"
+#include "actions/agent/jobs/advice.h"
 #include "actions/mysql/tables.h"
 
 #define HELD                                                                                                               \

@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "actions/agent/place.h"
+#include "actions/agent/jobs/place.h"
 #include "actions/mysql/aside.h"
 #include "actions/mysql/backup.h"
 #include "actions/mysql/clone.h"

@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "actions/agent/evidence.h"
+#include "actions/agent/jobs/evidence.h"
 #include "actions/mysql/backup.h"
 #include "actions/mysql/identity.h"
 #include "actions/mysql/jobs.h"

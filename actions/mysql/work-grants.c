@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/agent/advice.h"
+#include "actions/agent/jobs/advice.h"
 #include "actions/mysql/jobs.h"
 #include "actions/mysql/options.h"
 #include "actions/mysql/password.h"

@@ -4,9 +4,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "actions/agent/advice.h"
 #include "actions/agent/cluster.h"
-#include "actions/agent/place.h"
+#include "actions/agent/jobs/advice.h"
+#include "actions/agent/jobs/place.h"
 #include "actions/mysql/admin-port.h"
 #include "actions/mysql/jobs.h"
 #include "actions/mysql/options.h"

@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include "actions/agent/cluster.h"
-#include "actions/agent/place.h"
-#include "actions/agent/swap.h"
+#include "actions/agent/jobs/place.h"
+#include "actions/agent/jobs/swap.h"
 #include "actions/mysql/aside.h"
 #include "actions/mysql/binlog.h"
 #include "actions/mysql/jobs.h"

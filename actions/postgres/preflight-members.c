@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/agent/advice.h"
+#include "actions/agent/jobs/advice.h"
 #include "actions/postgres/text.h"
 #include "actions/postgres/work-access.h"
 #include "actions/postgres/work-connect.h"

@@ -6,8 +6,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "actions/agent/place.h"
-#include "actions/agent/swap.h"
+#include "actions/agent/jobs/place.h"
+#include "actions/agent/jobs/swap.h"
 #include "actions/postgres/work-archive.h"
 #include "actions/postgres/work-files.h"
 #include "actions/postgres/work-lost.h"

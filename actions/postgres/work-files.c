@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "actions/agent/place.h"
+#include "actions/agent/jobs/place.h"
 #include "actions/postgres/text.h"
 #include "actions/postgres/work-limits.h"
 #include "election/base/cleanup.h"

@@ -4,7 +4,7 @@
  */
 #include <string.h>
 
-#include "actions/agent/advice.h"
+#include "actions/agent/jobs/advice.h"
 #include "actions/postgres/text.h"
 #include "actions/postgres/work-role.h"
 #include "election/base/buffer.h"

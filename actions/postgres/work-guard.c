@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "actions/agent/place.h"
+#include "actions/agent/jobs/place.h"
 #include "actions/postgres/pidfile.h"
 #include "actions/postgres/titles.h"
 #include "actions/postgres/work-files.h"

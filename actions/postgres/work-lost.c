@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#include "actions/agent/evidence.h"
+#include "actions/agent/jobs/evidence.h"
 #include "actions/agent/loss.h"
 #include "actions/postgres/commits.h"
 #include "actions/postgres/lsn.h"

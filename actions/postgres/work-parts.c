@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "actions/agent/swap.h"
+#include "actions/agent/jobs/swap.h"
 #include "actions/postgres/work-source.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"

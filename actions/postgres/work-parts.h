@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "actions/agent/place.h"
+#include "actions/agent/jobs/place.h"
 #include "actions/postgres/jobs.h"
 
 enum { PARTS_MAX = 64 };

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "actions/agent/advice.h"
+#include "actions/agent/jobs/advice.h"
 #include "actions/postgres/preflight-members.h"
 #include "actions/postgres/work-files.h"
 #include "actions/postgres/work-limits.h"

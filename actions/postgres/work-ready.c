@@ -10,7 +10,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "actions/agent/place.h"
+#include "actions/agent/jobs/place.h"
 #include "actions/postgres/work-files.h"
 #include "election/base/cleanup.h"
 #include "election/base/units.h"

@@ -11,7 +11,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "actions/agent/evidence.h"
+#include "actions/agent/jobs/evidence.h"
 #include "actions/postgres/work-archive.h"
 #include "actions/postgres/work-files.h"
 #include "actions/postgres/work-lost.h"

@@ -13,7 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "actions/agent/evidence.h"
+#include "actions/agent/jobs/evidence.h"
 #include "actions/postgres/lsn.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"

@@ -1,5 +1,5 @@
 /*
- * grants and preflight: what the program of the database's agent has to say on this machine (actions/agent/advice.h).
+ * grants and preflight: what the program of the database's agent has to say on this machine (actions/agent/jobs/advice.h).
  * It is asked directly, as the database's user, so that the answer comes before failoverd has ever run, too.
  */
 #include <assert.h>

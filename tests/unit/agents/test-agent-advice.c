@@ -11,8 +11,8 @@
 
 #include <cmocka.h>
 
-#include "actions/agent/advice.h"
 #include "actions/agent/agent.h"
+#include "actions/agent/jobs/advice.h"
 #include "system/files.h"
 #include "tests/lib/scratch.h"
 

@@ -14,7 +14,7 @@
 
 #include <cmocka.h>
 
-#include "actions/agent/swap.h"
+#include "actions/agent/jobs/swap.h"
 #include "system/files.h"
 #include "tests/lib/scratch.h"
 

@@ -8,7 +8,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "actions/agent/advice.h"
+#include "actions/agent/jobs/advice.h"
 #include "election/base/units.h"
 #include "system/files.h"
 

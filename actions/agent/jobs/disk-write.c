@@ -1,5 +1,5 @@
 /* The child that writes and flushes a few bytes where the database does. */
-#include "actions/agent/disk-write.h"
+#include "actions/agent/jobs/disk-write.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,5 +1,5 @@
 /* Moving entries of a directory aside and others into their place, on one file system. */
-#include "actions/agent/swap.h"
+#include "actions/agent/jobs/swap.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* Running one job in this process, without an agent around it. */
-#include "actions/agent/advice.h"
+#include "actions/agent/jobs/advice.h"
 
 #include <errno.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* A copy takes the place of the data directory: by an exchange, by renames, or entry by entry in a mount point. */
-#include "actions/agent/place.h"
+#include "actions/agent/jobs/place.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -12,7 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "actions/agent/swap.h"
+#include "actions/agent/jobs/swap.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 

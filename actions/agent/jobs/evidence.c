@@ -1,5 +1,5 @@
 /* Names begin with the epoch in a fixed width, so the first ones by name are the oldest. */
-#include "actions/agent/evidence.h"
+#include "actions/agent/jobs/evidence.h"
 
 #include <dirent.h>
 #include <stdio.h>
