@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actions/postgres/formats/text.h"
 #include "actions/postgres/server.h"
-#include "actions/postgres/text.h"
 #include "actions/postgres/titles.h"
 
 /* Until a receiver is sent away: when all others have everything, */

@@ -1,8 +1,8 @@
 /* Making the server writable, under the hold; and checkpoints. */
 #include <stdio.h>
 
+#include "actions/postgres/jobs/work-files.h"
 #include "actions/postgres/stages.h"
-#include "actions/postgres/work-files.h"
 #include "system/files.h"
 
 #define CHECKPOINT_LIMIT (3600 * USEC_PER_SEC)

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "actions/postgres/jobs/work-files.h"
 #include "actions/postgres/stages.h"
-#include "actions/postgres/work-files.h"
 
 enum {
         ATTEMPTS_MAX = 2, /* after the first one: a rewind, then a clone */

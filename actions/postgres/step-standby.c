@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actions/postgres/formats/text.h"
 #include "actions/postgres/stages.h"
-#include "actions/postgres/text.h"
 
 enum {
         FROZEN_ANSWERS = 3, /* in a row, before the receiver is believed to be gone for good */

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/postgres/lsn.h"
+#include "actions/postgres/formats/lsn.h"
 #include "actions/postgres/server.h"
 
 enum {

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "actions/postgres/pidfile.h"
+#include "actions/postgres/formats/pidfile.h"
 
 static void complete_file_is_read(void **state)
 {

@@ -1,0 +1,121 @@
+/* Reading the output of pg_controldata. */
+#include "actions/postgres/formats/controldata.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "actions/postgres/formats/lsn.h"
+
+enum { OID_OF_MANY = 8 * 16384 }; /* a server begins with FirstNormalObjectId, 16384, and skips 8192 behind a crash */
+
+const struct control_limit controldata_limits[CONTROL_LIMITS] = {
+        { "max_connections", "max_connections setting" },
+        { "max_worker_processes", "max_worker_processes setting" },
+        { "max_wal_senders", "max_wal_senders setting" },
+        { "max_prepared_transactions", "max_prepared_xacts setting" },
+        { "max_locks_per_transaction", "max_locks_per_xact setting" },
+};
+
+static enum control_state parse_state(const char *s)
+{
+        static const struct {
+                const char *words;
+                enum control_state state;
+        } states[] = {
+                { "shut down", CONTROL_SHUT_DOWN },
+                { "shut down in recovery", CONTROL_SHUT_DOWN_IN_RECOVERY },
+                { "in production", CONTROL_IN_PRODUCTION },
+                { "shutting down", CONTROL_IN_PRODUCTION },
+                { "in crash recovery", CONTROL_IN_PRODUCTION },
+                { "starting up", CONTROL_UNKNOWN },
+                { "in archive recovery", CONTROL_IN_RECOVERY },
+        };
+
+        for (unsigned i = 0; i < sizeof(states) / sizeof(states[0]); i++)
+                if (strcmp(s, states[i].words) == 0)
+                        return states[i].state;
+        return CONTROL_UNKNOWN;
+}
+
+static void take_limit(struct controldata *c, const char *name, const char *value)
+{
+        for (size_t i = 0; i < CONTROL_LIMITS; i++)
+                if (strcmp(name, controldata_limits[i].line) == 0)
+                        c->limits[i] = (unsigned)strtoul(value, NULL, 10);
+}
+
+/* Returns whether the line is one that must be there. */
+static bool take(struct controldata *c, const char *name, const char *value)
+{
+        if (strcmp(name, "Database cluster state") == 0)
+                c->state = parse_state(value);
+        else if (strcmp(name, "Database system identifier") == 0)
+                snprintf(c->system_id, sizeof(c->system_id), "%s", value);
+        else if (strcmp(name, "Latest checkpoint location") == 0)
+                return lsn_parse(value, &c->checkpoint) == 0;
+        else if (strcmp(name, "Latest checkpoint's TimeLineID") == 0)
+                c->timeline = (uint32_t)strtoul(value, NULL, 10);
+        else {
+                if (strcmp(name, "Minimum recovery ending location") == 0)
+                        (void)lsn_parse(value, &c->recovery_end); /* 0 if not known */
+                else if (strcmp(name, "Min recovery ending loc's timeline") == 0)
+                        c->recovery_end_timeline = (uint32_t)strtoul(value, NULL, 10);
+                else if (strcmp(name, "Latest checkpoint's NextOID") == 0)
+                        c->next_oid = (uint32_t)strtoul(value, NULL, 10);
+                else if (strcmp(name, "Bytes per WAL segment") == 0)
+                        c->segment_size = (uint32_t)strtoul(value, NULL, 10);
+                else if (strcmp(name, "wal_log_hints setting") == 0)
+                        c->wal_log_hints = strcmp(value, "on") == 0;
+                else if (strcmp(name, "Data page checksum version") == 0)
+                        c->checksums = strcmp(value, "0") != 0;
+                else
+                        take_limit(c, name, value);
+                return false;
+        }
+        return true;
+}
+
+int controldata_parse(const char *text, struct controldata *ret)
+{
+        struct controldata c = { 0 };
+        unsigned n_found = 0;
+        char line[256];
+
+        while (*text) {
+                size_t n = strcspn(text, "\n");
+                char *value;
+
+                snprintf(line, sizeof(line), "%.*s", (int)(n < sizeof(line) ? n : sizeof(line)),
+                         text);
+                text += n;
+                text += *text == '\n';
+                value = strchr(line, ':');
+                if (!value)
+                        continue;
+                *value++ = '\0';
+                n_found += take(&c, line, value + strspn(value, " \t"));
+        }
+        if (n_found != 4 || c.timeline == 0)
+                return -EINVAL;
+        *ret = c;
+        return 0;
+}
+
+bool controldata_may_be_untouched(const struct controldata *c)
+{
+        return c->next_oid > 0 && c->next_oid < OID_OF_MANY;
+}
+
+bool controldata_is_clean(const struct controldata *c)
+{
+        /* A standby always knows how far it must recover. Without that, it was the recovery of a crash. */
+        return c->state == CONTROL_SHUT_DOWN ||
+               (c->state == CONTROL_SHUT_DOWN_IN_RECOVERY && c->recovery_end != 0);
+}
+
+bool controldata_was_primary(const struct controldata *c)
+{
+        return c->state == CONTROL_SHUT_DOWN || c->state == CONTROL_IN_PRODUCTION;
+}

@@ -1,0 +1,154 @@
+/* Looking for escapes in the server's settings, its sessions, and its log. */
+#include "actions/postgres/jobs/escapes.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "actions/postgres/jobs/work-local.h"
+#include "election/base/charset.h"
+#include "election/base/cleanup.h"
+#include "system/clock.h"
+#include "system/files.h"
+
+enum {
+        NOTE_SECONDS = 600, /* for which what has happened is told */
+        LOG_BYTES_MAX = 4 * 1024 * 1024, /* that are read at one look */
+};
+
+/* In the state directory: what has happened last, and how far the server's log was read. */
+#define NOTE "escaped"
+#define LOG_MARK "log-read"
+
+#define BELOW_ON "(off|local|remote_write|false|no|0)"
+
+/* Our own sessions have another synchronous_commit than the server's, so that is taken from the files. */
+static const char settings_sql[] =
+        "SELECT string_agg(text, '; ') FROM ("
+        " SELECT 'synchronous_commit = ' || setting || ' for the server' AS text FROM (SELECT setting"
+        "  FROM pg_file_settings WHERE lower(name) = 'synchronous_commit' ORDER BY seqno DESC LIMIT 1) last"
+        "  WHERE setting ~* '^" BELOW_ON "$'"
+        " UNION ALL SELECT 'fsync = off' WHERE NOT current_setting('fsync')::bool"
+        " UNION ALL SELECT replace(line, '=', ' = ') || ' for ' ||"
+        "  coalesce(nullif(concat_ws(' in ', 'role ' || rolname, 'database ' || datname), ''), 'all roles')"
+        "  FROM pg_db_role_setting LEFT JOIN pg_roles r ON r.oid = setrole"
+        "  LEFT JOIN pg_database d ON d.oid = setdatabase, unnest(setconfig) line"
+        "  WHERE line ~* '^synchronous_commit=" BELOW_ON "$' AND NOT pg_is_in_recovery()"
+        " UNION ALL SELECT format('another program at %s acknowledges commits as %s',"
+        "  coalesce(host(client_addr), 'this machine'), application_name) FROM pg_stat_replication"
+        "  WHERE sync_priority > 0 AND state = 'streaming' AND NOT EXISTS"
+        "  (SELECT FROM pg_replication_slots WHERE active_pid = pid AND slot_name ~ '^failoverd_')) escapes";
+
+/* The server does not show the settings of other sessions, only what they have said last. */
+static const char sessions_sql[] =
+        "SELECT format('a session of %s in %s lowered synchronous_commit', usename, datname) FROM pg_stat_activity"
+        " WHERE application_name <> 'failoverd' AND NOT pg_is_in_recovery() AND query ~*"
+        " '((^|;)[[:space:]]*set( local| session)? +|set_config[(].)synchronous_commit[^a-z0-9]+(to[^a-z0-9]+)?" BELOW_ON
+        "' LIMIT 1";
+
+void escapes_note(struct work *w, const char *text)
+{
+        char path[PATH_SIZE];
+
+        work_state_path(w, NOTE, path);
+        if (file_write(path, text, 0600) < 0)
+                work_log("warning", "%s", text);
+}
+
+static void add_note(const struct work *w, char escape[static TEXT_SIZE])
+{
+        _cleanup_(freep) char *text = NULL;
+        char path[PATH_SIZE];
+        size_t n = strlen(escape);
+        struct stat st;
+
+        work_state_path(w, NOTE, path);
+        if (stat(path, &st) == 0 &&
+            (time_t)(clock_wall() / USEC_PER_SEC) < st.st_mtime + NOTE_SECONDS &&
+            file_read(path, &text) == 0)
+                snprintf(escape + n, TEXT_SIZE - n, "%s%s", n > 0 ? "; " : "", text);
+}
+
+/* Where the last look has ended; this one ends at the end of @log. The first one reads nothing. */
+static off_t move_mark(const struct work *w, const struct stat *log)
+{
+        _cleanup_(freep) char *before = NULL;
+        char path[PATH_SIZE], now[48], *rest;
+        off_t from = log->st_size;
+
+        work_state_path(w, LOG_MARK, path);
+        snprintf(now, sizeof(now), "%ju %jd", (uintmax_t)log->st_ino, (intmax_t)log->st_size);
+        if (file_read(path, &before) == 0)
+                from = strtoumax(before, &rest, 10) == log->st_ino
+                               ? (off_t)strtoimax(rest, NULL, 10)
+                               : 0;
+        if (!before || strcmp(before, now) != 0)
+                (void)file_write(path, now, 0600); /* else the same is read again */
+        if (from > log->st_size)
+                from = 0;
+        return log->st_size - from > LOG_BYTES_MAX ? log->st_size - LOG_BYTES_MAX : from;
+}
+
+static bool tells_of_cancel(const struct work *w, const char *path)
+{
+        char line[1024];
+        bool found = false;
+        struct stat st;
+        FILE *log;
+
+        if (stat(path, &st) < 0 || !S_ISREG(st.st_mode) || !(log = fopen(path, "re")))
+                return false;
+        if (fseeko(log, move_mark(w, &st), SEEK_SET) == 0)
+                while (!found && ftello(log) < st.st_size && fgets(line, sizeof(line), log))
+                        found = strstr(line, "canceling wait for synchronous replication due to") !=
+                                NULL;
+        (void)fclose(log); /* read only */
+        return found;
+}
+
+/* A client that cancels a commit which waits is told that it has succeeded, with a warning. */
+static int look_at_log(struct work *w, PGconn *conn)
+{
+        char name[TEXT_SIZE], path[PATH_SIZE + TEXT_SIZE];
+        int r = work_ask(
+                w, conn,
+                "SELECT coalesce(pg_current_logfile(), '/proc/' || pg_backend_pid() || '/fd/2')",
+                name);
+
+        if (r < 0)
+                return r;
+        snprintf(path, sizeof(path), "%s/%s", name[0] == '/' ? "" : w->settings->data_dir, name);
+        if (tells_of_cancel(w, path))
+                escapes_note(w, "a client cancelled a commit's wait for a standby");
+        return 0;
+}
+
+void escapes_begin(struct work *w, PGconn *conn)
+{
+        char path[PATH_SIZE];
+        struct stat st;
+
+        work_state_path(w, LOG_MARK, path);
+        if (stat(path, &st) < 0)
+                (void)look_at_log(w, conn); /* on failure, the first search sets the mark */
+}
+
+int escapes_find(struct work *w, PGconn *conn)
+{
+        char *escape = w->sync_found.escape;
+        int r = work_ask(w, conn, sessions_sql, escape);
+
+        if (r == 0 && escape[0] != '\0')
+                escapes_note(w, escape);
+        if (r == 0)
+                r = look_at_log(w, conn);
+        if (r == 0)
+                r = work_ask(w, conn, settings_sql, escape);
+        if (r < 0)
+                return r;
+        add_note(w, escape);
+        charset_make_plain(escape);
+        return 0;
+}

@@ -1,0 +1,15 @@
+/* How a commit can be acknowledged without being on the disk of a synchronous standby. For jobs. */
+#pragma once
+
+#include <libpq-fe.h>
+
+#include "actions/postgres/jobs/jobs.h"
+
+/* Something has happened that leaves no trace in the server: it is told for a while. */
+void escapes_note(struct work *w, const char *text);
+
+/* Marks where the search of the server's log begins, unless there is a mark. Call it before commits start to wait. */
+void escapes_begin(struct work *w, PGconn *conn);
+
+/* All that is found, into w->sync_found.escape. Returns 0, or fails the job. */
+int escapes_find(struct work *w, PGconn *conn);

@@ -1,0 +1,98 @@
+/* The jobs that only PostgreSQL's agent has: what they are told, and what they find out. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "actions/agent/work.h"
+#include "actions/postgres/formats/controldata.h"
+#include "actions/postgres/jobs/work-logical.h"
+#include "actions/postgres/own-settings.h"
+
+/* Why a job has failed, where that tells what can help. */
+enum work_cause {
+        CAUSE_ANY,
+        CAUSE_HERE, /* something else than the data: a copy of them would not start, either */
+        CAUSE_REWIND, /* pg_rewind, before it changed anything */
+        CAUSE_COPY, /* a copy that had begun */
+};
+
+struct details {
+        uint32_t timeline; /* where this server is, if it runs */
+        uint64_t lsn;
+        bool stuck; /* it has not replayed anything for a while */
+        bool rewind; /* which ways of rejoining are allowed, if it does not do without */
+        bool clone;
+        bool copy; /* a copy is asked for, needed or not */
+        bool clone_now; /* a rewind did not help */
+        struct instant copy_at; /* no copy begins before, but one that is asked for */
+        unsigned n_rewinds; /* that have failed in a row */
+        bool force; /* as it is, the directory did not do: a rewind at least */
+        bool adopt; /* bootstrap takes what is there */
+        bool may_restart; /* and may restart the server for it */
+        bool running; /* the server runs */
+        bool promoting; /* and becomes the primary now */
+        bool without_archive; /* a standby is started that asks no archive for WAL */
+};
+
+struct findings {
+        enum work_cause cause;
+        bool wal_is_gone; /* the primary has not kept what this server needs next */
+        bool cloned; /* the data directory is new, and the old one is kept beside it */
+        /* the standby cannot replay on, because settings are lower than its primary's */
+        bool limits_low;
+        bool wal_waits; /* for the archive, or for a later look; nothing is wrong */
+        /* our file keeps the server from what others have set and restarted it for */
+        bool limits_hidden;
+        char doubt[TEXT_SIZE]; /* what speaks against a takeover by this standby */
+        struct logical_findings logical;
+        char unit[NAME_SIZE]; /* of Debian's service for it: VERSION-NAME, or empty */
+        char dbname[DBNAME_SIZE]; /* that our connections are to use here, or empty */
+        bool absent; /* there is no data directory */
+        bool needs_restart; /* the running server lacks settings that count from a start on */
+        bool has_control;
+        struct controldata control;
+        unsigned version; /* major version of the data directory */
+};
+
+/* What each of them begins with. */
+void jobs_prepare(struct work *w, struct settings *s);
+
+/* Variables of the programs that they run. */
+extern const char *const jobs_environment[];
+
+/* By these the postmaster is spared when memory runs out, and its children are not. */
+extern const char *const jobs_server_oom[];
+
+/* The jobs. */
+work_job work_inspect; /* what is in the data directory */
+work_job work_after_close; /* standby.signal, and what the server left */
+work_job work_guard; /* standby.signal beside a running primary, as soon as it can stand */
+work_job work_guard_plainly; /* the same by a file that is no link */
+work_job work_guard_notes; /* what is needed when others have started it then */
+work_job work_start; /* starts the server as a standby */
+work_job work_check_conf; /* whether a server would start with the files as they are now */
+work_job work_explain; /* fails with the reason why the server ended */
+work_job work_find_end; /* where the WAL ends behind order.lsn, into control.recovery_end */
+work_job work_restart; /* starts the server as the primary that it was */
+work_job work_follow; /* points a running standby to order.primary */
+work_job work_freeze; /* points it to nobody */
+work_job work_synchronize; /* sets whom commits wait for */
+work_job work_fitness; /* whether a running standby could take over */
+work_job work_limits; /* only whether its settings are enough */
+work_job work_hidden_limits; /* whether a primary that others have started has what the files say */
+work_job work_lost; /* tells which transactions the running standby has and order.primary has not */
+work_job work_rejoin; /* makes a stopped server a startable standby of order.primary */
+work_job work_check_clone; /* whether a copy can work; changes nothing */
+work_job work_clone; /* the same by a copy */
+work_job work_tidy; /* what is left of a clone, once the new server streams */
+work_job work_find_unit; /* Debian's service for a database that is ours */
+work_job work_keep_unarchived; /* takes WAL that the archive lacks away from a standby */
+work_job work_archive; /* archives it */
+/* keeps service managers from starting the server by themselves; never fails */
+work_job work_starters;
+work_job
+        work_access; /* lets the members, and us, connect to the running server, if bootstrap has begun with that */
+work_job work_grants; /* prints the statements that make our roles */
+work_job work_preflight; /* tells what the server lacks, and changes nothing */
+work_job work_bootstrap;

@@ -1,0 +1,42 @@
+/* Looking for the configuration of a data directory where Debian's tools put it. */
+#include "actions/postgres/jobs/outside.h"
+
+#include <glob.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "actions/postgres/formats/text.h"
+#include "election/base/cleanup.h"
+#include "system/files.h"
+
+static bool is_for(const char *path, const char *data_dir)
+{
+        _cleanup_(freep) char *text = NULL;
+        _cleanup_(freep) char *value = NULL;
+
+        if (file_read(path, &text) < 0)
+                return false;
+        value = text_setting_value(text, "data_directory");
+        return value && strcmp(value, data_dir) == 0;
+}
+
+void outside_find(const struct settings *s)
+{
+        char path[PATH_SIZE + 32];
+        glob_t found = { 0 };
+
+        snprintf(path, sizeof(path), "%s/postgresql.conf", s->data_dir);
+        if (s->own->config_file[0] != '\0' || file_exists(path))
+                return;
+        snprintf(path, sizeof(path), "/etc/postgresql/%u/*/postgresql.conf", s->own->facts->major);
+        if (glob(path, 0, NULL, &found) != 0)
+                return;
+        for (size_t i = 0; i < found.gl_pathc && s->own->config_file[0] == '\0'; i++)
+                if (strlen(found.gl_pathv[i]) < PATH_MAX_GIVEN &&
+                    is_for(found.gl_pathv[i], s->data_dir))
+                        snprintf(s->own->config_file, sizeof(s->own->config_file), "%s",
+                                 found.gl_pathv[i]);
+        s->own->config_is_found = s->own->config_file[0] != '\0';
+        globfree(&found);
+}

@@ -1,0 +1,90 @@
+/* Password files, by libpq's own reading. */
+#include "actions/postgres/jobs/passfile.h"
+
+#include <errno.h>
+#include <libpq-fe.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "election/base/cleanup.h"
+#include "election/base/memory.h"
+#include "system/files.h"
+
+#define PASSFILE_COPY "passfile" /* in the state directory */
+
+/* Blanks in front of a line: a host has none. What stands at its end may belong to the password. */
+static void trim_lines(char *text)
+{
+        char *to = text;
+
+        for (const char *s = text; *s; s++) {
+                bool begins = to == text || to[-1] == '\n';
+
+                if (!begins || !strchr(" \t", *s))
+                        *to++ = *s;
+        }
+        *to = '\0';
+}
+
+static int renew_copy(const char *text, const char *to)
+{
+        _cleanup_(freep) char *before = NULL;
+
+        if (file_read(to, &before) == 0 && strcmp(before, text) == 0)
+                return 0;
+        return file_write(to, text, 0600);
+}
+
+void passfile_prepare(struct settings *s)
+{
+        _cleanup_(freep) char *written = NULL;
+        _cleanup_(freep) char *plain = NULL;
+        char copy[PATH_SIZE];
+        struct stat st;
+
+        if (s->passfile[0] == '\0' || stat(s->passfile, &st) < 0 || (st.st_mode & S_IRWXO) != 0 ||
+            file_read(s->passfile, &written) < 0 || file_read_plain(s->passfile, &plain) < 0)
+                return;
+        trim_lines(plain);
+        if ((st.st_mode & S_IRWXG) == 0 && strcmp(written, plain) == 0)
+                return;
+        snprintf(copy, sizeof(copy), "%.*s/" PASSFILE_COPY, PATH_MAX_GIVEN, s->state_dir);
+        if (renew_copy(plain, copy) == 0)
+                snprintf(s->passfile, sizeof(s->passfile), "%s", copy);
+}
+
+void passfile_describe_flaw(const struct settings *s, char ret[static TEXT_SIZE])
+{
+        struct stat st;
+
+        ret[0] = '\0';
+        if (s->passfile[0] == '\0')
+                return;
+        if (stat(s->passfile, &st) < 0 || access(s->passfile, R_OK) < 0)
+                snprintf(ret, TEXT_SIZE, "cannot read %.150s: %.80s", s->passfile, strerror(errno));
+        else if ((st.st_mode & S_IRWXO) != 0)
+                snprintf(ret, TEXT_SIZE,
+                         "other users can read the password file; run: chmod o= %.190s",
+                         s->passfile);
+}
+
+char *passfile_password(const struct settings *s, const struct member *m, const char *dbname)
+{
+        char port[8];
+        /* The file is read for `host` when a connection begins, which goes no further than to this machine. */
+        const char *const keywords[] = { "host", "hostaddr", "port", "dbname",
+                                         "user", "passfile", NULL };
+        const char *const values[] = { m->address,          "127.0.0.1", port, dbname,
+                                       s->replication_user, s->passfile, NULL };
+        PGconn *conn;
+        char *password = NULL;
+
+        snprintf(port, sizeof(port), "%u", m->port);
+        conn = PQconnectStartParams(keywords, values, 0);
+        if (conn && PQpass(conn)[0] != '\0')
+                password = must_copy(PQpass(conn), strlen(PQpass(conn)));
+        PQfinish(conn);
+        return password;
+}

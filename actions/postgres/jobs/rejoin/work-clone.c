@@ -1,0 +1,208 @@
+/* Making a copy of the primary, and a standby of it. */
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "actions/agent/jobs/place.h"
+#include "actions/agent/jobs/swap.h"
+#include "actions/postgres/jobs/rejoin/work-lost.h"
+#include "actions/postgres/jobs/rejoin/work-ready.h"
+#include "actions/postgres/jobs/work-archive.h"
+#include "actions/postgres/jobs/work-files.h"
+#include "actions/postgres/jobs/work-timeline.h"
+#include "election/base/buffer.h"
+#include "election/base/cleanup.h"
+#include "election/base/units.h"
+#include "system/files.h"
+
+/* pg_basebackup says once a second, on a line: " 1234/5678 kB (21%), 0/1 tablespace". */
+static void show_progress(const char *output)
+{
+        char done_text[32], all_text[32];
+        uint64_t done, all;
+
+        if (sscanf(output, "%" SCNu64 "/%" SCNu64 " kB", &done, &all) != 2 || all == 0)
+                return;
+        size_print_rounded(done * 1024, done_text, sizeof(done_text));
+        size_print_rounded(all * 1024, all_text, sizeof(all_text));
+        work_log("progress", "%s of %s copied (%" PRIu64 " %%)", done_text, all_text,
+                 done >= all ? 100 : done * 100 / all);
+}
+
+/* OLD=NEW, as pg_basebackup reads it. */
+static void put_mapping(struct buffer *b, const char *dir)
+{
+        buffer_put_text(b, "--tablespace-mapping=");
+        for (unsigned i = 0; i < 2; i++) {
+                for (const char *s = dir; *s; s++) {
+                        if (*s == '=')
+                                buffer_put_u8(b, '\\');
+                        buffer_put_u8(b, (uint8_t)*s);
+                }
+                if (i == 0)
+                        buffer_put_u8(b, '=');
+        }
+}
+
+/* What the data directory has elsewhere is made in SWAP_NEW there. */
+static int back_up(struct work *w, const struct place *p, const struct parts *parts)
+{
+        _cleanup_(freep)
+        char *conninfo = work_conninfo(w, &w->order.primary, NULL);
+        const char *args[12 + PARTS_MAX + 1] = { "-D",     p->made, "-d",   conninfo, "-X",
+                                                 "stream", "-c",    "fast", "-w",     "-P" };
+        struct buffer options[PARTS_MAX] = { 0 };
+        size_t n = 10;
+        int r;
+
+        for (size_t i = 0; i < parts->n; i++) {
+                const struct part *part = &parts->list[i];
+
+                if (part->is_wal) {
+                        buffer_put_text(&options[i], "--waldir=");
+                        buffer_put_text(&options[i], part->dir);
+                } else {
+                        put_mapping(&options[i], part->dir);
+                }
+                buffer_put_text(&options[i], "/" SWAP_NEW);
+                buffer_put_u8(&options[i], '\0');
+                args[n++] = (const char *)options[i].bytes;
+        }
+        w->on_output = show_progress;
+        r = work_run(w, "pg_basebackup", args, NULL, NULL);
+        w->on_output = NULL;
+        for (size_t i = 0; i < parts->n; i++)
+                buffer_done(&options[i]);
+        return r;
+}
+
+static int copy(struct work *w, const struct place *p, const struct parts *parts)
+{
+        const char *const verify[] = { "-q", p->made, NULL };
+        int r;
+
+        r = back_up(w, p, parts);
+        if (r < 0)
+                return r;
+        work_log("info", "verifying the copy by its checksums");
+        return work_run(w, "pg_verifybackup", verify, NULL, NULL);
+}
+
+static int make_standby(struct work *w, const struct place *p, const struct outside *o)
+{
+        int r;
+
+        r = work_outside_bring(w, o);
+        if (r == 0)
+                r = work_outside_admit(w, o);
+        if (r == 0)
+                r = work_mark_standby(w, p->made);
+        if (r == 0)
+                r = work_include_conf(w, p->made);
+        if (r == 0)
+                r = work_write_replication_conf(w, p->made, &w->order.primary, ARCHIVE_ON);
+        return r;
+}
+
+/* Up to the moment at which it takes the place of what is there. */
+static int make(struct work *w, const struct place *p, const struct parts *parts,
+                const struct outside *o)
+{
+        int r;
+
+        work_log("info", "copying %s into %s", w->order.primary.name, p->made);
+        r = copy(w, p, parts);
+        if (r == 0)
+                r = make_standby(w, p, o);
+        if (r == 0)
+                return 0;
+        w->found->cause = CAUSE_COPY;
+        (void)dir_remove(p->made); /* the first error is what matters */
+        (void)parts_clear(parts);
+        return r;
+}
+
+static int take_place(struct work *w, const struct place *p)
+{
+        /* As in the directory of before: nobody starts a server while parts of it are replaced. */
+        if (chmod(p->made, 0701) < 0)
+                return work_fail_errno(w, -errno, "cannot change the mode of %s", p->made);
+        return place_take(w, p, parts_settle);
+}
+
+int work_clone(struct work *w)
+{
+        _cleanup_(source_done)
+        struct source s = { 0 };
+        char mark[PATH_SIZE];
+        struct parts parts;
+        struct outside o;
+        struct place p;
+        int r;
+
+        r = place_finish(w, parts_settle);
+        /* A copy of another cluster over this one is not what anybody asks for. */
+        if (r == 0)
+                r = work_ready_to_clone(w, false, &s, &o, &parts);
+        if (r == 0)
+                r = place_find(w, &p);
+        if (r == 0)
+                r = source_renew_slot(w, &s);
+        if (r == 0)
+                r = place_clear(w, &p);
+        if (r == 0 && (r = parts_clear(&parts)) < 0)
+                r = work_fail_errno(w, r, "cannot remove the remains of an earlier copy");
+        if (r == 0)
+                r = work_keep_servers_out(w);
+        if (r < 0)
+                return r;
+        lost_tell(w, &s);
+        archive_save(w, &s);
+        r = make(w, &p, &parts, &o);
+        if (r == 0)
+                r = take_place(w, &p);
+        if (r < 0) {
+                work_let_servers_in(w, p.data);
+                return r;
+        }
+        work_state_path(w, WORK_REWIND_MARK, mark);
+        r = file_remove(mark);
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot remove %s", mark);
+        work_state_path(w, WORK_COPY_MARK, mark);
+        (void)file_touch(mark); /* without it the next attempt copies anew */
+        r = work_forget_own_timeline(w);
+        if (r < 0)
+                return r;
+        work_let_servers_in(w, p.replaced);
+        work_let_servers_in(w, p.data);
+        w->found->cloned = true;
+        w->found->absent = false;
+        /* It is older than the checkpoint with which the copy began, and may have lost its WAL to that. */
+        if (source_make_slot(w, &s) < 0)
+                w->error[0] = '\0'; /* the new server says what it cannot use */
+        return 0;
+}
+
+int work_tidy(struct work *w)
+{
+        char mark[PATH_SIZE];
+        struct place p;
+        bool is_kept;
+        int r;
+
+        work_state_path(w, WORK_COPY_MARK, mark);
+        (void)file_remove(mark); /* it counts together with a file that the server has renamed */
+        r = place_find(w, &p);
+        if (r < 0)
+                return r;
+        is_kept = place_keep(w, &p, parts_remove_old);
+        parts_put_away(w, p.data, is_kept ? p.old : p.replaced, is_kept);
+        r = is_kept ? 0 : dir_remove(p.replaced);
+        if (r < 0)
+                work_log("warning", "cannot clean up %s: %s", p.replaced, strerror(-r));
+        return 0; /* the server streams, and that is what was asked for */
+}

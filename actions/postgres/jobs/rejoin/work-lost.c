@@ -1,0 +1,342 @@
+/*
+ * Lost are the commits in this server's WAL behind the fork, where its history leaves the primary's. What they have
+ * changed may stand before the fork, so the WAL is read twice: for the commits, then from where the oldest began.
+ */
+#include "actions/postgres/jobs/rejoin/work-lost.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/param.h>
+
+#include "actions/agent/jobs/evidence.h"
+#include "actions/agent/loss.h"
+#include "actions/postgres/formats/commits.h"
+#include "actions/postgres/formats/lsn.h"
+#include "actions/postgres/jobs/rejoin/work-tables.h"
+#include "actions/postgres/jobs/rejoin/work-wal.h"
+#include "actions/postgres/jobs/work-files.h"
+#include "actions/postgres/jobs/work-local.h"
+#include "actions/postgres/jobs/work-timeline.h"
+#include "election/base/cleanup.h"
+#include "system/clock.h"
+#include "system/files.h"
+
+enum { SEGMENTS_BEFORE_MAX = 32 }; /* of the fork, in which changes are looked for */
+
+/* The service lacks a standby meanwhile. */
+#define READ_LIMIT (120 * USEC_PER_SEC)
+#define REPLAY_LIMIT (10 * USEC_PER_SEC)
+
+enum naming {
+        NAMES_OF_BOTH, /* the server runs */
+        NAMES_OF_PRIMARY,
+        NAMES_OF_PRIMARY_OR_LATER,
+};
+
+struct search {
+        struct work *work;
+        struct history history; /* of this server */
+        uint32_t timeline;
+        struct instant deadline;
+        uint64_t fork;
+        uint64_t quiet; /* none of the commits has changed anything before; 0: not known */
+        uint64_t first_change, last_commit;
+        struct commits commits;
+        struct tables tables;
+        const char *incomplete;
+};
+
+static void search_done(struct search *s)
+{
+        history_done(&s->history);
+        commits_done(&s->commits);
+        tables_done(&s->tables);
+}
+
+/* --- The fork */
+
+/* The control file lags behind a promotion, and pg_wal may have files of the primary's timeline. */
+static uint32_t own_timeline(const struct work *w)
+{
+        uint32_t known = MAX(w->found->control.timeline, w->found->control.recovery_end_timeline);
+
+        for (uint32_t t = MIN(work_newest_timeline(w), known + HISTORY_MAX); t > known; t--)
+                if (work_wrote_timeline(w, t))
+                        return t;
+        return known;
+}
+
+static bool read_history(struct search *s)
+{
+        _cleanup_(freep) char *text = NULL;
+        char path[PATH_SIZE * 2];
+
+        s->timeline = own_timeline(s->work);
+        (void)snprintf(path, sizeof(path), "%s/pg_wal/%08" PRIX32 ".history",
+                       s->work->settings->data_dir, s->timeline);
+        return s->timeline == 1 ||
+               (file_read(path, &text) == 0 && history_parse(text, &s->history) == 0);
+}
+
+/* The timeline that has @lsn for a server on @timeline with the ancestors @h, from there to its end. */
+static struct wal_span span_from(const struct history *h, uint32_t timeline, uint64_t lsn)
+{
+        for (size_t i = 0; i < h->n; i++)
+                if (lsn < h->entries[i].end)
+                        return (struct wal_span){ h->entries[i].timeline, lsn, h->entries[i].end };
+        return (struct wal_span){ timeline, lsn, WAL_END };
+}
+
+static struct wal_span own_span(const struct search *s, uint64_t lsn)
+{
+        return span_from(&s->history, s->timeline, lsn);
+}
+
+/* WAL_END if both have one history. */
+static uint64_t find_fork(const struct search *s, const struct source *source)
+{
+        uint64_t lsn = 0;
+
+        while (lsn != WAL_END) {
+                struct wal_span ours = own_span(s, lsn),
+                                theirs = span_from(&source->history, source->timeline, lsn);
+                bool is_twin = theirs.end == WAL_END &&
+                               work_wrote_timeline(s->work, theirs.timeline);
+
+                if (ours.timeline != theirs.timeline || is_twin)
+                        break;
+                lsn = MIN(ours.end, theirs.end);
+        }
+        return lsn;
+}
+
+/* The WAL of a directory that a rewind or copy has made, or begun to make, is the primary's. */
+static bool has_own_wal(const struct work *w, const struct source *source)
+{
+        char mark[PATH_SIZE], label[PATH_SIZE];
+
+        work_state_path(w, WORK_REWIND_MARK, mark);
+        work_path(w, "backup_label", label);
+        return w->found->has_control && w->found->control.segment_size > 0 && !source->is_other &&
+               !file_exists(mark) && !file_exists(label);
+}
+
+static bool ends_before_fork(const struct search *s)
+{
+        const struct controldata *c = &s->work->found->control;
+        const struct wal_span span = own_span(s, s->fork);
+
+        if (s->fork == WAL_END)
+                return true;
+        return c->checkpoint < s->fork &&
+               (c->state == CONTROL_SHUT_DOWN || !wal_has_begin(s->work, &span));
+}
+
+/* --- Reading */
+
+static void read_from(struct search *s, uint64_t lsn, const struct wal_reader *reader)
+{
+        const struct controldata *c = &s->work->found->control;
+
+        while (lsn != WAL_END) {
+                struct wal_span span = own_span(s, lsn);
+
+                if (lsn < c->checkpoint && !wal_has_begin(s->work, &span)) {
+                        s->incomplete = "some of the WAL is gone";
+                        lsn = MIN(span.end, lsn - lsn % c->segment_size + c->segment_size);
+                        continue;
+                }
+                if (!wal_read(s->work, &span, reader))
+                        s->incomplete = instant_reached(s->deadline, clock_now())
+                                                ? "reading the WAL took too long"
+                                                : "pg_waldump could not read all WAL";
+                lsn = span.end;
+        }
+}
+
+static void take_commit(const struct wal_record *record, void *userdata)
+{
+        struct search *s = userdata;
+
+        if (record->type != WAL_COMMIT)
+                return;
+        s->last_commit = record->lsn;
+        if (!commits_add(&s->commits, record))
+                s->incomplete = "there are too many to list";
+}
+
+static void take_next_xid(const struct wal_record *record, void *userdata)
+{
+        struct search *s = userdata;
+
+        if (record->type == WAL_NEXT_XID && commits_begin_from(&s->commits, record->next))
+                s->quiet = record->lsn;
+}
+
+static void take_change(const struct wal_record *record, void *userdata)
+{
+        struct search *s = userdata;
+
+        if (record->type == WAL_CHANGE && commits_add_change(&s->commits, record))
+                s->first_change = MIN(s->first_change, record->lsn);
+        if (record->type != WAL_NEXT_OID || record->lsn < s->fork)
+                return;
+        if (s->tables.n_own_oids == 0)
+                s->tables.first_own_oid = record->next - WAL_OIDS_AT_ONCE;
+        s->tables.n_own_oids = record->next - s->tables.first_own_oid;
+}
+
+/* Where the file or the timeline begins that has the byte before @lsn, whichever is later. */
+static uint64_t step_back(const struct search *s, uint64_t lsn)
+{
+        uint64_t begin = lsn - 1 - (lsn - 1) % s->work->found->control.segment_size;
+
+        while (own_span(s, begin).end < lsn)
+                begin = own_span(s, begin).end;
+        return begin;
+}
+
+/* Goes back from the fork to before the oldest of the transactions. A busy server notes its next one every 15 s. */
+static uint64_t find_beginning(struct search *s)
+{
+        const struct wal_reader reader = { "Standby", take_next_xid, s, s->deadline };
+        uint64_t lsn = s->fork;
+
+        for (unsigned i = 0; i < SEGMENTS_BEFORE_MAX && lsn > 0; i++) {
+                struct wal_span span = own_span(s, step_back(s, lsn));
+
+                span.end = lsn;
+                if (!wal_has_begin(s->work, &span))
+                        break;
+                (void)wal_read(s->work, &span, &reader); /* its last record may be cut off */
+                if (s->quiet != 0)
+                        return s->quiet;
+                lsn = span.begin;
+        }
+        if (!s->incomplete)
+                s->incomplete = "the oldest may have begun before the WAL that was read";
+        return lsn;
+}
+
+/* Until then the server does not know the newest tables. */
+static void wait_for_replay(const struct search *s)
+{
+        struct work w = *s->work;
+        char sql[LSN_SIZE + 64], lsn[LSN_SIZE];
+        PGconn *conn = NULL;
+        bool is_behind;
+
+        if (work_connect_locally(&w, NULL, NULL, &conn) < 0)
+                return;
+        w.order.deadline = instant_after(clock_now(), REPLAY_LIMIT);
+        lsn_print(s->last_commit, lsn);
+        (void)snprintf(sql, sizeof(sql), "SELECT WHERE pg_last_wal_replay_lsn() <= '%s'", lsn);
+        do {
+                PGresult *result = PQexec(conn, sql);
+
+                is_behind = PQntuples(result) > 0;
+                PQclear(result);
+        } while (is_behind && work_wait(&w));
+        PQfinish(conn);
+}
+
+/* --- Telling */
+
+/* The server's own commits, as of ANALYZE and VACUUM, change nobody's rows, and are left out. */
+static void add_commit(struct search *s, const struct commit *commit, struct loss *loss)
+{
+        bool counts = s->incomplete && commit->n_changes == 0;
+        char id[16];
+
+        for (size_t i = 0; i < commit->n_changes; i++) {
+                const struct commit_change *change = &commit->changes[i];
+                const char *table = tables_name(&s->tables, &change->relation);
+
+                if (table[0] == '\0')
+                        continue;
+                loss_add_rows(loss, table, change->n_rows);
+                counts = counts || change->n_rows > 0;
+        }
+        (void)snprintf(id, sizeof(id), "%" PRIu32, commit->xid);
+        if (counts)
+                loss_commit(loss, id, commit->wall);
+        else
+                loss_roll_back(loss);
+}
+
+static void tell_with_evidence(const struct search *s, struct loss *loss)
+{
+        struct work *w = s->work;
+        char dir[WAL_EVIDENCE_SIZE], command[PATH_SIZE * 3], begin[LSN_SIZE];
+        struct wal_span span = own_span(s, s->first_change);
+
+        wal_evidence_path(w, s->timeline, dir);
+        lsn_print(span.begin, begin);
+        (void)snprintf(command, sizeof(command), "%s/pg_waldump -p '%s' -t %" PRIu32 " -s %s",
+                       w->settings->bin_dir, dir, span.timeline, begin);
+        for (; w->settings->keep_diverged && span.begin != WAL_END; span = own_span(s, span.end)) {
+                if (wal_keep(w, &span, dir)) {
+                        loss->evidence = dir;
+                        loss->read_with = command;
+                }
+        }
+        evidence_forget_old(w);
+        loss->incomplete = s->incomplete;
+        loss_tell(loss);
+        loss->evidence = loss->read_with = NULL;
+}
+
+static bool tell(struct work *w, const struct source *source, enum naming naming)
+{
+        _cleanup_(search_done) struct search s = {
+                .work = w,
+                .deadline = instant_after(clock_now(), READ_LIMIT),
+                .tables = { .work = w, .runs_here = naming == NAMES_OF_BOTH }
+        };
+        _cleanup_(loss_done) struct loss loss = { 0 };
+        char name[NAME_SIZE];
+
+        if (!has_own_wal(w, source) || !read_history(&s))
+                return true;
+        s.first_change = s.fork = find_fork(&s, source);
+        (void)snprintf(name, sizeof(name), "%08" PRIX32 "-%016" PRIX64, s.timeline, s.fork);
+        if (ends_before_fork(&s) || loss_is_told(w, name))
+                return true;
+        read_from(&s, s.fork, &(struct wal_reader){ "Transaction", take_commit, &s, s.deadline });
+        if (s.commits.n > 0)
+                read_from(&s, find_beginning(&s),
+                          &(struct wal_reader){ NULL, take_change, &s, s.deadline });
+        if (s.commits.n > 0 && s.tables.runs_here)
+                wait_for_replay(&s);
+        loss_init(&loss, w, name);
+        for (size_t i = 0; i < s.commits.n; i++)
+                add_commit(&s, &s.commits.list[i], &loss);
+        if (s.tables.has_unknown && naming == NAMES_OF_PRIMARY_OR_LATER)
+                return false;
+        if (loss.n_transactions > 0 || s.incomplete)
+                tell_with_evidence(&s, &loss);
+        return true;
+}
+
+void lost_tell(struct work *w, const struct source *s)
+{
+        (void)tell(w, s, NAMES_OF_PRIMARY); /* is never put off */
+}
+
+bool lost_tell_if_named(struct work *w, const struct source *s)
+{
+        return tell(w, s, NAMES_OF_PRIMARY_OR_LATER);
+}
+
+int work_lost(struct work *w)
+{
+        _cleanup_(source_done) struct source s = { 0 };
+        int r;
+
+        r = work_look(w, w->settings->data_dir);
+        if (r == 0)
+                r = source_open_any(w, &s);
+        if (r == 0)
+                (void)tell(w, &s, NAMES_OF_BOTH); /* is never put off */
+        return r;
+}

@@ -1,0 +1,379 @@
+/*
+ * Making a stopped server a standby of the primary again: as it is, by pg_rewind, or by a copy. The
+ * WAL that a rewind throws away is kept first: it is the only trace of transactions that are lost.
+ */
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "actions/agent/jobs/evidence.h"
+#include "actions/postgres/jobs/rejoin/work-lost.h"
+#include "actions/postgres/jobs/rejoin/work-wal.h"
+#include "actions/postgres/jobs/work-archive.h"
+#include "actions/postgres/jobs/work-files.h"
+#include "actions/postgres/jobs/work-parts.h"
+#include "actions/postgres/jobs/work-source.h"
+#include "actions/postgres/jobs/work-timeline.h"
+#include "election/base/cleanup.h"
+#include "election/base/units.h"
+#include "system/clock.h"
+#include "system/files.h"
+
+enum {
+        REWINDS_MAX = 5, /* that fail in a row for a reason that is not known, before a copy */
+};
+
+#define REWIND_ROOM (UINT64_C(64) << 20) /* for the files that the primary has and this server has not */
+
+enum need {
+        NEED_NOTHING,
+        NEED_REWIND,
+        NEED_CLONE,
+};
+
+/* --- Evidence */
+
+/* Returns whether something is in @to now. */
+static bool keep_evidence(struct work *w, const struct source *source, char to[static WAL_EVIDENCE_SIZE])
+{
+        const struct controldata *c = &w->found->control;
+        const struct history_entry *left = history_find(&source->history, c->timeline);
+        const struct wal_span span = { c->timeline, left ? left->end : c->checkpoint, WAL_END };
+
+        if (!w->settings->keep_diverged || c->segment_size == 0)
+                return false;
+        wal_evidence_path(w, c->timeline, to);
+        (void)wal_keep(w, &span, to); /* it has warned */
+        return true;
+}
+
+/* --- Rewind */
+
+/*
+ * Whether pg_rewind says that it can never work here: WAL that both would have to share is gone. These are its own
+ * words, which are English in our environment, whatever language the servers speak.
+ */
+static bool is_hopeless(const char *output)
+{
+        static const char *const words[] = { "could not find common ancestor", "could not find previous WAL record",
+                                             "could not read WAL record", "needs to use either data checksums" };
+
+        for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+                if (strstr(output, words[i]))
+                        return true;
+        return false;
+}
+
+/*
+ * Tells in @ret whether there is something to rewind. -EBADMSG: the directory is of no use now; -ENODATA: it is as it
+ * was, and no rewind can help.
+ */
+static int run_rewind(struct work *w, bool dry_run, bool *ret)
+{
+        const struct settings *s = w->settings;
+        _cleanup_(freep)
+        char *conninfo = work_conninfo(w, &w->order.primary, w->settings->own->primary_dbname);
+        char target[PATH_SIZE + 32], config[PATH_SIZE + 32];
+        _cleanup_(freep)
+        char *output = NULL;
+        _cleanup_(freep)
+        char *source = NULL;
+        const char *args[] = { target, NULL, NULL, NULL, NULL };
+        size_t n = strlen(conninfo) + 32, n_args = 1;
+        int r;
+
+        source = malloc(n);
+        if (!source)
+                return -ENOMEM;
+        snprintf(source, n, "--source-server=%s", conninfo);
+        snprintf(target, sizeof(target), "--target-pgdata=%s", s->data_dir);
+        args[n_args++] = source;
+        if (dry_run)
+                args[n_args++] = "--dry-run";
+        if (s->own->config_file[0] != '\0' && s->own->facts->rewind_config_file) {
+                snprintf(config, sizeof(config), "--config-file=%s", s->own->config_file);
+                args[n_args++] = config;
+        }
+        r = work_run(w, "pg_rewind", args, NULL, &output);
+        if (r == 0)
+                *ret = !strstr(output, "no rewind required");
+        else if (output && strstr(output, "rewinding from last common checkpoint"))
+                r = -EBADMSG;
+        else if (output && is_hopeless(output))
+                r = -ENODATA;
+        else
+                w->found->cause = CAUSE_REWIND;
+        return r;
+}
+
+/*
+ * A rewind that was cut off leaves old and new pages side by side, which no server may ever start
+ * on, whoever starts it. The mark is there from before the first change until the last one.
+ */
+static int rewind_marked(struct work *w, bool *ret)
+{
+        char mark[PATH_SIZE];
+        int r;
+
+        work_state_path(w, WORK_REWIND_MARK, mark);
+        r = file_touch(mark);
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot write %s", mark);
+        r = run_rewind(w, false, ret);
+        if (r == -EBADMSG)
+                return r;
+        /* The source may have had none, and then it is gone here. */
+        if (r == 0)
+                r = work_mark_standby(w, w->settings->data_dir);
+        (void)file_remove(mark); /* what is left of it asks for a copy, which is safe */
+        return r;
+}
+
+/* One that runs out of room on its way leaves nothing but the wish for a copy, which needs more. */
+static int check_room(struct work *w)
+{
+        const char *dir = w->settings->data_dir;
+        char free_text[32];
+        struct statvfs fs;
+        uint64_t room;
+
+        if (statvfs(dir, &fs) < 0)
+                return work_fail_errno(w, -errno, "cannot look into %s", dir);
+        room = (uint64_t)fs.f_bavail * fs.f_frsize;
+        size_print_rounded(room, free_text, sizeof(free_text));
+        return room >= REWIND_ROOM ? 0 : work_fail(w, "a rewind needs space, but only %s are free in %s",
+                                                      free_text, dir);
+}
+
+/* pg_rewind only says that it could not connect in the words of the server, in whatever language. */
+static int check_connection(struct work *w)
+{
+        PGresult *result = NULL;
+        int r;
+
+        r = source_ask(w, "SELECT 1", 1, &result);
+        PQclear(result);
+        return r;
+}
+
+static int rewind_server(struct work *w, const struct source *source)
+{
+        const struct controldata *c = &w->found->control;
+        const struct history_entry *left = history_find(&source->history, c->timeline);
+        char control[PATH_SIZE], copy[PATH_SIZE], evidence[WAL_EVIDENCE_SIZE];
+        bool rewound = true, kept;
+        struct stat st;
+        int r;
+
+        if (!w->found->control.wal_log_hints && !w->found->control.checksums)
+                return (void)work_fail(w, "pg_rewind needs wal_log_hints or data checksums"), -ENODATA;
+        r = check_room(w);
+        if (r == 0)
+                r = check_connection(w);
+        if (r == 0)
+                r = source_wait_for_checkpoint(w, source);
+        if (r < 0)
+                return r;
+        /* A primary that was closed cleanly, and whose last record has become history, is not changed. */
+        if (left && c->state == CONTROL_SHUT_DOWN && c->checkpoint < left->end)
+                archive_save_some(w, source);
+        else
+                archive_save(w, source);
+        kept = keep_evidence(w, source, evidence);
+        work_path(w, "global/pg_control", control);
+        work_state_path(w, "pg_control.before-rewind", copy);
+        r = file_copy(control, copy);
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot copy %s", control);
+        work_log("info", "rewinding to %s", w->order.primary.name);
+        r = rewind_marked(w, &rewound);
+        /* A server that was closed cleanly and had sent everything lost nothing. */
+        if (r == 0 && !rewound && kept)
+                (void)dir_remove(evidence); /* then it is more than needed */
+        else if (kept)
+                work_log("info", "the WAL that only this server had was saved in %s", evidence);
+        evidence_forget_old(w);
+        if (r == 0 && rewound) {
+                /* pg_rewind spares the files that it has read, and a standby is taken to be on their timeline. */
+                wal_remove_later(w, source->timeline);
+                archive_leave_to_source(w);
+                source_nudge(w);
+        }
+        /* A rewind that failed early can leave an empty control file behind. */
+        if (r < 0 && (stat(control, &st) < 0 || st.st_size == 0))
+                (void)file_copy(copy, control);
+        return r;
+}
+
+/* --- Decision */
+
+static enum need need_of_standby(const struct work *w, const struct source *s)
+{
+        const struct controldata *c = &w->found->control;
+        uint32_t timeline = c->timeline;
+        uint64_t lsn = c->checkpoint;
+        enum ancestry a;
+
+        if (c->recovery_end_timeline >= timeline && c->recovery_end > lsn) {
+                timeline = c->recovery_end_timeline;
+                lsn = c->recovery_end;
+        }
+        if (source_is_behind(s, timeline, lsn)) {
+                work_log("warning", "%s lacks the latest WAL of this server; was it restored from a backup? This "
+                                    "server needs a new copy",
+                         w->order.primary.name);
+                return NEED_CLONE;
+        }
+        a = source_compare(s, w->settings->data_dir, timeline, lsn);
+        if (work_wrote_timeline(w, s->timeline) ||
+            (a == ANCESTRY_FOREIGN && timeline == s->timeline))
+                return NEED_CLONE; /* the same number for another timeline */
+        if (a == ANCESTRY_DIVERGED || a == ANCESTRY_FOREIGN || w->order.details->force)
+                return NEED_REWIND;
+        return NEED_NOTHING;
+}
+
+/* A copy of ours on which no server has begun to recover: nothing is wrong with it, whatever kept it from starting. */
+static bool is_new_copy(const struct work *w)
+{
+        char mark[PATH_SIZE], label[PATH_SIZE];
+
+        work_state_path(w, WORK_COPY_MARK, mark);
+        work_path(w, "backup_label", label);
+        return file_exists(mark) && file_exists(label);
+}
+
+static enum need decide(const struct work *w, const struct source *s)
+{
+        char mark[PATH_SIZE];
+
+        work_state_path(w, WORK_REWIND_MARK, mark);
+        if (w->found->absent || w->order.details->clone_now || w->order.details->copy || file_exists(mark))
+                return NEED_CLONE;
+        if (is_new_copy(w) && !w->order.details->force)
+                return NEED_NOTHING;
+        /*
+         * Two primaries of one timeline have written it both, and pg_rewind, which looks at numbers of
+         * timelines only, would see nothing to do.
+         */
+        if (controldata_was_primary(&w->found->control) && work_newest_timeline(w) == s->timeline)
+                return NEED_CLONE;
+        /*
+         * The server recovers from a crash by itself, as a standby, and is compared when it runs. pg_rewind
+         * would do it in a single-user server, which wants no standby.signal: whoever started another one at
+         * that moment would get it writable.
+         */
+        if (!controldata_is_clean(&w->found->control))
+                return w->order.details->force ? NEED_CLONE : NEED_NOTHING;
+        return controldata_was_primary(&w->found->control) ? NEED_REWIND : need_of_standby(w, s);
+}
+
+/* Behind copies that did not help there is a pause, which grows. */
+static int wait_for_copy(struct work *w)
+{
+        usec_t left = instant_until(w->order.details->copy_at, clock_now());
+        char why[TEXT_SIZE];
+
+        if (w->order.details->copy || instant_reached(w->order.details->copy_at, clock_now()))
+                return 0;
+        snprintf(why, sizeof(why), "%s", w->error[0] ? w->error : "a new copy is needed");
+        return work_fail(w, "%.180s; the last copy did not help, the next begins in %u s", why,
+                         (unsigned)(left / USEC_PER_SEC));
+}
+
+static int clone_if_allowed(struct work *w)
+{
+        if (!w->order.details->clone) {
+                w->diverged = true;
+                return w->error[0] ? -EIO
+                                          : work_fail(w, "a new copy is needed, but not allowed");
+        }
+        if (wait_for_copy(w) < 0)
+                return -EIO;
+        if (w->error[0])
+                work_log("warning", "%s; making a new copy", w->error);
+        w->error[0] = '\0';
+        w->found->cause = CAUSE_ANY;
+        return work_clone(w);
+}
+
+/*
+ * Connections that are refused, a disk that is full: what passes is waited for, by the next attempts. A copy of
+ * everything is for what no rewind can mend, and for what nobody knows if it stays.
+ */
+static bool copy_may_help(const struct work *w, int error)
+{
+        return error == -EBADMSG || error == -ENODATA ||
+               (w->found->cause == CAUSE_REWIND && w->order.details->n_rewinds >= REWINDS_MAX);
+}
+
+/* A server that was closed cleanly and had sent everything is no ancestor by numbers alone. */
+static bool rewind_is_needed(struct work *w, const struct source *s)
+{
+        bool needed = true;
+
+        if (source_wait_for_checkpoint(w, s) < 0 || run_rewind(w, true, &needed) < 0)
+                needed = true;
+        w->error[0] = '\0';
+        w->found->cause = CAUSE_ANY;
+        return needed;
+}
+
+static int rejoin(struct work *w)
+{
+        _cleanup_(source_done)
+        struct source s = { 0 };
+        int r;
+
+        r = work_look(w, w->settings->data_dir);
+        /* pg_rewind takes the guard that a primary left here for a file of another kind than the source's. */
+        if (r == 0 && work_is_guarded(w))
+                r = work_mark_standby(w, w->settings->data_dir);
+        if (r == 0)
+                r = source_open(w, &s);
+        if (r < 0)
+                return r;
+        switch (decide(w, &s)) {
+        case NEED_NOTHING:
+                return source_make_slot(w, &s);
+        case NEED_CLONE:
+                lost_tell(w, &s);
+                return clone_if_allowed(w);
+        case NEED_REWIND:
+                break;
+        }
+        /* If only this server knows the names of tables, it is started and compared first, as after a crash. */
+        if (w->order.details->force || !controldata_was_primary(&w->found->control))
+                lost_tell(w, &s);
+        else if (!lost_tell_if_named(w, &s))
+                return source_make_slot(w, &s);
+        if (!w->order.details->rewind && !w->order.details->force && !rewind_is_needed(w, &s))
+                return source_make_slot(w, &s);
+        if (!w->order.details->rewind) {
+                (void)work_fail(w, "this server has diverged, but rejoin does not allow a rewind");
+                return clone_if_allowed(w);
+        }
+        r = source_make_slot(w, &s);
+        if (r == 0)
+                r = rewind_server(w, &s);
+        return r < 0 && copy_may_help(w, r) ? clone_if_allowed(w) : r;
+}
+
+int work_rejoin(struct work *w)
+{
+        int r;
+
+        r = work_keep_servers_out(w);
+        if (r < 0)
+                return r;
+        r = place_finish(w, parts_settle);
+        if (r == 0)
+                r = rejoin(w);
+        work_let_servers_in(w, w->settings->data_dir);
+        return r;
+}

@@ -1,0 +1,137 @@
+/* This server knows the tables that lost transactions have made, and the primary those that they have dropped. */
+#include "actions/postgres/jobs/rejoin/work-tables.h"
+
+#include <inttypes.h>
+#include <search.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "actions/postgres/jobs/work-files.h"
+#include "actions/postgres/jobs/work-local.h"
+#include "election/base/cleanup.h"
+#include "election/base/memory.h"
+
+#define DATABASE_SQL "SELECT datname FROM pg_database WHERE oid = $2"
+
+static const char table_sql[] =
+        "SELECT CASE WHEN relkind NOT IN ('r', 'p', 'm')"
+        " OR oid IN ('pg_statistic'::regclass, 'pg_statistic_ext_data'::regclass) THEN ''"
+        " WHEN relisshared THEN 'pg_catalog'"
+        " WHEN relnamespace = 'pg_catalog'::regnamespace THEN format('%I.pg_catalog', current_database())"
+        " ELSE format('%I.%s.%I', current_database(), relnamespace::regnamespace, relname) END"
+        " FROM pg_class WHERE oid = CASE WHEN $1 = 0 THEN $3 ELSE pg_filenode_relation($1, $3)::oid END";
+
+enum { TYPE_OID = 26 };
+
+struct table {
+        struct wal_relation relation;
+        char name[TEXT_SIZE];
+};
+
+void tables_done(struct tables *t)
+{
+        PQfinish(t->here.conn);
+        PQfinish(t->primary.conn);
+        tdestroy(t->names, free);
+}
+
+/* The numbers of @relation are $1 to $3. */
+static bool ask(PGconn *conn, const char *sql, const struct wal_relation *relation,
+                char ret[static TEXT_SIZE])
+{
+        static const Oid types[] = { TYPE_OID, TYPE_OID, TYPE_OID };
+        char tablespace[16], database[16], number[16];
+        const char *const values[] = { tablespace, database, number };
+        PGresult *result;
+        bool is_found;
+
+        (void)snprintf(tablespace, sizeof(tablespace), "%" PRIu32, relation->tablespace);
+        (void)snprintf(database, sizeof(database), "%" PRIu32, relation->database);
+        (void)snprintf(number, sizeof(number), "%" PRIu32, relation->number);
+        result = PQexecParams(conn, sql, 3, types, values, NULL, NULL, 0);
+        is_found = PQntuples(result) == 1;
+        if (is_found)
+                (void)snprintf(ret, TEXT_SIZE, "%s", PQgetvalue(result, 0, 0));
+        PQclear(result);
+        return is_found;
+}
+
+/* To @dbname, or with NULL to any database. Without a connection nothing is found, which fails no job. */
+static void connect_to(struct tables *t, struct catalog *c, const char *dbname)
+{
+        struct work w = *t->work;
+        const struct member *primary = &w.order.primary;
+        _cleanup_(freep) char *conninfo = work_conninfo(&w, primary, NULL);
+
+        PQfinish(c->conn);
+        c->conn = NULL;
+        if (c == &t->here)
+                (void)work_connect_locally(&w, dbname, NULL, &c->conn);
+        else if (dbname)
+                (void)work_connect(&w, primary->name, conninfo, dbname, NULL, &c->conn);
+        else
+                (void)work_connect_any(&w, primary->name, conninfo, w.settings->own->primary_dbname,
+                                       NULL, &c->conn);
+        PQclear(PQexec(
+                c->conn,
+                "SET search_path = pg_catalog; SET client_encoding = UTF8; SET statement_timeout = '5s'"));
+}
+
+static bool look_up(struct tables *t, struct catalog *c, struct table *table)
+{
+        const struct wal_relation *relation = &table->relation;
+        char dbname[TEXT_SIZE];
+
+        if (!c->is_asked || c->database != relation->database) {
+                c->is_asked = true;
+                c->database = relation->database;
+                if (!c->conn)
+                        connect_to(t, c, NULL);
+                if (ask(c->conn, DATABASE_SQL, relation, dbname))
+                        connect_to(t, c, dbname);
+                else if (relation->database != 0)
+                        PQfinish(TAKE_PTR(c->conn));
+        }
+        return ask(c->conn, table_sql, relation, table->name);
+}
+
+static bool is_own(const struct tables *t, uint32_t oid)
+{
+        return oid - t->first_own_oid < t->n_own_oids;
+}
+
+static void find_name(struct tables *t, struct table *table)
+{
+        const struct wal_relation *r = &table->relation;
+
+        if (t->runs_here && look_up(t, &t->here, table))
+                return;
+        if (!is_own(t, r->database) && !is_own(t, r->number) && look_up(t, &t->primary, table))
+                return;
+        t->has_unknown = true;
+        if (r->tablespace != 0)
+                (void)snprintf(table->name, sizeof(table->name),
+                               "file %" PRIu32 "/%" PRIu32 "/%" PRIu32, r->tablespace, r->database,
+                               r->number);
+}
+
+static int compare_relations(const void *a, const void *b)
+{
+        return memcmp(a, b, sizeof(struct wal_relation));
+}
+
+const char *tables_name(struct tables *t, const struct wal_relation *relation)
+{
+        struct table *const *known = tfind(relation, &t->names, compare_relations);
+        struct table *table;
+
+        if (known)
+                return (*known)->name;
+        table = must_alloc(1, sizeof(*table));
+        table->relation = *relation;
+        find_name(t, table);
+        if (!tsearch(table, &t->names, compare_relations))
+                memory_end(0);
+        return table->name;
+}

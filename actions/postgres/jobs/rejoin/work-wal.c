@@ -1,0 +1,294 @@
+/* pg_waldump does the reading: it comes with the server, and knows the records of its version. */
+#include "actions/postgres/jobs/rejoin/work-wal.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "actions/agent/jobs/evidence.h"
+#include "actions/postgres/formats/lsn.h"
+#include "election/base/cleanup.h"
+#include "system/clock.h"
+#include "system/files.h"
+
+enum {
+        SEGMENT_NAME = 24, /* characters of a WAL file's name, the first eight are the timeline */
+        SEGMENTS_MAX = 64, /* that are kept as evidence, the oldest first */
+};
+
+/* --- Files */
+
+struct segments {
+        char first[SEGMENT_NAME + 1];
+        char last[SEGMENT_NAME + 1]; /* the one that was written last */
+        struct timespec last_time;
+};
+
+/* The name of the file that holds @lsn; 4 GiB of WAL share the middle part. */
+static void segment_name(uint32_t timeline, uint64_t lsn, uint32_t size,
+                         char ret[static SEGMENT_NAME + 1])
+{
+        uint64_t number = lsn / size, per_id = (uint64_t)0x100000000 / size;
+
+        (void)snprintf(ret, SEGMENT_NAME + 1, "%08" PRIX32 "%08" PRIX32 "%08" PRIX32, timeline,
+                       (uint32_t)(number / per_id), (uint32_t)(number % per_id));
+}
+
+static bool is_segment(const char *name)
+{
+        return strlen(name) == SEGMENT_NAME && strspn(name, "0123456789ABCDEF") == SEGMENT_NAME;
+}
+
+static bool is_segment_from(const char *name, const char *first)
+{
+        return is_segment(name) && strncmp(name, first, 8) == 0 && strcmp(name, first) >= 0;
+}
+
+static bool is_later(const struct timespec *a, const struct timespec *b)
+{
+        return a->tv_sec != b->tv_sec ? a->tv_sec > b->tv_sec : a->tv_nsec > b->tv_nsec;
+}
+
+/* Files behind the one that was written last are empty ones in reserve. */
+static void find_last(const struct dirent *const *entries, int n, const char *wal,
+                      struct segments *s)
+{
+        char path[PATH_SIZE * 2];
+        struct stat st;
+
+        for (int i = 0; i < n; i++) {
+                if (!is_segment_from(entries[i]->d_name, s->first))
+                        continue;
+                (void)snprintf(path, sizeof(path), "%s/%s", wal, entries[i]->d_name);
+                if (stat(path, &st) < 0 || !is_later(&st.st_mtim, &s->last_time))
+                        continue;
+                s->last_time = st.st_mtim;
+                (void)snprintf(s->last, sizeof(s->last), "%.24s", entries[i]->d_name);
+        }
+}
+
+static unsigned copy_segments(struct dirent *const *entries, int n, const char *wal,
+                              const struct segments *s, const char *to)
+{
+        char from_path[PATH_SIZE * 2], to_path[PATH_SIZE * 2];
+        unsigned n_copied = 0;
+
+        for (int i = 0; i < n && n_copied < SEGMENTS_MAX; i++) {
+                const char *name = entries[i]->d_name;
+
+                if (!is_segment_from(name, s->first) || strcmp(name, s->last) > 0)
+                        continue;
+                (void)snprintf(from_path, sizeof(from_path), "%s/%s", wal, name);
+                (void)snprintf(to_path, sizeof(to_path), "%s/%s", to, name);
+                if (file_copy(from_path, to_path) < 0)
+                        break;
+                n_copied++;
+        }
+        return n_copied;
+}
+
+void wal_evidence_path(const struct work *w, uint32_t timeline, char ret[static WAL_EVIDENCE_SIZE])
+{
+        (void)snprintf(ret, WAL_EVIDENCE_SIZE, "%s/" EVIDENCE_DIR "/%020" PRIu64 "-%08" PRIX32,
+                       w->settings->state_dir, w->order.epoch, timeline);
+}
+
+bool wal_keep(struct work *w, const struct wal_span *span, const char *dir)
+{
+        char evidence[PATH_SIZE], wal[PATH_SIZE];
+        struct dirent **entries = NULL;
+        struct segments s = { 0 };
+        unsigned n_copied;
+        int n;
+
+        segment_name(span->timeline, span->begin, w->found->control.segment_size, s.first);
+        work_state_path(w, EVIDENCE_DIR, evidence);
+        work_path(w, "pg_wal", wal);
+        (void)mkdir(evidence, 0700); /* copying tells if it is not there */
+        (void)mkdir(dir, 0700);
+        n = scandir(wal, &entries, NULL, alphasort);
+        find_last((const struct dirent *const *)entries, n, wal, &s);
+        n_copied = copy_segments(entries, n, wal, &s, dir);
+        if (n_copied == 0)
+                work_log("warning",
+                         "cannot keep the WAL that only this server has: %s has no file from %s on",
+                         wal, s.first);
+        for (int i = 0; i < n; i++)
+                free(entries[i]);
+        free(entries);
+        return n_copied > 0;
+}
+
+bool wal_has_begin(const struct work *w, const struct wal_span *span)
+{
+        char name[SEGMENT_NAME + 1], path[PATH_SIZE * 2];
+
+        segment_name(span->timeline, span->begin, w->found->control.segment_size, name);
+        (void)snprintf(path, sizeof(path), "%s/pg_wal/%s", w->settings->data_dir, name);
+        return file_exists(path);
+}
+
+void wal_remove_later(const struct work *w, uint32_t timeline)
+{
+        char wal[PATH_SIZE], path[PATH_SIZE * 2], first[SEGMENT_NAME + 1];
+        struct dirent **entries = NULL;
+        int n;
+
+        segment_name(timeline + 1, 0, w->found->control.segment_size, first);
+        work_path(w, "pg_wal", wal);
+        n = scandir(wal, &entries, NULL, NULL);
+        for (int i = 0; i < n; i++) {
+                const char *name = entries[i]->d_name;
+
+                (void)snprintf(path, sizeof(path), "%s/%s", wal, name);
+                if (is_segment(name) && strcmp(name, first) >= 0)
+                        (void)file_remove(path); /* one that stays costs a copy at worst */
+                free(entries[i]);
+        }
+        free(entries);
+}
+
+/* --- Records */
+
+static bool is_written(const char *wal, const char *name)
+{
+        char path[PATH_SIZE * 2];
+        uint16_t magic = 0;
+        int fd;
+
+        (void)snprintf(path, sizeof(path), "%s/%s", wal, name);
+        fd = open(path, O_RDONLY | O_CLOEXEC);
+        if (fd < 0)
+                return false;
+        if (read(fd, &magic, sizeof(magic)) != sizeof(magic))
+                magic = 0;
+        (void)close(fd); /* read only */
+        return magic != 0;
+}
+
+static bool find_highest(const char *wal, struct segments *s)
+{
+        struct dirent **entries = NULL;
+        int n = scandir(wal, &entries, NULL, alphasort);
+
+        for (int i = 0; i < n; i++) {
+                if (is_segment_from(entries[i]->d_name, s->first))
+                        (void)snprintf(s->last, sizeof(s->last), "%.24s", entries[i]->d_name);
+                free(entries[i]);
+        }
+        free(entries);
+        return s->last[0] != '\0';
+}
+
+/* The first and the last file of @span; false if one of them is missing or empty. */
+static bool name_segments(const struct work *w, const struct wal_span *span, const char *wal,
+                          struct segments *ret)
+{
+        uint32_t size = w->found->control.segment_size;
+
+        segment_name(span->timeline, span->begin, size, ret->first);
+        if (!is_written(wal, ret->first))
+                return false;
+        if (span->end != WAL_END) {
+                segment_name(span->timeline, span->end - 1, size, ret->last);
+                return span->end > span->begin && is_written(wal, ret->last);
+        }
+        return find_highest(wal, ret);
+}
+
+/* Its output and its complaints; NULL if it cannot be started. */
+static FILE *start_waldump(const struct work *w, const struct wal_span *span, const char *manager,
+                           pid_t *ret)
+{
+        char program[PATH_SIZE + 16], wal[PATH_SIZE], timeline[16], begin[LSN_SIZE], end[LSN_SIZE];
+        struct segments files = { 0 };
+        const char *args[13] = { "-p", wal, "-t", timeline, "-s", begin };
+        struct work in_utc = *w;
+        size_t n = 6;
+        int fds[2], r;
+
+        in_utc.environment = (const char *const[]){ "TZ=UTC", NULL };
+        (void)snprintf(program, sizeof(program), "%s/pg_waldump", w->settings->bin_dir);
+        (void)snprintf(timeline, sizeof(timeline), "%" PRIu32, span->timeline);
+        work_path(w, "pg_wal", wal);
+        lsn_print(span->begin, begin);
+        lsn_print(span->end, end);
+        if (span->end != WAL_END) {
+                args[n++] = "-e";
+                args[n++] = end;
+        }
+        if (manager) {
+                args[n++] = "-r";
+                args[n++] = manager;
+        }
+        /* Without names it takes the size of segments from any file, and gives up if that is a new one, all zeros. */
+        if (name_segments(w, span, wal, &files)) {
+                args[n++] = files.first;
+                args[n] = files.last;
+        }
+        if (pipe2(fds, O_CLOEXEC) < 0)
+                return NULL;
+        r = work_begin_program(&in_utc, program, args,
+                               (const int[]){ STDIN_FILENO, fds[1], fds[1] }, ret);
+        close(fds[1]);
+        if (r == 0)
+                return fdopen(fds[0], "r");
+        close(fds[0]);
+        return NULL;
+}
+
+/*
+ * WAL has no mark at its end, so the program complains there as it does about damage. The end is not before the last
+ * checkpoint.
+ */
+static bool is_end_of_wal(const struct work *w, const struct wal_span *span, const char *complaint)
+{
+        const struct controldata *c = &w->found->control;
+        const char *file = strstr(complaint, "could not find file \"");
+        char name[SEGMENT_NAME + 1];
+        uint64_t last;
+
+        if (!file)
+                return waldump_parse_end(complaint, &last) && last >= c->checkpoint;
+        segment_name(span->timeline, c->checkpoint, c->segment_size, name);
+        return strncmp(strchr(file, '"') + 1, name, SEGMENT_NAME) > 0;
+}
+
+bool wal_read(struct work *w, const struct wal_span *span, const struct wal_reader *reader)
+{
+        _cleanup_(freep) char *line = NULL;
+        bool is_understood = true, is_at_end = false;
+        size_t size = 0;
+        int status = -1;
+        pid_t pid;
+        FILE *output = start_waldump(w, span, reader->manager, &pid);
+
+        if (!output)
+                return false;
+        while (getline(&line, &size, output) > 0) {
+                struct wal_record record;
+                int r = waldump_parse(line, &record);
+
+                if (r == 0)
+                        reader->take(&record, reader->userdata);
+                else if (r == -EBADMSG)
+                        is_understood = false;
+                else if (span->end == WAL_END && is_end_of_wal(w, span, line))
+                        is_at_end = true;
+                if (instant_reached(reader->deadline, clock_now()))
+                        (void)kill(pid, SIGKILL); /* may have ended */
+        }
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): _cleanup_ frees the line */
+        (void)fclose(output); /* read only */
+        while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
+                ;
+        return is_understood && (status == 0 || is_at_end);
+}

@@ -1,0 +1,114 @@
+/*
+ * Each login is a new one, by address and password file: for replication, as copies and standbys do it, and to the
+ * database in which pg_rewind reads.
+ */
+#include "actions/postgres/jobs/setup/preflight-members.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "actions/agent/jobs/advice.h"
+#include "actions/postgres/formats/text.h"
+#include "actions/postgres/jobs/work-access.h"
+#include "actions/postgres/jobs/work-connect.h"
+#include "actions/postgres/jobs/work-files.h"
+#include "election/base/cleanup.h"
+
+static void finishp(PGconn **c)
+{
+        PQfinish(*c);
+}
+
+static void clearp(PGresult **r)
+{
+        PQclear(*r);
+}
+
+/* The command that makes our roles, and where. Returns @ret of @size bytes. */
+static const char *print_grants(const struct work *w, char *ret, size_t size)
+{
+        bool is_elsewhere = w->order.has_primary &&
+                            strcmp(w->order.primary.name, w->settings->node) != 0;
+
+        snprintf(ret, size, "failoverctl grants %s | runuser -u %s -- psql%s%s",
+                 w->settings->service, w->settings->user, is_elsewhere ? " # on " : "",
+                 is_elsewhere ? w->order.primary.name : "");
+        return ret;
+}
+
+static int log_in(struct work *w, const struct member *m, enum refusal *ret_refusal, PGconn **ret)
+{
+        _cleanup_(freep) char *plain = work_conninfo(w, m, NULL);
+        _cleanup_(buffer_done) struct buffer walsender = { 0 };
+        _cleanup_(finishp) PGconn *conn = NULL;
+        char dbname[DBNAME_SIZE] = "postgres";
+        int r;
+
+        buffer_put_text(&walsender, plain);
+        text_conninfo_put(&walsender, "replication", "true");
+        buffer_put_u8(&walsender, '\0');
+        r = work_connect(w, m->name, (const char *)walsender.bytes, "replication", ret_refusal,
+                         &conn);
+        return r < 0 ? r : work_connect_any(w, m->name, plain, dbname, ret_refusal, ret);
+}
+
+/* What keeps only from following the present primary is missing; the others get their roles with its data. */
+static void tell_failure(struct work *w, const struct member *m, enum refusal refusal)
+{
+        bool is_primary = w->order.has_primary && strcmp(m->name, w->order.primary.name) == 0;
+        enum verdict verdict = is_primary ? VERDICT_MISSING : VERDICT_WARNING;
+        char command[TEXT_SIZE];
+
+        if (refusal == REFUSAL_NONE)
+                advice_find(
+                        verdict, NULL, "%s; %s", w->error,
+                        is_primary
+                                ? "check its listen_addresses, and firewalls between the machines"
+                                : "this is as it should be if no server runs there yet");
+        else if (w->order.has_primary)
+                advice_find_failure(w, verdict, print_grants(w, command, sizeof(command)));
+        else
+                advice_find(verdict, NULL, "%s; bootstrap and clone let the members in", w->error);
+        w->error[0] = '\0';
+}
+
+/* A standby has what its primary has. */
+static void tell_rights(struct work *w, const struct member *m, PGconn *there)
+{
+        const char *user = w->settings->replication_user;
+        _cleanup_(buffer_done) struct buffer question = { 0 };
+        _cleanup_(clearp) PGresult *result = NULL;
+        char command[TEXT_SIZE];
+
+        work_put_access_question(&question, w->settings);
+        buffer_put_u8(&question, '\0');
+        result = PQexec(there, (const char *)question.bytes);
+        if (PQresultStatus(result) != PGRES_TUPLES_OK)
+                advice_find(VERDICT_WARNING, NULL, "%s says: %s", m->name,
+                            PQresultErrorMessage(result));
+        else if (strcmp(PQgetvalue(result, 0, 1), "t") == 0)
+                advice_find(VERDICT_MISSING, print_grants(w, command, sizeof(command)),
+                            "%s may not use the functions on %s that pg_rewind needs", user,
+                            m->name);
+        else
+                advice_find(VERDICT_OK, NULL, "%s can log in to %s from here, and replicate", user,
+                            m->name);
+}
+
+void preflight_members(struct work *w, bool runs_here)
+{
+        const struct settings *s = w->settings;
+
+        for (size_t i = 0; i < s->n_members; i++) {
+                const struct member *m = &s->members[i];
+                enum refusal refusal = REFUSAL_NONE;
+                _cleanup_(finishp) PGconn *there = NULL;
+
+                if (!runs_here && strcmp(m->name, s->node) == 0)
+                        continue;
+                if (log_in(w, m, &refusal, &there) < 0)
+                        tell_failure(w, m, refusal);
+                else
+                        tell_rights(w, m, there);
+        }
+}

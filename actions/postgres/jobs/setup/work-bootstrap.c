@@ -1,0 +1,406 @@
+/* Making a new cluster, or preparing an existing one: settings, role, and who may connect. */
+#include <errno.h>
+#include <libpq-fe.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "actions/postgres/formats/text.h"
+#include "actions/postgres/jobs/setup/work-role.h"
+#include "actions/postgres/jobs/setup/work-settings.h"
+#include "actions/postgres/jobs/work-files.h"
+#include "actions/postgres/jobs/work-local.h"
+#include "election/base/cleanup.h"
+#include "system/files.h"
+
+enum {
+        SENDERS_SPARE = 4, /* for clones and people, beside one for each member */
+        SENDERS_MIN = 10,
+        SLOTS_KEEP_PART = 4, /* of the disk */
+        SLOTS_KEEP_MIN = 1024, /* MiB */
+};
+
+static void finishp(PGconn **c)
+{
+        PQfinish(*c);
+}
+
+static void clearp(PGresult **r)
+{
+        PQclear(*r);
+}
+
+/* --- The role; each statement is one line, as a single-user server wants it */
+
+/* A single-user server succeeds whatever its statements do, so its output is read. */
+static int run_sql_stopped(struct work *w, const char *sql)
+{
+        const struct settings *s = w->settings;
+        char config[PATH_SIZE + 32];
+        const char *args[] = { "--single", "-D", s->data_dir, "-c", "lc_messages=C", s->own->dbname, NULL, NULL, NULL };
+        _cleanup_(freep)
+        char *output = NULL;
+        char *complaint;
+        int r;
+
+        if (s->own->config_file[0] != '\0') {
+                snprintf(config, sizeof(config), "config_file=%s", s->own->config_file);
+                args[5] = "-c";
+                args[6] = config;
+                args[7] = s->own->dbname;
+        }
+        r = work_run(w, "postgres", args, sql, &output);
+        if (r < 0)
+                return r;
+        complaint = strstr(output, "ERROR:");
+        if (!complaint)
+                complaint = strstr(output, "FATAL:");
+        if (complaint)
+                return work_fail(w, "cannot create the role: %.*s", (int)strcspn(complaint, "\n"),
+                                 complaint);
+        return 0;
+}
+
+static int run_sql_running(struct work *w, PGconn *conn, const char *sql)
+{
+        _cleanup_(clearp)
+        PGresult *result = PQexec(conn, sql);
+
+        if (PQresultStatus(result) != PGRES_COMMAND_OK)
+                return work_fail(w, "cannot create the role: %.180s", PQresultErrorMessage(result));
+        return 0;
+}
+
+/* --- Settings that the members share */
+
+static int write_shared_conf(struct work *w, const char *text)
+{
+        char path[PATH_SIZE];
+        int r;
+
+        work_path(w, "failoverd.conf", path);
+        r = file_write(path, text, 0600);
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot write %s", path);
+        return 0;
+}
+
+static size_t senders_wanted(const struct work *w)
+{
+        size_t n = w->settings->n_members + SENDERS_SPARE;
+
+        return n < SENDERS_MIN ? SENDERS_MIN : n;
+}
+
+#define WAL_KEPT "256MB"
+#define SHARED_HEAD "# Written by failoverd when the service was made; the same on all members.\n"
+
+/* What a slot that nobody reads may keep: a part of the disk, in MiB. */
+static unsigned long long slots_may_keep(const struct work *w)
+{
+        struct statvfs fs;
+        uint64_t part;
+
+        if (statvfs(w->settings->data_dir, &fs) < 0)
+                return SLOTS_KEEP_MIN;
+        part = (uint64_t)fs.f_blocks * fs.f_frsize / SLOTS_KEEP_PART / 1024 / 1024;
+        return part > SLOTS_KEEP_MIN ? part : SLOTS_KEEP_MIN;
+}
+
+/* What is right by default is left to postgresql.conf, where people write wal_level = logical. */
+static int write_new_conf(struct work *w)
+{
+        char text[1024];
+
+        snprintf(text, sizeof(text),
+                 SHARED_HEAD "wal_log_hints = on\n"
+                             "max_wal_senders = %zu\nmax_replication_slots = %zu\n"
+                             "password_encryption = 'scram-sha-256'\nwal_keep_size = " WAL_KEPT
+                             "\nmax_slot_wal_keep_size = %lluMB\n%s\n"
+                             /* A member that vanished holds up a shutdown or checkpoint no longer than that. */
+                             "wal_sender_timeout = 10s\nwal_receiver_timeout = 10s\ntcp_user_timeout = 10s\n",
+                 senders_wanted(w), senders_wanted(w), slots_may_keep(w), w->settings->own->facts->crash_sync);
+        return write_shared_conf(w, text);
+}
+
+/* What an existing cluster must have; `value` goes into our file where it has not. */
+struct demand {
+        const char *name;
+        const char *value; /* NULL: the number of senders */
+        bool (*is_met)(const struct work *w, const char *value);
+};
+
+static bool is_on(const struct work *w, const char *value)
+{
+        (void)w;
+        return strcmp(value, "on") == 0;
+}
+
+static bool is_not_minimal(const struct work *w, const char *value)
+{
+        (void)w;
+        return strcmp(value, "minimal") != 0;
+}
+
+static bool is_on_or_checksums(const struct work *w, const char *value)
+{
+        return w->found->control.checksums || is_on(w, value);
+}
+
+static bool is_enough(const struct work *w, const char *value)
+{
+        return strtoul(value, NULL, 10) >= w->settings->n_members + 1;
+}
+
+static const struct demand demands[] = {
+        { "wal_level", "replica", is_not_minimal }, { "wal_log_hints", "on", is_on_or_checksums },
+        { "full_page_writes", "on", is_on },        { "hot_standby", "on", is_on },
+        { "max_wal_senders", NULL, is_enough },     { "max_replication_slots", NULL, is_enough },
+};
+
+static int put_missing(struct work *w, PGconn *conn, const struct demand *d, struct buffer *b,
+                       char ret_missing[static TEXT_SIZE])
+{
+        size_t n = strlen(ret_missing);
+        _cleanup_(freep)
+        char *value = NULL;
+        char number[24];
+        int r;
+
+        r = work_get_setting(w, conn, d->name, &value);
+        if (r < 0 || d->is_met(w, value))
+                return r;
+        snprintf(number, sizeof(number), "%zu", senders_wanted(w));
+        text_setting_put(b, d->name, d->value ? d->value : number);
+        snprintf(ret_missing + n, TEXT_SIZE - n, "%s%s is %s", n > 0 ? ", " : "", d->name, value);
+        return 0;
+}
+
+/* The one that a reload is enough for: pg_rewind must find a checkpoint from before the switch. */
+static int put_wal_keep(struct work *w, PGconn *conn, struct buffer *b)
+{
+        _cleanup_(freep)
+        char *value = NULL;
+        int r;
+
+        r = work_get_setting(w, conn, "wal_keep_size", &value);
+        if (r == 0 && strcmp(value, "0") == 0)
+                text_setting_put(b, "wal_keep_size", WAL_KEPT);
+        return r;
+}
+
+int work_list_missing_settings(struct work *w, PGconn *conn, char ret[static TEXT_SIZE])
+{
+        _cleanup_(buffer_done)
+        struct buffer unused = { 0 };
+        int r = 0;
+
+        ret[0] = '\0';
+        for (size_t i = 0; r == 0 && i < sizeof(demands) / sizeof(demands[0]); i++)
+                r = put_missing(w, conn, &demands[i], &unused, ret);
+        return r;
+}
+
+/*
+ * Adds what is missing to our file, and its names to @ret_missing. What the file has from before
+ * stays: it may be the reason why nothing is missing now.
+ */
+static int write_missing_conf(struct work *w, PGconn *conn, char ret_missing[static TEXT_SIZE])
+{
+        _cleanup_(buffer_done)
+        struct buffer b = { 0 };
+        _cleanup_(freep)
+        char *before = NULL;
+        char path[PATH_SIZE];
+        int r = 0;
+
+        work_path(w, "failoverd.conf", path);
+        buffer_put_text(&b, file_read(path, &before) == 0 ? before : SHARED_HEAD);
+        for (size_t i = 0; r == 0 && i < sizeof(demands) / sizeof(demands[0]); i++)
+                r = put_missing(w, conn, &demands[i], &b, ret_missing);
+        if (r == 0)
+                r = put_wal_keep(w, conn, &b);
+        if (r < 0)
+                return r;
+        buffer_put_u8(&b, '\0');
+        return write_shared_conf(w, (const char *)b.bytes);
+}
+
+/* --- The two ways */
+
+static int configure(struct work *w, PGconn *conn)
+{
+        _cleanup_(freep)
+        char *hba = NULL;
+        int r;
+
+        r = work_include_conf(w, w->settings->data_dir);
+        if (r == 0)
+                r = work_write_replication_conf(w, w->settings->data_dir, NULL, ARCHIVE_OFF);
+        if (r == 0)
+                r = work_get_setting(w, conn, "hba_file", &hba);
+        return r < 0 ? r : work_write_hba(w, hba);
+}
+
+static int make_new(struct work *w)
+{
+        const struct settings *s = w->settings;
+        const char *const args[] = { "-D",
+                                     s->data_dir,
+                                     "-U",
+                                     s->user,
+                                     "-E",
+                                     "UTF8",
+                                     "--locale=C",
+                                     "--data-checksums",
+                                     "--auth-local=peer",
+                                     "--auth-host=scram-sha-256",
+                                     NULL };
+        _cleanup_(freep)
+        char *sql = NULL;
+        int r = dir_is_free(s->data_dir);
+
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot look into %s", s->data_dir);
+        if (r == 0)
+                return work_fail(w, "%s is not empty: use the existing database with --adopt", s->data_dir);
+        if (s->own->config_is_found) /* that of a cluster which was there */
+                w->settings->own->config_file[0] = '\0';
+        if (s->own->config_file[0] != '\0')
+                return work_fail(w, "a new cluster has its configuration in the data directory, so "
+                                    "config_file cannot be given");
+        r = work_make_role_sql(w, &sql);
+        work_log("info", "creating a new database in %s", s->data_dir);
+        if (r == 0)
+                r = work_run(w, "initdb", args, NULL, NULL);
+        if (r == 0)
+                work_log("info", "creating the role %s", s->replication_user);
+        if (r == 0)
+                r = write_new_conf(w);
+        if (r == 0)
+                r = configure(w, NULL);
+        if (r == 0)
+                r = run_sql_stopped(w, sql);
+        return r < 0 ? r : work_after_close(w);
+}
+
+static int check_adoptable(struct work *w)
+{
+        int r;
+
+        r = work_look(w, w->settings->data_dir);
+        if (r < 0)
+                return r;
+        if (w->found->absent)
+                return work_fail(w, "there is no database in %s", w->settings->data_dir);
+        if (w->found->version != w->settings->own->facts->major)
+                return work_fail(w, "the database has version %u, not %u", w->found->version,
+                                 w->settings->own->facts->major);
+        if (!controldata_was_primary(&w->found->control))
+                return work_fail(w, "the database is a standby; only a primary can be adopted");
+        return 0;
+}
+
+/* A server that listens on this machine alone cannot be copied. */
+static int find_listen(struct work *w, PGconn *conn, char ret_missing[static TEXT_SIZE])
+{
+        static const char *const alone[] = { "", "localhost", "127.0.0.1", "::1" };
+        size_t n = strlen(ret_missing);
+        _cleanup_(freep)
+        char *value = NULL;
+        int r;
+
+        r = work_get_setting(w, conn, "listen_addresses", &value);
+        for (size_t i = 0; r == 0 && i < sizeof(alone) / sizeof(alone[0]); i++)
+                if (strcmp(value, alone[i]) == 0 && w->settings->own->listen[0] != '\0' &&
+                    strcmp(value, w->settings->own->listen) != 0)
+                        snprintf(ret_missing + n, TEXT_SIZE - n, "%slisten_addresses is '%s'", n > 0 ? ", " : "",
+                                 value);
+        return r;
+}
+
+/* @missing: what counts from a start on. Debian's clusters are named by where their configuration is. */
+static int ask_for_restart(struct work *w, const char *missing)
+{
+        const struct settings *s = w->settings;
+        char command[PATH_SIZE + 64], name[NAME_SIZE];
+        unsigned version;
+
+        if (sscanf(s->own->config_file, "/etc/postgresql/%u/%63[^/]/postgresql.conf", &version, name) == 2)
+                snprintf(command, sizeof(command), "pg_ctlcluster %u %s restart", version, name);
+        else
+                snprintf(command, sizeof(command), "pg_ctl -D %s restart", s->data_dir);
+        w->found->needs_restart = true;
+        return work_fail(w, "the server must be restarted once (%.120s): repeat with --restart, or first %s", missing,
+                         command);
+}
+
+static int adopt_running(struct work *w, const char *sql)
+{
+        _cleanup_(finishp)
+        PGconn *conn = NULL;
+        char missing[TEXT_SIZE] = "";
+        int r;
+
+        work_log("info", "preparing the server that runs here: settings, access of the members, role %s",
+                 w->settings->replication_user);
+        r = work_connect_locally(w, NULL, NULL, &conn);
+        if (r == 0)
+                r = write_missing_conf(w, conn, missing);
+        if (r == 0)
+                r = find_listen(w, conn, missing);
+        if (r == 0)
+                r = configure(w, conn);
+        if (r == 0)
+                r = run_sql_running(w, conn, sql);
+        if (r == 0 && missing[0] != '\0')
+                return ask_for_restart(w, missing);
+        return r;
+}
+
+static int adopt_stopped(struct work *w, const char *sql)
+{
+        char missing[TEXT_SIZE] = "", signal[PATH_SIZE];
+        bool stood;
+        int r;
+
+        work_log("info", "preparing the database in %s: settings, access of the members, role %s",
+                 w->settings->data_dir, w->settings->replication_user);
+        work_let_servers_in(w, w->settings->data_dir); /* a copy was cut off */
+        /* A single-user server refuses it; it comes back when the role is made. */
+        work_path(w, "standby.signal", signal);
+        stood = file_exists(signal);
+        r = file_remove(signal);
+        if (r == 0)
+                r = write_missing_conf(w, NULL, missing);
+        if (r == 0)
+                r = configure(w, NULL);
+        if (r == 0)
+                r = run_sql_stopped(w, sql);
+        if (r < 0 && stood)
+                (void)file_touch(signal); /* the first error is what matters */
+        if (r < 0)
+                return r;
+        if (missing[0] != '\0')
+                work_log("info", "changed in failoverd.conf: %s", missing);
+        return work_after_close(w);
+}
+
+int work_bootstrap(struct work *w)
+{
+        _cleanup_(freep)
+        char *sql = NULL;
+        int r;
+
+        if (!w->order.details->adopt)
+                return make_new(w);
+        r = check_adoptable(w);
+        if (r == 0)
+                r = work_make_role_sql(w, &sql);
+        if (r < 0)
+                return r;
+        return w->order.details->running ? adopt_running(w, sql) : adopt_stopped(w, sql);
+}

@@ -1,0 +1,179 @@
+/* What a member needs to be primary or standby, looked at one after the other. Nothing here changes anything. */
+#include <libpq-fe.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "actions/agent/jobs/advice.h"
+#include "actions/postgres/jobs/setup/preflight-members.h"
+#include "actions/postgres/jobs/setup/work-role.h"
+#include "actions/postgres/jobs/setup/work-settings.h"
+#include "actions/postgres/jobs/work-files.h"
+#include "actions/postgres/jobs/work-limits.h"
+#include "actions/postgres/jobs/work-local.h"
+#include "election/base/cleanup.h"
+#include "system/files.h"
+
+enum {
+        COMMAND_SIZE = 2 * PATH_SIZE,
+};
+
+static void finishp(PGconn **c)
+{
+        PQfinish(*c);
+}
+
+static void clearp(PGresult **r)
+{
+        PQclear(*r);
+}
+
+static bool look_at_programs(const struct work *w)
+{
+        static const char *const programs[] = { "postgres", "pg_ctl", "pg_basebackup",
+                                                "pg_verifybackup", "pg_rewind" };
+        unsigned version = w->settings->own->facts->major;
+        char path[PATH_SIZE + 32], command[64];
+
+        snprintf(command, sizeof(command), "apt install postgresql-%u", version);
+        for (size_t i = 0; i < sizeof(programs) / sizeof(programs[0]); i++) {
+                snprintf(path, sizeof(path), "%s/%s", w->settings->bin_dir, programs[i]);
+                if (access(path, X_OK) == 0)
+                        continue;
+                advice_find(VERDICT_MISSING, command, "%s is missing", path);
+                return false;
+        }
+        advice_find(VERDICT_OK, NULL, "PostgreSQL %u is installed", version);
+        return true;
+}
+
+/* Bootstrap reads it for the role, and every standby for its primary. */
+static void look_at_password(struct work *w)
+{
+        const struct settings *s = w->settings;
+        _cleanup_(freep) char *sql = NULL;
+
+        if (work_make_role_sql(w, &sql) < 0)
+                advice_find_failure(w, VERDICT_MISSING, NULL);
+        else if (s->passfile[0] == '\0')
+                advice_find(
+                        VERDICT_WARNING, NULL,
+                        "%s has no password: whoever can send from a member's address can copy the database; "
+                        "set passfile",
+                        s->replication_user);
+        else
+                advice_find(VERDICT_OK, NULL, "%s has the password of %s for every member",
+                            s->passfile, s->replication_user);
+}
+
+/* --- Settings */
+
+/* Those of a database that is ours count from its next start on; another one gets them by bootstrap. */
+static void look_at_settings(struct work *w, PGconn *conn)
+{
+        const char *service = w->settings->service;
+        char missing[TEXT_SIZE], ours[PATH_SIZE], command[COMMAND_SIZE];
+
+        if (work_list_missing_settings(w, conn, missing) < 0) {
+                advice_find_failure(w, VERDICT_MISSING, NULL);
+                return;
+        }
+        if (missing[0] == '\0') {
+                advice_find(VERDICT_OK, NULL, "the settings let standbys follow, and be rewound");
+                return;
+        }
+        work_path(w, WORK_REPLICATION_CONF, ours);
+        if (file_exists(ours))
+                snprintf(command, sizeof(command), "failoverctl restart %s", service);
+        else
+                snprintf(command, sizeof(command), "failoverctl bootstrap %s --adopt --restart",
+                         service);
+        advice_find(VERDICT_WARNING, command, "settings that standbys need: %s", missing);
+}
+
+/* --- The server that runs here */
+
+static bool is_true(PGconn *conn, const char *sql)
+{
+        _cleanup_(clearp) PGresult *result = PQexec(conn, sql);
+
+        return PQresultStatus(result) == PGRES_TUPLES_OK &&
+               strcmp(PQgetvalue(result, 0, 0), "t") == 0;
+}
+
+static void look_at_standby(struct work *w, PGconn *conn)
+{
+        char low[TEXT_SIZE] = "", command[COMMAND_SIZE];
+
+        if (work_compare_limits(w, conn, low) < 0) {
+                advice_find_failure(w, VERDICT_WARNING, NULL);
+        } else if (low[0] != '\0') {
+                snprintf(command, sizeof(command), "failoverctl restart %s", w->settings->service);
+                advice_find(VERDICT_WARNING, command,
+                            "this standby cannot replay all that its primary writes: %s", low);
+        }
+}
+
+/* Its own role can be mended only by somebody else. */
+#define BY_ANOTHER "another superuser has to run what \"failoverctl grants %s\" prints"
+
+static void look_at_rights(struct work *w, PGconn *conn)
+{
+        const struct settings *s = w->settings;
+
+        if (is_true(conn, "SELECT rolsuper FROM pg_catalog.pg_roles WHERE rolname = current_user"))
+                advice_find(VERDICT_OK, NULL, "%s has its rights here", s->user);
+        else
+                advice_find(VERDICT_MISSING, NULL, "%s is no superuser here: " BY_ANOTHER, s->user,
+                            s->service);
+}
+
+static bool look_at_server(struct work *w)
+{
+        _cleanup_(finishp) PGconn *conn = NULL;
+        enum refusal refusal = REFUSAL_NONE;
+
+        if (work_look(w, w->settings->data_dir) < 0) {
+                advice_find_failure(w, VERDICT_MISSING, NULL);
+                return false;
+        }
+        if (w->found->absent) {
+                advice_find(VERDICT_OK, NULL,
+                            "%s has no database yet: bootstrap or clone makes one",
+                            w->settings->data_dir);
+                return false;
+        }
+        if (!work_finds_server(w)) {
+                advice_find(VERDICT_OK, NULL,
+                            "no server runs here, so its roles were not looked at");
+                look_at_settings(w, NULL);
+                return false;
+        }
+        if (work_connect_locally(w, NULL, &refusal, &conn) < 0) {
+                if (refusal == REFUSAL_NONE)
+                        advice_find_failure(w, VERDICT_MISSING, NULL);
+                else
+                        advice_find(
+                                VERDICT_MISSING, NULL,
+                                "%s; pg_hba.conf needs the line \"local all %s peer\", or " BY_ANOTHER,
+                                w->error, w->settings->user, w->settings->service);
+                w->error[0] = '\0';
+                return true;
+        }
+        look_at_rights(w, conn);
+        look_at_settings(w, conn);
+        if (is_true(conn, "SELECT pg_is_in_recovery()"))
+                look_at_standby(w, conn);
+        return true;
+}
+
+int work_preflight(struct work *w)
+{
+        if (!look_at_programs(w))
+                return 0;
+        advice_look_at_data_dir(w);
+        advice_look_at_room(w);
+        look_at_password(w);
+        preflight_members(w, look_at_server(w));
+        return 0;
+}

@@ -1,0 +1,93 @@
+/* The role as which the members replicate, copy and rewind. */
+#include "actions/postgres/jobs/setup/work-role.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "actions/postgres/formats/text.h"
+#include "actions/postgres/jobs/passfile.h"
+#include "actions/postgres/jobs/work-access.h"
+#include "election/base/cleanup.h"
+
+static char *take(struct buffer *b)
+{
+        buffer_put_u8(b, '\0');
+        return (char *)TAKE_PTR(b->bytes);
+}
+
+/* The role has one password, and the members take theirs from such files: all lines must tell the same. */
+static int take_password(struct work *w, const struct member *m, const char *dbname, char **found)
+{
+        const struct settings *s = w->settings;
+        _cleanup_(freep) char *password = passfile_password(s, m, dbname);
+
+        if (!password && strcmp(m->name, s->node) == 0)
+                return 0; /* nobody connects to himself for replication */
+        if (!password)
+                return work_fail(w, "%s has no line for database %s of %s:%u and user %s",
+                                 s->passfile, dbname, m->address, m->port, s->replication_user);
+        if (*found && strcmp(*found, password) != 0)
+                return work_fail(w, "%s has more than one password of %s for the members",
+                                 s->passfile, s->replication_user);
+        free(*found);
+        *found = TAKE_PTR(password);
+        return 0;
+}
+
+static int find_password(struct work *w, char **ret)
+{
+        const struct settings *s = w->settings;
+        _cleanup_(freep) char *found = NULL;
+        char flaw[TEXT_SIZE];
+        int r = 0;
+
+        if (s->passfile[0] == '\0')
+                return 0;
+        passfile_describe_flaw(s, flaw);
+        if (flaw[0] != '\0')
+                return work_fail(w, "%s", flaw);
+        for (size_t i = 0; r == 0 && i < s->n_members; i++) {
+                r = take_password(w, &s->members[i], "replication", &found);
+                if (r == 0)
+                        r = take_password(w, &s->members[i], "postgres", &found);
+        }
+        if (r == 0 && !found)
+                return work_fail(w, "%s has no line for %s", s->passfile, s->replication_user);
+        *ret = TAKE_PTR(found);
+        return r;
+}
+
+int work_make_role_sql(struct work *w, char **ret)
+{
+        _cleanup_(freep) char *name = text_sql_quote(w->settings->replication_user);
+        _cleanup_(freep) char *role = text_sql_identifier(w->settings->replication_user);
+        _cleanup_(freep) char *password = NULL;
+        _cleanup_(freep) char *quoted = NULL;
+        _cleanup_(buffer_done) struct buffer b = { 0 };
+        int r;
+
+        r = find_password(w, &password);
+        if (r < 0)
+                return r;
+        quoted = text_sql_quote(password ? password : "");
+        buffer_put_text(&b, "SET client_min_messages = warning;\n");
+        /* As our lines of pg_hba.conf want it; until 13 the default is another. */
+        buffer_put_text(&b, "SET password_encryption = 'scram-sha-256';\n");
+        buffer_put_text(
+                &b,
+                "DO $role$ BEGIN IF NOT EXISTS (SELECT FROM pg_catalog.pg_roles WHERE rolname = ");
+        buffer_put_text(&b, name);
+        buffer_put_text(&b, ") THEN CREATE ROLE ");
+        buffer_put_text(&b, role);
+        buffer_put_text(&b, "; END IF; END $role$;\nALTER ROLE ");
+        buffer_put_text(&b, role);
+        buffer_put_text(&b, " LOGIN REPLICATION");
+        if (password) {
+                buffer_put_text(&b, " PASSWORD ");
+                buffer_put_text(&b, quoted);
+        }
+        buffer_put_text(&b, ";\n");
+        work_put_rights(&b, w->settings);
+        *ret = take(&b);
+        return 0;
+}

@@ -1,0 +1,555 @@
+/* Keeping WAL for the archive, and handing it over as PostgreSQL does. */
+#include "actions/postgres/jobs/work-archive.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <glob.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "actions/postgres/formats/text.h"
+#include "actions/postgres/jobs/work-files.h"
+#include "actions/postgres/jobs/work-local.h"
+#include "actions/postgres/jobs/work-timeline.h"
+#include "election/base/buffer.h"
+#include "election/base/cleanup.h"
+#include "system/clock.h"
+#include "system/files.h"
+
+/* in the state directory; below it a directory for each database system */
+#define KEPT "unarchived"
+#define MOMENT USEC_PER_SEC
+#define ARRIVING ".new" /* a copy that is not whole, or not ours yet */
+
+enum {
+        SEGMENT_NAME = 24, /* characters of a segment's name */
+        FILE_PATH_SIZE = PATH_SIZE + 300,
+        ROOM_PART = 10, /* of the disk, one in so many bytes stays free */
+        WORDS_MAX = 100, /* characters of what a command says, in a reason */
+        ENVIRONMENT_MAX = 5,
+};
+
+struct places {
+        char wal[PATH_SIZE];
+        char kept[PATH_SIZE];
+};
+
+struct names {
+        struct dirent **entries;
+        int n;
+};
+
+static void names_done(struct names *l)
+{
+        for (int i = 0; i < l->n; i++)
+                free(l->entries[i]);
+        free(l->entries);
+}
+
+/* In the order of PostgreSQL: histories first, then the oldest WAL of the oldest timeline. A missing @dir has none. */
+static void names_read(const char *dir, struct names *ret)
+{
+        ret->n = scandir(dir, &ret->entries, NULL, alphasort);
+        if (ret->n < 0)
+                *ret = (struct names){ 0 };
+}
+
+/* WAL of another database that was here before has names like that of this one. */
+static void find_places(const struct work *w, struct places *ret)
+{
+        char name[64];
+
+        snprintf(name, sizeof(name), KEPT "/%s", w->found->control.system_id);
+        work_path(w, "pg_wal", ret->wal);
+        work_state_path(w, name, ret->kept);
+}
+
+static void path_of(const char *dir, const char *name, const char *suffix,
+                    char ret[static FILE_PATH_SIZE])
+{
+        snprintf(ret, FILE_PATH_SIZE, "%s/%s%s", dir, name, suffix);
+}
+
+static void mark_of(const char *dir, const char *name, const char *suffix,
+                    char ret[static FILE_PATH_SIZE])
+{
+        snprintf(ret, FILE_PATH_SIZE, "%s/archive_status/%s%s", dir, name, suffix);
+}
+
+static bool has_mark(const char *dir, const char *name, const char *suffix)
+{
+        char path[FILE_PATH_SIZE];
+
+        mark_of(dir, name, suffix, path);
+        return file_exists(path);
+}
+
+/*
+ * A machine that crashes may lose the mark of a segment; what this server wrote waits then, too. A copy comes with
+ * segments that have none, and of those the primary has taken care.
+ */
+static bool is_waiting(const struct work *w, const struct places *p, const char *name)
+{
+        uint32_t timeline;
+
+        if (has_mark(p->wal, name, ".done"))
+                return false;
+        return has_mark(p->wal, name, ".ready") ||
+               (strlen(name) == SEGMENT_NAME && sscanf(name, "%8" SCNx32, &timeline) == 1 &&
+                work_wrote_timeline(w, timeline));
+}
+
+/* On the disk when it returns. */
+static int mark_done(const struct places *p, const char *name)
+{
+        char ready[FILE_PATH_SIZE], done[FILE_PATH_SIZE];
+
+        mark_of(p->wal, name, ".ready", ready);
+        mark_of(p->wal, name, ".done", done);
+        if (rename(ready, done) < 0)
+                return errno == ENOENT ? file_touch(done) : -errno;
+        return file_sync_parent(done);
+}
+
+/* --- What the server's own settings say */
+
+static bool is_setting(struct work *w, const char *name, const char *wanted)
+{
+        _cleanup_(freep) char *value = NULL;
+
+        return work_get_setting(w, NULL, name, &value) == 0 && strcmp(value, wanted) == 0;
+}
+
+/* With "always" a standby archives by itself all that it had and gets, and so does its primary. */
+static bool is_left_to_us(struct work *w)
+{
+        bool is = is_setting(w, "archive_mode", "on");
+
+        w->error[0] = '\0';
+        return is;
+}
+
+static int find_command(struct work *w, char **ret)
+{
+        _cleanup_(freep) char *library = NULL;
+        int r;
+
+        if (is_setting(w, "archive_mode", "off"))
+                return work_fail(w, "archive_mode is off");
+        if (w->settings->own->facts->archive_library) {
+                r = work_get_setting(w, NULL, "archive_library", &library);
+                if (r < 0)
+                        return r;
+                if (library[0] != '\0')
+                        return work_fail(
+                                w, "archive_library works only in a server; archive them by hand");
+        }
+        r = work_get_setting(w, NULL, "archive_command", ret);
+        if (r == 0 && (*ret)[0] == '\0')
+                return work_fail(w, "archive_command is empty");
+        return r;
+}
+
+/* --- Keeping */
+
+static bool has_room(const char *dir)
+{
+        struct statvfs fs;
+
+        return statvfs(dir, &fs) == 0 && fs.f_bavail > fs.f_blocks / ROOM_PART;
+}
+
+static int make_kept(const struct work *w, const struct places *p)
+{
+        char top[PATH_SIZE], marks[FILE_PATH_SIZE];
+
+        work_state_path(w, KEPT, top);
+        path_of(p->kept, "archive_status", "", marks);
+        if ((mkdir(top, 0700) < 0 && errno != EEXIST) ||
+            (mkdir(p->kept, 0700) < 0 && errno != EEXIST) ||
+            (mkdir(marks, 0700) < 0 && errno != EEXIST))
+                return -errno;
+        return 0;
+}
+
+/* The copy becomes ours when the server has let go of the file. Two jobs may do that at once. */
+static int take_over(const struct places *p, const char *name)
+{
+        char arriving[FILE_PATH_SIZE], path[FILE_PATH_SIZE], mark[FILE_PATH_SIZE];
+        int r;
+
+        path_of(p->kept, name, ARRIVING, arriving);
+        path_of(p->kept, name, "", path);
+        mark_of(p->kept, name, ".ready", mark);
+        r = file_touch(mark);
+        if (r == 0 && rename(arriving, path) < 0)
+                r = -errno;
+        if (r == -ENOENT)
+                return file_remove(mark);
+        return r < 0 ? r : file_sync_parent(path);
+}
+
+static int keep(const struct places *p, const char *name)
+{
+        char from[FILE_PATH_SIZE], arriving[FILE_PATH_SIZE];
+        int r;
+
+        path_of(p->wal, name, "", from);
+        path_of(p->kept, name, ARRIVING, arriving);
+        r = has_room(p->kept) ? file_copy(from, arriving) : -ENOSPC;
+        if (r == 0)
+                r = mark_done(p, name);
+        if (r == 0)
+                return take_over(p, name);
+        (void)unlink(arriving); /* it may not be there */
+        return r;
+}
+
+/* An agent that ended between the two has left a copy that nobody else has any more. */
+static void finish_keeping(const struct places *p)
+{
+        _cleanup_(names_done) struct names l = { 0 };
+
+        names_read(p->kept, &l);
+        for (int i = 0; i < l.n; i++) {
+                char *name = l.entries[i]->d_name;
+                char *suffix = strstr(name, ARRIVING);
+
+                if (!suffix)
+                        continue;
+                *suffix = '\0';
+                if (has_mark(p->wal, name, ".done"))
+                        (void)take_over(p, name); /* tried again next time */
+        }
+}
+
+/*
+ * Keeps what belongs to @h, and goes on behind what cannot be kept, but not behind @end. Returns how many files could
+ * not.
+ */
+static unsigned keep_all(struct work *w, const struct places *p, const struct history *h,
+                         struct instant end)
+{
+        _cleanup_(names_done) struct names l = { 0 };
+        unsigned n_kept = 0, n_lost = 0;
+        int r;
+
+        finish_keeping(p);
+        names_read(p->wal, &l);
+        for (int i = 0; i < l.n && !instant_reached(end, clock_now()); i++) {
+                const char *name = l.entries[i]->d_name;
+
+                if (!history_has_file(h, name, w->found->control.segment_size) ||
+                    !is_waiting(w, p, name))
+                        continue;
+                if (n_kept + n_lost == 0 && !is_left_to_us(w))
+                        return 0;
+                r = n_kept + n_lost == 0 ? make_kept(w, p) : 0;
+                if (r == 0)
+                        r = keep(p, name);
+                if (r < 0 && n_lost++ == 0)
+                        (void)work_fail_errno(w, r, "cannot keep %s in %.150s", name, p->kept);
+                n_kept += r == 0;
+        }
+        if (n_kept > 0)
+                work_log(
+                        "info",
+                        "this server has %u files of its WAL as the primary still to archive: they wait in %s",
+                        n_kept, p->kept);
+        return n_lost;
+}
+
+static unsigned save(struct work *w, const struct source *s, struct instant end)
+{
+        char mark[PATH_SIZE];
+        struct places p;
+
+        work_state_path(w, WORK_REWIND_MARK, mark);
+        /* What a rewind has left that was cut off belongs to its source. */
+        if (!w->found->has_control || w->found->control.segment_size == 0 || s->is_other ||
+            file_exists(mark))
+                return 0;
+        find_places(w, &p);
+        return keep_all(w, &p, &s->history, end);
+}
+
+void archive_save_some(struct work *w, const struct source *s)
+{
+        (void)save(w, s, instant_after(clock_now(), MOMENT)); /* tried again when it streams */
+        w->error[0] = '\0';
+}
+
+void archive_save(struct work *w, const struct source *s)
+{
+        unsigned n_lost = save(w, s, INSTANT_FOREVER);
+
+        if (n_lost > 0)
+                work_log(
+                        "error",
+                        "%s: the archive will lack %u files of WAL, and no recovery can pass them; make a new base "
+                        "backup",
+                        w->error, n_lost);
+        w->error[0] = '\0';
+}
+
+void archive_leave_to_source(struct work *w)
+{
+        _cleanup_(names_done) struct names l = { 0 };
+        struct places p;
+
+        find_places(w, &p);
+        names_read(p.wal, &l);
+        if (!is_left_to_us(w))
+                return;
+        for (int i = 0; i < l.n; i++) {
+                const char *name = l.entries[i]->d_name;
+
+                if (strspn(name, "0123456789ABCDEF") >= 8 && is_waiting(w, &p, name))
+                        (void)mark_done(&p, name); /* at worst it is archived twice */
+        }
+}
+
+/*
+ * On a standby that follows @timeline: what is behind the end of an earlier one nobody archives, and of a later one it is
+ * not known yet what will be history.
+ */
+static void look_at_rest(struct work *w, const struct places *p, uint32_t timeline)
+{
+        _cleanup_(names_done) struct names l = { 0 };
+        bool is_ours = false;
+        uint32_t other;
+
+        names_read(p->wal, &l);
+        for (int i = 0; i < l.n; i++) {
+                const char *name = l.entries[i]->d_name;
+
+                if (sscanf(name, "%8" SCNx32, &other) != 1 || !has_mark(p->wal, name, ".ready"))
+                        continue;
+                if (!is_ours && !is_left_to_us(w))
+                        return;
+                is_ours = true;
+                if (other >= timeline)
+                        w->found->wal_waits = true;
+                else
+                        (void)mark_done(p, name); /* else at the next look */
+        }
+}
+
+static int read_history(struct work *w, uint32_t timeline, struct history *ret)
+{
+        _cleanup_(freep) char *text = NULL;
+        char name[32], path[PATH_SIZE];
+        int r;
+
+        snprintf(name, sizeof(name), "pg_wal/%08" PRIX32 ".history", timeline);
+        work_path(w, name, path);
+        r = file_read(path, &text);
+        return r < 0 ? r : history_parse(text, ret);
+}
+
+int work_keep_unarchived(struct work *w)
+{
+        _cleanup_(history_done) struct history h = { 0 };
+        struct places p;
+        int r;
+
+        r = read_history(w, w->order.details->timeline, &h);
+        if (r == -ENOENT && w->order.details->timeline <= 1)
+                return 0;
+        if (r < 0)
+                return work_fail_errno(w, r, "unknown history of timeline %" PRIu32,
+                                       w->order.details->timeline);
+        r = work_look(w, w->settings->data_dir);
+        if (r < 0)
+                return r;
+        find_places(w, &p);
+        if (keep_all(w, &p, &h, INSTANT_FOREVER) > 0)
+                return -EIO;
+        look_at_rest(w, &p, w->order.details->timeline);
+        return 0;
+}
+
+/* --- Handing over */
+
+/* From the data directory, where commands run; some put its path in front of %p. */
+static void put_path(struct buffer *b, const char *data_dir, const char *path)
+{
+        for (const char *s = data_dir; *s; s++)
+                if (*s == '/')
+                        buffer_put(b, "../", 3);
+        buffer_put_text(b, path + 1);
+}
+
+/* @command with what its placeholders stand for; others stay as they are. */
+static char *expand(const char *command, const char *data_dir, const struct places *p,
+                    const char *name)
+{
+        struct buffer b = { 0 };
+        char path[FILE_PATH_SIZE];
+
+        path_of(p->kept, name, "", path);
+        for (const char *s = command; *s; s++) {
+                if (*s != '%' || !s[1] || !strchr("pf%", s[1])) {
+                        buffer_put_u8(&b, (uint8_t)*s);
+                        continue;
+                }
+                s++;
+                if (*s == 'p')
+                        put_path(&b, data_dir, path);
+                else if (*s == 'f')
+                        buffer_put_text(&b, name);
+                else
+                        buffer_put_u8(&b, '%');
+        }
+        buffer_put_u8(&b, '\0');
+        return (char *)b.bytes;
+}
+
+/* The last line that it wrote: why it failed. */
+static const char *last_words(char *output)
+{
+        char *rest = output, *line;
+        const char *last = "no output";
+
+        while (rest && (line = strsep(&rest, "\n")))
+                if (*line != '\0')
+                        last = line;
+        return last;
+}
+
+/*
+ * In the data directory, by a shell, and in the environment of the server, which is ours. Only a command that ends with 0
+ * has archived the file.
+ */
+static int run_command(struct work *w, const char *data_dir, const char *command)
+{
+        static const char *const variables[ENVIRONMENT_MAX] = { "PATH", "HOME", "USER", "LOGNAME",
+                                                                "LC_ALL" };
+        const char *args[3 + ENVIRONMENT_MAX + 4] = { "-i", "-C", data_dir };
+        struct buffer environment[ENVIRONMENT_MAX] = { 0 };
+        _cleanup_(freep) char *output = NULL;
+        size_t n = 3;
+        int r;
+
+        for (size_t i = 0; i < ENVIRONMENT_MAX; i++) {
+                const char *value = getenv(variables[i]);
+
+                if (!value)
+                        continue;
+                buffer_put_text(&environment[i], variables[i]);
+                buffer_put_u8(&environment[i], '=');
+                buffer_put(&environment[i], value, strlen(value) + 1);
+                args[n++] = (const char *)environment[i].bytes;
+        }
+        args[n++] = "/bin/sh";
+        args[n++] = "-c";
+        args[n] = command;
+        r = work_run_path(w, "/usr/bin/env", args, NULL, &output);
+        for (size_t i = 0; i < ENVIRONMENT_MAX; i++)
+                buffer_done(&environment[i]);
+        if (r < 0 && output)
+                return work_fail(w, "archive_command failed: %.*s", WORDS_MAX, last_words(output));
+        return r;
+}
+
+static int forget(const struct places *p, const char *name)
+{
+        char path[FILE_PATH_SIZE], mark[FILE_PATH_SIZE];
+        int r;
+
+        path_of(p->kept, name, "", path);
+        mark_of(p->kept, name, ".ready", mark);
+        r = file_remove(path);
+        return r < 0 ? r : file_remove(mark);
+}
+
+static bool is_kept(const char *name)
+{
+        return strspn(name, "0123456789ABCDEF") >= 8 && !strstr(name, ARRIVING);
+}
+
+static unsigned count_kept(const struct names *l)
+{
+        unsigned n = 0;
+
+        for (int i = 0; i < l->n; i++)
+                n += is_kept(l->entries[i]->d_name);
+        return n;
+}
+
+static int hand_over(struct work *w, const struct places *p, const struct names *l)
+{
+        _cleanup_(freep) char *real = realpath(w->settings->data_dir, NULL);
+        _cleanup_(freep) char *pattern = NULL;
+        int r;
+
+        if (!real)
+                return work_fail_errno(w, -errno, "cannot enter %s", w->settings->data_dir);
+        r = find_command(w, &pattern);
+        if (r < 0 || !pattern)
+                return r;
+        for (int i = 0; i < l->n && r == 0; i++) {
+                const char *name = l->entries[i]->d_name;
+                _cleanup_(freep) char *command = NULL;
+
+                if (!is_kept(name))
+                        continue;
+                w->found->wal_waits = instant_reached(w->order.deadline, clock_now());
+                if (w->found->wal_waits)
+                        return 0;
+                command = expand(pattern, real, p, name);
+                r = run_command(w, real, command);
+                if (r == 0 && (r = forget(p, name)) < 0)
+                        (void)work_fail_errno(w, r, "cannot remove %s", name);
+        }
+        return r;
+}
+
+/* Of whatever database; a cheap look, which is all that there is to do most of the time. */
+static bool is_any_kept(const struct work *w)
+{
+        char pattern[PATH_SIZE];
+        glob_t found = { 0 };
+        bool any;
+
+        work_state_path(w, KEPT "/*/0*", pattern);
+        any = glob(pattern, GLOB_NOSORT, NULL, &found) == 0;
+        globfree(&found);
+        return any;
+}
+
+int work_archive(struct work *w)
+{
+        _cleanup_(names_done) struct names l = { 0 };
+        char why[TEXT_SIZE];
+        struct places p;
+        unsigned n;
+        int r;
+
+        if (!is_any_kept(w))
+                return 0;
+        r = work_look(w, w->settings->data_dir);
+        if (r < 0 || !w->found->has_control)
+                return r;
+        find_places(w, &p);
+        finish_keeping(&p);
+        names_read(p.kept, &l);
+        if (count_kept(&l) == 0)
+                return 0;
+        r = hand_over(w, &p, &l);
+        if (r == 0 && !w->found->wal_waits)
+                work_log("info", "all WAL that this server wrote as the primary is archived");
+        if (r == 0)
+                return 0;
+        names_done(&l);
+        names_read(p.kept, &l);
+        n = count_kept(&l);
+        memcpy(why, w->error, sizeof(why));
+        return work_fail(w, "%u files of WAL are waiting for the archive in %.100s: %.120s", n,
+                         p.kept, why);
+}

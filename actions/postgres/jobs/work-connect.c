@@ -1,0 +1,131 @@
+/* Connections of jobs, and which database they use. */
+#include "actions/postgres/jobs/work-connect.h"
+
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "actions/postgres/formats/text.h"
+#include "actions/postgres/jobs/passfile.h"
+#include "election/base/cleanup.h"
+#include "system/clock.h"
+
+#define CONNECT_LIMIT (30 * USEC_PER_SEC) /* where the connection string has none */
+
+static void finishp(PGconn **c)
+{
+        PQfinish(*c);
+}
+
+static void clearp(PGresult **r)
+{
+        PQclear(*r);
+}
+
+static void ignore_notice(void *userdata, const char *message)
+{
+        (void)userdata;
+        (void)message;
+}
+
+/* Who drives PQconnectPoll() has to keep connect_timeout by himself. */
+static usec_t limit_of(PGconn *conn)
+{
+        PQconninfoOption *options = PQconninfo(conn);
+        usec_t limit = 0;
+
+        for (const PQconninfoOption *o = options; o && o->keyword; o++)
+                if (strcmp(o->keyword, "connect_timeout") == 0 && o->val)
+                        limit = strtoul(o->val, NULL, 10) * USEC_PER_SEC;
+        PQconninfoFree(options);
+        return limit > 0 ? limit : CONNECT_LIMIT;
+}
+
+/* As PQconnectdb(), which has no way to ask for the SQLSTATE of a refusal. */
+static PGconn *connect_verbosely(const char *conninfo)
+{
+        PostgresPollingStatusType status = PGRES_POLLING_WRITING;
+        PGconn *conn = PQconnectStart(conninfo);
+        struct instant late;
+
+        if (!conn || PQstatus(conn) == CONNECTION_BAD)
+                return conn;
+        late = instant_after(clock_now(), limit_of(conn));
+        PQsetErrorVerbosity(conn, PQERRORS_VERBOSE);
+        while (status == PGRES_POLLING_READING || status == PGRES_POLLING_WRITING) {
+                struct pollfd fd = { .fd = PQsocket(conn),
+                                     .events = status == PGRES_POLLING_READING ? POLLIN : POLLOUT };
+                usec_t left = instant_until(late, clock_now());
+
+                if (left == 0)
+                        break;
+                if (poll(&fd, 1, (int)(left / USEC_PER_MSEC) + 1) > 0)
+                        status = PQconnectPoll(conn);
+        }
+        PQsetErrorVerbosity(conn, PQERRORS_DEFAULT);
+        return conn;
+}
+
+int work_connect(struct work *w, const char *whom, const char *conninfo, const char *dbname,
+                 enum refusal *ret_refusal, PGconn **ret)
+{
+        _cleanup_(buffer_done) struct buffer whole = { 0 };
+        _cleanup_(finishp) PGconn *conn = NULL;
+        enum refusal refusal;
+        char why[TEXT_SIZE], flaw[TEXT_SIZE] = "";
+
+        buffer_put_text(&whole, conninfo);
+        text_conninfo_put(&whole, "dbname", dbname);
+        buffer_put_u8(&whole, '\0');
+        conn = connect_verbosely((const char *)whole.bytes);
+        if (conn && PQstatus(conn) == CONNECTION_OK) {
+                PQsetNoticeProcessor(conn, ignore_notice, NULL);
+                *ret = TAKE_PTR(conn);
+                return 0;
+        }
+        refusal = refusal_read(conn, why);
+        if (ret_refusal)
+                *ret_refusal = refusal;
+        if (refusal == REFUSAL_ACCESS)
+                passfile_describe_flaw(w->settings, flaw);
+        return work_fail(w, "cannot connect to %s: %.180s%s%s", whom,
+                         why[0] ? why : "no answer in time", flaw[0] ? "; " : "", flaw);
+}
+
+static int find_database(struct work *w, const char *whom, const char *conninfo,
+                         char ret[static DBNAME_SIZE])
+{
+        _cleanup_(finishp) PGconn *conn = NULL;
+        _cleanup_(clearp) PGresult *result = NULL;
+        int r;
+
+        r = work_connect(w, whom, conninfo, "template1", NULL, &conn);
+        if (r < 0)
+                return r;
+        result = PQexec(conn, "SELECT " WORK_DATABASE_SQL);
+        if (PQresultStatus(result) != PGRES_TUPLES_OK)
+                return work_fail(w, "cannot list the databases of %s: %.150s", whom,
+                                 PQresultErrorMessage(result));
+        snprintf(ret, DBNAME_SIZE, "%s", PQgetvalue(result, 0, 0));
+        return 0;
+}
+
+int work_connect_any(struct work *w, const char *whom, const char *conninfo,
+                     char dbname[static DBNAME_SIZE], enum refusal *ret_refusal, PGconn **ret)
+{
+        enum refusal refusal = REFUSAL_NONE;
+        int r;
+
+        r = work_connect(w, whom, conninfo, dbname, &refusal, ret);
+        if (r < 0 && refusal == REFUSAL_DATABASE) {
+                r = find_database(w, whom, conninfo, dbname);
+                if (r == 0)
+                        r = work_connect(w, whom, conninfo, dbname, &refusal, ret);
+                if (r == 0)
+                        w->error[0] = '\0';
+        }
+        if (ret_refusal)
+                *ret_refusal = refusal;
+        return r;
+}

@@ -1,0 +1,496 @@
+/* Looking at a data directory, and writing what is ours in it. */
+#include "actions/postgres/jobs/work-files.h"
+
+#include <errno.h>
+#include <libpq-fe.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "actions/agent/jobs/place.h"
+#include "actions/postgres/formats/text.h"
+#include "actions/postgres/jobs/work-limits.h"
+#include "election/base/cleanup.h"
+#include "election/base/endpoint.h"
+#include "election/base/memory.h"
+#include "system/files.h"
+
+#define CONF_SHARED "failoverd.conf"
+#define CONF_STANDBY "standby.conf" /* in the state directory */
+#define HBA_BEGIN "# failoverd begins here: members may replicate and rewind"
+#define HBA_END "# failoverd ends here"
+
+enum {
+        PATH_IN_DIR_SIZE = PATH_SIZE + 64,
+};
+
+static void path_in(const char *dir, const char *name, char ret[static PATH_IN_DIR_SIZE])
+{
+        snprintf(ret, PATH_IN_DIR_SIZE, "%s/%s", dir, name);
+}
+
+/* --- Looking */
+
+int work_look(struct work *w, const char *dir)
+{
+        const char *const args[] = { "-D", dir, NULL };
+        _cleanup_(freep)
+        char *version = NULL;
+        _cleanup_(freep)
+        char *output = NULL;
+        char path[PATH_IN_DIR_SIZE];
+        int r;
+
+        path_in(dir, "PG_VERSION", path);
+        r = file_read(path, &version);
+        if (r == -ENOENT && place_is_unfinished(w))
+                return work_fail(w, "a copy was about to take the place of %s", dir);
+        if (r == -ENOENT) {
+                w->found->absent = true;
+                return 0;
+        }
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot read %s", path);
+        w->found->version = (unsigned)strtoul(version, NULL, 10);
+        r = work_run(w, "pg_controldata", args, NULL, &output);
+        if (r < 0)
+                return r;
+        r = controldata_parse(output, &w->found->control);
+        if (r < 0)
+                return work_fail(w, "unexpected output of pg_controldata");
+        w->found->has_control = true;
+        return 0;
+}
+
+int work_inspect(struct work *w)
+{
+        return work_look(w, w->settings->data_dir);
+}
+
+int work_mark_standby(struct work *w, const char *dir)
+{
+        char path[PATH_IN_DIR_SIZE];
+        int r;
+
+        path_in(dir, "standby.signal", path);
+        r = file_write(path, "", 0600);
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot write %s", path);
+        return 0;
+}
+
+int work_after_close(struct work *w)
+{
+        int r;
+
+        r = work_look(w, w->settings->data_dir);
+        if (r < 0 || w->found->absent)
+                return r;
+        return work_mark_standby(w, w->settings->data_dir);
+}
+
+/* --- Configuration */
+
+char *work_conninfo(const struct work *w, const struct member *primary, const char *dbname)
+{
+        const struct settings *s = w->settings;
+        struct buffer b = { 0 };
+        char port[8];
+
+        snprintf(port, sizeof(port), "%u", primary->port);
+        text_conninfo_put(&b, "host", primary->address);
+        text_conninfo_put(&b, "port", port);
+        text_conninfo_put(&b, "user", s->replication_user);
+        if (dbname)
+                text_conninfo_put(&b, "dbname", dbname);
+        if (s->passfile[0] != '\0')
+                text_conninfo_put(&b, "passfile", s->passfile);
+        text_conninfo_put(&b, "application_name", s->node);
+        text_conninfo_put(&b, "connect_timeout", "3");
+        /* A primary that vanished is given up after a few seconds, not after hours. */
+        text_conninfo_put(&b, "keepalives_idle", "5");
+        text_conninfo_put(&b, "keepalives_interval", "2");
+        text_conninfo_put(&b, "keepalives_count", "3");
+        text_conninfo_put(&b, "tcp_user_timeout", "10000");
+        buffer_put_u8(&b, '\0');
+        return (char *)b.bytes;
+}
+
+static void put_place(struct buffer *b, const struct settings *s)
+{
+        char port[8];
+
+        snprintf(port, sizeof(port), "%u", s->port);
+        text_setting_put(b, "port", port);
+        text_setting_put(b, "unix_socket_directories", s->own->socket_dir);
+        if (s->own->listen[0] != '\0')
+                text_setting_put(b, "listen_addresses", s->own->listen);
+}
+
+static void path_of_conf(const struct work *w, const char *dir, char ret[static PATH_IN_DIR_SIZE])
+{
+        const struct settings *s = w->settings;
+
+        if (s->own->config_file[0] == '\0' || strncmp(s->own->config_file, s->data_dir, strlen(s->data_dir)) == 0)
+                path_in(dir, "postgresql.conf", ret);
+        else
+                snprintf(ret, PATH_IN_DIR_SIZE, "%s", s->own->config_file);
+}
+
+/* The database that the administrator has in a primary_conninfo of his own, or NULL. */
+static char *dbname_in(const char *path)
+{
+        _cleanup_(freep)
+        char *text = NULL;
+        _cleanup_(freep)
+        char *conninfo = NULL;
+        PQconninfoOption *options;
+        char *ret = NULL;
+
+        if (file_read(path, &text) < 0)
+                return NULL;
+        conninfo = text_setting_value(text, "primary_conninfo");
+        options = conninfo ? PQconninfoParse(conninfo, NULL) : NULL;
+        for (const PQconninfoOption *o = options; o && o->keyword; o++)
+                if (strcmp(o->keyword, "dbname") == 0 && o->val && o->val[0] != '\0')
+                        ret = must_copy(o->val, strlen(o->val));
+        PQconninfoFree(options);
+        return ret;
+}
+
+/*
+ * The database that a standby connects to for what it keeps in step beside the WAL: logical slots that survive a
+ * failover. What the administrator has chosen is noted, because his setting goes when ours is written.
+ */
+static char *find_dbname(struct work *w, const char *dir)
+{
+        char auto_conf[PATH_IN_DIR_SIZE], conf[PATH_IN_DIR_SIZE], note[PATH_SIZE];
+        char *dbname;
+
+        if (!w->settings->own->facts->conninfo_dbname)
+                return NULL;
+        path_in(dir, "postgresql.auto.conf", auto_conf);
+        path_of_conf(w, dir, conf);
+        work_state_path(w, "dbname", note);
+        dbname = dbname_in(auto_conf);
+        if (!dbname)
+                dbname = dbname_in(conf);
+        if (dbname)
+                (void)file_write(note, dbname, 0600); /* at worst it is the usual one later */
+        else if (file_read(note, &dbname) < 0)
+                dbname = must_copy(w->settings->own->dbname, strlen(w->settings->own->dbname));
+        return dbname;
+}
+
+static void put_upstream(struct work *w, struct buffer *b, const char *dir, const struct member *primary)
+{
+        _cleanup_(freep)
+        char *dbname = find_dbname(w, dir);
+        char slot[SLOT_NAME_SIZE] = "", path[PATH_SIZE];
+        char *conninfo;
+
+        text_setting_put(b, "recovery_target_timeline", "latest");
+        text_setting_put(b, "hot_standby", "on");
+        /* With the default of 5 s one promotion in twenty waits that long. */
+        text_setting_put(b, "wal_retrieve_retry_interval", "100ms");
+        conninfo = primary ? work_conninfo(w, primary, dbname) : NULL;
+        if (primary)
+                text_slot_name(w->settings->node, slot);
+        text_setting_put(b, "primary_conninfo", conninfo ? conninfo : "");
+        text_setting_put(b, "primary_slot_name", slot);
+        work_state_path(w, CONF_STANDBY, path);
+        text_setting_put(b, "include_if_exists", path);
+        work_state_path(w, WORK_LOGICAL_CONF, path);
+        if (file_exists(path))
+                text_setting_put(b, "include_if_exists", path);
+        work_state_path(w, WORK_SYNC_CONF, path);
+        if (file_exists(path))
+                text_setting_put(b, "include_if_exists", path);
+        free(conninfo);
+}
+
+/* Writes @text to @path if it says something else. */
+static int write_if_new(struct work *w, const char *path, const char *text)
+{
+        _cleanup_(freep)
+        char *old = NULL;
+        int r;
+
+        if (file_read(path, &old) == 0 && strcmp(old, text) == 0)
+                return 0;
+        r = file_write(path, text, 0600);
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot write %s", path);
+        return 0;
+}
+
+static int write_standby_conf(struct work *w, enum archive_use archive)
+{
+        char path[PATH_SIZE], text[512];
+
+        snprintf(text, sizeof(text),
+                 WORK_FILE_HEAD ". Not in the data directory, because what is restored from a backup on\n"
+                 "# another machine may need these settings.\n"
+                 "recovery_target = ''\nrecovery_target_lsn = ''\nrecovery_target_name = ''\n"
+                 "recovery_target_time = ''\nrecovery_target_xid = ''\n%s",
+                 archive == ARCHIVE_OFF ? "restore_command = ''\n" : "");
+        work_state_path(w, CONF_STANDBY, path);
+        return archive == ARCHIVE_AS_IT_WAS && file_exists(path) ? 0 : write_if_new(w, path, text);
+}
+
+int work_clean_auto_conf(struct work *w, const char *dir, const char *const *names)
+{
+        _cleanup_(freep)
+        char *text = NULL;
+        _cleanup_(freep)
+        char *clean = NULL;
+        char path[PATH_IN_DIR_SIZE];
+        int r;
+
+        path_in(dir, "postgresql.auto.conf", path);
+        r = file_read(path, &text);
+        if (r == -ENOENT)
+                return 0;
+        if (r == 0) {
+                clean = text_without_settings(text, names);
+                if (strcmp(clean, text) != 0)
+                        r = file_write(path, clean, 0600);
+        }
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot clean %s", path);
+        return 0;
+}
+
+/* pg_basebackup -R, pg_rewind -R and people leave these. */
+static int clean_auto_conf(struct work *w, const char *dir)
+{
+        static const char *const names[] = { "primary_conninfo",
+                                             "primary_slot_name",
+                                             "wal_retrieve_retry_interval",
+                                             "recovery_target",
+                                             "recovery_target_name",
+                                             "recovery_target_time",
+                                             "recovery_target_xid",
+                                             "recovery_target_lsn",
+                                             "recovery_target_inclusive",
+                                             "recovery_target_timeline",
+                                             "recovery_target_action",
+                                             "port",
+                                             "unix_socket_directories",
+                                             NULL };
+
+        return work_clean_auto_conf(w, dir, names);
+}
+
+static int write_upstream(struct work *w, const struct member *primary)
+{
+        char path[PATH_SIZE], text[NAME_SIZE + ADDRESS_SIZE + 16];
+        int r;
+
+        work_state_path(w, "upstream", path);
+        snprintf(text, sizeof(text), "%s %s %u\n", primary->name, primary->address, primary->port);
+        r = file_write(path, text, 0600);
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot write %s", path);
+        return 0;
+}
+
+int work_read_upstream(struct work *w, struct member *ret)
+{
+        _cleanup_(freep)
+        char *text = NULL;
+        char path[PATH_SIZE];
+        struct member m = { 0 };
+        unsigned port;
+
+        work_state_path(w, "upstream", path);
+        if (file_read(path, &text) < 0)
+                return -ENOENT;
+        if (sscanf(text, "%63s %63s %5u", m.name, m.address, &port) != 3)
+                return -ENOENT;
+        m.port = (uint16_t)port;
+        *ret = m;
+        return 0;
+}
+
+int work_write_replication_conf(struct work *w, const char *dir, const struct member *primary, enum archive_use archive)
+{
+        _cleanup_(buffer_done)
+        struct buffer b = { 0 };
+        _cleanup_(freep)
+        char *before = NULL;
+        char path[PATH_IN_DIR_SIZE];
+        int r;
+
+        buffer_put_text(&b, WORK_FILE_HEAD " for this node; changes here are lost.\n");
+        put_place(&b, w->settings);
+        put_upstream(w, &b, dir, primary);
+        path_in(dir, WORK_REPLICATION_CONF, path);
+        if (file_read(path, &before) == 0)
+                work_keep_limits(before, &b);
+        buffer_put_u8(&b, '\0');
+        r = write_standby_conf(w, archive);
+        if (r == 0)
+                r = write_if_new(w, path, (const char *)b.bytes);
+        if (r == 0)
+                r = clean_auto_conf(w, dir);
+        if (r == 0 && primary)
+                r = write_upstream(w, primary);
+        return r;
+}
+
+int work_write_sync_conf(struct work *w, const char *text)
+{
+        _cleanup_(buffer_done)
+        struct buffer b = { 0 };
+        _cleanup_(freep)
+        char *ours = NULL;
+        char path[PATH_SIZE], includer[PATH_SIZE];
+        int r;
+
+        work_state_path(w, WORK_SYNC_CONF, path);
+        r = write_if_new(w, path, text);
+        if (r < 0)
+                return r;
+        work_path(w, WORK_REPLICATION_CONF, includer);
+        r = file_read(includer, &ours);
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot read %s", includer);
+        if (strstr(ours, "/" WORK_SYNC_CONF))
+                return 0;
+        buffer_put_text(&b, ours);
+        text_setting_put(&b, "include_if_exists", path);
+        buffer_put_u8(&b, '\0');
+        return write_if_new(w, includer, (const char *)b.bytes);
+}
+
+int work_include_conf(struct work *w, const char *dir)
+{
+        const struct settings *s = w->settings;
+        bool inside = s->own->config_file[0] == '\0' ||
+                      strncmp(s->own->config_file, s->data_dir, strlen(s->data_dir)) == 0;
+        _cleanup_(buffer_done)
+        struct buffer b = { 0 };
+        _cleanup_(freep)
+        char *text = NULL;
+        char path[PATH_IN_DIR_SIZE], line[PATH_IN_DIR_SIZE + 64];
+        int r;
+
+        path_of_conf(w, dir, path);
+        r = file_read(path, &text);
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot read %s", path);
+        if (strstr(text, WORK_REPLICATION_CONF))
+                return 0;
+        buffer_put_text(&b, text);
+        buffer_put_text(&b, "\n# Added by failoverd, and must stay last: later lines win.\n");
+        for (unsigned i = 0; i < 2; i++) {
+                snprintf(line, sizeof(line), "include_if_exists = '%s%s%s'\n",
+                         inside ? "" : s->data_dir, inside ? "" : "/",
+                         i == 0 ? CONF_SHARED : WORK_REPLICATION_CONF);
+                buffer_put_text(&b, line);
+        }
+        buffer_put_u8(&b, '\0');
+        r = file_write(path, (const char *)b.bytes, 0600);
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot write %s", path);
+        return 0;
+}
+
+/* --- Who may connect */
+
+static void put_hba_line(struct buffer *b, const struct work *w, const struct member *m,
+                         const char *database)
+{
+        _cleanup_(freep)
+        char *user = text_sql_identifier(w->settings->replication_user);
+        char line[TEXT_SIZE * 2];
+        struct address a;
+
+        if (address_parse(m->address, &a) < 0)
+                return; /* checked when it was read */
+        snprintf(line, sizeof(line), "host %s %s %s/%u %s\n", database, user, m->address,
+                 a.family == AF_INET ? 32u : 128u,
+                 w->settings->passfile[0] != '\0' ? "scram-sha-256" : "trust");
+        buffer_put_text(b, line);
+}
+
+/*
+ * Lets in the agent itself, as the user that it runs as. This line comes before those of the administrator, who may
+ * want something else for that user, so it is there only if his have none that works.
+ */
+static void put_own_line(struct buffer *b, const struct work *w)
+{
+        _cleanup_(freep)
+        char *user = text_sql_identifier(w->settings->user);
+
+        buffer_put_text(b, "local all ");
+        buffer_put_text(b, user);
+        buffer_put_text(b, " peer\n");
+}
+
+enum hba {
+        HBA_WRITE,
+        HBA_RENEW, /* only if there are lines of ours */
+        HBA_RETURN, /* with one for ourselves */
+};
+
+static bool is_in_block(const char *text, const char *line)
+{
+        const char *begin = strstr(text, HBA_BEGIN), *end = begin ? strstr(begin, HBA_END) : NULL;
+        const char *found = begin ? strstr(begin, line) : NULL;
+
+        return found && end && found < end;
+}
+
+/* Returns 1 if the file has changed. */
+static int put_hba(struct work *w, const char *path, enum hba what)
+{
+        _cleanup_(buffer_done)
+        struct buffer block = { 0 };
+        _cleanup_(buffer_done)
+        struct buffer own = { 0 };
+        _cleanup_(freep)
+        char *text = NULL;
+        _cleanup_(freep)
+        char *changed = NULL;
+        int r;
+
+        r = file_read(path, &text);
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot read %s", path);
+        if (what == HBA_RENEW && !strstr(text, HBA_BEGIN))
+                return 0;
+        put_own_line(&own, w);
+        buffer_put_u8(&own, '\0');
+        if (what == HBA_RETURN || is_in_block(text, (const char *)own.bytes))
+                buffer_put_text(&block, (const char *)own.bytes);
+        for (size_t i = 0; i < w->settings->n_members; i++) {
+                put_hba_line(&block, w, &w->settings->members[i], "replication");
+                put_hba_line(&block, w, &w->settings->members[i], "all");
+        }
+        buffer_put_u8(&block, '\0');
+        changed = text_with_block(text, HBA_BEGIN, HBA_END, (const char *)block.bytes);
+        if (strcmp(changed, text) == 0)
+                return 0;
+        r = file_write(path, changed, 0600);
+        return r < 0 ? work_fail_errno(w, r, "cannot write %s", path) : 1;
+}
+
+int work_write_hba(struct work *w, const char *path)
+{
+        int r = put_hba(w, path, HBA_WRITE);
+
+        return r < 0 ? r : 0;
+}
+
+int work_renew_hba(struct work *w, const char *path)
+{
+        return put_hba(w, path, HBA_RENEW);
+}
+
+int work_return_to_hba(struct work *w, const char *path)
+{
+        return put_hba(w, path, HBA_RETURN);
+}

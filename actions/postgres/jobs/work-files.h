@@ -1,0 +1,84 @@
+/* Jobs' common acts on a data directory: looking, marking as a standby, our configuration files. */
+#pragma once
+
+#include "actions/postgres/jobs/jobs.h"
+
+/* In each data directory that was bootstrapped or copied. */
+#define WORK_REPLICATION_CONF "failoverd.replication.conf"
+/* How configuration begins that belongs to one node alone. */
+#define WORK_FILE_HEAD "# Written by failoverd"
+/* In the state directory: a rewind of the data directory has begun and has not ended. */
+#define WORK_REWIND_MARK "rewind-unfinished"
+/* Likewise: the data directory is a copy that has not streamed yet. */
+#define WORK_COPY_MARK "copied"
+/* Likewise: where the standby.signal of a running primary leads. */
+#define WORK_GUARD "closed"
+/* Likewise, so that a backup that is restored elsewhere does not wait for standbys. */
+#define WORK_SYNC_CONF "sync.conf"
+
+/* Reads version and control data of @dir into the result; a missing directory is marked absent. */
+int work_look(struct work *w, const char *dir);
+
+/*
+ * Opens lock files of a server that is dead and not reaped, or whose number another process has now: a new one takes
+ * these for alive and would not start. Those of processes that do not exist are left to the server, which knows them.
+ */
+void work_release_stale_locks(struct work *w);
+
+/* Makes the next start one of a standby, by a file of its own in the place of a primary's guard. */
+int work_mark_standby(struct work *w, const char *dir);
+
+/* Whether a primary ran here last, and has followed nobody since, whatever its control file says. */
+bool work_is_guarded(struct work *w);
+
+/*
+ * From now on PostgreSQL refuses to start in the data directory, if there is one, whoever tries. Fails, and lets
+ * go of it, if a server runs there already.
+ */
+int work_keep_servers_out(struct work *w);
+
+/* Ends that for @dir, unless a rewind was cut off, or a copy on its way to its place. */
+void work_let_servers_in(const struct work *w, const char *dir);
+
+/* Takes @names (NULL at the end) out of postgresql.auto.conf in @dir, which is read after our files. */
+int work_clean_auto_conf(struct work *w, const char *dir, const char *const *names);
+
+/* Whether a server runs in the data directory that others than this job have started. */
+bool work_finds_server(const struct work *w);
+
+/*
+ * Whether a server that is started as a standby, by whomever, may take WAL from an archive. What was a primary must not:
+ * the new one's history may be there, and it would go on with that behind WAL which nobody else has. It recovers its own
+ * first, and is compared then.
+ */
+enum archive_use {
+        ARCHIVE_AS_IT_WAS, /* it was compared, or not */
+        ARCHIVE_OFF,
+        ARCHIVE_ON,
+};
+
+/*
+ * Writes this node's settings into @dir, with @primary (NULL for nobody) as the one to follow, and
+ * takes recovery settings out of postgresql.auto.conf, which is read later.
+ */
+int work_write_replication_conf(struct work *w, const char *dir, const struct member *primary,
+                                enum archive_use archive);
+
+/* Writes @text as WORK_SYNC_CONF, and sees to it that the server reads that. */
+int work_write_sync_conf(struct work *w, const char *text);
+
+/* Makes the server's configuration include ours at its end. */
+int work_include_conf(struct work *w, const char *dir);
+
+/* Puts the lines that let the members connect at the top of @path, a pg_hba.conf. */
+int work_write_hba(struct work *w, const char *path);
+/* The same where there are such lines already. Returns 1 if they were others, else 0 or a negative errno. */
+int work_renew_hba(struct work *w, const char *path);
+/* Puts them there with one for the agent's own user. Returns the same. */
+int work_return_to_hba(struct work *w, const char *path);
+
+/* Whom this server followed last. Returns 0, or -ENOENT. */
+int work_read_upstream(struct work *w, struct member *ret);
+
+/* A connection string to @primary as replication_user; @dbname is NULL for pg_basebackup. */
+char *work_conninfo(const struct work *w, const struct member *primary, const char *dbname);

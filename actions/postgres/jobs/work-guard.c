@@ -1,0 +1,167 @@
+/* What keeps others from starting a writable server here, or any server at the wrong moment. */
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "actions/agent/jobs/place.h"
+#include "actions/postgres/formats/pidfile.h"
+#include "actions/postgres/jobs/work-files.h"
+#include "actions/postgres/jobs/work-timeline.h"
+#include "actions/postgres/titles.h"
+#include "election/base/cleanup.h"
+#include "system/clock.h"
+#include "system/files.h"
+
+#define NAP_MSEC 1 /* the first write may come milliseconds behind the removal */
+
+static bool is_later(const struct timespec *a, const struct timespec *b)
+{
+        return a->tv_sec != b->tv_sec ? a->tv_sec > b->tv_sec : a->tv_nsec > b->tv_nsec;
+}
+
+/*
+ * The postmaster notes "starting" in its pid file and then starts the process that reads the signal
+ * files; what that writes next is the control file.
+ */
+static bool has_read_signals(struct work *w)
+{
+        _cleanup_(freep) char *text = NULL;
+        char pid_path[PATH_SIZE], control_path[PATH_SIZE];
+        struct stat pid_stat, control_stat;
+        struct pidfile p;
+
+        work_path(w, "postmaster.pid", pid_path);
+        work_path(w, "global/pg_control", control_path);
+        if (file_read(pid_path, &text) < 0 || pidfile_parse(text, &p) < 0)
+                return false;
+        if (p.state != PIDFILE_STARTING)
+                return p.state != PIDFILE_UNKNOWN;
+        return stat(pid_path, &pid_stat) == 0 && stat(control_path, &control_stat) == 0 &&
+               is_later(&control_stat.st_mtim, &pid_stat.st_mtim);
+}
+
+/*
+ * A link, not a file: pg_basebackup skips it, and in any other copy on another machine it leads nowhere, so
+ * that what is restored from a backup is no standby. What is there may be a link to a state directory of before.
+ */
+static int put_link(const char *target, const char *path)
+{
+        char aside[PATH_SIZE + 32];
+
+        snprintf(aside, sizeof(aside), "%s.failoverd-new", path);
+        if ((unlink(aside) < 0 && errno != ENOENT) || symlink(target, aside) < 0 ||
+            rename(aside, path) < 0)
+                return -errno;
+        return file_sync_parent(path);
+}
+
+bool work_is_guarded(struct work *w)
+{
+        char path[PATH_SIZE];
+        struct stat st;
+
+        work_path(w, "standby.signal", path);
+        return lstat(path, &st) == 0 && S_ISLNK(st.st_mode);
+}
+
+/* --- While files are replaced */
+
+bool work_finds_server(const struct work *w)
+{
+        _cleanup_(freep) char *real = realpath(w->settings->data_dir, NULL);
+        pid_t pids[CLUSTER_PROCESSES_MAX];
+
+        return real && cluster_processes(&postgres_signs, real, pids) > 0;
+}
+
+/*
+ * A server does not start in a directory that users outside of its group may enter. That holds without us,
+ * and behind a power failure; a lock file in our name would be removed by Debian's pg_ctlcluster.
+ */
+int work_keep_servers_out(struct work *w)
+{
+        const char *dir = w->settings->data_dir;
+        struct stat st;
+
+        if (stat(dir, &st) < 0 && errno == ENOENT)
+                return 0;
+        if (chmod(dir, (st.st_mode & 07777) | S_IXOTH) < 0)
+                return work_fail_errno(w, -errno, "cannot change the mode of %s", dir);
+        /* One that looked at the mode just before is seen when it has entered the directory. */
+        (void)work_wait(w);
+        if (!work_finds_server(w))
+                return 0;
+        work_let_servers_in(w, dir);
+        return work_fail(w, "somebody else has started a server in %s", dir);
+}
+
+void work_let_servers_in(const struct work *w, const char *dir)
+{
+        char rewind[PATH_SIZE];
+        struct stat st;
+
+        work_state_path(w, WORK_REWIND_MARK, rewind);
+        if (!file_exists(rewind) && !place_is_unfinished(w) && stat(dir, &st) == 0 &&
+            (st.st_mode & S_IXOTH))
+                /* the server complains about it if that fails */
+                (void)chmod(dir, st.st_mode & 07776);
+}
+
+/* --- While a primary runs */
+
+int work_guard(struct work *w)
+{
+        char path[PATH_SIZE], target[PATH_SIZE];
+        int r;
+
+        work_path(w, "standby.signal", path);
+        work_state_path(w, WORK_GUARD, target);
+        r = file_touch(target);
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot write %s", target);
+        /* A promotion wants to remove the file itself, and ends the server when it cannot. */
+        while ((w->order.details->promoting && file_exists(path)) || !has_read_signals(w)) {
+                if (instant_reached(w->order.deadline, clock_now()))
+                        return 0;
+                (void)poll(NULL, 0, NAP_MSEC);
+        }
+        r = put_link(target, path);
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot write %s", path);
+        return 0;
+}
+
+int work_guard_plainly(struct work *w)
+{
+        char path[PATH_SIZE], aside[PATH_SIZE + 32];
+        int fd;
+
+        if (!work_is_guarded(w))
+                return 0;
+        work_path(w, "standby.signal", path);
+        snprintf(aside, sizeof(aside), "%s.failoverd-new", path);
+        fd = open(aside, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+        if (fd < 0)
+                return -errno;
+        close(fd);
+        /* Not synced, because a successor waits: behind a power failure either of the two will do. */
+        return rename(aside, path) < 0 ? -errno : 0;
+}
+
+int work_guard_notes(struct work *w)
+{
+        char path[PATH_SIZE];
+        int r;
+
+        /* A request that came while the promotion ended would open the server behind the crash of a backend. */
+        work_path(w, "promote", path);
+        if (unlink(path) < 0 && errno != ENOENT)
+                return work_fail_errno(w, -errno, "cannot remove %s", path);
+        /* As a standby it follows nobody until it is told whom, and its control file will not say what it was. */
+        r = work_write_replication_conf(w, w->settings->data_dir, NULL, ARCHIVE_OFF);
+        return r < 0 ? r : work_note_own_timeline(w);
+}

@@ -1,0 +1,261 @@
+/* Raising what a standby needs as much of as its primary has. */
+#include "actions/postgres/jobs/work-limits.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "actions/postgres/formats/text.h"
+#include "actions/postgres/jobs/work-files.h"
+#include "actions/postgres/jobs/work-local.h"
+#include "election/base/cleanup.h"
+#include "system/files.h"
+
+/* Behind a raised value in our file: what the administrator's files said then. */
+#define INSTEAD "# instead of "
+
+static void clearp(PGresult **r)
+{
+        PQclear(*r);
+}
+
+static void put_limit(struct buffer *b, const char *name, unsigned value, unsigned instead_of)
+{
+        char line[128];
+
+        snprintf(line, sizeof(line), "%s = '%u' " INSTEAD "%u\n", name, value, instead_of);
+        buffer_put_text(b, line);
+}
+
+static void limit_names(const char *ret[static CONTROL_LIMITS + 1])
+{
+        for (size_t i = 0; i < CONTROL_LIMITS; i++)
+                ret[i] = controldata_limits[i].setting;
+        ret[CONTROL_LIMITS] = NULL;
+}
+
+void work_keep_limits(const char *conf, struct buffer *b)
+{
+        const char *names[CONTROL_LIMITS + 1];
+        _cleanup_(freep) char *lines = NULL;
+
+        limit_names(names);
+        lines = text_settings(conf, names);
+        buffer_put_text(b, lines);
+}
+
+/* A limit as our file has it. */
+struct raised {
+        unsigned value; /* 0: it does not */
+        unsigned instead_of; /* 0: an earlier version has not noted it */
+};
+
+static struct raised find_raised(const char *conf, const char *name)
+{
+        const char *const names[] = { name, NULL };
+        _cleanup_(freep) char *line = text_settings(conf, names);
+        _cleanup_(freep) char *value = text_setting_value(line, name);
+        const char *instead = strstr(line, INSTEAD);
+
+        return (struct raised){
+                .value = value ? (unsigned)strtoul(value, NULL, 10) : 0,
+                .instead_of = instead ? (unsigned)strtoul(instead + strlen(INSTEAD), NULL, 10) : 0,
+        };
+}
+
+/* Whether @own, which the administrator's files say, counts for a primary. */
+static bool is_overruled(const struct raised *raised, unsigned own)
+{
+        return own >= raised->value || (raised->instead_of != 0 && own != raised->instead_of);
+}
+
+static int write_conf(struct work *w, const char *path, const char *text)
+{
+        int r = file_write(path, text, 0600);
+
+        return r < 0 ? work_fail_errno(w, r, "cannot write %s", path) : 0;
+}
+
+/* Appends the line for one limit, of which the administrator's files say @own; false if it needs none. */
+typedef bool choose(struct work *w, size_t limit, const struct raised *before, unsigned own,
+                    struct buffer *b);
+
+/* Lets @choice see what those files say, which ours does not hide then. Lists in @ret what it has put into ours. */
+static int put_limits(struct work *w, const char *before, choose *choice, struct buffer *b,
+                      const char *ret[static CONTROL_LIMITS + 1])
+{
+        size_t n = 0;
+
+        for (size_t i = 0; i < CONTROL_LIMITS; i++) {
+                const char *name = controldata_limits[i].setting;
+                struct raised raised = find_raised(before, name);
+                _cleanup_(freep) char *value = NULL;
+                int r;
+
+                r = work_get_setting(w, NULL, name, &value);
+                if (r < 0)
+                        return r;
+                if (choice(w, i, &raised, (unsigned)strtoul(value, NULL, 10), b))
+                        ret[n++] = name;
+        }
+        return 0;
+}
+
+static int rewrite_limits(struct work *w, const char *path, const char *before, choose *choice,
+                          const char *ret[static CONTROL_LIMITS + 1])
+{
+        const char *names[CONTROL_LIMITS + 1];
+        _cleanup_(buffer_done) struct buffer b = { 0 };
+        _cleanup_(freep) char *plain = NULL;
+        int r = 0;
+
+        limit_names(names);
+        plain = text_without_settings(before, names);
+        if (strcmp(plain, before) != 0)
+                r = write_conf(w, path, plain);
+        if (r < 0)
+                return r;
+        buffer_put_text(&b, plain);
+        /* What is wrong with the files is told by the server that does not start with them. */
+        if (put_limits(w, before, choice, &b, ret) < 0) {
+                w->error[0] = '\0';
+                ret[0] = NULL;
+                return write_conf(w, path, before);
+        }
+        buffer_put_u8(&b, '\0');
+        return ret[0] ? write_conf(w, path, (const char *)b.bytes) : 0;
+}
+
+static int read_conf(struct work *w, const char *dir, char path[static PATH_SIZE + 64], char **ret)
+{
+        int r;
+
+        snprintf(path, PATH_SIZE + 64, "%s/" WORK_REPLICATION_CONF, dir);
+        r = file_read(path, ret);
+        return r < 0 ? work_fail_errno(w, r, "cannot read %s", path) : 0;
+}
+
+static bool raise_for_standby(struct work *w, size_t limit, const struct raised *before,
+                              unsigned own, struct buffer *b)
+{
+        const char *name = controldata_limits[limit].setting;
+        unsigned needed = w->found->control.limits[limit];
+
+        if (own >= needed)
+                return false;
+        put_limit(b, name, needed, own);
+        if (before->value != needed)
+                work_log("info", "%s is %u here, and %u on the primary: raising it", name, own,
+                         needed);
+        return true;
+}
+
+int work_raise_limits(struct work *w, const char *dir)
+{
+        const char *raised[CONTROL_LIMITS + 1] = { NULL };
+        char path[PATH_SIZE + 64];
+        _cleanup_(freep) char *before = NULL;
+        int r;
+
+        r = read_conf(w, dir, path, &before);
+        if (r == 0)
+                r = rewrite_limits(w, path, before, raise_for_standby, raised);
+        return r < 0 || !raised[0] ? r : work_clean_auto_conf(w, dir, raised);
+}
+
+static bool keep_for_primary(struct work *w, size_t limit, const struct raised *before,
+                             unsigned own, struct buffer *b)
+{
+        const char *name = controldata_limits[limit].setting;
+
+        (void)w;
+        if (before->value == 0)
+                return false;
+        if (!is_overruled(before, own)) {
+                put_limit(b, name, before->value, own);
+                return true;
+        }
+        work_log("info", "%s is %u from now on, as the files here say, and was %u", name, own,
+                 before->value);
+        return false;
+}
+
+int work_review_limits(struct work *w, const char *dir)
+{
+        const char *kept[CONTROL_LIMITS + 1] = { NULL }, *names[CONTROL_LIMITS + 1];
+        char path[PATH_SIZE + 64];
+        _cleanup_(freep) char *before = NULL;
+        _cleanup_(freep) char *lines = NULL;
+        int r;
+
+        r = read_conf(w, dir, path, &before);
+        if (r < 0)
+                return r;
+        limit_names(names);
+        lines = text_settings(before, names);
+        return *lines == '\0' ? 0 : rewrite_limits(w, path, before, keep_for_primary, kept);
+}
+
+/*
+ * What the files but ours say of a limit, if the server has been started since they say so: else nobody has meant it
+ * to count yet.
+ */
+static int ask_own(struct work *w, PGconn *conn, const char *name, unsigned *ret)
+{
+        static const char sql[] =
+                "SELECT setting FROM (SELECT setting, sourcefile FROM pg_file_settings WHERE lower(name) = $1"
+                "  AND sourcefile NOT LIKE '%/" WORK_REPLICATION_CONF
+                "' ORDER BY seqno DESC LIMIT 1) AS f"
+                " WHERE setting <> current_setting($1)"
+                " AND (pg_stat_file(sourcefile)).modification < pg_postmaster_start_time()";
+        _cleanup_(clearp) PGresult *result = PQexecParams(conn, sql, 1, NULL, &name, NULL, NULL, 0);
+
+        if (PQresultStatus(result) != PGRES_TUPLES_OK)
+                return work_fail(w, "the server says: %.180s", PQresultErrorMessage(result));
+        *ret = PQntuples(result) == 1 ? (unsigned)strtoul(PQgetvalue(result, 0, 0), NULL, 10) : 0;
+        return 0;
+}
+
+int work_find_hidden_limit(struct work *w, PGconn *conn, bool is_standby,
+                           char ret[static TEXT_SIZE])
+{
+        char path[PATH_SIZE + 64];
+        _cleanup_(freep) char *conf = NULL;
+        int r;
+
+        ret[0] = '\0';
+        r = read_conf(w, w->settings->data_dir, path, &conf);
+        for (size_t i = 0; r == 0 && i < CONTROL_LIMITS && ret[0] == '\0'; i++) {
+                const char *name = controldata_limits[i].setting;
+                struct raised raised = find_raised(conf, name);
+                unsigned own = 0;
+
+                if (raised.value != 0)
+                        r = ask_own(w, conn, name, &own);
+                if (r == 0 && own != 0 &&
+                    (is_standby ? own > raised.value : is_overruled(&raised, own)))
+                        snprintf(ret, TEXT_SIZE, "%s is %u here, and the files say %u", name,
+                                 raised.value, own);
+        }
+        return r;
+}
+
+int work_compare_limits(struct work *w, PGconn *conn, char ret[static TEXT_SIZE])
+{
+        ret[0] = '\0';
+        for (size_t i = 0; i < CONTROL_LIMITS && ret[0] == '\0'; i++) {
+                const char *name = controldata_limits[i].setting;
+                unsigned needed = w->found->control.limits[i];
+                _cleanup_(freep) char *value = NULL;
+                int r;
+
+                r = work_get_setting(w, conn, name, &value);
+                if (r < 0)
+                        return r;
+                if (strtoul(value, NULL, 10) < needed)
+                        snprintf(ret, TEXT_SIZE, "%s is %s here, and %u on the primary", name,
+                                 value, needed);
+        }
+        return 0;
+}

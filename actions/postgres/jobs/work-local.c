@@ -1,0 +1,86 @@
+/* The server that runs here, as jobs ask it. */
+#include "actions/postgres/jobs/work-local.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "actions/postgres/formats/text.h"
+#include "election/base/cleanup.h"
+
+static void clearp(PGresult **r)
+{
+        PQclear(*r);
+}
+
+int work_connect_locally(struct work *w, const char *dbname, enum refusal *ret_refusal,
+                         PGconn **ret)
+{
+        static const char options[] =
+                "-c search_path=pg_catalog -c synchronous_commit=local -c lc_messages=C"
+                " -c default_transaction_read_only=off";
+        const struct settings *s = w->settings;
+        _cleanup_(buffer_done) struct buffer b = { 0 };
+        char port[8];
+
+        snprintf(port, sizeof(port), "%u", s->port);
+        text_conninfo_put(&b, "host", s->own->socket_dir);
+        text_conninfo_put(&b, "port", port);
+        text_conninfo_put(&b, "user", s->user);
+        text_conninfo_put(&b, "options", options);
+        text_conninfo_put(&b, "application_name", "failoverd");
+        buffer_put_u8(&b, '\0');
+        if (dbname)
+                return work_connect(w, "the server", (const char *)b.bytes, dbname, ret_refusal,
+                                    ret);
+        return work_connect_any(w, "the server", (const char *)b.bytes, w->settings->own->dbname,
+                                ret_refusal, ret);
+}
+
+/* Before the value the server may log, as that a file of include_if_exists is missing. */
+static void keep_last_line(char *output)
+{
+        char *end = strrchr(output, '\n'), *before;
+
+        if (end)
+                *end = '\0';
+        before = strrchr(output, '\n');
+        if (before)
+                memmove(output, before + 1, strlen(before + 1) + 1);
+}
+
+int work_ask(struct work *w, PGconn *conn, const char *sql, char ret[static TEXT_SIZE])
+{
+        _cleanup_(clearp) PGresult *result = PQexec(conn, sql);
+
+        snprintf(ret, TEXT_SIZE, "%s", PQntuples(result) > 0 ? PQgetvalue(result, 0, 0) : "");
+        return PQresultStatus(result) == PGRES_TUPLES_OK ? 0
+                                                         : work_fail(w, "%s", PQerrorMessage(conn));
+}
+
+int work_get_setting(struct work *w, PGconn *conn, const char *name, char **ret)
+{
+        const struct settings *s = w->settings;
+        char sql[64], config[PATH_SIZE + 32];
+        const char *args[] = { "-C", name, "-D", s->data_dir, NULL, NULL, NULL };
+        _cleanup_(clearp) PGresult *result = NULL;
+        int r;
+
+        if (conn) {
+                snprintf(sql, sizeof(sql), "SHOW %s", name);
+                result = PQexec(conn, sql);
+                if (PQresultStatus(result) != PGRES_TUPLES_OK || PQntuples(result) != 1)
+                        return work_fail(w, "the server did not report %s", name);
+                *ret = strdup(PQgetvalue(result, 0, 0));
+                return *ret ? 0 : -ENOMEM;
+        }
+        if (s->own->config_file[0] != '\0') {
+                snprintf(config, sizeof(config), "config_file=%s", s->own->config_file);
+                args[4] = "-c";
+                args[5] = config;
+        }
+        r = work_run(w, "postgres", args, NULL, ret);
+        if (r == 0)
+                keep_last_line(*ret);
+        return r;
+}

@@ -1,0 +1,81 @@
+/* Lock files that a dead server left. */
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "actions/postgres/jobs/work-files.h"
+#include "actions/postgres/titles.h"
+#include "election/base/cleanup.h"
+#include "system/files.h"
+#include "system/proc.h"
+
+/* Linux has smaller numbers, PID_MAX_LIMIT, and at most as many digits */
+#define NO_PROCESS "4194304"
+
+enum {
+        ZOMBIE_ROUNDS = 5, /* of work_wait(), for a dead server's parent to take notice */
+        LOCK_SIZE = 4096,
+};
+
+static pid_t first_line_pid(const char *path)
+{
+        _cleanup_(freep) char *text = NULL;
+
+        return file_read(path, &text) < 0 ? 0 : (pid_t)labs(strtol(text, NULL, 10));
+}
+
+/* Dead for /proc, and alive for kill(): nobody has asked for its exit status yet. */
+static bool is_zombie(pid_t pid)
+{
+        return pid > 0 && proc_start(pid) == 0 && kill(pid, 0) == 0;
+}
+
+/*
+ * Writes the number of no process into the lock, in the place of @pid. Not by removing the file: others may start a
+ * server at this moment, and then it would be theirs. Besides, the server finds in it which shared memory to look at.
+ */
+static void release_lock(const char *path, pid_t pid)
+{
+        char old[LOCK_SIZE], new[LOCK_SIZE + sizeof(NO_PROCESS)];
+        int fd = open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
+        ssize_t n;
+
+        if (fd < 0)
+                return; /* the server complains about it */
+        n = read(fd, old, sizeof(old) - 1);
+        old[n > 0 ? n : 0] = '\0';
+        if (labs(strtol(old, NULL, 10)) == pid) {
+                snprintf(new, sizeof(new), NO_PROCESS "%s", old + strcspn(old, "\n"));
+                (void)!pwrite(fd, new, strlen(new), 0); /* likewise */
+        }
+        close(fd);
+}
+
+/* @data_dir is that of the server that the lock keeps out, or NULL for one that keeps out all. */
+static void release_stale_lock(struct work *w, const char *path, const char *data_dir)
+{
+        pid_t pid = first_line_pid(path);
+
+        for (unsigned i = 0; i < ZOMBIE_ROUNDS && is_zombie(pid); i++)
+                if (!work_wait(w))
+                        return;
+        /* Behind a power failure the number may be that of anybody. */
+        if (pid > 0 && (is_zombie(pid) || cluster_process_is_other(&postgres_signs, data_dir, pid)))
+                release_lock(path, pid);
+}
+
+void work_release_stale_locks(struct work *w)
+{
+        _cleanup_(freep) char *real = realpath(w->settings->data_dir, NULL);
+        char path[PATH_SIZE + 64];
+
+        work_path(w, "postmaster.pid", path);
+        if (real)
+                release_stale_lock(w, path, real);
+        snprintf(path, sizeof(path), "%s/.s.PGSQL.%u.lock", w->settings->own->socket_dir,
+                 w->settings->port);
+        release_stale_lock(w, path, NULL);
+}

@@ -1,0 +1,256 @@
+/*
+ * A subscriber survives a failover if the new primary has its slot, and all that the subscriber has got. So standbys
+ * copy the slots (sync_replication_slots), and the primary sends subscribers only what the standbys have
+ * (synchronized_standby_slots). Nothing is set while there is no failover slot.
+ */
+#include "actions/postgres/jobs/work-logical.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "actions/postgres/formats/text.h"
+#include "actions/postgres/jobs/work-files.h"
+#include "actions/postgres/jobs/work-local.h"
+#include "actions/postgres/jobs/work-source.h"
+#include "actions/postgres/tasks/slots.h"
+#include "system/files.h"
+#include "system/io.h"
+
+#define AWAITED_SQL                                                                                \
+        "regexp_split_to_array(current_setting('synchronized_standby_slots'), '[ ,\"]+')"
+
+/* Of the primary. */
+static const char survey_sql[] =
+        "SELECT coalesce(json_agg(s), '[]'), " AWAITED_SQL
+        ", current_setting('wal_level') = 'logical', count(*) > 0"
+        " FROM (SELECT slot_name, active, confirmed_flush_lsn FROM pg_catalog.pg_replication_slots"
+        " WHERE failover AND NOT temporary AND invalidation_reason IS NULL) s";
+
+enum { SURVEY_SLOTS, SURVEY_AWAITED, SURVEY_IS_POSSIBLE, SURVEY_IS_IN_USE, SURVEY_FIELDS };
+
+#define THEIRS_SQL                                                                                 \
+        "json_to_recordset($1) AS theirs (slot_name name, active bool, confirmed_flush_lsn pg_lsn)"
+
+static void clearp(PGresult **r)
+{
+        PQclear(*r);
+}
+
+static void finishp(PGconn **c)
+{
+        PQfinish(*c);
+}
+
+static bool is_true(const PGresult *result, int row, int field)
+{
+        return strcmp(PQgetvalue(result, row, field), "t") == 0;
+}
+
+/* @values end with NULL. */
+static int ask(struct work *w, PGconn *conn, const char *sql, const char *const *values,
+               PGresult **ret)
+{
+        _cleanup_(clearp) PGresult *result = NULL;
+        int n = 0;
+
+        while (values && values[n])
+                n++;
+        result = PQexecParams(conn, sql, n, NULL, values, NULL, NULL, 0);
+        if (PQresultStatus(result) != PGRES_TUPLES_OK)
+                return work_fail(w, "cannot keep failover slots ready: %.*s",
+                                 (int)strcspn(PQerrorMessage(conn), "\n"), PQerrorMessage(conn));
+        *ret = TAKE_PTR(result);
+        return 0;
+}
+
+/* By appending: a step may replace that file at this moment, and what it writes must not be undone. */
+static int include_settings(struct work *w, const char *settings_path)
+{
+        _cleanup_(buffer_done) struct buffer line = { 0 };
+        _cleanup_(freep) char *text = NULL;
+        _cleanup_(closep) int fd = -1;
+        char path[PATH_SIZE];
+
+        work_path(w, WORK_REPLICATION_CONF, path);
+        if (file_read(path, &text) < 0 || strstr(text, WORK_LOGICAL_CONF))
+                return 0;
+        text_setting_put(&line, "include_if_exists", settings_path);
+        fd = open(path, O_WRONLY | O_APPEND | O_SYNC | O_CLOEXEC);
+        if (fd < 0 || write(fd, line.bytes, line.n) != (ssize_t)line.n)
+                return work_fail(w, "cannot write %s", path);
+        w->found->logical.needs_reload = true;
+        return 0;
+}
+
+static int write_settings(struct work *w, const char *settings)
+{
+        _cleanup_(freep) char *old = NULL;
+        char path[PATH_SIZE];
+        int r;
+
+        work_state_path(w, WORK_LOGICAL_CONF, path);
+        if (strcmp(file_read(path, &old) == 0 ? old : "", settings) != 0) {
+                r = file_write(path, settings, 0600);
+                if (r < 0)
+                        return work_fail_errno(w, r, "cannot write %s", path);
+                w->found->logical.needs_reload = true;
+        }
+        return settings[0] ? include_settings(w, path) : 0;
+}
+
+/* --- On the primary */
+
+/* Members that stream, and those that did a moment ago. No row if the administrator has set the list. */
+static int find_awaited(struct work *w, PGconn *conn, PGresult **ret)
+{
+        _cleanup_(buffer_done) struct buffer sql = { 0 };
+        char patience[16];
+
+        (void)snprintf(patience, sizeof(patience), "%d s", LOGICAL_PATIENCE_SEC);
+        buffer_put_text(&sql,
+                        "SELECT string_agg(slot_name, ',' ORDER BY slot_name),"
+                        " current_setting('synchronized_standby_slots') FROM pg_replication_slots"
+                        " LEFT JOIN pg_stat_replication ON pid = active_pid WHERE slot_name = ANY");
+        slots_put_names(&sql, w->settings);
+        buffer_put_text(
+                &sql,
+                " AND invalidation_reason IS NULL AND (state = 'streaming' OR slot_name = ANY(" AWAITED_SQL
+                ") AND (active OR inactive_since > now() - $1::interval))"
+                " HAVING NOT EXISTS (SELECT FROM pg_file_settings WHERE name = 'synchronized_standby_slots'"
+                " AND sourcefile NOT LIKE $2)");
+        buffer_put_u8(&sql, '\0');
+        return ask(w, conn, (const char *)sql.bytes,
+                   (const char *const[]){ patience, "%/" WORK_LOGICAL_CONF, NULL }, ret);
+}
+
+static int hold_subscribers_back(struct work *w, PGconn *conn)
+{
+        _cleanup_(clearp) PGresult *result = NULL;
+        char setting[(MEMBERS_MAX + 1) * SLOT_NAME_SIZE];
+        const char *slots;
+        int r;
+
+        if (!w->found->logical.is_in_use)
+                return write_settings(w, "");
+        r = find_awaited(w, conn, &result);
+        if (r < 0)
+                return r;
+        if (PQntuples(result) == 0)
+                return write_settings(w, "");
+        slots = PQgetvalue(result, 0, 0);
+        (void)snprintf(setting, sizeof(setting), "synchronized_standby_slots = '%s'\n", slots);
+        r = write_settings(w, setting);
+        if (w->found->logical.needs_reload)
+                work_log("info", "logical subscribers now wait for %s",
+                         slots[0] ? slots : "no standby");
+        if (strcmp(slots, PQgetvalue(result, 0, 1)) != 0)
+                w->found->logical.needs_reload =
+                        true; /* an agent may have ended between file and reload */
+        return r;
+}
+
+/* --- On a standby */
+
+/* A former primary still has the originals, and the server copies no slot while one of them is in the way. */
+static int drop_originals(struct work *w, PGconn *conn, const PGresult *survey)
+{
+        static const char sql[] =
+                "SELECT slot_name, pg_drop_replication_slot(slot_name) FROM (SELECT slot_name"
+                " FROM pg_replication_slots ours JOIN " THEIRS_SQL " USING (slot_name)"
+                " WHERE pg_is_in_recovery() AND failover AND NOT synced AND NOT ours.active OFFSET 0) s";
+        _cleanup_(clearp) PGresult *result = NULL;
+        int r;
+
+        r = ask(w, conn, sql, (const char *const[]){ PQgetvalue(survey, 0, SURVEY_SLOTS), NULL },
+                &result);
+        for (int i = 0; i < PQntuples(result); i++)
+                work_log("info", "dropped slot %s, to copy it from %s", PQgetvalue(result, i, 0),
+                         w->order.primary.name);
+        return r;
+}
+
+/* It goes on until the last copy is gone: only the server's own worker can drop one. */
+static int copy_slots(struct work *w, PGconn *conn)
+{
+        static const char sql[] =
+                "SELECT current_setting('wal_level') = 'logical',"
+                " EXISTS (SELECT FROM pg_replication_slots WHERE synced),"
+                " (SELECT source = 'default' FROM pg_settings WHERE name = 'sync_replication_slots')";
+        enum { CAN_COPY, HAS_COPIES, IS_UNSET };
+        _cleanup_(clearp) PGresult *result = NULL;
+        int r;
+
+        r = ask(w, conn, sql, NULL, &result);
+        if (r < 0)
+                return r;
+        if (!is_true(result, 0, CAN_COPY) ||
+            !(w->found->logical.is_in_use || is_true(result, 0, HAS_COPIES)))
+                return write_settings(w, "");
+        w->found->logical.needs_reload = is_true(result, 0, IS_UNSET);
+        return write_settings(w, "sync_replication_slots = on\nhot_standby_feedback = on\n");
+}
+
+static int judge_copies(struct work *w, PGconn *conn, const PGresult *survey)
+{
+        static const char sql[] =
+                "SELECT slot_name, CASE"
+                " WHEN current_setting('wal_level') <> 'logical' THEN 'wal_level is not logical here'"
+                " WHEN NOT current_setting('sync_replication_slots')::bool THEN 'sync_replication_slots is off'"
+                " WHEN NOT current_setting('hot_standby_feedback')::bool THEN 'hot_standby_feedback is off'"
+                " WHEN synced IS NULL THEN 'not copied yet'"
+                " WHEN NOT synced THEN 'another slot has its name'"
+                " WHEN invalidation_reason IS NOT NULL THEN 'invalidated, ' || invalidation_reason"
+                " WHEN temporary THEN 'its subscriber has to read on first'"
+                " WHEN theirs.confirmed_flush_lsn > pg_last_wal_receive_lsn() THEN 'its subscriber is ahead'"
+                " WHEN current_setting('primary_slot_name') <> ALL($2) THEN 'not in synchronized_standby_slots'"
+                " END, temporary AND theirs.active"
+                " FROM " THEIRS_SQL
+                " LEFT JOIN pg_replication_slots USING (slot_name) ORDER BY slot_name";
+        enum { NAME, OBSTACLE, NEEDS_WAL };
+        const char *const values[] = { PQgetvalue(survey, 0, SURVEY_SLOTS),
+                                       PQgetvalue(survey, 0, SURVEY_AWAITED), NULL };
+        struct findings *found = w->found;
+        _cleanup_(clearp) PGresult *result = NULL;
+        bool needs_wal = false;
+        int r;
+
+        r = ask(w, conn, sql, values, &result);
+        for (int i = 0; i < PQntuples(result); i++) {
+                needs_wal = needs_wal || is_true(result, i, NEEDS_WAL);
+                if (PQgetisnull(result, i, OBSTACLE))
+                        found->logical.n_ready++;
+                else if (found->doubt[0] == '\0')
+                        (void)snprintf(found->doubt, sizeof(found->doubt),
+                                       "failover slot %s is not ready: %s",
+                                       PQgetvalue(result, i, NAME),
+                                       PQgetvalue(result, i, OBSTACLE));
+        }
+        /* A copy lasts only once the original has passed it, which never happens on a primary that is idle. */
+        if (needs_wal)
+                source_nudge(w);
+        return r;
+}
+
+int work_logical(struct work *w)
+{
+        _cleanup_(finishp) PGconn *conn = NULL;
+        _cleanup_(clearp) PGresult *survey = NULL;
+        int r;
+
+        r = work_connect_locally(w, NULL, NULL, &conn);
+        if (r == 0)
+                r = w->order.has_primary ? source_ask(w, survey_sql, SURVEY_FIELDS, &survey)
+                                         : ask(w, conn, survey_sql, NULL, &survey);
+        if (r < 0)
+                return r;
+        w->found->logical.is_possible = is_true(survey, 0, SURVEY_IS_POSSIBLE);
+        w->found->logical.is_in_use = is_true(survey, 0, SURVEY_IS_IN_USE);
+        if (!w->order.has_primary)
+                return hold_subscribers_back(w, conn);
+        r = drop_originals(w, conn, survey);
+        if (r == 0)
+                r = copy_slots(w, conn);
+        return r < 0 ? r : judge_copies(w, conn, survey);
+}

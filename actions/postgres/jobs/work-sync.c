@@ -1,0 +1,207 @@
+/* The job that sets synchronous_standby_names, and sees that each process of the server goes by it. */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "actions/postgres/formats/lsn.h"
+#include "actions/postgres/formats/text.h"
+#include "actions/postgres/jobs/escapes.h"
+#include "actions/postgres/jobs/work-files.h"
+#include "actions/postgres/jobs/work-local.h"
+#include "election/base/cleanup.h"
+#include "system/files.h"
+#include "system/proc.h"
+
+#define SETTING "synchronous_standby_names"
+#define NOBODY "\"no standby yet\"" /* is no name of a member */
+
+static void finishp(PGconn **conn)
+{
+        PQfinish(*conn);
+}
+
+static char *value_of(const struct work *w)
+{
+        const struct sync_wanted *wanted = w->sync;
+        struct buffer b = { 0 };
+        char text[NAME_SIZE + 8];
+        unsigned n = 0;
+
+        if (wanted->number > 0) {
+                snprintf(text, sizeof(text), "ANY %u (", wanted->number);
+                buffer_put_text(&b, text);
+                for (unsigned i = 0; i < wanted->n_standbys; i++) {
+                        if (strcmp(wanted->standbys[i], w->settings->node) == 0)
+                                continue;
+                        snprintf(text, sizeof(text), "%s\"%.63s\"", n++ > 0 ? ", " : "",
+                                 wanted->standbys[i]);
+                        buffer_put_text(&b, text);
+                }
+                buffer_put_text(&b, n > 0 ? ")" : NOBODY ")");
+        }
+        buffer_put_u8(&b, '\0');
+        return (char *)b.bytes;
+}
+
+static int write_setting(struct work *w, const char *value)
+{
+        static const char *const names[] = { SETTING, NULL };
+        _cleanup_(buffer_done) struct buffer b = { 0 };
+        int r;
+
+        buffer_put_text(&b, WORK_FILE_HEAD
+                        ", by the option `replication` of the service; changes here are lost.\n");
+        text_setting_put(&b, SETTING, value);
+        buffer_put_u8(&b, '\0');
+        r = work_write_sync_conf(w, (const char *)b.bytes);
+        return r < 0 ? r : work_clean_auto_conf(w, w->settings->data_dir, names);
+}
+
+static int reload(struct work *w, PGconn *conn)
+{
+        char answer[TEXT_SIZE];
+
+        return work_ask(w, conn, "SELECT pg_reload_conf()", answer);
+}
+
+/* Returns 1 if a session that begins now has @value: then the postmaster has told all its children. */
+static int connect_and_compare(struct work *w, const char *value, PGconn **conn)
+{
+        _cleanup_(freep) char *now = NULL;
+        int r;
+
+        PQfinish(TAKE_PTR(*conn));
+        r = work_connect_locally(w, NULL, NULL, conn);
+        if (r == 0)
+                r = work_get_setting(w, *conn, SETTING, &now);
+        return r < 0 ? r : now && strcmp(now, value) == 0;
+}
+
+static int change(struct work *w, const char *value, PGconn **conn)
+{
+        int r = reload(w, *conn);
+
+        while (r == 0 && (r = connect_and_compare(w, value, conn)) == 0)
+                if (!work_wait(w))
+                        return work_fail(w, "the server keeps another " SETTING
+                                            ": see pg_file_settings for a later "
+                                            "line that sets it, or for an error");
+        return r < 0 ? r : 0;
+}
+
+/*
+ * Commits begin to wait only when the checkpointer has read the setting, which it does not while it syncs files. A signal
+ * wakes it, so it has when it sleeps again in one of its loops. Version 13 has no name for the pause between writes.
+ */
+static int await_checkpointer(struct work *w, PGconn *conn)
+{
+        static const char sql[] =
+                "SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer' AND"
+                " coalesce(wait_event, '') IN ('CheckpointerMain', 'CheckpointWriteDelay', '')";
+        char pid[TEXT_SIZE];
+
+        for (unsigned n_seen = 0; n_seen < 2;) {
+                int r = work_ask(w, conn, sql, pid);
+
+                if (r < 0)
+                        return r;
+                n_seen = proc_is_asleep((pid_t)strtol(pid, NULL, 10)) ? n_seen + 1 : 0;
+                if (n_seen == 0 && !work_wait(w))
+                        return work_fail(w, "the checkpointer has not read " SETTING " yet");
+        }
+        return 0;
+}
+
+static int read_position(struct work *w, PGconn *conn)
+{
+        char lsn[TEXT_SIZE];
+        int r = work_ask(
+                w, conn,
+                "SELECT CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() END",
+                lsn);
+
+        w->sync_found.lsn = 0;
+        if (r == 0)
+                (void)lsn_parse(lsn, &w->sync_found.lsn); /* a standby has none */
+        return r;
+}
+
+/*
+ * Commits that wait are released only by a standby's next reply, and one that has them already replies every 10 s. An
+ * empty transaction, which waits for nobody, gives it something to reply to.
+ */
+static int prompt_standbys(struct work *w, PGconn *conn)
+{
+        char answer[TEXT_SIZE];
+
+        return work_ask(w, conn,
+                        "SELECT set_config('synchronous_commit', 'off', true) || txid_current()",
+                        answer);
+}
+
+/* Enough standbys have all WAL on disk, and a commit waits all the same: so it waits for their replay. */
+static int find_delay(struct work *w, PGconn *conn)
+{
+        char sql[1024];
+
+        snprintf(
+                sql, sizeof(sql),
+                "SELECT 'commits with synchronous_commit = remote_apply wait for replay on ' ||"
+                " string_agg(application_name, ', ') FILTER (WHERE replay_lsn < flush_lsn)"
+                " FROM pg_stat_replication WHERE sync_priority > 0"
+                " AND flush_lsn >= CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() END"
+                " HAVING count(*) >= %u AND EXISTS (SELECT FROM pg_stat_activity"
+                "  WHERE wait_event = 'SyncRep' AND query_start < now() - interval '2 s')",
+                w->sync->number);
+        return work_ask(w, conn, sql, w->sync_found.delay);
+}
+
+/* What the administrator's files say counts again. */
+static int hand_back(struct work *w)
+{
+        _cleanup_(finishp) PGconn *conn = NULL;
+        char path[PATH_SIZE];
+        int r;
+
+        w->sync_found = (struct sync_found){ 0 };
+        work_state_path(w, WORK_SYNC_CONF, path);
+        r = work_connect_locally(w, NULL, NULL, &conn);
+        if (r < 0)
+                return r;
+        r = file_remove(path);
+        return r < 0 ? work_fail_errno(w, r, "cannot remove %s", path) : reload(w, conn);
+}
+
+int work_synchronize(struct work *w)
+{
+        _cleanup_(freep) char *value = value_of(w);
+        _cleanup_(finishp) PGconn *conn = NULL;
+        bool has_waited = w->sync_found.number > 0, is_changed;
+        int r;
+
+        if (w->sync->id == 0)
+                return hand_back(w);
+        r = write_setting(w, value);
+        if (r == 0)
+                r = connect_and_compare(w, value, &conn);
+        if (r < 0)
+                return r;
+        is_changed = r == 0;
+        escapes_begin(w, conn);
+        if (is_changed && w->sync_found.id == w->sync->id)
+                escapes_note(w, "somebody changed " SETTING ", which was set back");
+        r = is_changed ? change(w, value, &conn) : 0;
+        if (r == 0 && w->sync->number > 0 && !has_waited)
+                r = await_checkpointer(w, conn);
+        if (r == 0)
+                r = read_position(w, conn);
+        if (r == 0 && is_changed && w->sync->number > 0 && w->sync_found.lsn != 0)
+                r = prompt_standbys(w, conn);
+        w->sync_found.number = w->sync->number;
+        /* Clients may wait for the answer to a new order. */
+        if (r < 0 || w->sync_found.id != w->sync->id)
+                return r;
+        r = find_delay(w, conn);
+        return r < 0 ? r : escapes_find(w, conn);
+}

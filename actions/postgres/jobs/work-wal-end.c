@@ -1,0 +1,56 @@
+/* Finding the end of the WAL that a crashed server has left. */
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "actions/postgres/formats/lsn.h"
+#include "actions/postgres/jobs/jobs.h"
+#include "election/base/cleanup.h"
+
+enum {
+        WAL_PAGE = 8192,
+        PAGE_HEADER_MAX = 40, /* bytes, at the beginning of a segment; 24 on other pages */
+};
+
+/* The position behind the last " at " of @text: where pg_waldump has found no record any more. */
+static uint64_t last_position(const char *text)
+{
+        uint64_t lsn = 0;
+
+        for (const char *at = strstr(text, " at "); at; at = strstr(at + 1, " at ")) {
+                char word[LSN_SIZE];
+                size_t n = strspn(at + 4, "0123456789ABCDEF/");
+
+                if (n >= sizeof(word))
+                        continue;
+                snprintf(word, sizeof(word), "%.*s", (int)n, at + 4);
+                (void)lsn_parse(word, &lsn); /* other words leave it as it was */
+        }
+        /* What comes next begins behind the header of its page, which nobody has written yet. */
+        return lsn % WAL_PAGE <= PAGE_HEADER_MAX ? lsn - lsn % WAL_PAGE : lsn;
+}
+
+int work_find_end(struct work *w)
+{
+        char from[LSN_SIZE], timeline[16], folder[PATH_SIZE];
+        const char *const args[] = { "-z", "-p", folder, "-t", timeline, "-s", from, NULL };
+        _cleanup_(freep) char *output = NULL;
+        uint64_t end;
+
+        work_path(w, "pg_wal", folder);
+        lsn_print(w->order.details->lsn, from);
+        snprintf(timeline, sizeof(timeline), "%" PRIu32, w->order.details->timeline);
+        /* It always fails, at the end. */
+        (void)work_run(w, "pg_waldump", args, NULL, &output);
+        if (!output)
+                return -EIO;
+        end = strstr(output, "could not find a valid record") ? w->order.details->lsn
+                                                              : last_position(output);
+        if (end < w->order.details->lsn)
+                return -EIO;
+        w->error[0] = '\0';
+        w->found->control.recovery_end = end;
+        w->found->control.recovery_end_timeline = w->order.details->timeline;
+        return 0;
+}

@@ -1,0 +1,99 @@
+/*
+ * That the server lets in who must get in: members that come and go, and our own sessions. What was there once can go
+ * while all sessions live on: a line of pg_hba.conf, a right, the database itself.
+ */
+#include "actions/postgres/tasks/access.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "actions/postgres/jobs/work-access.h"
+#include "actions/postgres/server.h"
+
+#define ACCESS_LIMIT (10 * USEC_PER_SEC)
+#define ACCESS_PAUSE (500 * USEC_PER_MSEC)
+#define ACCESS_PAUSE_FAILED (10 * USEC_PER_SEC)
+
+/* The first one that is refused, or NULL. */
+static const struct session *find_refused(const struct agent *a)
+{
+        const struct session *const sessions[] = { a->server->watching, a->server->acting,
+                                                   a->server->background };
+
+        for (size_t i = 0; i < sizeof(sessions) / sizeof(sessions[0]); i++)
+                if (session_refusal(sessions[i]) != REFUSAL_NONE)
+                        return sessions[i];
+        return NULL;
+}
+
+const char *access_trouble(const struct agent *a)
+{
+        const struct session *refused = find_refused(a);
+
+        return refused ? session_trouble(refused) : "";
+}
+
+static void on_done(struct agent *a, const struct work_result *result)
+{
+        const char *before = a->settings.own->dbname;
+        bool has_failed = a->server->access.error[0] != '\0';
+
+        a->server->access.worker = NULL;
+        if (!result->ok && strcmp(a->server->access.error, result->error) != 0)
+                agent_log(a, "warning", "cannot check who may connect to the server: %s",
+                          result->error);
+        snprintf(a->server->access.error, sizeof(a->server->access.error), "%s",
+                 result->ok ? "" : result->error);
+        if (result->found->dbname[0] != '\0' && strcmp(before, result->found->dbname) != 0) {
+                agent_log(a, "info", "failoverd now connects to the database %s, not %s",
+                          result->found->dbname, before);
+                snprintf(a->settings.own->dbname, sizeof(a->settings.own->dbname), "%s",
+                         result->found->dbname);
+        }
+        if (!result->ok) {
+                /* Once is what a drop of the database does to a check that is under way. */
+                a->server->access.again = instant_after(
+                        clock_now(), has_failed ? ACCESS_PAUSE_FAILED : ACCESS_PAUSE);
+                return;
+        }
+        session_keep(a->server->acting);
+        view_hurry(a);
+}
+
+static void take_rights(struct agent *a, const PGresult *result)
+{
+        a->server->access.is_wanted |= strcmp(PQgetvalue(result, 0, 0), a->settings.own->dbname) !=
+                                               0 ||
+                                       strcmp(PQgetvalue(result, 0, 1), "t") == 0;
+}
+
+/* Steps, too, wait for a session that is refused; else there is time. */
+static bool is_due(const struct agent *a)
+{
+        const struct session *refused = find_refused(a);
+
+        return (refused && session_refusal(refused) != REFUSAL_OTHER) ||
+               (a->server->access.is_wanted && !a->step && a->server->view.known);
+}
+
+void access_look(struct agent *a)
+{
+        struct instant now = clock_now();
+        const struct work_order order = { .epoch = a->epoch.highest,
+                                          .deadline = instant_after(now, ACCESS_LIMIT) };
+
+        if (!is_due(a) || a->server->access.worker || a->closing.active ||
+            a->watch.state != WATCH_ALIVE || a->watch.foreign ||
+            !instant_reached(a->server->access.again, now))
+                return;
+        a->server->access.again = instant_after(now, ACCESS_PAUSE);
+        a->server->access.is_wanted = agent_work(a, work_access, &order, ACCESS_LIMIT, on_done,
+                                                 &a->server->access.worker) < 0;
+}
+
+const struct question access_rights = {
+        .before = "",
+        .put = work_put_access_question,
+        .trouble = "cannot check the privileges of the members",
+        .take = take_rights,
+};

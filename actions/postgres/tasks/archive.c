@@ -1,0 +1,127 @@
+/*
+ * WAL that the archive lacks. What a primary does not get rid of is named. What a former one had left is kept from the
+ * standby's hands as soon as that streams, and handed over in the background, whatever the server does meanwhile;
+ * work-archive.c does both.
+ */
+#include "actions/postgres/tasks/archive.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "actions/postgres/server.h"
+
+enum {
+        QUICK_LOOKS = 10, /* at a standby that may not have come to its primary's timeline */
+        QUICK_TRIES = 3, /* of a command that fails, as by PostgreSQL; then once a minute */
+};
+
+#define ROUND (10 * USEC_PER_SEC) /* then a job that hands over begins anew */
+#define SILENCE_MAX (60 * USEC_PER_SEC) /* of a command, before it is named */
+#define LOOK_AGAIN USEC_PER_SEC
+#define LOOK_INTERVAL (60 * USEC_PER_SEC)
+
+static void on_kept(struct agent *a, const struct work_result *result)
+{
+        struct archive *x = &a->server->archive;
+        struct instant now = clock_now();
+
+        x->keeper = NULL;
+        x->is_kept = result->ok && !result->found->wal_waits;
+        x->lacks_room = !result->ok;
+        x->n_looks++;
+        x->keep_at = instant_after(now, result->ok && x->n_looks < QUICK_LOOKS ? LOOK_AGAIN
+                                                                               : LOOK_INTERVAL);
+        x->again = now;
+        if (!result->ok)
+                agent_warn(a, x->warning, result->error);
+        status_send(a, false);
+}
+
+static void on_archived(struct agent *a, const struct work_result *result)
+{
+        struct archive *x = &a->server->archive;
+        usec_t pause = result->found->wal_waits ? 0 : LOOK_INTERVAL;
+
+        x->worker = NULL;
+        x->n_failed = result->ok ? 0 : x->n_failed + 1;
+        if (x->n_failed > 0 && x->n_failed < QUICK_TRIES)
+                pause = LOOK_AGAIN;
+        x->again = instant_after(clock_now(), pause);
+        if (!result->ok || !x->lacks_room)
+                agent_warn(a, x->warning, result->ok ? "" : result->error);
+        status_send(a, false);
+}
+
+/* Only a standby that follows knows which of its WAL became history; and what a primary has, it archives itself. */
+static bool may_keep(const struct agent *a)
+{
+        return a->watch.state == WATCH_ALIVE && !a->watch.foreign && a->server->view.known &&
+               a->server->view.in_recovery && a->server->view.streaming && !a->promoting &&
+               !a->step;
+}
+
+static void look_at_server(struct agent *a, const struct work_order *order, struct instant now)
+{
+        struct archive *x = &a->server->archive;
+
+        if (!x->keeper && !x->is_kept && may_keep(a) && instant_reached(x->keep_at, now))
+                /* on failure, the next look tries again */
+                (void)agent_work(a, work_keep_unarchived, order, USEC_INFINITY, on_kept,
+                                 &x->keeper);
+}
+
+void archive_look(struct agent *a)
+{
+        struct instant now = clock_now();
+        const struct details details = { .timeline = a->server->view.timeline };
+        const struct work_order order = { .epoch = a->epoch.highest,
+                                          .deadline = instant_after(now, ROUND),
+                                          .details = &details };
+        struct archive *x = &a->server->archive;
+
+        look_at_server(a, &order, now);
+        if (x->worker && instant_reached(instant_after(x->begun, SILENCE_MAX), now))
+                agent_warn(
+                        a, x->warning,
+                        "archive_command hangs: WAL that this server wrote as the primary is waiting for it");
+        if (x->worker || a->closing.active || !instant_reached(x->again, now))
+                return;
+        x->begun = now;
+        /* likewise */
+        (void)agent_work(a, work_archive, &order, USEC_INFINITY, on_archived, &x->worker);
+}
+
+void archive_let_go(struct agent *a)
+{
+        struct archive *x = &a->server->archive;
+
+        process_cancel(x->keeper);
+        x->keeper = NULL;
+        x->is_kept = x->lacks_room = false;
+        x->n_looks = 0;
+        x->keep_at = x->again = clock_now();
+}
+
+/* --- What this server archives by itself, as the primary */
+
+static void take_archive(struct agent *a, const PGresult *result)
+{
+        char text[TEXT_SIZE] = "";
+
+        if (PQntuples(result) > 0)
+                snprintf(text, sizeof(text),
+                         "no WAL was archived for %s min: %s files are waiting for archive_command",
+                         PQgetvalue(result, 0, 0), PQgetvalue(result, 0, 1));
+        agent_warn(a, a->server->archive_warning, text);
+}
+
+const struct question archive_late = {
+        /* Without a row nothing waits for long. */
+        .before =
+                "SELECT extract(epoch FROM now() - min(modification))::int / 60, count(*)"
+                " FROM pg_ls_archive_statusdir() WHERE NOT pg_is_in_recovery() AND name LIKE '%.ready'"
+                " HAVING min(modification) < now() - interval '1 min' AND coalesce((SELECT last_archived_time"
+                " FROM pg_stat_archiver), '-infinity') < now() - interval '1 min'",
+        .trouble = "cannot check the archive",
+        .take = take_archive,
+};

@@ -1,0 +1,207 @@
+/*
+ * What the recovery of this server does, whether it goes on, and what it waits for. As long as it goes on, no step
+ * fails because it takes long.
+ */
+#include "actions/postgres/tasks/recovery.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "actions/postgres/server.h"
+#include "actions/postgres/titles.h"
+#include "system/proc.h"
+
+enum {
+        /* in WORK_WINDOW, to count as progress: one that only looks for more WAL does less */
+        WORK_MIN = 25,
+        WAL_NAME = 24, /* characters in the name of a segment */
+};
+
+#define LOOK_INTERVAL (250 * USEC_PER_MSEC)
+#define WORK_WINDOW (5 * USEC_PER_SEC)
+#define STANDS_STILL (10 * USEC_PER_SEC)
+#define COMMAND_LIMIT (5 * USEC_PER_SEC) /* of a restore_command that a promotion waits for */
+#define TELL_FIRST (5 * USEC_PER_SEC)
+#define TELL_AGAIN (60 * USEC_PER_SEC)
+
+/* --- How far it is */
+
+/* The process that recovers, and what it and the one that writes its checkpoints have done. */
+static pid_t find_process(const struct agent *a, uint64_t *ret_work)
+{
+        pid_t pids[CLUSTER_PROCESSES_MAX], found = 0;
+        int n = cluster_processes(&postgres_signs, a->watch.data_dir, pids);
+
+        *ret_work = 0;
+        for (int i = 0; i < n; i++) {
+                bool recovers = title_is(pids[i], "startup");
+
+                if (recovers)
+                        found = pids[i];
+                if (recovers || title_is(pids[i], "checkpointer"))
+                        *ret_work += proc_work(pids[i]);
+        }
+        return found;
+}
+
+/* Takes the segment of "recovering 00…" or "waiting for 00…". Returns whether it is a later one. */
+static bool take_segment(struct recovery *r, const char *doing)
+{
+        const char *name = strpbrk(doing, "0123456789ABCDEF");
+
+        while (name && strspn(name, "0123456789ABCDEF") < WAL_NAME)
+                name = strpbrk(name + strspn(name, "0123456789ABCDEF"), "0123456789ABCDEF");
+        if (!name || strncmp(name, r->segment, WAL_NAME) <= 0)
+                return false;
+        snprintf(r->segment, sizeof(r->segment), "%.*s", (int)WAL_NAME, name);
+        return true;
+}
+
+static bool has_worked(struct recovery *r, uint64_t work, struct instant now)
+{
+        bool enough = work >= r->work + WORK_MIN;
+
+        if (!instant_reached(instant_after(r->work_since, WORK_WINDOW), now))
+                return false;
+        r->work = work;
+        r->work_since = now;
+        return enough;
+}
+
+/* A standby asks its archive for more from time to time, so only one that does not return is seen twice. */
+static void look_at_command(struct recovery *r, pid_t process, struct instant now)
+{
+        pid_t command = process > 0 ? cluster_process_command(process) : 0;
+
+        if (command != r->command)
+                r->command_since = now;
+        r->command = command;
+}
+
+static void describe(const struct agent *a, struct recovery *r, struct instant now)
+{
+        bool stands = instant_reached(instant_after(a->moved, STANDS_STILL), now);
+
+        if (r->command > 0 && instant_reached(instant_after(r->command_since, USEC_PER_SEC), now))
+                snprintf(r->text, sizeof(r->text), "recovery is waiting for restore_command");
+        else if (a->promoting && a->server->readers.in_the_way)
+                snprintf(r->text, sizeof(r->text),
+                         "the promotion is waiting for sessions that read old rows");
+        else if (r->segment[0] != '\0')
+                snprintf(r->text, sizeof(r->text), "recovery %s WAL file %s",
+                         stands ? "is stuck at" : "is at", r->segment);
+        else
+                snprintf(r->text, sizeof(r->text), "recovery %s",
+                         stands ? "is stuck" : "has begun");
+}
+
+/* People who wait see each change; the journal gets a line from time to time. */
+static void tell(struct agent *a, struct recovery *r, struct instant now)
+{
+        bool is_time = instant_reached(r->tell_at, now);
+
+        if (!is_time && strcmp(r->text, r->told) == 0)
+                return;
+        snprintf(r->told, sizeof(r->told), "%s", r->text);
+        agent_log(a, is_time ? "info" : "progress", "%s, after %llu s", r->text,
+                  (unsigned long long)(instant_until(now, r->since) / USEC_PER_SEC));
+        if (is_time)
+                r->tell_at = instant_after(now, TELL_AGAIN);
+}
+
+static void begin(struct agent *a, struct instant now)
+{
+        struct recovery *r = &a->server->recovery;
+
+        a->moved = now;
+        *r = (struct recovery){
+                .since = now,
+                .looked = now,
+                .work_since = now,
+                .command_since = now,
+                .tell_at = instant_after(now, TELL_FIRST),
+                .text = "recovery has begun",
+        };
+}
+
+void recovery_begin_promotion(struct agent *a)
+{
+        struct instant now = clock_now();
+        pid_t command = a->server->recovery.command;
+        struct instant since = a->server->recovery.command_since;
+
+        begin(a, now);
+        if (command > 0) {
+                a->server->recovery.command = command;
+                a->server->recovery.command_since = since;
+        }
+}
+
+void recovery_forget(struct agent *a)
+{
+        a->server->recovery = (struct recovery){ 0 };
+        a->moved = INSTANT_NEVER;
+}
+
+/* A standby that runs and receives is well, whatever its recovery does. */
+static bool is_of_interest(const struct agent *a)
+{
+        const struct view *v = &a->server->view;
+
+        if (a->watch.state != WATCH_ALIVE || a->watch.foreign || a->closing.active)
+                return false;
+        return !v->known || a->promoting || (v->in_recovery && v->has_archive && !v->streaming);
+}
+
+void recovery_look(struct agent *a)
+{
+        struct instant now = clock_now();
+        struct recovery *r = &a->server->recovery;
+        char doing[TEXT_SIZE] = "";
+        uint64_t work;
+        pid_t process;
+        bool moves;
+
+        if (!is_of_interest(a)) {
+                recovery_forget(a);
+                return;
+        }
+        if (r->since.usec == 0)
+                begin(a, now);
+        crash_look(a);
+        if (!instant_reached(instant_after(r->looked, LOOK_INTERVAL), now))
+                return;
+        r->looked = now;
+        process = find_process(a, &work);
+        if (process > 0)
+                title_recovery(process, doing, sizeof(doing));
+        look_at_command(r, process, now);
+        moves = take_segment(r, doing);
+        if (has_worked(r, work, now) || moves) /* both remember what they have seen */
+                a->moved = now;
+        describe(a, r, now);
+        if (a->promoting || !a->server->view.known)
+                tell(a, r, now);
+}
+
+const char *recovery_trouble(const struct agent *a)
+{
+        return a->promoting || !a->server->view.known ? a->server->recovery.text : "";
+}
+
+bool recovery_stands_still(const struct agent *a)
+{
+        const struct recovery *r = &a->server->recovery;
+
+        return r->since.usec != 0 &&
+               instant_reached(instant_after(a->moved, STANDS_STILL), clock_now());
+}
+
+bool recovery_hangs_in_command(const struct agent *a)
+{
+        const struct recovery *r = &a->server->recovery;
+
+        return r->command > 0 &&
+               instant_reached(instant_after(r->command_since, COMMAND_LIMIT), clock_now());
+}

@@ -1,0 +1,94 @@
+/*
+ * What becomes of replication slots. The members' own stand on every standby, too, so that after its promotion
+ * the others find the WAL that they miss; nobody reads them there, so they are moved along with what is replayed.
+ * On a primary the members make their own. A slot that nobody reads keeps WAL until the disk is full: what is ours
+ * and has no member is dropped, and others are named in time.
+ */
+#include "actions/postgres/tasks/slots.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "actions/postgres/formats/text.h"
+#include "actions/postgres/server.h"
+#include "election/base/buffer.h"
+
+/* ARRAY['failoverd_db2',…] of the other members; slot names need no quoting. */
+void slots_put_names(struct buffer *b, const struct settings *settings)
+{
+        char slot[SLOT_NAME_SIZE];
+        const char *separator = "ARRAY[";
+
+        buffer_put_text(b, "(");
+        for (size_t i = 0; i < settings->n_members; i++) {
+                if (strcmp(settings->members[i].name, settings->node) == 0)
+                        continue;
+                text_slot_name(settings->members[i].name, slot);
+                buffer_put_text(b, separator);
+                buffer_put_text(b, "'");
+                buffer_put_text(b, slot);
+                buffer_put_text(b, "'");
+                separator = ",";
+        }
+        buffer_put_text(b, *separator == ',' ? "]" : "ARRAY[]");
+        buffer_put_text(b, "::text[])");
+}
+
+static void tell_dropped(struct agent *a, const PGresult *result)
+{
+        for (int i = 0; i < PQntuples(result); i++)
+                agent_log(a, "info", "dropped slot %s: %s", PQgetvalue(result, i, 0), PQgetvalue(result, i, 1));
+}
+
+static void take_full(struct agent *a, const PGresult *result)
+{
+        char text[TEXT_SIZE] = "";
+
+        if (PQntuples(result) > 0)
+                snprintf(text, sizeof(text), "the unused slot %s keeps %s of WAL", PQgetvalue(result, 0, 0),
+                         PQgetvalue(result, 0, 1));
+        if (PQntuples(result) > 1)
+                snprintf(text + strlen(text), sizeof(text) - strlen(text), "; so does %s",
+                         PQgetvalue(result, 1, 0));
+        agent_warn(a, a->server->slots_warning, text);
+}
+
+const struct question slots_of_members = {
+        .before = "SELECT CASE WHEN s.slot_name IS NULL"
+                  " THEN (pg_create_physical_replication_slot(n, true)).slot_name"
+                  " ELSE (pg_replication_slot_advance(n, pg_last_wal_replay_lsn())).slot_name END"
+                  " FROM unnest",
+        .put = slots_put_names,
+        .after = " AS n LEFT JOIN pg_replication_slots s ON s.slot_name = n"
+                 " WHERE s.slot_name IS NULL OR (NOT s.active AND s.slot_type = 'physical'"
+                 " AND s.restart_lsn < pg_last_wal_replay_lsn())",
+        .trouble = "cannot update the slots of the members",
+        .is_for_standby = true,
+};
+
+/* The feedback that a former primary got last. Passed on to the new one, it would hold up VACUUM there for good. */
+#define STALE_FEEDBACK_SQL "pg_is_in_recovery() AND coalesce(xmin, catalog_xmin) IS NOT NULL"
+
+const struct question slots_of_nobody = {
+        /* One whose WAL is gone serves nobody; its member makes a new one. OFFSET: drop only what is chosen. */
+        .before = "SELECT slot_name, why, pg_drop_replication_slot(slot_name) FROM"
+                  " (SELECT slot_name, CASE WHEN wal_status = 'lost' THEN 'its WAL is gone'"
+                  " WHEN " STALE_FEEDBACK_SQL " THEN 'it holds up VACUUM, and is made anew'"
+                  " ELSE 'it is of no member' END AS why FROM pg_replication_slots"
+                  " WHERE slot_type = 'physical' AND NOT active AND slot_name ~ '^failoverd_'"
+                  " AND (wal_status = 'lost' OR " STALE_FEEDBACK_SQL " OR slot_name <> ALL",
+        .put = slots_put_names,
+        .after = ") OFFSET 0) s",
+        .trouble = "cannot drop unused slots",
+        .take = tell_dropped,
+};
+
+const struct question slots_unread = {
+        /* wal_status tells nothing of that on a standby. */
+        .before = "SELECT slot_name, pg_size_pretty(kept) FROM (SELECT slot_name, CASE WHEN pg_is_in_recovery()"
+                  " THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END - restart_lsn AS kept"
+                  " FROM pg_replication_slots WHERE NOT active) s"
+                  " WHERE kept > pg_size_bytes(current_setting('max_wal_size')) ORDER BY kept DESC LIMIT 2",
+        .trouble = "cannot check the slots",
+        .take = take_full,
+};

@@ -1,0 +1,60 @@
+/*
+ * Debian's service for this database, postgresql@VERSION-NAME. It knows nothing of a server that we have started: a
+ * restart by it fails, and takes the server's pid file with it. So a file says that this one runs, and what to use
+ * instead; packaging/failoverd-postgresql.conf has the service look for it.
+ */
+#include "actions/postgres/tasks/unit.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "actions/postgres/server.h"
+
+#define FIND_LIMIT (30 * USEC_PER_SEC)
+
+/* In a file system in memory, so that the loop may write there. */
+static void mark(const struct agent *a, bool runs)
+{
+        char path[PATH_SIZE + NAME_SIZE + 32];
+        int fd;
+
+        if (a->server->unit.name[0] == '\0')
+                return;
+        snprintf(path, sizeof(path), "%s/%s.use-failoverctl-restart", a->settings.own->socket_dir,
+                 a->server->unit.name);
+        if (!runs) {
+                (void)unlink(path); /* mostly it is not there */
+                return;
+        }
+        fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0644);
+        if (fd >= 0)
+                close(fd); /* without it all is as it would be without us */
+}
+
+static void on_found(struct agent *a, const struct work_result *result)
+{
+        a->server->unit.worker = NULL;
+        snprintf(a->server->unit.name, sizeof(a->server->unit.name), "%s", result->found->unit);
+        mark(a, a->watch.state != WATCH_NONE);
+}
+
+void unit_look(struct agent *a)
+{
+        const struct work_order order = { .epoch = a->epoch.highest };
+
+        if (!a->locked)
+                return;
+        mark(a, a->watch.state != WATCH_NONE);
+        if (a->server->unit.name[0] == '\0' && !a->server->unit.worker)
+                (void)agent_work(a, work_find_unit, &order, FIND_LIMIT, on_found,
+                                 &a->server->unit.worker); /* else next time */
+}
+
+void unit_leave(struct agent *a)
+{
+        process_cancel(a->server->unit.worker);
+        if (a->locked)
+                mark(a, false);
+}
