@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "actions/agent/jobs/swap.h"
-#include "actions/mysql/accounts.h"
-#include "actions/mysql/clone.h"
-#include "actions/mysql/create.h"
+#include "actions/mysql/jobs/rejoin/clone.h"
+#include "actions/mysql/jobs/setup/accounts.h"
+#include "actions/mysql/jobs/setup/create.h"
 
 /* clang-format off */
 static const struct dialect dialects[] = {

@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "actions/mysql/binlog.h"
-#include "actions/mysql/copies.h"
 #include "actions/mysql/locks.h"
 #include "actions/mysql/stages.h"
+#include "actions/mysql/tasks/copies.h"
 #include "system/proc.h"
 
 static const char *const programs[] = { "mariadbd", "mysqld", NULL };

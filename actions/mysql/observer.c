@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "actions/mysql/group.h"
+#include "actions/mysql/formats/group.h"
 #include "actions/mysql/session.h"
 #include "system/clock.h"
 #include "system/link.h"

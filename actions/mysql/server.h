@@ -3,15 +3,15 @@
 
 #include "actions/agent/agent.h"
 #include "actions/agent/attempts.h"
-#include "actions/mysql/admin-port.h"
-#include "actions/mysql/jam.h"
-#include "actions/mysql/jobs.h"
-#include "actions/mysql/login.h"
+#include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/own-settings.h"
-#include "actions/mysql/probe.h"
 #include "actions/mysql/rows.h"
 #include "actions/mysql/session.h"
-#include "actions/mysql/veto.h"
+#include "actions/mysql/tasks/admin-port.h"
+#include "actions/mysql/tasks/jam.h"
+#include "actions/mysql/tasks/login.h"
+#include "actions/mysql/tasks/probe.h"
+#include "actions/mysql/tasks/veto.h"
 #include "actions/mysql/view.h"
 
 /* What a closed server was, from when it ran. */

@@ -9,8 +9,8 @@
 #include <stdbool.h>
 
 #include "actions/mysql/dialect.h"
+#include "actions/mysql/jobs/password.h"
 #include "actions/mysql/own-settings.h"
-#include "actions/mysql/password.h"
 #include "election/base/cleanup.h"
 #include "election/base/time.h"
 

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "actions/mysql/log-event.h"
+#include "actions/mysql/formats/log-event.h"
 
 enum {
         GTID = 33,

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "actions/mysql/options.h"
+#include "actions/mysql/jobs/options.h"
 #include "actions/mysql/own-settings.h"
 #include "tests/lib/tempdir.h"
 

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "actions/mysql/row-event.h"
+#include "actions/mysql/formats/row-event.h"
 
 enum {
         QUERY = 2,

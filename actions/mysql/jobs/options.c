@@ -1,0 +1,281 @@
+/* "mariadbd --verbose --help" prints each option with its value, and starts nothing. */
+#include "actions/mysql/jobs/options.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "actions/mysql/dialect.h"
+#include "actions/mysql/own-settings.h"
+#include "election/base/cleanup.h"
+
+enum {
+        VALUE_SIZE = PATH_SIZE / 2,
+};
+
+/* The value of @name in lines of a name, blanks, and a value; empty without one. */
+static void find_value(const char *output, const char *name, char ret[static VALUE_SIZE])
+{
+        char line[64];
+        const char *at;
+
+        ret[0] = '\0';
+        snprintf(line, sizeof(line), "\n%s ", name);
+        at = strstr(output, line);
+        if (!at)
+                return;
+        at += strlen(line);
+        at += strspn(at, " ");
+        if (strncmp(at, "(No default value)", strlen("(No default value)")) != 0)
+                snprintf(ret, VALUE_SIZE, "%.*s", (int)strcspn(at, "\n"), at);
+}
+
+static bool is_on(const char *output, const char *name)
+{
+        char value[VALUE_SIZE];
+
+        find_value(output, name, value);
+        return strcmp(value, "TRUE") == 0 || strcmp(value, "ON") == 0;
+}
+
+/* A switch is on, and anything else has some value. */
+static const char *find_missing(const struct dialect *d, const char *output)
+{
+        char value[VALUE_SIZE];
+
+        for (size_t i = 0; i < NEEDED_OPTIONS_MAX && d->needed[i].name; i++) {
+                find_value(output, d->needed[i].name, value);
+                if (value[0] == '\0' || strcmp(value, "FALSE") == 0 ||
+                    strncmp(value, "OFF", strlen("OFF")) == 0)
+                        return d->needed[i].line;
+        }
+        return NULL;
+}
+
+static void take_advised(const char *output, struct options *o)
+{
+        const struct advised_option *advised = o->dialect->advised;
+        char value[VALUE_SIZE];
+        size_t n = 0;
+
+        for (size_t i = 0; i < ADVISED_OPTIONS_MAX && advised[i].name; i++) {
+                find_value(output, advised[i].name, value);
+                if (strncmp(value, advised[i].value, strlen(advised[i].value)) != 0)
+                        o->advised[n++] = &advised[i];
+        }
+}
+
+static void take_layout(const char *output, struct options *o)
+{
+        static const char *const names[LAYOUT_OPTIONS] = { "innodb-page-size",
+                                                           "innodb-data-file-path",
+                                                           "lower-case-table-names" };
+        char value[VALUE_SIZE];
+
+        for (size_t i = 0; i < LAYOUT_OPTIONS; i++) {
+                find_value(output, names[i], value);
+                snprintf(o->layout[i], sizeof(o->layout[i]), "--%s=%s", names[i], value);
+        }
+}
+
+static void take_listen(const char *output, struct options *o)
+{
+        char value[VALUE_SIZE];
+
+        find_value(output, "bind-address", value);
+        if (strcmp(value, "*") != 0)
+                snprintf(o->listen, sizeof(o->listen), "%.*s", TEXT_SIZE - 1, value);
+}
+
+static void take_admin(const struct work *w, const char *output, struct options *o)
+{
+        const struct member *self = settings_self(w->settings);
+        char value[VALUE_SIZE];
+
+        if (!self)
+                return;
+        o->admin = *self;
+        if (o->dialect->admin_address) {
+                find_value(output, o->dialect->admin_address, value);
+                /* By that name the library would take the socket. */
+                snprintf(o->admin.address, sizeof(o->admin.address), "%.*s", ADDRESS_SIZE - 1,
+                         strcmp(value, "localhost") == 0 ? "127.0.0.1" : value);
+        }
+        find_value(output, o->dialect->admin_port, value);
+        o->admin.port = o->admin.address[0] != '\0' ? (uint16_t)strtoul(value, NULL, 10) : 0;
+}
+
+static void take_log_index(const struct work *w, const char *output, struct options *o)
+{
+        char log[VALUE_SIZE], index[VALUE_SIZE];
+        const char *name = index, *end = "";
+
+        find_value(output, "log-bin", log);
+        find_value(output, "log-bin-index", index);
+        o->has_log = log[0] != '\0';
+        if (index[0] == '\0') {
+                name = log;
+                end = ".index";
+        }
+        if (!o->has_log)
+                return;
+        if (name[0] == '/')
+                snprintf(o->log_index, sizeof(o->log_index), "%s%s", name, end);
+        else
+                snprintf(o->log_index, sizeof(o->log_index), "%.*s/%.100s%s", PATH_MAX_GIVEN,
+                         w->settings->data_dir, name, end);
+}
+
+/* "mariadbd  Ver 10.11.19-MariaDB for debian-linux-gnu" is in the first line. */
+static unsigned find_version(const char *output)
+{
+        const char *at = strstr(output, " Ver ");
+
+        return at ? dialect_version_number(at + strlen(" Ver ")) : 0;
+}
+
+/* "mariadbd" has these relative to the data directory, or absolute. */
+static const char *find_elsewhere(const struct work *w, const char *output)
+{
+        static const char *const names[] = { "innodb-data-home-dir", "innodb-log-group-home-dir",
+                                             "innodb-undo-directory", "aria-log-dir-path" };
+        const char *dir = w->settings->data_dir;
+        char value[VALUE_SIZE];
+
+        for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+                find_value(output, names[i], value);
+                for (size_t n = strlen(value); n > 0 && strchr("/.", value[n - 1]); n--)
+                        value[n - 1] = '\0';
+                if (value[0] != '\0' && strcmp(value, dir) != 0)
+                        return names[i];
+        }
+        return NULL;
+}
+
+static int run(struct work *w, const char *const *args, char **ret_output,
+               const struct dialect **ret)
+{
+        int r;
+
+        if (w->settings->own->server[0] == '\0')
+                return work_fail(
+                        w,
+                        "there is no database server here: install mariadb-server or mysql-server, or set bin_dir");
+        r = work_run_path(w, w->settings->own->server, args, NULL, ret_output);
+        if (r < 0)
+                return r;
+        *ret = dialect_of_program(*ret_output);
+        return *ret ? 0
+                    : work_fail(w, "%s is too old, or unknown: " DIALECTS,
+                                w->settings->own->server);
+}
+
+int options_find_dialect(struct work *w, const struct dialect **ret)
+{
+        const char *const args[] = { "--version", NULL };
+        _cleanup_(freep) char *output = NULL;
+
+        return run(w, args, &output, ret);
+}
+
+int options_read(struct work *w, struct options *ret)
+{
+        const struct settings *s = w->settings;
+        char file[PATH_SIZE + 20];
+        const char *args[5];
+        _cleanup_(freep) char *output = NULL;
+        char id[VALUE_SIZE];
+        size_t n = 0;
+        int r;
+
+        *ret = (struct options){ 0 };
+        snprintf(file, sizeof(file), "--defaults-file=%s", s->own->config_file);
+        if (s->own->config_file[0] != '\0')
+                args[n++] = file; /* is read only in the first place */
+        /* it enters that directory, and whoever is in ours is taken for the server */
+        args[n++] = "--datadir=/";
+        args[n++] = "--verbose";
+        args[n++] = "--help";
+        args[n] = NULL;
+        r = run(w, args, &output, &ret->dialect);
+        if (r < 0 || !output || !ret->dialect)
+                return r < 0 ? r : work_fail(w, "%s does not say what it is", s->own->server);
+        take_log_index(w, output, ret);
+        find_value(output, "server-id", id);
+        ret->runs_events = is_on(output, "event-scheduler");
+        ret->waits_for_standbys = is_on(output, "rpl-semi-sync-master-enabled") ||
+                                  is_on(output, "rpl-semi-sync-source-enabled");
+        ret->has_server_id = strtoul(id, NULL, 10) > 1;
+        take_advised(output, ret);
+        take_layout(output, ret);
+        take_listen(output, ret);
+        take_admin(w, output, ret);
+        ret->missing = find_missing(ret->dialect, output);
+        ret->version = find_version(output);
+        ret->elsewhere = find_elsewhere(w, output);
+        return 0;
+}
+
+/* "--help" does not show these. One that is for a channel with a name has that name in it. */
+static const char *find_filter(char *arguments)
+{
+        static const char *const names[] = {
+                "binlog_do_db",
+                "binlog_ignore_db",
+                "replicate_do_db",
+                "replicate_ignore_db",
+                "replicate_do_table",
+                "replicate_ignore_table",
+                "replicate_wild_do_table",
+                "replicate_wild_ignore_table",
+                "replicate_rewrite_db",
+        };
+        char *rest = NULL;
+
+        for (char *word = strtok_r(arguments, " \n", &rest); word;
+             word = strtok_r(NULL, " \n", &rest)) {
+                char *value = strchr(word, '=');
+
+                if (!value || value[1] == '\0' || (value[1] != ':' && strchr(value, ':')))
+                        continue;
+                *value = '\0';
+                for (char *dash = strchr(word, '-'); dash; dash = strchr(dash, '-'))
+                        *dash = '_';
+                word += strspn(word, "_");
+                if (strncmp(word, "loose_", strlen("loose_")) == 0)
+                        word += strlen("loose_");
+                for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+                        if (strcmp(word, names[i]) == 0)
+                                return names[i];
+        }
+        return NULL;
+}
+
+int options_find_filter(struct work *w, const char **ret)
+{
+        const struct own_settings *own = w->settings->own;
+        char file[PATH_SIZE + 20];
+        const char *const args[] = { file, "--print-defaults", NULL };
+        _cleanup_(freep) char *output = NULL;
+        int r;
+
+        snprintf(file, sizeof(file), "--defaults-file=%s", own->config_file);
+        r = work_run_path(w, own->server, args + (own->config_file[0] != '\0' ? 0 : 1), NULL,
+                          &output);
+        if (r < 0)
+                return r;
+        *ret = output ? find_filter(output) : NULL;
+        return 0;
+}
+
+int options_check(struct work *w)
+{
+        struct options o;
+        int r;
+
+        r = options_read(w, &o);
+        if (r < 0 || !o.missing)
+                return r;
+        return work_fail(w, "%s is missing in the server's option files; copy " EXAMPLES "%s to %s",
+                         o.missing, o.dialect->example, o.dialect->example_place);
+}

@@ -1,0 +1,70 @@
+/* A file in JSON, whose groups of settings have other names in each series. */
+#include "actions/mysql/jobs/persisted.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "election/base/cleanup.h"
+#include "system/files.h"
+
+#define FILE_NAME "mysqld-auto.cnf"
+
+static bool opens(const char *name, const json_t *setting)
+{
+        static const char *const names[] = { "read_only", "super_read_only", "skip_replica_start",
+                                             "skip_slave_start" };
+        const char *value = json_string_value(json_object_get(setting, "Value"));
+
+        for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+                if (strcmp(name, names[i]) == 0)
+                        return value && (strcmp(value, "OFF") == 0 || strcmp(value, "0") == 0);
+        return false;
+}
+
+/* Settings are objects in groups, and a group may be in another one. */
+static unsigned remove_from(json_t *group)
+{
+        const char *name;
+        json_t *member;
+        unsigned n = 0;
+        void *next;
+
+        json_object_foreach_safe(group, next, name, member)
+        {
+                if (opens(name, member)) {
+                        work_log("warning",
+                                 "%s = OFF was persisted, and would open the server: it is removed",
+                                 name);
+                        (void)json_object_del(group, name); /* it is there */
+                        n++;
+                } else if (json_is_object(member)) {
+                        n += remove_from(member);
+                }
+        }
+        return n;
+}
+
+int persisted_close(struct work *w)
+{
+        _cleanup_(freep) char *text = NULL;
+        char path[PATH_SIZE];
+        json_t *root;
+        int r;
+
+        work_path(w, FILE_NAME, path);
+        r = file_read(path, &text);
+        if (r == -ENOENT)
+                return 0;
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot read %s", path);
+        root = json_loads(text, 0, NULL);
+        if (!root)
+                return 0; /* the server does not use it either, and says so */
+        if (remove_from(root) > 0) {
+                free(text);
+                text = json_dumps(root, JSON_COMPACT);
+                r = text ? file_write(path, text, 0640) : -ENOMEM;
+        }
+        json_decref(root);
+        return r < 0 ? work_fail_errno(w, r, "cannot write %s", path) : 0;
+}

@@ -1,0 +1,24 @@
+/*
+ * Which transactions a copy has: its binary log begins anew, so they stand in a file beside the data until a server has
+ * been told.
+ */
+#pragma once
+
+#include "actions/mysql/jobs/sql.h"
+#include "election/base/gtid.h"
+
+/*
+ * Writes the file into @dir, a copy that the backup programs have made of @there. @before
+ * is the state of its binary log from when they began. Returns 0, or fails the job.
+ */
+int position_note(struct work *w, MYSQL *there, const char *dir, const char *before);
+
+/* Tells the server here, if there is such a file. To be done before it writes or receives anything. */
+int position_settle(struct work *w, MYSQL *m);
+
+/*
+ * Before data are taken back to @goal, and when they are there. In between they are at no position,
+ * and position_settle() refuses them, also behind a power failure. Return 0, or fail the job.
+ */
+int position_leave(struct work *w, const struct gtid_set *goal);
+int position_arrive(struct work *w, MYSQL *m);

@@ -1,0 +1,174 @@
+/*
+ * MySQL's servers copy each other, by a plugin. The one that fetches here is a small helper that exists for this alone:
+ * the server of this member, if it runs, goes on until the copy is whole.
+ */
+#include "actions/mysql/jobs/rejoin/clone.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "actions/mysql/jobs/jobs.h"
+#include "actions/mysql/jobs/password.h"
+#include "actions/mysql/jobs/setup/create.h"
+#include "actions/mysql/own-settings.h"
+#include "election/base/cleanup.h"
+#include "system/files.h"
+#include "system/io.h"
+
+enum {
+        ASK_MSEC = 1000, /* how often the operator hears of the progress */
+};
+
+#define HELPER "copying" /* its files, in the agent's own directory */
+#define INSTALL "INSTALL PLUGIN clone SONAME 'mysql_clone.so'"
+
+struct helper {
+        char dir[PATH_SIZE], socket[PATH_SIZE];
+        pid_t pid;
+};
+
+int clone_mysql_offer(struct work *w, MYSQL *m)
+{
+        char is_there[8];
+        int r;
+
+        r = sql_get(w, m,
+                    "SELECT count(*) FROM information_schema.plugins WHERE plugin_name = 'clone'",
+                    is_there, sizeof(is_there));
+        return r < 0 || strcmp(is_there, "0") != 0 ? r : sql_run(w, m, INSTALL);
+}
+
+/* --- The helper */
+
+/* It has the option files of the server that is to be, because some of them must fit to the primary. */
+static int launch(struct work *w, struct helper *h)
+{
+        const struct settings *s = w->settings;
+        char file[PATH_SIZE + 20], dir[PATH_SIZE + 20], socket[PATH_SIZE + 20], log[PATH_SIZE + 32];
+        const char *const args[] = { file,
+                                     dir,
+                                     socket,
+                                     log,
+                                     "--skip-networking",
+                                     "--mysqlx=OFF",
+                                     "--skip-log-bin",
+                                     "--super-read-only=OFF",
+                                     "--read-only=OFF",
+                                     "--skip-replica-start",
+                                     NULL };
+        _cleanup_(closep) int fd = open("/dev/null", O_RDWR | O_CLOEXEC);
+
+        if (fd < 0)
+                return work_fail_errno(w, -errno, "cannot open /dev/null");
+        snprintf(file, sizeof(file), "--defaults-file=%s", s->own->config_file);
+        snprintf(dir, sizeof(dir), "--datadir=%s", h->dir);
+        snprintf(socket, sizeof(socket), "--socket=%s", h->socket);
+        snprintf(log, sizeof(log), "--log-error=%s/error.log", h->dir);
+        return work_begin_program(w, s->own->server,
+                                  args + (s->own->config_file[0] != '\0' ? 0 : 1),
+                                  (const int[]){ fd, fd, fd }, &h->pid);
+}
+
+static int begin(struct work *w, struct helper *h, MYSQL **ret)
+{
+        int r;
+
+        work_state_path(w, HELPER, h->dir);
+        work_state_path(w, HELPER "/s", h->socket);
+        r = dir_remove(h->dir);
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot remove %s", h->dir);
+        r = create_mysql_in(w, h->dir);
+        if (r == 0)
+                r = launch(w, h);
+        while (r == 0 && sql_connect_socket(w, h->socket, ret) < 0) {
+                if (waitpid(h->pid, NULL, WNOHANG) == h->pid) {
+                        h->pid = 0;
+                        return work_fail(w, "the server that is to copy ended; see %s/error.log",
+                                         h->dir);
+                }
+                if (!work_wait(w))
+                        return -ETIMEDOUT;
+        }
+        if (r == 0)
+                w->error[0] = '\0';
+        return r;
+}
+
+static void end(struct helper *h)
+{
+        if (h->pid > 0 && kill(h->pid, SIGKILL) == 0)
+                (void)waitpid(h->pid, NULL, 0); /* it has nothing that is worth a shutdown */
+        (void)dir_remove(h->dir); /* the next one does */
+}
+
+/* --- Copying */
+
+static void show_progress(struct work *w, const struct helper *h)
+{
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+        char text[TEXT_SIZE];
+
+        if (sql_connect_socket(w, h->socket, &m) == 0 &&
+            sql_get(w, m,
+                    "SELECT concat(format_bytes(sum(data)), ' of ', format_bytes(sum(estimate)), ' copied (',"
+                    " floor(100 * sum(data) / sum(estimate)), ' %)')"
+                    " FROM performance_schema.clone_progress WHERE estimate > 0",
+                    text, sizeof(text)) == 0 &&
+            text[0] != '\0')
+                work_log("progress", "%s", text);
+        w->error[0] = '\0';
+}
+
+static int copy(struct work *w, const struct helper *h, MYSQL *m, const char *dir)
+{
+        const struct member *p = &w->order.primary;
+        char password[PASSWORD_SIZE], quoted[2 * TEXT_SIZE + 3], quoted_dir[2 * TEXT_SIZE + 3],
+                sql[4 * TEXT_SIZE + 512];
+        struct pollfd wait = { .fd = mysql_get_socket(m), .events = POLLIN };
+        int r;
+
+        r = password_read(w, password);
+        if (r == 0)
+                r = sql_run(w, m, "SET GLOBAL clone_valid_donor_list = '%s:%u'", p->address,
+                            p->port);
+        if (r < 0)
+                return r;
+        sql_quote(m, password, quoted, sizeof(quoted));
+        sql_quote(m, dir, quoted_dir, sizeof(quoted_dir));
+        snprintf(sql, sizeof(sql),
+                 "CLONE INSTANCE FROM '%s'@'%s':%u IDENTIFIED BY %s DATA DIRECTORY = %s",
+                 w->settings->replication_user, p->address, p->port, quoted, quoted_dir);
+        w->found->has_copied = true;
+        if (mysql_send_query(m, sql, strlen(sql)) != 0)
+                return work_fail(w, "cannot ask for a copy: %s", mysql_error(m));
+        while (poll(&wait, 1, ASK_MSEC) == 0)
+                show_progress(w, h);
+        return mysql_read_query_result(m) == 0
+                       ? 0
+                       : work_fail(w, "%s gives no copy: %s", p->name, mysql_error(m));
+}
+
+int clone_mysql(struct work *w, MYSQL *there, const char *dir)
+{
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+        struct helper h = { 0 };
+        int r;
+
+        (void)there; /* the helper has a connection of its own */
+        r = begin(w, &h, &m);
+        if (r == 0 && rmdir(dir) < 0) /* it makes it itself */
+                r = work_fail_errno(w, -errno, "cannot remove %s", dir);
+        if (r == 0) {
+                work_log("info", "copying %s into %s", w->order.primary.name, dir);
+                r = copy(w, &h, m, dir);
+        }
+        end(&h);
+        return r;
+}

@@ -1,0 +1,143 @@
+/* Only those programs can read all kinds of events, compressed ones too, so their output is read and not the log. */
+#include "actions/mysql/jobs/rejoin/lost-list.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "election/base/cleanup.h"
+
+struct transaction {
+        char gtid[TEXT_SIZE]; /* empty before the first one */
+        uint64_t wall;
+        bool is_open; /* begun and not committed: a crash has cut it off */
+        bool has_rows;
+        bool has_own_rows; /* of failoverd's tables */
+};
+
+struct listing {
+        struct loss *loss;
+        struct transaction transaction;
+        uint64_t wall; /* of the last event */
+        uint64_t n_seen;
+        /* the last line; within the body of a procedure no delimiter follows */
+        bool is_behind_begin;
+};
+
+/* NULL if @line does not begin with @words. */
+static const char *behind(const char *line, const char *words)
+{
+        return strncmp(line, words, strlen(words)) == 0 ? line + strlen(words) : NULL;
+}
+
+const char *lost_list_table_of(const char *line)
+{
+        static const char *const words[] = { "### INSERT INTO ", "### UPDATE ",
+                                             "### DELETE FROM " };
+        const char *table = NULL;
+
+        for (size_t i = 0; i < sizeof(words) / sizeof(words[0]) && !table; i++)
+                table = behind(line, words[i]);
+        return table;
+}
+
+static void end_transaction(struct listing *l)
+{
+        const struct transaction *t = &l->transaction;
+
+        if (t->gtid[0] == '\0' || t->is_open || (t->has_own_rows && !t->has_rows)) {
+                loss_roll_back(l->loss);
+                return;
+        }
+        if (!t->has_rows)
+                loss_add_rows(l->loss, "(statements)", 0);
+        loss_commit(l->loss, t->gtid, t->wall);
+}
+
+static void begin_transaction(struct listing *l, const char *gtid)
+{
+        end_transaction(l);
+        l->n_seen++;
+        l->transaction = (struct transaction){ .wall = l->wall };
+        (void)snprintf(l->transaction.gtid, sizeof(l->transaction.gtid), "%.*s",
+                       (int)strcspn(gtid, " '"), gtid);
+}
+
+/* "#240501 10:00:00 server id 1  end_log_pos 386 CRC32 0x1b2c3d4e <tab>GTID 0-1-5 trans", in local time. */
+static void take_event(struct listing *l, const char *line)
+{
+        static const char mariadb_gtid[] = "\tGTID ",
+                          mysql_time[] = "\toriginal_committed_timestamp=";
+        struct tm tm = { .tm_isdst = -1 };
+        const char *rest = strptime(line, "#%y%m%d %H:%M:%S server id", &tm), *at;
+
+        if (!rest)
+                return;
+        at = strstr(rest, mysql_time);
+        l->wall = at ? strtoull(at + strlen(mysql_time), NULL, 10)
+                     : (uint64_t)mktime(&tm) * USEC_PER_SEC;
+        at = strstr(rest, mariadb_gtid);
+        if (at)
+                begin_transaction(l, at + strlen(mariadb_gtid));
+}
+
+static void take_line(struct listing *l, const char *line)
+{
+        const char *table = lost_list_table_of(line),
+                   *mysql_gtid = behind(line, "SET @@SESSION.GTID_NEXT= '");
+        struct transaction *t = &l->transaction;
+
+        if (table && behind(table, "`failoverd`.")) {
+                t->has_own_rows = true;
+        } else if (table) {
+                t->has_rows = t->is_open = true;
+                loss_add_rows(l->loss, table, 1);
+        } else if (mysql_gtid && !behind(mysql_gtid, "AUTOMATIC")) {
+                begin_transaction(l, mysql_gtid);
+        } else if (behind(line, "COMMIT") || behind(line, "XA PREPARE") ||
+                   behind(line, "XA COMMIT")) {
+                t->is_open = false;
+        } else if (l->is_behind_begin && behind(line, "/*!*/;")) {
+                t->is_open = true;
+        } else {
+                take_event(l, line);
+        }
+        l->is_behind_begin = strcmp(line, "BEGIN") == 0 || strcmp(line, "START TRANSACTION") == 0;
+}
+
+uint64_t lost_list_read(FILE *evidence, struct loss *loss)
+{
+        struct listing l = { .loss = loss };
+        _cleanup_(freep) char *line = NULL;
+        size_t size = 0;
+
+        while (getline(&line, &size, evidence) > 0) {
+                line[strcspn(line, "\n")] = '\0';
+                take_line(&l, line);
+        }
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): _cleanup_ frees the line */
+        end_transaction(&l);
+        return l.n_seen;
+}
+
+void lost_list_tell(struct work *w, const char *path, uint64_t n_expected)
+{
+        const char *last_gtid = strchr(strrchr(path, '/'), '_') + 1;
+        char name[TEXT_SIZE];
+        struct loss loss;
+        FILE *evidence;
+
+        (void)snprintf(name, sizeof(name), "%.*s", (int)strcspn(last_gtid, "."), last_gtid);
+        if (loss_is_told(w, name))
+                return;
+        loss_init(&loss, w, name);
+        evidence = fopen(path, "re");
+        if (!evidence || lost_list_read(evidence, &loss) < n_expected)
+                loss.incomplete = "the binary log has fewer than the GTIDs say";
+        if (evidence)
+                (void)fclose(evidence); /* read only */
+        if (w->settings->keep_diverged)
+                loss.evidence = path;
+        loss_tell(&loss);
+        loss_done(&loss);
+}

@@ -1,0 +1,249 @@
+/*
+ * The primary is asked through a table of its own, whose rows its agent serves one after the other. That connects to the
+ * address that the members know this one by, so that nobody else gets a copy, and nobody else can send one.
+ */
+#include "actions/mysql/jobs/rejoin/work-clone-receive.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "actions/mysql/jobs/jobs.h"
+#include "actions/mysql/jobs/rejoin/backup.h"
+#include "actions/mysql/jobs/rejoin/transfer.h"
+#include "actions/mysql/own-settings.h"
+#include "actions/mysql/rows.h"
+#include "actions/mysql/tables.h"
+#include "election/base/cleanup.h"
+#include "election/base/memory.h"
+#include "election/base/units.h"
+#include "system/clock.h"
+#include "system/io.h"
+
+#define PATIENCE (30 * USEC_PER_SEC) /* with a primary whose agent does not take the next request */
+#define PROGRESS_INTERVAL USEC_PER_SEC
+#define ROOM_SPARE (UINT64_C(64) << 20) /* beside the database: its log while it is copied */
+
+struct copy {
+        int fd; /* to whom it comes from */
+        int fd_out; /* to the program that unpacks it */
+        uint64_t size, done;
+        struct instant told;
+        struct transfer_part part;
+};
+
+/* --- Asking */
+
+/* What has become of the request. @ret_first: no other one is served before it. */
+static int look(struct work *w, MYSQL *there, const char *secret, bool *ret_first)
+{
+        _cleanup_(sql_freep) MYSQL_RES *result = NULL;
+        char sql[512];
+        MYSQL_ROW row;
+        int r;
+
+        snprintf(sql, sizeof(sql),
+                 "SELECT error, (SELECT count(*) FROM " TABLE_COPIES
+                 " o WHERE o.error = '' AND o.since < c.since) AS before_it"
+                 " FROM " TABLE_COPIES " c WHERE secret = '%s'",
+                 secret);
+        r = sql_query(w, there, sql, &result);
+        if (r < 0)
+                return r;
+        row = result ? mysql_fetch_row(result) : NULL;
+        if (!row)
+                return work_fail(w, "somebody else asks %s for a copy in the name of %s",
+                                 w->order.primary.name, w->settings->node);
+        if (*rows_text(result, row, "error"))
+                return work_fail(w, "%s says: %s", w->order.primary.name,
+                                 rows_text(result, row, "error"));
+        *ret_first = strcmp(rows_text(result, row, "before_it"), "0") == 0;
+        return 0;
+}
+
+static int await(struct work *w, MYSQL *there, int fd_door, const char *secret)
+{
+        struct instant since = clock_now();
+        bool is_first = false;
+        int fd, r;
+
+        while ((fd = transfer_accept(fd_door, secret)) < 0) {
+                r = look(w, there, secret, &is_first);
+                if (r < 0)
+                        return r;
+                if (!is_first)
+                        since = clock_now(); /* others get theirs first */
+                if (instant_reached(instant_after(since, PATIENCE), clock_now()) || !work_wait(w))
+                        return work_fail(w, "%s does not send a copy; does failoverd run there?",
+                                         w->order.primary.name);
+        }
+        return fd;
+}
+
+/* Returns the connection. */
+static int ask(struct work *w, MYSQL *there, char secret[static SECRET_SIZE])
+{
+        const struct member *self = settings_self(w->settings);
+        unsigned port = w->settings->own->copy_port;
+        _cleanup_(closep) int fd_door = -1;
+        int r;
+
+        r = transfer_make_secret(w, secret);
+        if (r == 0)
+                r = fd_door = transfer_listen(w, self ? self->address : "", port);
+        if (r >= 0)
+                r = sql_run(w, there,
+                            "REPLACE INTO " TABLE_COPIES
+                            " (member, port, secret) VALUES ('%s', %u, '%s')",
+                            w->settings->node, port, secret);
+        return r < 0 ? r : await(w, there, fd_door, secret);
+}
+
+/* --- Taking it */
+
+static int receive(struct work *w, struct copy *c)
+{
+        int r = transfer_receive(c->fd, &c->part);
+        char done[32];
+
+        if (r == 0 && c->part.type == TRANSFER_FAILED)
+                return work_fail(w, "%s cannot go on: %s", w->order.primary.name, c->part.bytes);
+        size_print_rounded(c->done, done, sizeof(done));
+        return r < 0 ? work_fail_errno(w, r, "%s has stopped sending behind %s",
+                                       w->order.primary.name, done)
+                     : 0;
+}
+
+static int check_room(struct work *w, const char *dir, uint64_t size)
+{
+        char size_text[32], free_text[32];
+        struct statvfs fs;
+        uint64_t room;
+
+        if (statvfs(dir, &fs) < 0)
+                return work_fail_errno(w, -errno, "cannot look into %s", dir);
+        room = (uint64_t)fs.f_bavail * fs.f_frsize;
+        size_print_rounded(size, size_text, sizeof(size_text));
+        size_print_rounded(room, free_text, sizeof(free_text));
+        if (room < size + ROOM_SPARE)
+                return work_fail(
+                        w,
+                        "%s has %s, but only %s are free in %s (the existing data stay until the copy replicates)",
+                        w->order.primary.name, size_text, free_text, dir);
+        work_log("info", "%s has %s; %s are free in %s", w->order.primary.name, size_text,
+                 free_text, dir);
+        return 0;
+}
+
+static void show_progress(struct copy *c)
+{
+        struct instant now = clock_now();
+        char done_text[32], all_text[32];
+
+        if (c->size == 0 || !instant_reached(instant_after(c->told, PROGRESS_INTERVAL), now))
+                return;
+        c->told = now;
+        size_print_rounded(c->done, done_text, sizeof(done_text));
+        size_print_rounded(c->size, all_text, sizeof(all_text));
+        work_log("progress", "%s of %s copied (%" PRIu64 " %%)", done_text, all_text,
+                 c->done >= c->size ? 100 : c->done * 100 / c->size);
+}
+
+/* Until the end of the copy. When the program does not take more, it has ended, and says why. */
+static int pass_on(struct work *w, struct copy *c)
+{
+        int r;
+
+        while ((r = receive(w, c)) == 0 && c->part.type == TRANSFER_DATA) {
+                if (write_all(c->fd_out, c->part.bytes, c->part.n) < 0)
+                        return 0;
+                c->done += c->part.n;
+                show_progress(c);
+        }
+        return r;
+}
+
+static int begin_unpacking(struct work *w, struct copy *c, const char *dir, struct backup *ret)
+{
+        const char *const args[] = { "-x", "-C", dir, NULL };
+        int fds[2], r;
+
+        if (pipe2(fds, O_CLOEXEC) < 0)
+                return work_fail_errno(w, -errno, "cannot make a pipe");
+        r = backup_begin(w, "mbstream", args, fds[0], -1, ret);
+        (void)close(fds[0]); /* the program has it now, and its end must be seen */
+        c->fd_out = fds[1];
+        if (r < 0)
+                (void)close(c->fd_out); /* nothing was written */
+        return r;
+}
+
+static int unpack(struct work *w, struct copy *c, const char *dir)
+{
+        struct backup unpacker = { 0 };
+        int r;
+
+        r = begin_unpacking(w, c, dir, &unpacker);
+        if (r < 0)
+                return r;
+        r = pass_on(w, c);
+        (void)close(c->fd_out); /* that is the end for the program */
+        if (r < 0) {
+                (void)kill(unpacker.pid, SIGKILL); /* it would complain about the end */
+                return r;
+        }
+        r = backup_end(w, &unpacker);
+        return r < 0 || c->part.type == TRANSFER_END ? r : work_fail(w, "the copy is not whole");
+}
+
+/* "SIZE GTIDS" */
+static int take_beginning(struct work *w, struct copy *c, const char *dir,
+                          char ret_before[static GTID_TEXT_SIZE])
+{
+        char *gtids;
+        int r;
+
+        r = receive(w, c);
+        if (r < 0)
+                return r;
+        c->size = strtoull(c->part.bytes, &gtids, 10);
+        if (c->part.type != TRANSFER_BEGIN || *gtids != ' ')
+                return work_fail(w, "%s sends what is no copy; does it run another version?",
+                                 w->order.primary.name);
+        snprintf(ret_before, GTID_TEXT_SIZE, "%s", gtids + 1);
+        return check_room(w, dir, c->size);
+}
+
+int clone_receive(struct work *w, MYSQL *there, const char *dir,
+                  char ret_before[static GTID_TEXT_SIZE])
+{
+        _cleanup_(freep) struct copy *c = must_alloc(1, sizeof(*c));
+        char secret[SECRET_SIZE] = "";
+        int r;
+
+        /* a program that has ended is noticed by the write; cannot fail */
+        (void)signal(SIGPIPE, SIG_IGN);
+        r = c->fd = ask(w, there, secret);
+        if (r >= 0) {
+                w->found->has_copied = true;
+                work_log("info", "copying %s into %s", w->order.primary.name, dir);
+                r = take_beginning(w, c, dir, ret_before);
+                if (r == 0)
+                        r = unpack(w, c, dir);
+                (void)close(c->fd); /* read from */
+        }
+        /* What the primary has served, it has removed itself. */
+        if (r < 0 && secret[0] != '\0') {
+                char sql[160];
+
+                snprintf(sql, sizeof(sql), "DELETE FROM " TABLE_COPIES " WHERE secret = '%s'",
+                         secret);
+                (void)mysql_query(there, sql); /* the next request replaces it */
+        }
+        return r;
+}

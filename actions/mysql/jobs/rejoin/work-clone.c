@@ -1,0 +1,192 @@
+/* Making a copy of the primary, and letting it take the place of what is here. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "actions/agent/jobs/place.h"
+#include "actions/mysql/jobs/aside.h"
+#include "actions/mysql/jobs/identity.h"
+#include "actions/mysql/jobs/jobs.h"
+#include "actions/mysql/jobs/options.h"
+#include "actions/mysql/jobs/position.h"
+#include "actions/mysql/jobs/rejoin/backup.h"
+#include "actions/mysql/jobs/rejoin/clone.h"
+#include "actions/mysql/jobs/rejoin/work-clone-receive.h"
+#include "actions/mysql/jobs/replica.h"
+#include "election/base/cleanup.h"
+#include "system/files.h"
+#include "system/io.h"
+
+/* The server that was there may let others look into its directory, for example at its log. */
+static int make_directory(struct work *w, const struct place *p)
+{
+        struct stat st;
+        mode_t mode = stat(p->data, &st) == 0 ? st.st_mode & 0777 : 0700;
+
+        if (mkdir(p->made, 0700) < 0 || chmod(p->made, mode) < 0)
+                return work_fail_errno(w, -errno, "cannot make %s", p->made);
+        return 0;
+}
+
+/* Applies what the primary has written during the copy. */
+static int prepare(struct work *w, const char *dir)
+{
+        char target[PATH_SIZE + 80];
+        const char *const args[] = { "--no-defaults", "--prepare", target, NULL };
+        struct backup b;
+        int r;
+
+        work_log("info", "preparing the copy");
+        snprintf(target, sizeof(target), "--target-dir=%s", dir);
+        r = backup_begin(w, "mariadb-backup", args, -1, -1, &b);
+        return r < 0 ? r : backup_end(w, &b);
+}
+
+/* What was unpacked is on the disk before anything else gives way to it. */
+static int sync_all(struct work *w, const char *dir)
+{
+        _cleanup_(closep) int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+        return fd < 0 || syncfs(fd) < 0 ? work_fail_errno(w, -errno, "cannot sync %s", dir) : 0;
+}
+
+int clone_mariadb(struct work *w, MYSQL *there, const char *dir)
+{
+        char before[GTID_TEXT_SIZE];
+        int r;
+
+        r = clone_receive(w, there, dir, before);
+        if (r == 0)
+                r = prepare(w, dir);
+        return r < 0 ? r : position_note(w, there, dir, before);
+}
+
+static int make(struct work *w, MYSQL *there, const struct place *p)
+{
+        int r;
+
+        r = make_directory(w, p);
+        if (r == 0)
+                r = sql_dialect(there)->clone(w, there, p->made);
+        if (r == 0)
+                r = identity_note(w, there, p->made);
+        if (r == 0)
+                r = sync_all(w, p->made);
+        if (r < 0)
+                /* the first error is what matters; the next copy removes the rest */
+                (void)dir_remove(p->made);
+        return r;
+}
+
+/* A server that somebody has started between two stages would write into directories that leave. */
+static int refuse_server(struct work *w, const struct place *p)
+{
+        pid_t pids[CLUSTER_PROCESSES_MAX];
+
+        return cluster_processes(&mysql_signs, p->data, pids) <= 0
+                       ? 0
+                       : work_fail(w, "somebody else has started a server in %s", p->data);
+}
+
+/* Files of another series may not be readable, or only for good. */
+static int check_programs(struct work *w, MYSQL *there)
+{
+        unsigned theirs = dialect_version_number(mysql_get_server_info(there));
+        struct options o;
+        int r = options_read(w, &o);
+
+        if (r < 0)
+                return r;
+        if (o.version / 100 != theirs / 100)
+                return work_fail(w, "%s has %s %u.%u, this machine has %s %u.%u",
+                                 w->order.primary.name, sql_dialect(there)->name, theirs / 10000,
+                                 theirs / 100 % 100, o.dialect->name, o.version / 10000,
+                                 o.version / 100 % 100);
+        return !o.elsewhere
+                       ? 0
+                       : work_fail(
+                                 w,
+                                 "a copy fills only the data directory: remove %s from the server's option files",
+                                 o.elsewhere);
+}
+
+/* One that was cut off on its last way. */
+static int end_earlier(struct work *w, const struct place *p)
+{
+        int r;
+
+        if (!place_is_unfinished(w))
+                return 0;
+        r = refuse_server(w, p);
+        return r < 0 ? r : place_finish(w, NULL);
+}
+
+/* The copy may not have what the server that it replaces acknowledges meanwhile. */
+static int stop_acknowledging(struct work *w)
+{
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+
+        if (w->sync->id == 0 || sql_connect_here(w, &m) < 0)
+                return 0; /* there need not be one */
+        return replica_run(w, m, "STOP REPLICA IO_THREAD");
+}
+
+int work_copy(struct work *w)
+{
+        _cleanup_(sql_closep) MYSQL *there = NULL;
+        struct place p;
+        int r;
+
+        r = options_check(w); /* before it is this server's turn to be master */
+        if (r == 0)
+                r = place_find(w, &p);
+        if (r == 0)
+                r = end_earlier(w, &p);
+        if (r == 0)
+                r = sql_connect_member(w, &w->order.primary, &there);
+        if (r == 0)
+                r = check_programs(w, there);
+        if (r == 0)
+                r = identity_check(w, there);
+        aside_open(w);
+        if (r == 0)
+                r = place_clear(w, &p);
+        if (r == 0)
+                r = stop_acknowledging(w);
+        return r < 0 ? r : make(w, there, &p);
+}
+
+int work_take(struct work *w)
+{
+        struct place p;
+        int r;
+
+        r = place_find(w, &p);
+        if (r == 0)
+                r = refuse_server(w, &p);
+        return r < 0 ? r : place_take(w, &p, NULL);
+}
+
+int work_tidy(struct work *w)
+{
+        struct place p;
+        int r;
+
+        aside_open(w);
+        r = place_find(w, &p);
+        if (r == 0)
+                r = place_clear(w, &p); /* a copy that was given up needs room */
+        /* Nothing can be put beside /var/lib/mysql; the agent's own directory is mostly on the same disk. */
+        if (r == 0 && p.stays)
+                work_state_path(w, "data.old", p.old);
+        if (r < 0 || place_keep(w, &p, dir_remove))
+                return r;
+        r = dir_remove(p.replaced);
+        if (r < 0)
+                work_log("warning", "cannot clean up %s: %s", p.replaced, strerror(-r));
+        return 0; /* the server replicates, and that is what was asked for */
+}

@@ -1,0 +1,255 @@
+/* Saving the transactions that a server has written and its primary never got, before a copy replaces them. */
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <glob.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "actions/agent/jobs/evidence.h"
+#include "actions/mysql/jobs/identity.h"
+#include "actions/mysql/jobs/jobs.h"
+#include "actions/mysql/jobs/lost.h"
+#include "actions/mysql/jobs/options.h"
+#include "actions/mysql/jobs/rejoin/backup.h"
+#include "actions/mysql/jobs/rejoin/lost-list.h"
+#include "actions/mysql/jobs/replica.h"
+#include "election/base/cleanup.h"
+#include "system/files.h"
+#include "system/io.h"
+
+enum {
+        NAME_TEXT_SIZE = 100,
+        TABLES_SIZE = 120, /* of their names in the journal */
+};
+
+struct evidence {
+        struct work *work;
+        const char *program; /* that reads the log */
+        struct log_place log;
+        struct gtid_set lost;
+        uint64_t n; /* transactions */
+        int fd;
+};
+
+/* In the words of MariaDB's program, or of MySQL's. */
+static bool tells_of_damage(const char *complaint)
+{
+        return strstr(complaint, "read_log_event") || strstr(complaint, "Could not read entry") ||
+               strstr(complaint, "truncated");
+}
+
+/* The program writes statements that can be run again, and the rows in words. */
+static int save_run(const struct lost_run *run, void *userdata)
+{
+        const struct evidence *e = userdata;
+        char begin[40], end[40];
+        const char *const args[] = { "--no-defaults", "--verbose", begin, end, run->path, NULL };
+        struct backup b;
+        int r;
+
+        snprintf(begin, sizeof(begin), "--start-position=%zu", run->begin);
+        snprintf(end, sizeof(end), "--stop-position=%zu", run->end);
+        r = backup_begin(e->work, e->program, args, -1, e->fd, &b);
+        if (r == 0)
+                r = backup_end(e->work, &b);
+        if (r == 0 || !run->is_torn || !tells_of_damage(e->work->error))
+                return r;
+        /* It reads one event more than it is to print. */
+        work_log("warning", "%s is damaged from byte %zu on; what is behind that cannot be saved",
+                 run->path, run->end);
+        e->work->error[0] = '\0';
+        return 0;
+}
+
+/*
+ * Whoever runs the file again must do it under the number of his own server: this one, by then a
+ * standby, skips without a word what comes with its number. Such lines become comments.
+ */
+static int disown(const char *path, int fd)
+{
+        static const char words[] = "/*M!100001 SET @@session.server_id=";
+        static const char instead[] = "# was written under the server_id: ";
+        const size_t n = sizeof(words) - 1;
+        FILE *f = fopen(path, "re");
+        _cleanup_(freep) char *line = NULL;
+        size_t size = 0;
+        ssize_t length;
+        int r = 0;
+
+        static_assert(sizeof(words) == sizeof(instead), "one is written over the other");
+        if (!f)
+                return -errno;
+        for (off_t at = 0; r == 0 && (length = getline(&line, &size, f)) > 0; at += length)
+                if (strncmp(line, words, n) == 0 && pwrite(fd, instead, n, at) != (ssize_t)n)
+                        r = -EIO;
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): _cleanup_ frees the line */
+        if (r == 0 && !feof(f))
+                r = -EIO;
+        (void)fclose(f); /* read only */
+        return r;
+}
+
+/* --- What it is */
+
+static void add_table(char tables[static TABLES_SIZE], const char *name)
+{
+        size_t n = strlen(tables);
+
+        if (strstr(tables, name))
+                return;
+        if (n + strlen(name) + 8 < TABLES_SIZE)
+                snprintf(tables + n, TABLES_SIZE - n, "%s%s", n > 0 ? ", " : "", name);
+        else if (n > 3 && strcmp(tables + n - 3, "...") != 0)
+                snprintf(tables + n, TABLES_SIZE - n, " ...");
+}
+
+static uint64_t count_rows(const char *path, char ret_tables[static TABLES_SIZE])
+{
+        FILE *f = fopen(path, "re");
+        _cleanup_(freep) char *line = NULL;
+        size_t size = 0;
+        uint64_t n = 0;
+        ssize_t length;
+
+        ret_tables[0] = '\0';
+        while (f && (length = getline(&line, &size, f)) > 0) {
+                const char *table;
+
+                line[length - 1] = '\0';
+                table = lost_list_table_of(line);
+                if (!table)
+                        continue;
+                add_table(ret_tables, table);
+                n++;
+        }
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): _cleanup_ frees the line */
+        if (f)
+                (void)fclose(f); /* read only */
+        return n;
+}
+
+/* --- Saving */
+
+/* "0-1-505.sql", the last one. */
+static void name_it(const struct gtid_set *lost, char ret[static NAME_TEXT_SIZE])
+{
+        struct gtid_range last = { 0 };
+        struct gtid_set one = { 0 };
+        char text[NAME_TEXT_SIZE - 4];
+
+        for (struct gtid_cursor c = gtid_begin(lost); gtid_next(&c);)
+                last = c.range;
+        last.first = last.last;
+        gtid_add(&one, lost->kind, &last);
+        gtid_print(&one, text, sizeof(text));
+        for (char *s = text; *s; s++)
+                if (*s == ':')
+                        *s = '-';
+        snprintf(ret, NAME_TEXT_SIZE, "%s.sql", text);
+}
+
+/* By an attempt to rejoin that has gone no further. */
+static bool is_saved(const char *dir, const char *name)
+{
+        char pattern[PATH_SIZE + NAME_TEXT_SIZE + 4];
+        glob_t found = { 0 };
+        bool is_there;
+
+        snprintf(pattern, sizeof(pattern), "%s/*_%s", dir, name);
+        is_there = glob(pattern, 0, NULL, &found) == 0;
+        globfree(&found);
+        return is_there;
+}
+
+static int write_evidence(struct evidence *e, const char *path)
+{
+        struct work *w = e->work;
+        int r;
+
+        e->fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+        if (e->fd < 0)
+                return work_fail_errno(w, -errno, "cannot write %s", path);
+        r = lost_each(&e->log, &e->lost, save_run, e);
+        if (r == 0)
+                r = disown(path, e->fd);
+        if (r == 0 && fsync(e->fd) < 0)
+                r = -errno;
+        (void)close(e->fd); /* synced */
+        if (r == 0)
+                return 0;
+        (void)unlink(path); /* a part of it would be taken for all */
+        return w->error[0] ? r : work_fail_errno(w, r, "cannot read the binary log");
+}
+
+static int save(struct evidence *e)
+{
+        struct work *w = e->work;
+        char dir[PATH_SIZE], path[PATH_SIZE + NAME_TEXT_SIZE + 32], name[NAME_TEXT_SIZE],
+                tables[TABLES_SIZE];
+        uint64_t n_rows;
+        int r;
+
+        work_state_path(w, EVIDENCE_DIR, dir);
+        name_it(&e->lost, name);
+        if (is_saved(dir, name))
+                return 0;
+        (void)mkdir(dir, 0700); /* writing tells if it is not there */
+        snprintf(path, sizeof(path), "%s/%020" PRIu64 "_%s", dir, w->order.epoch, name);
+        r = write_evidence(e, path);
+        if (r < 0)
+                return r;
+        lost_list_tell(w, path, e->n);
+        if (!w->settings->keep_diverged)
+                return file_remove(path);
+        n_rows = count_rows(path, tables);
+        work_log("warning",
+                 "saved in %s what only this server has: %" PRIu64 " transactions, %" PRIu64
+                 " rows%s%s",
+                 path, e->n, n_rows, n_rows > 0 ? " of " : "", tables);
+        evidence_forget_old(w);
+        return 0;
+}
+
+static int find_and_save(struct work *w)
+{
+        _cleanup_(sql_closep) MYSQL *there = NULL;
+        struct evidence e = { .work = w };
+        struct gtid_set theirs;
+        struct options o;
+        int r;
+
+        r = options_read(w, &o);
+        if (r < 0 || !o.has_log || !file_exists(o.log_index))
+                return r;
+        r = sql_connect_member(w, &w->order.primary, &there);
+        if (r == 0)
+                r = identity_check(w, there);
+        if (r == 0)
+                r = replica_get_written(w, there, w->order.primary.name, &theirs);
+        if (r < 0)
+                return r;
+        e.program = o.dialect->log_program;
+        e.log = (struct log_place){ w->settings->data_dir, o.log_index };
+        r = lost_find(&e.log, &theirs, &e.lost, &e.n);
+        if (r == -EACCES) {
+                work_log("warning",
+                         "cannot save what only this server has: its binary log is encrypted");
+                return 0;
+        }
+        if (r < 0)
+                return work_fail_errno(
+                        w, r,
+                        "cannot find out what only this server has: its binary log cannot be read");
+        return e.n == 0 ? 0 : save(&e);
+}
+
+int work_evidence(struct work *w)
+{
+        int r = find_and_save(w);
+
+        return w->settings->keep_diverged ? r : 0; /* counting alone holds up no copy */
+}

@@ -1,0 +1,267 @@
+/*
+ * Undoing the transactions that the primary never got, which spares a copy. mariadb-binlog turns
+ * rows around and is silent about all that it cannot undo, so every event is looked at first.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "actions/mysql/formats/row-event.h"
+#include "actions/mysql/jobs/clients.h"
+#include "actions/mysql/jobs/jobs.h"
+#include "actions/mysql/jobs/lost.h"
+#include "actions/mysql/jobs/position.h"
+#include "actions/mysql/jobs/rejoin/backup.h"
+#include "actions/mysql/jobs/replica.h"
+#include "actions/mysql/jobs/setup/preflight-rights.h"
+#include "actions/mysql/jobs/survey.h"
+#include "actions/mysql/own-settings.h"
+#include "election/base/cleanup.h"
+#include "system/io.h"
+
+enum {
+        RUNS_MAX = 64, /* one for each file of the log */
+        BYTES_MAX = 256 << 20, /* mariadb-binlog keeps them in memory */
+        QUOTED_SIZE = 2 * TEXT_SIZE + 3,
+};
+
+struct flashback {
+        struct work *work;
+        MYSQL *here;
+        struct gtid_set own, theirs, goal;
+        struct lost_run runs[RUNS_MAX];
+        size_t n_runs, n_bytes;
+        uint64_t n_begun, n_committed;
+        struct row_table checked; /* last */
+};
+
+/* --- Whether it can be done */
+
+/* What a foreign key has done to other tables is in no binary log. */
+static int check_table(struct flashback *f, const struct row_table *table)
+{
+        char database[QUOTED_SIZE], name[QUOTED_SIZE], sql[6 * QUOTED_SIZE], fault[NAME_SIZE];
+        int r;
+
+        if (memcmp(table, &f->checked, sizeof(*table)) == 0)
+                return 0;
+        f->checked = *table;
+        sql_quote(f->here, table->database, database, sizeof(database));
+        sql_quote(f->here, table->name, name, sizeof(name));
+        snprintf(sql, sizeof(sql),
+                 "SELECT 'is no plain InnoDB table' FROM DUAL WHERE NOT EXISTS"
+                 " (SELECT * FROM information_schema.tables WHERE table_schema = %s"
+                 " AND table_name = %s AND table_type = 'BASE TABLE' AND engine = 'InnoDB')"
+                 " UNION SELECT 'changes other rows by a foreign key'"
+                 " FROM information_schema.referential_constraints"
+                 " WHERE unique_constraint_schema = %s AND referenced_table_name = %s"
+                 " AND concat(update_rule, delete_rule) RLIKE 'CASCADE|SET'",
+                 database, name, database, name);
+        r = sql_get(f->work, f->here, sql, fault, sizeof(fault));
+        if (r < 0 || fault[0] == '\0')
+                return r;
+        return work_fail(f->work, "%s.%s %s", table->database, table->name, fault);
+}
+
+static int check_event(struct log_event *e, void *userdata)
+{
+        struct flashback *f = userdata;
+        struct row_table table = { 0 };
+
+        switch (row_event_read(e, &table)) {
+        case ROW_EVENT_OTHER:
+                return work_fail(f->work, "the log has more than plain rows, for example DDL");
+        case ROW_EVENT_PARTIAL_ROWS:
+                return work_fail(f->work, "binlog_row_image was not FULL");
+        case ROW_EVENT_TABLE:
+                return check_table(f, &table);
+        case ROW_EVENT_BEGIN:
+                f->n_begun++;
+                break;
+        case ROW_EVENT_COMMIT:
+                f->n_committed++;
+                break;
+        case ROW_EVENT_NOTE:
+        case ROW_EVENT_WHOLE_ROWS:
+                break;
+        }
+        return 0;
+}
+
+static int take_run(const struct lost_run *run, void *userdata)
+{
+        struct flashback *f = userdata;
+
+        f->n_bytes += run->end - run->begin;
+        if (f->n_runs == RUNS_MAX || f->n_bytes > BYTES_MAX)
+                return work_fail(f->work, "there is too much to undo");
+        f->runs[f->n_runs++] = *run;
+        return lost_each_event(run, check_event, f);
+}
+
+static int read_log(struct flashback *f)
+{
+        struct work *w = f->work;
+        char index[PATH_SIZE];
+        const struct log_place log = { .data_dir = w->settings->data_dir, .index = index };
+        struct gtid_set lost;
+        uint64_t n = 0;
+        int r;
+
+        r = sql_get(w, f->here, "SELECT @@global.log_bin_index", index, sizeof(index));
+        if (r == 0)
+                r = lost_find(&log, &f->theirs, &lost, &n);
+        if (r == 0)
+                r = lost_each(&log, &lost, take_run, f);
+        if (r == 0 && f->n_runs > 0)
+                r = lost_read_before(&f->runs[0], &f->goal);
+        if (r < 0)
+                return w->error[0] ? r : work_fail_errno(w, r, "cannot read the binary log");
+        if (f->n_runs == 0 || f->n_begun != n || f->n_committed != n ||
+            !gtid_contains(&f->theirs, &f->goal) || gtid_count(&f->own) - gtid_count(&f->goal) != n)
+                return work_fail(w, "the binary log does not end with exactly these transactions");
+        return 0;
+}
+
+static int check_rights(struct work *w, MYSQL *m)
+{
+        const struct dialect *d = sql_dialect(m);
+        char missing[TEXT_SIZE];
+        int r;
+
+        if (!d->rights->flashback)
+                return work_fail(w, "%s has none", d->name);
+        r = preflight_find_missing(w, m, d->rights->flashback, missing);
+        if (r < 0 || missing[0] == '\0')
+                return r;
+        return work_fail(w, "%s lacks %s; see: failoverctl grants %s", w->settings->user, missing,
+                         w->settings->service);
+}
+
+static int compare(struct flashback *f)
+{
+        struct work *w = f->work;
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+        struct survey_answer here, there;
+        int r;
+
+        r = survey_server(w, f->here, &here);
+        if (r == 0)
+                r = sql_connect_member(w, &w->order.primary, &m);
+        if (r == 0)
+                r = survey_server(w, m, &there);
+        if (r != 0)
+                return r;
+        if (strcmp(here.system_id, there.system_id) != 0)
+                return work_fail(w, "these are other data");
+        f->own = here.applied;
+        f->theirs = there.applied;
+        return 0;
+}
+
+/* --- Doing it */
+
+static int write_run(struct flashback *f, const struct lost_run *run, int fd)
+{
+        char begin[40], end[40];
+        const char *const args[] = { "--no-defaults", "--flashback", begin, end, run->path, NULL };
+        struct backup b;
+        int r;
+
+        snprintf(begin, sizeof(begin), "--start-position=%zu", run->begin);
+        snprintf(end, sizeof(end), "--stop-position=%zu", run->end);
+        r = backup_begin(f->work, sql_dialect(f->here)->log_program, args, -1, fd, &b);
+        return r < 0 ? r : backup_end(f->work, &b);
+}
+
+static int run_script(struct flashback *f, int fd)
+{
+        struct work *w = f->work;
+        const char *const args[] = {
+                "--no-defaults",
+                "--binary-mode",
+                "--skip-reconnect",
+                "--max-allowed-packet=1G",
+                "--init-command=SET sql_log_bin = OFF",
+                "--socket",
+                w->settings->own->socket,
+                "--user",
+                w->settings->user,
+                NULL,
+        };
+        struct backup b;
+        int r;
+
+        if (lseek(fd, 0, SEEK_SET) < 0)
+                return work_fail_errno(w, -errno, "cannot read what is to be undone");
+        r = backup_begin(w, sql_dialect(f->here)->rights->client, args, fd, -1, &b);
+        return r < 0 ? r : backup_end(w, &b);
+}
+
+static int undo(struct flashback *f)
+{
+        struct work *w = f->work;
+        _cleanup_(closep) int fd = -1;
+        char path[PATH_SIZE];
+        int r = 0;
+
+        work_state_path(w, "flashback.sql", path);
+        fd = open(path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
+        if (fd < 0 || unlink(path) < 0)
+                return work_fail_errno(w, -errno, "cannot write %s", path);
+        for (size_t i = f->n_runs; r == 0 && i > 0; i--)
+                r = write_run(f, &f->runs[i - 1], fd);
+        if (r == 0)
+                r = position_leave(w, &f->goal);
+        return r < 0 ? r : run_script(f, fd);
+}
+
+/* The binary log begins anew: nobody may read it, and nothing new may be forgotten with it. */
+static int finish(struct flashback *f)
+{
+        struct work *w = f->work;
+        struct gtid_set own;
+        int r;
+
+        r = clients_end_standbys(w, f->here);
+        if (r == 0)
+                r = sql_run(w, f->here, "FLUSH TABLES WITH READ LOCK"); /* until the job ends */
+        if (r == 0)
+                r = replica_get_written(w, f->here, "the server here", &own);
+        if (r == 0 && !gtid_contains(&f->own, &own))
+                r = work_fail(w, "somebody has written here meanwhile");
+        return r < 0 ? r : position_arrive(w, f->here);
+}
+
+int work_flashback(struct work *w)
+{
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+        struct flashback f = { .work = w };
+        int r = sql_connect_here(w, &m);
+
+        f.here = m;
+        if (r == 0)
+                r = check_rights(w, m);
+        if (r == 0)
+                r = position_settle(w, m);
+        if (r == 0)
+                r = replica_run(w, m, "STOP REPLICA");
+        if (r == 0)
+                r = compare(&f);
+        if (r == 0)
+                r = read_log(&f);
+        if (r == 0)
+                r = clients_end(w, m);
+        if (r == 0)
+                r = undo(&f);
+        if (r == 0)
+                r = finish(&f);
+        if (r == 0)
+                work_log("info",
+                         "a flashback has undone %" PRIu64 " transactions that %s never got",
+                         f.n_begun, w->order.primary.name);
+        return r;
+}

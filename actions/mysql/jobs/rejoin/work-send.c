@@ -1,0 +1,193 @@
+/* Sending a copy of this server to the member that has asked for one first. */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "actions/mysql/jobs/jobs.h"
+#include "actions/mysql/jobs/rejoin/backup.h"
+#include "actions/mysql/jobs/rejoin/transfer.h"
+#include "actions/mysql/jobs/sql.h"
+#include "actions/mysql/rows.h"
+#include "actions/mysql/tables.h"
+#include "election/base/cleanup.h"
+#include "system/io.h"
+
+struct request {
+        const struct member *member;
+        char name[NAME_SIZE];
+        char secret[SECRET_SIZE];
+        unsigned port;
+};
+
+/* Returns 1, or 0 if there is none. */
+static int find_request(struct work *w, MYSQL *m, struct request *ret)
+{
+        _cleanup_(sql_freep) MYSQL_RES *result = NULL;
+        const struct settings *s = w->settings;
+        MYSQL_ROW row;
+        int r;
+
+        r = sql_query(w, m,
+                      "SELECT member, port, secret FROM " TABLE_COPIES
+                      " WHERE error = '' ORDER BY since LIMIT 1",
+                      &result);
+        if (r < 0)
+                return r;
+        row = result ? mysql_fetch_row(result) : NULL;
+        if (!row)
+                return 0;
+        *ret = (struct request){ .port = (unsigned)strtoul(rows_text(result, row, "port"), NULL,
+                                                           10) };
+        snprintf(ret->name, sizeof(ret->name), "%s", rows_text(result, row, "member"));
+        snprintf(ret->secret, sizeof(ret->secret), "%s", rows_text(result, row, "secret"));
+        for (size_t i = 0; i < s->n_members; i++)
+                if (strcmp(s->members[i].name, ret->name) == 0)
+                        ret->member = &s->members[i];
+        return 1;
+}
+
+/* The one who waits for the copy reads why it does not come. */
+static int refuse(struct work *w, MYSQL *m, const struct request *q)
+{
+        char quoted[2 * TEXT_SIZE + 3], error[TEXT_SIZE];
+
+        snprintf(error, sizeof(error), "%s", w->error);
+        sql_quote(m, error, quoted, sizeof(quoted));
+        (void)sql_run(w, m, "UPDATE " TABLE_COPIES " SET error = %s WHERE secret = '%s'", quoted,
+                      q->secret);
+        return work_fail(w, "%s gets no copy: %.180s", q->name, error);
+}
+
+/* Of the files in @path that go into a copy: all of each database, and what InnoDB has beside them. */
+static uint64_t size_of(const char *path, bool is_database)
+{
+        _cleanup_(closedirp) DIR *d = opendir(path);
+        char inside[PATH_SIZE + 256];
+        struct dirent *entry;
+        struct stat st;
+        uint64_t size = 0;
+
+        while (d && (entry = readdir(d))) {
+                if (entry->d_name[0] == '.' || fstatat(dirfd(d), entry->d_name, &st, 0) < 0)
+                        continue;
+                snprintf(inside, sizeof(inside), "%s/%s", path, entry->d_name);
+                if (S_ISDIR(st.st_mode) && !is_database)
+                        size += size_of(inside, true);
+                else if (S_ISREG(st.st_mode) &&
+                         (is_database || strncmp(entry->d_name, "ibdata", 6) == 0 ||
+                          strncmp(entry->d_name, "undo", 4) == 0))
+                        size += (uint64_t)st.st_size;
+        }
+        return size;
+}
+
+/* "SIZE GTIDS" */
+static int send_beginning(struct work *w, MYSQL *m, int fd)
+{
+        char text[GTID_TEXT_SIZE + 32], gtids[GTID_TEXT_SIZE];
+        int r;
+
+        r = sql_get(w, m, "SELECT @@global.gtid_binlog_state", gtids, sizeof(gtids));
+        if (r < 0)
+                return r;
+        snprintf(text, sizeof(text), "%" PRIu64 " %s", size_of(w->settings->data_dir, false),
+                 gtids);
+        r = transfer_send(fd, TRANSFER_BEGIN, text, strlen(text));
+        return r < 0 ? work_fail_errno(w, r, "it does not take it") : 0;
+}
+
+static int begin_backup(struct work *w, int fd_out, struct backup *ret)
+{
+        const struct settings *s = w->settings;
+        char file[PATH_SIZE + 20], dir[PATH_SIZE + 20], socket[PATH_SIZE + 20],
+                user[NAME_SIZE + 20];
+        char scratch[PATH_SIZE], target[PATH_SIZE + 20];
+        const char *args[] = { file,   "--backup", "--stream=mbstream", dir, socket, user,
+                               target, NULL };
+
+        work_state_path(w, "sending", scratch); /* stays empty */
+        if (mkdir(scratch, 0700) < 0 && errno != EEXIST)
+                return work_fail_errno(w, -errno, "cannot make %s", scratch);
+        snprintf(file, sizeof(file), "--defaults-file=%s", s->own->config_file);
+        snprintf(dir, sizeof(dir), "--datadir=%s", s->data_dir);
+        snprintf(socket, sizeof(socket), "--socket=%s", s->own->socket);
+        snprintf(user, sizeof(user), "--user=%s", s->user);
+        snprintf(target, sizeof(target), "--target-dir=%s", scratch);
+        return backup_begin(w, "mariadb-backup", args + (s->own->config_file[0] != '\0' ? 0 : 1),
+                            -1, fd_out, ret);
+}
+
+/* Until the program has said all. */
+static int pass_on(struct work *w, int fd_in, int fd_out)
+{
+        _cleanup_(freep) char *bytes = malloc(TRANSFER_BYTES_MAX);
+        ssize_t n;
+        int r = 0;
+
+        if (!bytes)
+                return -ENOMEM;
+        while (r == 0 && (n = read(fd_in, bytes, TRANSFER_BYTES_MAX)) != 0) {
+                if (n < 0 && errno != EINTR)
+                        return work_fail_errno(w, -errno, "cannot read the copy");
+                if (n > 0)
+                        r = transfer_send(fd_out, TRANSFER_DATA, bytes, (size_t)n);
+        }
+        return r < 0 ? work_fail_errno(w, r, "it does not take more") : 0;
+}
+
+static int send_data(struct work *w, int fd)
+{
+        _cleanup_(closep) int fd_in = -1;
+        struct backup b;
+        int fds[2], r;
+
+        if (pipe2(fds, O_CLOEXEC) < 0)
+                return work_fail_errno(w, -errno, "cannot make a pipe");
+        fd_in = fds[0];
+        r = begin_backup(w, fds[1], &b);
+        (void)close(fds[1]); /* the program has it, and its end must be seen */
+        if (r == 0)
+                r = pass_on(w, fd_in, fd);
+        return r < 0 ? r : backup_end(w, &b);
+}
+
+static int serve(struct work *w, MYSQL *m, const struct request *q, int fd)
+{
+        char error[TEXT_SIZE];
+        int r;
+
+        work_log("info", "sending a copy to %s", q->name);
+        r = send_beginning(w, m, fd);
+        if (r == 0)
+                r = send_data(w, fd);
+        snprintf(error, sizeof(error), "%s", w->error);
+        if (r < 0)
+                (void)transfer_send(fd, TRANSFER_FAILED, error, strlen(error)); /* it may be gone */
+        else
+                r = transfer_send(fd, TRANSFER_END, "", 0);
+        (void)sql_run(w, m, "DELETE FROM " TABLE_COPIES " WHERE secret = '%s'", q->secret);
+        return r < 0 ? work_fail(w, "the copy for %s has failed: %.180s", q->name, error) : 0;
+}
+
+int work_send(struct work *w)
+{
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+        _cleanup_(closep) int fd = -1;
+        struct request q = { 0 };
+        int r;
+
+        r = sql_connect_here(w, &m);
+        if (r == 0)
+                r = find_request(w, m, &q);
+        if (r <= 0)
+                return r;
+        if (!q.member)
+                r = work_fail(w, "%s is no member here", q.name);
+        else
+                r = fd = transfer_connect(w, q.member->address, q.port, q.secret);
+        return r < 0 ? refuse(w, m, &q) : serve(w, m, &q, fd);
+}

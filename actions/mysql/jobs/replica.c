@@ -1,0 +1,207 @@
+/* Reading how a server replicates, and changing it. */
+#include "actions/mysql/jobs/replica.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "actions/mysql/jobs/clients.h"
+#include "actions/mysql/jobs/jobs.h"
+#include "actions/mysql/jobs/password.h"
+#include "actions/mysql/rows.h"
+#include "actions/mysql/tables.h"
+#include "system/io.h"
+
+/* Seconds; a primary that has vanished is noticed behind the second one. */
+#define HEARTBEAT "1"
+#define NETWORK_TIMEOUT "4"
+
+static bool runs(const struct dialect *d, MYSQL_RES *result, MYSQL_ROW row)
+{
+        return strcmp(rows_text(result, row, d->receiver), "No") != 0 ||
+               strcmp(rows_text(result, row, d->applier), "No") != 0;
+}
+
+static void take(const struct dialect *d, MYSQL_RES *result, MYSQL_ROW row, struct replica *ret)
+{
+        ret->has_source = true;
+        ret->receives = strcmp(rows_text(result, row, d->receiver), "No") != 0;
+        ret->applies = strcmp(rows_text(result, row, d->applier), "Yes") == 0;
+        ret->is_connected = strcmp(rows_text(result, row, d->receiver), "Yes") == 0;
+        ret->is_delayed = strtoul(rows_text(result, row, "SQL_Delay"), NULL, 10) > 0;
+        ret->filter = rows_find_filter(result, row);
+        ret->port = (unsigned)strtoul(rows_text(result, row, d->port), NULL, 10);
+        snprintf(ret->host, sizeof(ret->host), "%s", rows_text(result, row, d->host));
+        snprintf(ret->user, sizeof(ret->user), "%s", rows_text(result, row, d->user));
+        snprintf(ret->error, sizeof(ret->error), "%s", rows_text(result, row, d->applier_error));
+        snprintf(ret->received, sizeof(ret->received), "%s", rows_text(result, row, d->received));
+        ret->is_all_applied = strncmp(rows_text(result, row, d->applier_state), d->all_applied,
+                                      strlen(d->all_applied)) == 0;
+        snprintf(ret->source_file, sizeof(ret->source_file), "%s",
+                 rows_text(result, row, "Master_Log_File"));
+        ret->source_place = strtoul(rows_text(result, row, "Read_Master_Log_Pos"), NULL, 10);
+        snprintf(ret->relay.file, sizeof(ret->relay.file), "%s",
+                 rows_text(result, row, d->relay_file));
+        ret->relay.offset = strtoull(rows_text(result, row, d->relay_place), NULL, 10);
+}
+
+int replica_read(struct work *w, MYSQL *m, struct replica *ret)
+{
+        const struct dialect *d = sql_dialect(m);
+        _cleanup_(sql_freep) MYSQL_RES *result = NULL;
+        MYSQL_ROW row;
+        int r;
+
+        *ret = (struct replica){ 0 };
+        r = sql_query(w, m, d->sources_sql, &result);
+        while (r == 0 && result && (row = mysql_fetch_row(result)))
+                if (*rows_text(result, row, d->channel) == '\0')
+                        take(d, result, row, ret);
+                else if (runs(d, result, row))
+                        ret->others_run = true;
+        return r;
+}
+
+int replica_run(struct work *w, MYSQL *m, const char *statement)
+{
+        const struct details *details = w->order.details;
+        char sql[4 * TEXT_SIZE];
+
+        snprintf(sql, sizeof(sql), "%s%s", statement, sql_dialect(m)->our_channel);
+        return details && details->is_for_promotion ? clients_overrule(w, m, sql)
+                                                    : sql_run(w, m, "%s", sql);
+}
+
+int replica_stop(struct work *w, MYSQL *m)
+{
+        const char *question = sql_dialect(m)->unfinished_sql;
+        struct replica here;
+        int r = replica_read(w, m, &here);
+
+        if (r == 0 && question && here.is_all_applied && !here.is_connected && !here.others_run)
+                r = clients_end_listed(w, m, question);
+        return r < 0 ? r : replica_run(w, m, "STOP REPLICA");
+}
+
+/* MariaDB does not sync the file; without it, nothing tells of the relay log behind a power failure. */
+static int sync_source_file(struct work *w)
+{
+        char path[PATH_SIZE];
+        _cleanup_(closep) int fd = -1;
+
+        work_path(w, "master.info", path);
+        fd = open(path, O_RDONLY | O_CLOEXEC);
+        return fd >= 0 && fsync(fd) < 0 ? work_fail_errno(w, -errno, "cannot sync %s", path) : 0;
+}
+
+static int change_source(struct work *w, MYSQL *m, const struct member *p, const char *options)
+{
+        const struct dialect *d = sql_dialect(m);
+        char password[PASSWORD_SIZE], quoted[2 * TEXT_SIZE + 3];
+        int r;
+
+        r = password_read(w, password);
+        if (r < 0)
+                return r;
+        sql_quote(m, password, quoted, sizeof(quoted));
+        r = sql_run(
+                w, m,
+                "%s TO %s_host = '%s', %s_port = %u, %s_user = '%s', %s_password = %s, %s_connect_retry = 1,"
+                " %s_heartbeat_period = " HEARTBEAT ", %s%s%s",
+                d->change_source, d->source, p->address, d->source, p->port, d->source,
+                w->settings->replication_user, d->source, quoted, d->source, d->source, options,
+                password[0] == '\0' && d->without_password ? d->without_password : "",
+                d->our_channel);
+        return r < 0 ? r : sync_source_file(w);
+}
+
+int replica_start_from(struct work *w, MYSQL *m, const struct member *source)
+{
+        const struct dialect *d = sql_dialect(m);
+        const char *options = d->source_options;
+        struct replica here;
+        int r = replica_read(w, m, &here);
+
+        if (r == 0 && d->take_position && here.others_run)
+                options = d->options_beside_others;
+        else if (r == 0 && d->take_position)
+                r = sql_run(w, m, "%s", d->take_position);
+        if (r == 0)
+                r = sql_run(w, m, "SET GLOBAL %s = " NETWORK_TIMEOUT, d->network_timeout);
+        if (r < 0 ||
+            (change_source(w, m, source, options) == 0 && replica_run(w, m, "START REPLICA") == 0))
+                return r;
+        /* A power failure can tear the files in which a replica keeps its source and relay log. The source has it all. */
+        r = replica_run(w, m, "RESET REPLICA ALL");
+        if (r == 0)
+                r = change_source(w, m, source, options);
+        return r < 0 ? r : replica_run(w, m, "START REPLICA");
+}
+
+/* A change that names the place of the applier leaves the relay log as it is. */
+static int change_in_place(struct work *w, MYSQL *m, const struct replica *here, const char *format)
+{
+        char file[2 * TEXT_SIZE + 3], sql[3 * TEXT_SIZE];
+        struct relay_place place = here->relay;
+
+        if (!format || !here->has_source || place.file[0] == '\0')
+                return 0;
+        if (sql_dialect(m)->keep_received) {
+                struct gtid_set applied;
+                int r = replica_get_written(w, m, "the server here", &applied);
+
+                if (r < 0)
+                        return r;
+                relay_log_skip_applied(m, &applied, &place);
+        }
+        sql_quote(m, place.file, file, sizeof(file));
+        snprintf(sql, sizeof(sql), format, file, place.offset);
+        return replica_run(w, m, sql);
+}
+
+int replica_keep_received(struct work *w, MYSQL *m, const struct replica *here)
+{
+        return change_in_place(w, m, here, sql_dialect(m)->keep_received);
+}
+
+int replica_end_delay(struct work *w, MYSQL *m)
+{
+        struct replica here;
+        int r = replica_run(w, m, "STOP REPLICA");
+
+        if (r == 0)
+                r = replica_read(w, m, &here);
+        return r != 0 ? r : change_in_place(w, m, &here, sql_dialect(m)->end_delay);
+}
+
+int replica_get_written(struct work *w, MYSQL *m, const char *whom, struct gtid_set *ret)
+{
+        char text[GTID_TEXT_SIZE], why[GTID_ERROR_SIZE];
+        int r;
+
+        r = sql_get(w, m, sql_dialect(m)->written_sql, text, sizeof(text));
+        if (r < 0)
+                return r;
+        return gtid_parse(text, ret, why) < 0
+                       ? work_fail(w, "cannot read the GTIDs of %s: %s", whom, why)
+                       : 0;
+}
+
+int replica_get_system_id(struct work *w, MYSQL *m, char ret[static NAME_SIZE])
+{
+        char there[8];
+        int r;
+
+        ret[0] = '\0';
+        r = sql_get(w, m,
+                    "SELECT count(*) FROM information_schema.tables WHERE table_schema = '" SCHEMA
+                    "'"
+                    " AND table_name = 'service'",
+                    there, sizeof(there));
+        if (r < 0 || strcmp(there, "0") == 0)
+                return r;
+        return sql_get(w, m, "SELECT system_id FROM " TABLE_SERVICE, ret, NAME_SIZE);
+}

@@ -1,0 +1,29 @@
+/* Commits that wait until a standby has them, by the order of the service or else by the option files. */
+#pragma once
+
+#include "actions/mysql/jobs/sql.h"
+
+/*
+ * No commit here waits any more: neither those that a standby applies, which nobody replicates from, nor the first one of
+ * a new master.
+ */
+int semi_sync_end(struct work *w, MYSQL *m);
+
+/*
+ * On a master: commits wait as long as a standby is there to wait for. Clients that wait for one to come would take all
+ * connections, also the one with which it comes. @is_wanted: the option files say that commits wait.
+ */
+int semi_sync_follow(struct work *w, MYSQL *m, bool is_wanted);
+
+/* On a master, or one that is about to be: puts the order in force, if there is one. */
+int semi_sync_enforce(struct work *w, MYSQL *m);
+
+/* On a standby: from the next start of its receiver on it acknowledges or not, as the order says, if there is one. */
+int semi_sync_acknowledge(struct work *w, MYSQL *m);
+
+/* The number in Rpl_semi_sync_@side_@name of SHOW STATUS; ON is 1, and one that is not there 0. */
+int semi_sync_get_status(struct work *w, MYSQL *m, const char *side, const char *name,
+                         unsigned long *ret);
+
+/* Whether commits wait, and no acknowledgement comes within a moment. */
+bool semi_sync_is_stuck(struct work *w, MYSQL *m);

@@ -1,0 +1,128 @@
+/*
+ * Each login is a new one, by address and password: replication that has gone on for months proves nothing of the day on
+ * which another member is the master.
+ */
+#include "actions/mysql/jobs/setup/preflight-members.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "actions/agent/jobs/advice.h"
+#include "actions/mysql/jobs/setup/preflight-rights.h"
+#include "election/base/cleanup.h"
+
+enum {
+        ID_SIZE = 40,
+};
+
+/* The words of the library, which are always English. */
+static bool is_out_of_reach(const char *error)
+{
+        return strstr(error, "Can't connect to") || strstr(error, "Lost connection");
+}
+
+/* What keeps only from following the present master is missing; the others get their accounts with its data. */
+static void tell_failure(struct work *w, const struct dialect *d, const struct member *m)
+{
+        bool is_primary = w->order.has_primary && strcmp(m->name, w->order.primary.name) == 0;
+        enum verdict verdict = is_primary ? VERDICT_MISSING : VERDICT_WARNING;
+        char command[TEXT_SIZE];
+
+        if (is_out_of_reach(w->error))
+                advice_find(verdict, NULL, "%s; %s", w->error,
+                            is_primary
+                                    ? "check its bind_address, and firewalls between the machines"
+                                    : "this is as it should be if no server runs there yet");
+        else if (sql_wants_tls(w->error))
+                advice_find(
+                        VERDICT_MISSING, NULL,
+                        "%s has require_secure_transport, and members connect without TLS: switch it "
+                        "off, and give the accounts of clients REQUIRE SSL",
+                        m->name);
+        else if (w->order.has_primary)
+                advice_find_failure(w, verdict, preflight_grants(w, d, command, sizeof(command)));
+        else
+                advice_find(verdict, NULL, "%s; bootstrap and clone create the account", w->error);
+        w->error[0] = '\0';
+}
+
+static void tell_rights(struct work *w, const struct member *m, MYSQL *there)
+{
+        char missing[TEXT_SIZE], command[TEXT_SIZE];
+
+        if (preflight_find_missing(w, there, sql_dialect(there)->rights->members, missing) < 0)
+                advice_find_failure(w, VERDICT_WARNING, NULL);
+        else if (missing[0] != '\0')
+                advice_find(VERDICT_MISSING,
+                            preflight_grants(w, sql_dialect(there), command, sizeof(command)),
+                            "%s lacks rights on %s: %s", w->settings->replication_user, m->name,
+                            missing);
+        else
+                advice_find(VERDICT_OK, NULL, "%s can log in to %s from here, and replicate",
+                            w->settings->replication_user, m->name);
+}
+
+static void tell_monitor_rights(struct work *w, const struct member *m, MYSQL *there)
+{
+        char missing[TEXT_SIZE], command[TEXT_SIZE];
+
+        if (preflight_find_missing(w, there, sql_dialect(there)->rights->monitor, missing) == 0 &&
+            missing[0] != '\0')
+                advice_find(VERDICT_WARNING,
+                            preflight_grants(w, sql_dialect(there), command, sizeof(command)),
+                            "%s cannot always see how the server of %s is: it lacks %s",
+                            w->settings->replication_user, m->name, missing);
+}
+
+/* MySQL's come along when a data directory is copied as files. */
+static void compare_uuids(const struct settings *s, char (*uuids)[ID_SIZE])
+{
+        for (size_t i = 0; i < s->n_members; i++)
+                for (size_t k = 0; k < i; k++)
+                        if (uuids[i][0] != '\0' && strcmp(uuids[i], uuids[k]) == 0)
+                                advice_find(
+                                        VERDICT_MISSING, NULL,
+                                        "%s and %s have the same server_uuid: remove auto.cnf from the data "
+                                        "directory of the standby, and restart it",
+                                        s->members[k].name, s->members[i].name);
+}
+
+/* All that nobody has changed are 1, and become others before they matter. */
+static void compare_ids(const struct settings *s, char (*ids)[ID_SIZE])
+{
+        for (size_t i = 0; i < s->n_members; i++)
+                for (size_t k = 0; k < i; k++)
+                        if (ids[i][0] != '\0' && strcmp(ids[i], "1") != 0 &&
+                            strcmp(ids[i], ids[k]) == 0)
+                                advice_find(
+                                        VERDICT_MISSING, NULL,
+                                        "%s and %s both have server_id = %s: remove that line from their option files, "
+                                        "and restart one",
+                                        s->members[k].name, s->members[i].name, ids[i]);
+}
+
+void preflight_members(struct work *w, const struct dialect *d, bool runs_here)
+{
+        const struct settings *s = w->settings;
+        char ids[MEMBERS_MAX][ID_SIZE] = { 0 }, uuids[MEMBERS_MAX][ID_SIZE] = { 0 };
+
+        for (size_t i = 0; i < s->n_members; i++) {
+                const struct member *m = &s->members[i];
+                _cleanup_(sql_closep) MYSQL *there = NULL;
+
+                if (!runs_here && strcmp(m->name, s->node) == 0)
+                        continue;
+                if (sql_connect_member(w, m, &there) < 0) {
+                        tell_failure(w, d, m);
+                        continue;
+                }
+                tell_rights(w, m, there);
+                tell_monitor_rights(w, m, there);
+                if (sql_get(w, there, "SELECT @@global.server_id", ids[i], sizeof(ids[i])) < 0 ||
+                    sql_get(w, there, "SELECT @@global.server_uuid", uuids[i], sizeof(uuids[i])) <
+                            0)
+                        w->error[0] = '\0'; /* it has just gone, or is MariaDB */
+        }
+        compare_ids(s, ids);
+        compare_uuids(s, uuids);
+}

@@ -1,0 +1,142 @@
+/* Jobs that make a server one of failoverd's: our own tables, and accounts for the other members. */
+#include <stdio.h>
+#include <string.h>
+#include <sys/random.h>
+
+#include "actions/mysql/jobs/events.h"
+#include "actions/mysql/jobs/jobs.h"
+#include "actions/mysql/jobs/options.h"
+#include "actions/mysql/jobs/semi-sync.h"
+#include "actions/mysql/jobs/server-id.h"
+#include "actions/mysql/jobs/setup/accounts.h"
+#include "actions/mysql/tables.h"
+#include "election/base/cleanup.h"
+#include "system/files.h"
+
+/* --- A new master */
+
+/* Our own writes would wait as the clients' do: not for long, if the lock comes later. */
+static int look_for_global_lock(struct work *w, MYSQL *m)
+{
+        char waiting[16] = "0";
+        int r;
+
+        r = sql_run(w, m, "SET SESSION lock_wait_timeout = 2");
+        if (r == 0)
+                r = sql_get(
+                        w, m,
+                        "SELECT count(*) FROM information_schema.processlist WHERE state IN"
+                        " ('Waiting for global read lock', 'Waiting for backup lock', 'Waiting for commit lock')"
+                        " AND user <> substring_index(current_user(), '@', 1)",
+                        waiting, sizeof(waiting));
+        if (r < 0 || strcmp(waiting, "0") == 0)
+                return r;
+        return work_fail(
+                w, "%s clients wait to write: somebody has locked all tables, as for a backup",
+                waiting);
+}
+
+int work_keep_settled(struct work *w)
+{
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+        int r;
+
+        r = sql_connect_here(w, &m);
+        if (r == 0)
+                r = semi_sync_follow(w, m, w->order.details->waits_for_standbys);
+        if (r == 0)
+                r = look_for_global_lock(w, m);
+        if (r == 0)
+                r = accounts_make(w, m);
+        return r < 0 ? r : events_note(w, m);
+}
+
+int work_settle(struct work *w)
+{
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+        int r;
+
+        r = sql_connect_here(w, &m);
+        if (r == 0)
+                r = semi_sync_follow(w, m, w->order.details->waits_for_standbys);
+        if (r == 0)
+                r = look_for_global_lock(w, m);
+        if (r == 0)
+                r = accounts_make(w, m);
+        if (r == 0 && sql_dialect(m)->offer)
+                r = sql_dialect(m)->offer(w, m);
+        if (r == 0)
+                r = events_enable(w, m, w->order.details->runs_events);
+        return r < 0 ? r : events_note(w, m);
+}
+
+/* --- The first master */
+
+int work_create(struct work *w)
+{
+        const struct dialect *d;
+        int r;
+
+        if (dir_is_free(w->settings->data_dir) != 1)
+                return work_fail(w, "%s is not empty: use its database with --adopt",
+                                 w->settings->data_dir);
+        r = options_find_dialect(w, &d);
+        return r < 0 ? r : d->create(w);
+}
+
+static int make_tables(struct work *w, MYSQL *m)
+{
+        uint64_t id = 0;
+        int r = 0;
+
+        if (getrandom(&id, sizeof(id), 0) != sizeof(id))
+                return work_fail(w, "there are no random numbers");
+        id = (id >> 1) | 1; /* never 0, and a number that every tool can show */
+        for (size_t i = 0; r == 0 && tables_sql[i]; i++)
+                r = sql_run(w, m, "%s", tables_sql[i]);
+        return r < 0 ? r
+                     : sql_run(w, m, "INSERT IGNORE INTO " TABLE_SERVICE " VALUES (1, %llu)",
+                               (unsigned long long)id);
+}
+
+static int check_running(struct work *w, MYSQL *m)
+{
+        char is_good[8];
+        int r;
+
+        r = sql_get(w, m, sql_dialect(m)->is_fit_sql, is_good, sizeof(is_good));
+        if (r < 0 || strcmp(is_good, "1") == 0)
+                return r;
+        w->found->needs_restart = true;
+        if (w->order.details->may_restart)
+                return 0;
+        return work_fail(
+                w, "the server runs without what its option files say now, and must be restarted: "
+                   "bootstrap with --adopt --restart");
+}
+
+int work_bootstrap(struct work *w)
+{
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+        int r;
+
+        r = options_check(w);
+        if (r == 0)
+                r = sql_connect_here(w, &m);
+        if (r == 0)
+                r = check_running(w, m);
+        if (r < 0 || w->found->needs_restart)
+                return r;
+        r = server_id_settle(w, m, NULL);
+        if (r == 0)
+                r = sql_run(w, m, "%s", sql_dialect(m)->close);
+        if (r == 0)
+                r = sql_open_for_us(w, m);
+        if (r == 0)
+                r = make_tables(w, m);
+        if (r == 0)
+                r = events_note(w, m);
+        if (r == 0)
+                r = accounts_make(w, m);
+        return r < 0 ? r : sql_run(w, m, "%s", sql_dialect(m)->close);
+}

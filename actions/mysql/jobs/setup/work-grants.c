@@ -1,0 +1,104 @@
+/* The statements by which an administrator makes our accounts, with all rights that they need and no others. */
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "actions/agent/jobs/advice.h"
+#include "actions/mysql/jobs/jobs.h"
+#include "actions/mysql/jobs/options.h"
+#include "actions/mysql/jobs/password.h"
+#include "actions/mysql/jobs/sql.h"
+#include "actions/mysql/tables.h"
+#include "election/base/cleanup.h"
+
+enum {
+        ACCOUNT_SIZE = NAME_SIZE + ADDRESS_SIZE + 8,
+        STATEMENT_SIZE = 1024,
+        QUOTED_SIZE = 2 * TEXT_SIZE + 3,
+};
+
+static void state(const char *format, ...) __attribute__((format(printf, 1, 2)));
+static void state(const char *format, ...)
+{
+        char statement[STATEMENT_SIZE];
+        va_list args;
+
+        va_start(args, format);
+        vsnprintf(statement, sizeof(statement), format, args); /* fits */
+        va_end(args);
+        advice_state(statement);
+}
+
+/* Those to the same things in one statement. */
+static void state_rights(const char *account, const struct right *rights, unsigned version)
+{
+        const struct right *right = right_for(rights, version), *next;
+        char names[STATEMENT_SIZE / 2] = "";
+
+        for (; right; right = next) {
+                size_t n = strlen(names);
+
+                /* fits */
+                snprintf(names + n, sizeof(names) - n, "%s%s", n > 0 ? ", " : "", right->names);
+                next = right_for(right + 1, version);
+                if (next && strcmp(right->on, next->on) == 0)
+                        continue;
+                state("GRANT %s ON %s TO %s;", names, right->on, account);
+                names[0] = '\0';
+        }
+}
+
+/* An account that is there gets the same; what else it may do stays. */
+static void state_account(const char *account, const char *identified)
+{
+        state("CREATE USER IF NOT EXISTS %s IDENTIFIED %s;", account, identified);
+        state("ALTER USER %s IDENTIFIED %s ACCOUNT UNLOCK;", account, identified);
+}
+
+static int quote_password(struct work *w, char ret[static QUOTED_SIZE])
+{
+        char password[PASSWORD_SIZE];
+        _cleanup_(sql_closep) MYSQL *m = mysql_init(NULL); /* goes nowhere */
+        int r;
+
+        r = m ? password_read(w, password) : work_fail(w, "no memory");
+        if (r == 0)
+                sql_quote(m, password, ret, QUOTED_SIZE);
+        return r;
+}
+
+int work_grants(struct work *w)
+{
+        char quoted[QUOTED_SIZE], identified[QUOTED_SIZE + 4], account[ACCOUNT_SIZE];
+        const struct settings *s = w->settings;
+        const struct rights *rights;
+        struct options o;
+        int r;
+
+        r = options_read(w, &o);
+        if (r == 0)
+                r = quote_password(w, quoted);
+        if (r < 0)
+                return r;
+        rights = o.dialect->rights;
+        for (size_t i = 0; rights->preparation && rights->preparation[i]; i++)
+                state("%s;", rights->preparation[i]);
+        for (size_t i = 0; tables_sql[i]; i++)
+                state("%s;", tables_sql[i]); /* a right to a table needs the table */
+        snprintf(account, sizeof(account), "'%s'@'localhost'", s->user);
+        state_account(account, rights->by_socket);
+        state_rights(account, rights->agent, o.version);
+        if (s->may_flash_back && rights->flashback)
+                state_rights(account, rights->flashback, o.version);
+        if (o.runs_events && rights->scheduler)
+                state("GRANT %s ON *.* TO %s;", rights->scheduler, account);
+        snprintf(identified, sizeof(identified), "BY %s", quoted);
+        for (size_t i = 0; i < s->n_members; i++) {
+                snprintf(account, sizeof(account), "'%s'@'%s'", s->replication_user,
+                         s->members[i].address);
+                state_account(account, identified);
+                state_rights(account, rights->members, o.version);
+                state_rights(account, rights->monitor, o.version);
+        }
+        return 0;
+}

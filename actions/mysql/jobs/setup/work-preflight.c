@@ -1,0 +1,260 @@
+/* What a member needs to be master or standby, looked at one after the other. Nothing here changes anything. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "actions/agent/cluster.h"
+#include "actions/agent/jobs/advice.h"
+#include "actions/agent/jobs/place.h"
+#include "actions/mysql/jobs/jobs.h"
+#include "actions/mysql/jobs/options.h"
+#include "actions/mysql/jobs/password.h"
+#include "actions/mysql/jobs/rejoin/transfer.h"
+#include "actions/mysql/jobs/replica.h"
+#include "actions/mysql/jobs/setup/preflight-members.h"
+#include "actions/mysql/jobs/setup/preflight-rights.h"
+#include "actions/mysql/jobs/sql.h"
+#include "actions/mysql/tasks/admin-port.h"
+#include "election/base/cleanup.h"
+
+enum {
+        COMMAND_SIZE = 2 * PATH_SIZE,
+        LOG_SECONDS_MIN = 24 * 3600,
+};
+
+/* --- Programs, units, files */
+
+static void look_at_copy_programs(const struct work *w, const struct dialect *d)
+{
+        char path[PATH_SIZE + 32];
+        bool is_whole = true;
+
+        for (size_t i = 0; i < COPY_PROGRAMS_MAX && d->copy_programs[i]; i++) {
+                snprintf(path, sizeof(path), "%s/%s", w->settings->bin_dir, d->copy_programs[i]);
+                if (access(path, X_OK) == 0)
+                        continue;
+                advice_find(VERDICT_MISSING, "apt install mariadb-backup", "%s is missing", path);
+                is_whole = false;
+        }
+        if (is_whole && d->copy_programs[0])
+                advice_find(VERDICT_OK, NULL, "%s is installed", d->copy_programs[0]);
+}
+
+/* A server that failoverd runs is no child of the unit, so that this disturbs nobody. */
+static void look_at_units(void)
+{
+        static const struct {
+                const char *name, *command, *why;
+        } units[] = {
+                { "mariadb.socket", "systemctl disable --now mariadb.socket",
+                  "it starts the server for the next client" },
+                { "mariadb.service", "systemctl disable mariadb.service",
+                  "it starts the server at boot" },
+                { "mysql.service", "systemctl disable mysql.service",
+                  "it starts the server at boot" },
+        };
+        bool is_quiet = true;
+
+        for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++) {
+                if (!advice_unit_is_enabled(units[i].name))
+                        continue;
+                advice_find(VERDICT_WARNING, units[i].command, "%s is enabled: %s", units[i].name,
+                            units[i].why);
+                is_quiet = false;
+        }
+        if (is_quiet)
+                advice_find(VERDICT_OK, NULL, "no unit of systemd starts the server");
+}
+
+static void look_at_password(struct work *w)
+{
+        const char *path = w->settings->passfile;
+        char password[PASSWORD_SIZE];
+
+        if (password_read(w, password) < 0)
+                advice_find_failure(w, VERDICT_MISSING, NULL);
+        else if (path[0] == '\0')
+                advice_find(
+                        VERDICT_WARNING, NULL,
+                        "%s has no password: whoever can send from a member's address can copy the database; "
+                        "set passfile",
+                        w->settings->replication_user);
+        else
+                advice_find(VERDICT_OK, NULL, "%s has the password of %s", path,
+                            w->settings->replication_user);
+}
+
+/* --- Settings */
+
+static void look_at_listen(const struct work *w, const struct options *o)
+{
+        const struct member *self = settings_self(w->settings);
+
+        if (o->listen[0] == '\0' || strstr(o->listen, "0.0.0.0") || strcmp(o->listen, "::") == 0 ||
+            !self || strstr(o->listen, self->address))
+                return;
+        advice_find(
+                VERDICT_MISSING, NULL,
+                "bind_address is %s, where the other members cannot reach the server: write bind_address = * into its "
+                "option files",
+                o->listen);
+}
+
+static void look_at_filters(struct work *w)
+{
+        const char *filter = NULL;
+
+        if (options_find_filter(w, &filter) < 0)
+                advice_find_failure(w, VERDICT_WARNING, NULL);
+        else if (filter)
+                advice_find(
+                        VERDICT_MISSING, NULL,
+                        "%s keeps changes from standbys, and a failover would lose them: remove it "
+                        "from the server's option files, restart it, and clone the standbys anew",
+                        filter);
+}
+
+/* @ret is all zero if they cannot be read. */
+static void look_at_options(struct work *w, const struct dialect *d, struct options *ret)
+{
+        char command[COMMAND_SIZE];
+
+        if (options_read(w, ret) < 0) {
+                advice_find_failure(w, VERDICT_MISSING, NULL);
+                return;
+        }
+        snprintf(command, sizeof(command), "cp " EXAMPLES "%s %s", d->example, d->example_place);
+        if (ret->missing)
+                advice_find(VERDICT_MISSING, command, "%s is missing in the server's option files",
+                            ret->missing);
+        else
+                advice_find(
+                        VERDICT_OK, NULL,
+                        "the option files keep the server closed, and let it become the master");
+        for (size_t i = 0; ret->advised[i]; i++)
+                advice_find(VERDICT_WARNING, command, "%s is not in the option files: %s",
+                            ret->advised[i]->line, ret->advised[i]->why);
+        if (ret->elsewhere)
+                advice_find(
+                        VERDICT_MISSING, NULL,
+                        "a copy fills only the data directory: remove %s from the server's option files",
+                        ret->elsewhere);
+        look_at_listen(w, ret);
+        look_at_filters(w);
+}
+
+/* --- The server that runs here */
+
+static void look_at_log_age(struct work *w, MYSQL *m)
+{
+        char seconds[24];
+
+        if (sql_get(w, m, sql_dialect(m)->log_seconds_sql, seconds, sizeof(seconds)) < 0)
+                advice_find_failure(w, VERDICT_WARNING, NULL);
+        else if (strcmp(seconds, "0") != 0 && strtoul(seconds, NULL, 10) < LOG_SECONDS_MIN)
+                advice_find(
+                        VERDICT_WARNING, NULL,
+                        "the binary log is kept for %s s, and a standby that is away longer needs a new copy: "
+                        "raise binlog_expire_logs_seconds",
+                        seconds);
+}
+
+static void look_at_channel(struct work *w, MYSQL *m)
+{
+        struct replica here;
+
+        if (replica_read(w, m, &here) < 0)
+                w->error[0] = '\0'; /* a right that is missing is told with the others */
+        else if (here.filter)
+                advice_find(
+                        VERDICT_MISSING, NULL,
+                        "the server replicates with the filter %s, and a failover would lose what that "
+                        "leaves out: remove it, and clone this standby anew",
+                        here.filter);
+}
+
+static void look_at_running(struct work *w, MYSQL *m, bool runs_events)
+{
+        char is_fit[8];
+
+        if (sql_get(w, m, sql_dialect(m)->is_fit_sql, is_fit, sizeof(is_fit)) < 0)
+                advice_find_failure(w, VERDICT_MISSING, NULL);
+        else if (strcmp(is_fit, "1") != 0)
+                advice_find(
+                        VERDICT_WARNING, NULL,
+                        "the server runs without what its option files have to say: it needs a restart, which "
+                        "failoverctl bootstrap --adopt --restart does");
+        look_at_log_age(w, m);
+        look_at_channel(w, m);
+        preflight_rights(w, m, runs_events);
+}
+
+static bool look_at_server(struct work *w, const struct dialect *d, bool runs_events)
+{
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+        pid_t pids[CLUSTER_PROCESSES_MAX];
+        struct place p;
+        char command[COMMAND_SIZE];
+
+        if (place_find(w, &p) < 0 || cluster_processes(&mysql_signs, p.data, pids) <= 0) {
+                w->error[0] = '\0'; /* what is wrong with the directory was told */
+                advice_find(VERDICT_OK, NULL,
+                            "no server runs here, so its accounts were not looked at");
+                return false;
+        }
+        if (sql_connect_here(w, &m) < 0)
+                advice_find_failure(w, VERDICT_MISSING,
+                                    preflight_grants(w, d, command, sizeof(command)));
+        else
+                look_at_running(w, m, runs_events);
+        return true;
+}
+
+static void look_at_copy_port(struct work *w)
+{
+        const struct member *self = settings_self(w->settings);
+        unsigned port = w->settings->own->copy_port;
+        char command[COMMAND_SIZE];
+        int fd;
+
+        if (!self)
+                return;
+        fd = transfer_listen(w, self->address, port);
+        snprintf(command, sizeof(command), "ss -ltnp sport = :%u", port);
+        if (fd < 0) {
+                advice_find_failure(w, VERDICT_MISSING, command);
+                return;
+        }
+        (void)close(fd); /* nobody has used it */
+        advice_find(VERDICT_OK, NULL, "copies can come to port %u", port);
+}
+
+int work_preflight(struct work *w)
+{
+        const struct dialect *d;
+        struct options o;
+        bool runs;
+
+        if (options_find_dialect(w, &d) < 0) {
+                advice_find_failure(w, VERDICT_MISSING,
+                                    "apt install mariadb-server mariadb-backup");
+                return 0;
+        }
+        look_at_copy_programs(w, d);
+        look_at_units();
+        look_at_options(w, d, &o);
+        advice_look_at_data_dir(w);
+        advice_look_at_room(w);
+        look_at_password(w);
+        if (d->copy_programs[0])
+                look_at_copy_port(w);
+        runs = look_at_server(w, d, o.runs_events);
+        if (o.dialect)
+                admin_port_preflight(w, &o, runs);
+        if (w->settings->may_flash_back && !d->rights->flashback)
+                advice_find(VERDICT_WARNING, NULL, "%s has no flashback: write rejoin = clone",
+                            d->name);
+        preflight_members(w, d, runs);
+        return 0;
+}

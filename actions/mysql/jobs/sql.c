@@ -1,0 +1,128 @@
+/* The blocking half of the library, for jobs: the agent kills one that takes too long. */
+#include "actions/mysql/jobs/sql.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "actions/mysql/jobs/password.h"
+#include "actions/mysql/own-settings.h"
+#include "election/base/cleanup.h"
+
+enum {
+        CONNECT_SECONDS = 5,
+        ANSWER_SECONDS = 10, /* of another machine, which may have vanished */
+        STATEMENT_SIZE = 8192,
+};
+
+const struct dialect *sql_dialect(MYSQL *m)
+{
+        return dialect_of(mysql_get_server_info(m));
+}
+
+static int connect_to(struct work *w, const char *whom, const char *host, const char *user,
+                      const char *password, unsigned port, const char *socket, unsigned answer,
+                      MYSQL **ret)
+{
+        _cleanup_(sql_closep) MYSQL *m = mysql_init(NULL);
+        unsigned connect = CONNECT_SECONDS;
+
+        if (!m || mysql_options(m, MYSQL_OPT_CONNECT_TIMEOUT, &connect) != 0 ||
+            mysql_options(m, MYSQL_OPT_READ_TIMEOUT, &answer) != 0)
+                return work_fail(w, "no memory for a connection");
+        if (!mysql_real_connect(m, host, user, password, NULL, port, socket, 0))
+                return work_fail(w, "cannot connect to %s: %s", whom, mysql_error(m));
+        if (!sql_dialect(m))
+                return work_fail(w, "%s has version %s: " DIALECTS, whom, mysql_get_server_info(m));
+        *ret = TAKE_PTR(m);
+        return 0;
+}
+
+int sql_connect_socket(struct work *w, const char *socket, MYSQL **ret)
+{
+        return connect_to(w, "the server here", NULL, w->settings->user, NULL, 0, socket, 0, ret);
+}
+
+int sql_connect_here(struct work *w, MYSQL **ret)
+{
+        return sql_connect_socket(w, w->settings->own->socket, ret);
+}
+
+int sql_connect_here_within(struct work *w, unsigned seconds, MYSQL **ret)
+{
+        const struct settings *s = w->settings;
+
+        return connect_to(w, "the server here", NULL, s->user, NULL, 0, s->own->socket, seconds,
+                          ret);
+}
+
+int sql_connect_member(struct work *w, const struct member *m, MYSQL **ret)
+{
+        char password[PASSWORD_SIZE];
+        int r;
+
+        r = password_read(w, password);
+        if (r < 0)
+                return r;
+        return connect_to(w, m->name, m->address, w->settings->replication_user, password, m->port,
+                          NULL, ANSWER_SECONDS, ret);
+}
+
+bool sql_wants_tls(const char *error)
+{
+        return strstr(error, "require_secure_transport");
+}
+
+int sql_query(struct work *w, MYSQL *m, const char *sql, MYSQL_RES **ret)
+{
+        if (mysql_real_query(m, sql, strlen(sql)) != 0)
+                return work_fail(w, "the server says: %s", mysql_error(m));
+        *ret = mysql_store_result(m);
+        if (!*ret && mysql_errno(m) != 0)
+                return work_fail(w, "the server says: %s", mysql_error(m));
+        return 0;
+}
+
+int sql_run(struct work *w, MYSQL *m, const char *format, ...)
+{
+        _cleanup_(sql_freep) MYSQL_RES *result = NULL;
+        char sql[STATEMENT_SIZE];
+        va_list args;
+        int n;
+
+        va_start(args, format);
+        n = vsnprintf(sql, sizeof(sql), format, args);
+        va_end(args);
+        if (n < 0 || (size_t)n >= sizeof(sql))
+                return work_fail(w, "a statement is too long");
+        return sql_query(w, m, sql, &result);
+}
+
+int sql_open_for_us(struct work *w, MYSQL *m)
+{
+        const char *sql = sql_dialect(m)->open_for_us;
+
+        return sql ? sql_run(w, m, "%s", sql) : 0;
+}
+
+int sql_get(struct work *w, MYSQL *m, const char *sql, char *ret, size_t size)
+{
+        _cleanup_(sql_freep) MYSQL_RES *result = NULL;
+        MYSQL_ROW row;
+        int r;
+
+        r = sql_query(w, m, sql, &result);
+        if (r < 0)
+                return r;
+        row = result ? mysql_fetch_row(result) : NULL;
+        snprintf(ret, size, "%s", row && row[0] ? row[0] : "");
+        return 0;
+}
+
+void sql_quote(MYSQL *m, const char *text, char *ret, size_t size)
+{
+        char escaped[2 * TEXT_SIZE + 1];
+
+        (void)mysql_real_escape_string(m, escaped, text, strnlen(text, TEXT_SIZE));
+        snprintf(ret, size, "'%s'", escaped);
+}

@@ -1,0 +1,91 @@
+/* Each member is asked by a child of the job, so that a dead machine holds up no other answer. */
+#include "actions/mysql/jobs/survey.h"
+
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/time.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "actions/mysql/jobs/replica.h"
+#include "actions/mysql/rows.h"
+#include "election/base/cleanup.h"
+#include "system/clock.h"
+
+int survey_server(struct work *w, MYSQL *m, struct survey_answer *ret)
+{
+        char is_standby[8], origin[NAME_SIZE];
+        struct replica replica;
+        int r;
+
+        *ret = (struct survey_answer){ 0 };
+        if (replica_read(w, m, &replica) < 0)
+                w->error[0] = '\0'; /* the rest takes no right */
+        r = replica_get_written(w, m, "a member", &ret->applied);
+        if (r == 0)
+                r = replica_get_system_id(w, m, ret->system_id);
+        if (r == 0)
+                r = sql_get(w, m, sql_dialect(m)->origin_sql, origin, sizeof(origin));
+        if (r == 0)
+                r = sql_get(w, m, "SELECT @@global.read_only", is_standby, sizeof(is_standby));
+        if (r < 0)
+                return r;
+        ret->is_standby = strcmp(is_standby, "0") != 0;
+        ret->receives = replica.is_connected;
+        ret->applies = replica.applies && !replica.is_delayed;
+        ret->received = ret->applied;
+        rows_add_gtids(&ret->received, replica.received);
+        rows_add_gtids(&ret->origin, origin);
+        return 0;
+}
+
+/* In a child, which the alarm ends. The member is set last: it says that the answer is whole. */
+static void ask(struct work *w, const struct member *member, usec_t limit,
+                struct survey_answer *ret)
+{
+        const struct itimerval alarm = { .it_value = timeval_of(limit) };
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+
+        if (setitimer(ITIMER_REAL, &alarm, NULL) == 0 && sql_connect_member(w, member, &m) == 0 &&
+            survey_server(w, m, ret) == 0)
+                ret->member = member;
+}
+
+size_t survey_members(struct work *w, const char *except, usec_t limit,
+                      struct survey_answer ret[static MEMBERS_MAX])
+{
+        const struct settings *s = w->settings;
+        const size_t size = MEMBERS_MAX * sizeof(*ret);
+        pid_t children[MEMBERS_MAX] = { 0 };
+        struct survey_answer *shared;
+        size_t n = 0;
+
+        shared = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+        if (shared == MAP_FAILED)
+                return 0;
+        for (size_t i = 0; i < s->n_members; i++) {
+                if (&s->members[i] == settings_self(s) || strcmp(s->members[i].name, except) == 0)
+                        continue;
+                children[i] = fork();
+                if (children[i] == 0) {
+                        ask(w, &s->members[i], limit, &shared[i]);
+                        _exit(0);
+                }
+        }
+        for (size_t i = 0; i < s->n_members; i++)
+                if (children[i] > 0 && waitpid(children[i], NULL, 0) > 0 && shared[i].member)
+                        ret[n++] = shared[i];
+        (void)munmap(shared, size); /* was mapped */
+        return n;
+}
+
+bool survey_is_origin(const struct survey_answer *server, const struct gtid_range *range)
+{
+        struct gtid_cursor own = gtid_begin(&server->origin);
+
+        if (!gtid_next(&own))
+                return true; /* it may have */
+        if (own.kind == GTID_MARIADB)
+                return gtid_server(range) == gtid_server(&own.range);
+        return memcmp(range->source, own.range.source, sizeof(range->source)) == 0;
+}

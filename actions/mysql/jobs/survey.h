@@ -1,0 +1,29 @@
+/* What the servers of other members have, by their own word. */
+#pragma once
+
+#include "actions/mysql/jobs/sql.h"
+#include "election/base/gtid.h"
+
+struct survey_answer {
+        const struct member *member;
+        bool is_standby;
+        /* False, too, where the replication account may not see how the server replicates. */
+        bool receives, applies;
+        char system_id[NAME_SIZE];
+        struct gtid_set origin; /* see origin_sql */
+        struct gtid_set applied;
+        struct gtid_set received; /* with the applied ones */
+};
+
+/* Asks one server; the member is left NULL. Returns 0, or fails the job. */
+int survey_server(struct work *w, MYSQL *m, struct survey_answer *ret);
+
+/*
+ * Asks all members at once, but for this one and the one named @except. Returns how many have
+ * answered within @limit.
+ */
+size_t survey_members(struct work *w, const char *except, usec_t limit,
+                      struct survey_answer ret[static MEMBERS_MAX]);
+
+/* Whether @server has written the transactions of @range itself, in whatever domain and under whatever tag. */
+bool survey_is_origin(const struct survey_answer *server, const struct gtid_range *range);

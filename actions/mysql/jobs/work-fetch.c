@@ -1,0 +1,130 @@
+/*
+ * Before a promotion: another standby may have more of the last master's transactions, if it could
+ * not be chosen or an operator has named this one. They are replicated from there.
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "actions/mysql/jobs/jobs.h"
+#include "actions/mysql/jobs/replica.h"
+#include "actions/mysql/jobs/survey.h"
+#include "actions/mysql/tables.h"
+#include "election/base/cleanup.h"
+#include "system/clock.h"
+
+#define PATIENCE (5 * USEC_PER_SEC) /* with a donor from which nothing comes */
+
+/* It passes on only what is in its binary log, or will be. */
+static const struct gtid_set *offer_of(const struct survey_answer *donor)
+{
+        return donor->applies ? &donor->received : &donor->applied;
+}
+
+static bool has_written_some(const struct survey_answer *server, const struct gtid_set *set)
+{
+        for (struct gtid_cursor c = gtid_begin(set); gtid_next(&c);)
+                if (survey_is_origin(server, &c.range))
+                        return true;
+        return false;
+}
+
+/* How many transactions @donor adds: none if it has gone another way, or has errant ones. */
+static uint64_t count_gain(const struct survey_answer *here, const struct survey_answer *donor)
+{
+        struct gtid_set surplus;
+        uint64_t n = gtid_subtract(offer_of(donor), &here->applied, &surplus);
+
+        if (!donor->is_standby || strcmp(donor->system_id, here->system_id) != 0 ||
+            !gtid_contains(offer_of(donor), &here->applied) || has_written_some(donor, &surplus))
+                return 0;
+        return n;
+}
+
+static int await_offer(struct work *w, MYSQL *m, const struct survey_answer *donor)
+{
+        struct instant late = INSTANT_FOREVER;
+        uint64_t before = UINT64_MAX;
+        struct survey_answer here;
+        int r;
+
+        while ((r = survey_server(w, m, &here)) == 0) {
+                uint64_t missing = gtid_subtract(offer_of(donor), &here.received, NULL);
+
+                if (missing == 0)
+                        break;
+                if (missing < before)
+                        late = instant_after(clock_now(), PATIENCE);
+                before = missing;
+                if (instant_reached(late, clock_now()) || !work_wait(w))
+                        return work_fail(w,
+                                         "going on without %" PRIu64
+                                         " transactions that %s does not send",
+                                         missing, donor->member->name);
+        }
+        return r;
+}
+
+/* A source refuses whoever has more than it has applied. */
+static int await_donor(struct work *w, const struct survey_answer *here,
+                       const struct survey_answer *donor)
+{
+        struct instant late = instant_after(clock_now(), PATIENCE);
+        struct gtid_set applied = donor->applied;
+        _cleanup_(sql_closep) MYSQL *there = NULL;
+        int r = sql_connect_member(w, donor->member, &there);
+
+        while (r == 0 && !gtid_contains(&applied, &here->applied)) {
+                uint64_t before = gtid_count(&applied);
+
+                if (instant_reached(late, clock_now()) || !work_wait(w))
+                        return work_fail(w,
+                                         "going on without what %s has received and does not apply",
+                                         donor->member->name);
+                r = replica_get_written(w, there, donor->member->name, &applied);
+                if (gtid_count(&applied) > before)
+                        late = instant_after(clock_now(), PATIENCE);
+        }
+        return r;
+}
+
+static int fetch(struct work *w, MYSQL *m, const struct survey_answer *here,
+                 const struct survey_answer *donor)
+{
+        int r;
+
+        work_log("info", "fetching %" PRIu64 " transactions from %s, which has received more",
+                 count_gain(here, donor), donor->member->name);
+        w->found->has_fetched = true;
+        r = await_donor(w, here, donor);
+        if (r == 0)
+                r = replica_stop(w, m);
+        if (r == 0)
+                r = replica_start_from(w, m, donor->member);
+        return r < 0 ? r : await_offer(w, m, donor);
+}
+
+int work_fetch(struct work *w)
+{
+        struct survey_answer here, others[MEMBERS_MAX];
+        const struct survey_answer *best = &here;
+        char last_master[NAME_SIZE] = "";
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+        size_t n;
+        int r;
+
+        r = sql_connect_here(w, &m);
+        if (r == 0)
+                r = survey_server(w, m, &here);
+        if (r == 0)
+                r = sql_get(w, m,
+                            "SELECT node FROM " TABLE_MASTERSHIPS " ORDER BY epoch DESC LIMIT 1",
+                            last_master, sizeof(last_master));
+        if (r < 0 || last_master[0] == '\0')
+                return r;
+        /* Clients wait meanwhile, so the one that has most likely failed is not asked. */
+        n = survey_members(w, last_master, w->settings->health_timeout / 2, others);
+        for (size_t i = 0; i < n; i++)
+                if (count_gain(&here, &others[i]) > count_gain(&here, best))
+                        best = &others[i];
+        return best == &here ? 0 : fetch(w, m, &here, best);
+}

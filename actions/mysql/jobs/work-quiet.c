@@ -1,0 +1,187 @@
+/* Before a planned end: the server stops writing, and its standbys get all that it has written. */
+#include <errno.h>
+#include <mysqld_error.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "actions/mysql/jobs/clients.h"
+#include "actions/mysql/jobs/events.h"
+#include "actions/mysql/jobs/jobs.h"
+#include "actions/mysql/jobs/replica.h"
+#include "actions/mysql/jobs/semi-sync.h"
+#include "actions/mysql/jobs/survey.h"
+#include "election/base/cleanup.h"
+#include "system/clock.h"
+
+enum {
+        ANSWER_SECONDS = 3, /* for each statement, of which one may go to waiting for a lock */
+};
+
+#define STILL_LIMIT USEC_PER_SEC /* a rollback that takes longer is left to the shutdown */
+#define RETURN_LIMIT (100 * USEC_PER_MSEC)
+
+/* --- No more writes */
+
+/*
+ * Running statements and locks hold read_only up, so each try is behind a harder rung. KILL QUERY
+ * is none: a commit that it takes out of the wait for a standby would be acknowledged.
+ */
+static int set_read_only(struct work *w, MYSQL *m)
+{
+        static int (*const ladder[])(struct work *, MYSQL *) = { clients_end_softly, clients_end,
+                                                                 clients_end_all, NULL };
+        int r = sql_run(w, m, "SET SESSION lock_wait_timeout = 1");
+
+        for (size_t rung = 0; r == 0; rung++) {
+                r = sql_run(w, m, "SET GLOBAL read_only = ON");
+                if (r == 0 || mysql_errno(m) != ER_LOCK_WAIT_TIMEOUT || !ladder[rung])
+                        break;
+                if (semi_sync_is_stuck(w, m))
+                        return work_fail(w, "commits wait for a standby that does not answer");
+                r = ladder[rung](w, m);
+        }
+        return r;
+}
+
+/* The server is about to end, and until then read_only would not stop them. */
+static int stop_channels(struct work *w, MYSQL *m)
+{
+        struct replica here;
+        int r = replica_read(w, m, &here);
+
+        return r < 0 || !here.others_run ? r : sql_run(w, m, "%s", sql_dialect(m)->stop_channels);
+}
+
+static int close_to_writes(struct work *w, MYSQL *m)
+{
+        int r = set_read_only(w, m);
+
+        if (r == 0)
+                r = clients_end(w, m);
+        /* Who is closed because he is no master writes nothing of his own. */
+        if (r == 0 && w->order.details->has_target && events_note(w, m) < 0)
+                work_log("warning", "cannot note which events are enabled: %s", w->error);
+        return r < 0 ? r : sql_run(w, m, "%s", sql_dialect(m)->close);
+}
+
+/*
+ * A transaction that was under way may commit behind read_only and behind its KILL. So @ret is
+ * final only when those connections are gone, and it is the same twice; else -ETIMEDOUT.
+ */
+static int await_still(struct work *w, MYSQL *m, struct gtid_set *ret)
+{
+        struct instant late = instant_after(clock_now(), STILL_LIMIT);
+        int r = replica_get_written(w, m, "the server here", ret);
+
+        while (r == 0 && work_wait(w) && !instant_reached(late, clock_now())) {
+                uint64_t before = gtid_count(ret);
+                char ending[8];
+
+                r = sql_get(
+                        w, m,
+                        "SELECT count(*) FROM information_schema.processlist WHERE command = 'Killed'",
+                        ending, sizeof(ending));
+                if (r == 0)
+                        r = replica_get_written(w, m, "the server here", ret);
+                if (r == 0 && gtid_count(ret) != before)
+                        r = clients_end_all(w, m);
+                else if (r == 0 && strcmp(ending, "0") == 0)
+                        return 0;
+        }
+        return r < 0 ? r : -ETIMEDOUT;
+}
+
+/* --- The standbys have everything */
+
+/* By the word of the server here. With a target, only that one counts. */
+static int await_sent(struct work *w, MYSQL *m)
+{
+        char sql[512], behind[8];
+        int r;
+
+        snprintf(
+                sql, sizeof(sql),
+                "SELECT count(*) FROM information_schema.processlist"
+                " WHERE command LIKE 'Binlog Dump%%' AND state NOT LIKE '%s%%' AND host LIKE '%s%%'",
+                sql_dialect(m)->all_sent, w->order.details->target.address);
+        while ((r = sql_get(w, m, sql, behind, sizeof(behind))) == 0 && strcmp(behind, "0") != 0)
+                if (!work_wait(w))
+                        return work_fail(w, "the standbys do not take what is left");
+        return r;
+}
+
+/* By the target's own word: what was sent may be lost with the connection. */
+static void await_received(struct work *w, MYSQL *there, const struct gtid_set *written)
+{
+        struct survey_answer target;
+
+        while (survey_server(w, there, &target) == 0 && target.receives &&
+               gtid_subtract(written, &target.received, NULL) > 0 && work_wait(w))
+                ;
+}
+
+/* --- A short end */
+
+/* Standbys try to come back at once, and then each second: the shutdown begins in between. */
+static int turn_away(struct work *w, MYSQL *m)
+{
+        struct instant back = instant_after(clock_now(), RETURN_LIMIT);
+        int r;
+
+        r = sql_run(w, m, "%s", sql_dialect(m)->turn_away);
+        if (r == 0)
+                r = clients_end_standbys(w, m);
+        while (r == 0 && !instant_reached(back, clock_now()) && work_wait(w))
+                ;
+        return r;
+}
+
+/*
+ * MySQL's shutdown takes a second, and two more if a client connects just then. Once all its tables
+ * and logs are on the disk it has nothing left to do, and the next master need not wait for it.
+ */
+static bool flush(struct work *w, MYSQL *m)
+{
+        return sql_run(w, m, "%s", sql_dialect(m)->turn_away) == 0 &&
+               sql_run(w, m, "FLUSH LOCAL TABLES") == 0 &&
+               sql_run(w, m, "FLUSH LOCAL ENGINE LOGS, BINARY LOGS") == 0 &&
+               replica_get_written(w, m, "the server here", &w->found->gtids) == 0;
+}
+
+static int shorten_end(struct work *w, MYSQL *m, bool is_still)
+{
+        /* The next start reads the redo log instead. It takes SUPER, and can be done without. */
+        (void)mysql_query(m, "SET GLOBAL innodb_fast_shutdown = 2");
+        if (!sql_dialect(m)->turn_away)
+                return 0;
+        /* A service manager would take a killed server for one that has crashed. */
+        w->found->is_flushed = is_still && w->order.details->has_target &&
+                               w->settings->start_command.n == 0 &&
+                               w->settings->stop_command.n == 0 && flush(w, m);
+        return w->found->is_flushed ? 0 : turn_away(w, m);
+}
+
+int work_quiet(struct work *w)
+{
+        const struct details *details = w->order.details;
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+        _cleanup_(sql_closep) MYSQL *there = NULL;
+        struct gtid_set written = { 0 };
+        bool is_still;
+        int r;
+
+        r = sql_connect_here_within(w, ANSWER_SECONDS, &m);
+        if (r < 0)
+                return r;
+        r = close_to_writes(w, m);
+        w->found->stays_open = r < 0;
+        if (r == 0)
+                r = stop_channels(w, m);
+        if (r < 0)
+                return r;
+        is_still = await_still(w, m, &written) == 0;
+        r = await_sent(w, m);
+        if (r == 0 && details->has_target && sql_connect_member(w, &details->target, &there) == 0)
+                await_received(w, there, &written);
+        return r < 0 ? r : shorten_end(w, m, is_still);
+}

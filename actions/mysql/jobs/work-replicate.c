@@ -1,0 +1,239 @@
+/* Jobs of a running standby: what it receives, from whom, and whether all of it is applied. */
+#include <stdio.h>
+#include <string.h>
+
+#include "actions/mysql/jobs/clients.h"
+#include "actions/mysql/jobs/events.h"
+#include "actions/mysql/jobs/identity.h"
+#include "actions/mysql/jobs/jobs.h"
+#include "actions/mysql/jobs/position.h"
+#include "actions/mysql/jobs/replica.h"
+#include "actions/mysql/jobs/semi-sync.h"
+#include "actions/mysql/jobs/server-id.h"
+#include "election/base/cleanup.h"
+#include "system/clock.h"
+
+#define PATIENCE USEC_PER_SEC /* with clients of a standby that is to be the primary */
+#define ADOPTION_LIMIT (10 * USEC_PER_SEC) /* of one try */
+
+/* One that was started anew, or stopped by an administrator, still has what it had received. */
+static int start_applier(struct work *w, MYSQL *m, const struct replica *here)
+{
+        int r = replica_keep_received(w, m, here);
+
+        return r < 0 ? r : replica_run(w, m, "START REPLICA SQL_THREAD");
+}
+
+int work_freeze(struct work *w)
+{
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+        struct replica here;
+        int r;
+
+        r = sql_connect_here(w, &m);
+        if (r == 0)
+                r = events_disable(w, m);
+        if (r == 0)
+                r = semi_sync_end(w, m);
+        if (r == 0)
+                r = replica_read(w, m, &here);
+        /* With both threads stopped, a repair by hand would throw away what was received. */
+        if (r == 0 && !here.applies && here.error[0] != '\0' && sql_dialect(m)->keep_received)
+                return work_fail(w, "it cannot apply what it has received: %s", here.error);
+        if (r == 0 && here.receives)
+                r = replica_run(w, m, "STOP REPLICA IO_THREAD");
+        if (r != 0 || here.applies || !here.has_source)
+                return r;
+        /* What it has acknowledged before a restart shows only when it is applied. */
+        return w->sync->id != 0 ? start_applier(w, m, &here) : replica_keep_received(w, m, &here);
+}
+
+int work_unfreeze(struct work *w)
+{
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+        int r;
+
+        r = sql_connect_here(w, &m);
+        return r < 0 ? r : replica_run(w, m, "START REPLICA");
+}
+
+static int is_applied(struct work *w, MYSQL *m, const struct replica *here, bool *ret)
+{
+        char sql[GTID_TEXT_SIZE + 64], reached[8] = "0";
+        int r = 0;
+
+        if (here->received[0] != '\0') {
+                snprintf(sql, sizeof(sql), "SELECT %s('%s', 0.5)", sql_dialect(m)->wait,
+                         here->received);
+                r = sql_get(w, m, sql, reached, sizeof(reached));
+        }
+        *ret = here->is_all_applied && strcmp(reached, "0") == 0;
+        return r;
+}
+
+int work_apply(struct work *w)
+{
+        struct instant late = instant_after(clock_now(), PATIENCE);
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+        struct replica here;
+        bool is_started = false, is_done = false;
+        int r;
+
+        r = work_freeze(w);
+        if (r == 0)
+                r = sql_connect_here(w, &m);
+        while (r == 0 && !is_done) {
+                r = replica_read(w, m, &here);
+                if (r < 0 || !here.has_source)
+                        return r;
+                if (here.is_delayed && !w->order.details->is_for_promotion)
+                        return 0;
+                if (here.is_delayed) {
+                        r = replica_end_delay(w, m);
+                } else if (here.applies) {
+                        r = is_applied(w, m, &here, &is_done);
+                } else if (!is_started) {
+                        r = start_applier(w, m, &here);
+                        is_started = true;
+                } else {
+                        (void)replica_keep_received(w, m, &here); /* for when that is mended */
+                        return work_fail(w, "it cannot apply what it has received: %s",
+                                         here.error[0] ? here.error : "its SQL thread was stopped");
+                }
+                if (r == 0 && !is_done && !work_wait(w))
+                        return work_fail(w, "it has not applied all that it has received yet");
+                /* Readers of a standby may hold the locks that the applier waits for. */
+                if (r == 0 && !is_done && instant_reached(late, clock_now())) {
+                        r = w->order.details->is_for_promotion ? clients_end_for_promotion(w, m)
+                                                               : clients_end(w, m);
+                        late = instant_after(late, PATIENCE);
+                }
+        }
+        return r;
+}
+
+/* --- Following a primary */
+
+/* Ours first: what the primary writes meanwhile is no difference. */
+static int compare(struct work *w, MYSQL *here, MYSQL *there)
+{
+        const char *primary = w->order.primary.name;
+        char own_id[NAME_SIZE], their_id[NAME_SIZE], text[TEXT_SIZE / 2];
+        struct gtid_set own, theirs, surplus;
+        uint64_t n;
+        int r;
+
+        r = replica_get_system_id(w, here, own_id);
+        if (r == 0)
+                r = replica_get_system_id(w, there, their_id);
+        if (r == 0)
+                r = replica_get_written(w, here, "the server here", &own);
+        if (r == 0)
+                r = replica_get_written(w, there, primary, &theirs);
+        if (r < 0)
+                return r;
+        if (strcmp(own_id, their_id) != 0) {
+                w->diverged = true;
+                return work_fail(w, "these are other data than those of %s", primary);
+        }
+        n = gtid_subtract(&own, &theirs, &surplus);
+        if (n == 0)
+                return 0;
+        w->diverged = true;
+        gtid_print(&surplus, text, sizeof(text));
+        return work_fail(w, "%llu transactions here are not on %s: %s", (unsigned long long)n,
+                         primary, text);
+}
+
+/* A standby from before the bootstrap learns by its own replication whose data it has. */
+static int await_identity(struct work *w, MYSQL *m)
+{
+        struct instant late = instant_after(clock_now(), ADOPTION_LIMIT);
+        struct replica here;
+        char id[NAME_SIZE];
+        int r = replica_get_system_id(w, m, id);
+
+        if (r < 0 || id[0] != '\0')
+                return r;
+        r = replica_read(w, m, &here);
+        if (r < 0 || !here.has_source)
+                return r;
+        r = replica_run(w, m, "START REPLICA");
+        while (r == 0 && id[0] == '\0') {
+                if (instant_reached(late, clock_now()) || !work_wait(w))
+                        return work_fail(
+                                w,
+                                "it replicates from %s, and the bootstrap of %s has not come that way yet; "
+                                "if it never will, run: failoverctl clone",
+                                here.host, w->order.primary.name);
+                r = replica_get_system_id(w, m, id);
+        }
+        return r;
+}
+
+/* A new source empties the relay log. What cannot be applied, the master still has. */
+static void apply_acknowledged(struct work *w, MYSQL *m)
+{
+        char is_safe[8];
+
+        if (w->sync->id != 0 &&
+            sql_get(w, m, sql_dialect(m)->refuses_repeats_sql, is_safe, sizeof(is_safe)) == 0 &&
+            strcmp(is_safe, "1") == 0 && work_apply(w) < 0)
+                work_log("warning", "%s", w->error);
+}
+
+static int prepare(struct work *w, MYSQL *m)
+{
+        int r = events_disable(w, m);
+
+        if (r == 0)
+                r = semi_sync_acknowledge(w, m);
+        /* A server that others have started may let administrators write. */
+        return r < 0 ? r : sql_run(w, m, "%s", sql_dialect(m)->close);
+}
+
+static bool follows(const struct work *w, const struct replica *here)
+{
+        const struct member *primary = &w->order.primary;
+
+        return here->has_source && here->receives && here->applies &&
+               strcmp(here->host, primary->address) == 0 && here->port == primary->port &&
+               strcmp(here->user, w->settings->replication_user) == 0;
+}
+
+int work_follow(struct work *w)
+{
+        _cleanup_(sql_closep) MYSQL *here = NULL;
+        _cleanup_(sql_closep) MYSQL *there = NULL;
+        struct replica replica = { 0 };
+        int r;
+
+        r = sql_connect_here(w, &here);
+        if (r == 0)
+                r = position_settle(w, here);
+        if (r == 0)
+                r = events_disable(w, here); /* however long the rest may take */
+        if (r == 0)
+                r = semi_sync_end(w, here);
+        if (r == 0)
+                r = sql_connect_member(w, &w->order.primary, &there);
+        if (r == 0)
+                r = await_identity(w, here);
+        if (r == 0)
+                r = compare(w, here, there);
+        if (r == 0)
+                r = identity_note(w, here, w->settings->data_dir);
+        if (r == 0)
+                r = replica_read(w, here, &replica);
+        if (r < 0 || follows(w, &replica))
+                return r;
+        apply_acknowledged(w, here);
+        r = server_id_settle(w, here, NULL);
+        if (r == 0)
+                r = replica_stop(w, here);
+        if (r == 0)
+                r = compare(w, here, there); /* it has applied until now */
+        if (r == 0)
+                r = prepare(w, here);
+        return r < 0 ? r : replica_start_from(w, here, &w->order.primary);
+}

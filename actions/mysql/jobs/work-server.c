@@ -1,0 +1,257 @@
+/* Jobs that look at a stopped server, and start it. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "actions/agent/cluster.h"
+#include "actions/agent/jobs/place.h"
+#include "actions/agent/jobs/swap.h"
+#include "actions/mysql/binlog.h"
+#include "actions/mysql/jobs/aside.h"
+#include "actions/mysql/jobs/jobs.h"
+#include "actions/mysql/jobs/lost.h"
+#include "actions/mysql/jobs/options.h"
+#include "actions/mysql/jobs/persisted.h"
+#include "actions/mysql/jobs/server-id.h"
+#include "election/base/cleanup.h"
+#include "system/clock.h"
+#include "system/files.h"
+#include "system/io.h"
+#include "system/oom.h"
+#include "system/proc.h"
+
+enum {
+        LOG_SIZE_MAX = 16 * 1024 * 1024, /* then it becomes server.log.old */
+};
+
+#define SERVER_LOG "server.log"
+#define EARLY_LIMIT (2 * USEC_PER_SEC) /* a server that has lived so long reads its data */
+
+/* --- What is there */
+
+static bool has_database(const struct work *w)
+{
+        char path[PATH_SIZE];
+
+        work_path(w, "mysql", path);
+        return file_exists(path);
+}
+
+/* MariaDB leaves them in a file of their own. */
+static bool read_end(const struct work *w, const struct options *o, struct gtid_set *ret)
+{
+        const struct log_place log = { .data_dir = w->settings->data_dir, .index = o->log_index };
+
+        return o->has_log && !binlog_is_open(log.data_dir, log.index) &&
+               (binlog_read_end(log.index, ret) == 0 || lost_read_log(&log, ret) == 0);
+}
+
+int work_inspect(struct work *w)
+{
+        struct findings *f = w->found;
+        struct options o;
+        int r;
+
+        if (!has_database(w) && place_is_unfinished(w))
+                return work_fail(w, "a copy was about to take the place of %s",
+                                 w->settings->data_dir);
+        f->absent = !has_database(w);
+        if (f->absent)
+                return 0;
+        r = options_read(w, &o);
+        if (r < 0)
+                return r;
+        snprintf(f->log_index, sizeof(f->log_index), "%s", o.log_index);
+        f->has_server_id = o.has_server_id;
+        f->runs_events = o.runs_events;
+        f->waits_for_standbys = o.waits_for_standbys;
+        f->is_clean = read_end(w, &o, &f->gtids);
+        return 0;
+}
+
+/* --- Starting */
+
+static bool lets_in(const struct work *w)
+{
+        struct sockaddr_un address = { .sun_family = AF_UNIX };
+        _cleanup_(closep) int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        int n = snprintf(address.sun_path, sizeof(address.sun_path), "%s",
+                         w->settings->own->socket);
+
+        return fd >= 0 && n < (int)sizeof(address.sun_path) &&
+               connect(fd, (struct sockaddr *)&address, sizeof(address)) == 0;
+}
+
+/* The data have no part in it: it was started beside another one, or with files that are wrong. */
+static bool tells_of_others(const char *words)
+{
+        static const char *const signs[] = { "lock aria control file",   "Unable to lock ./",
+                                             "another server running",   "Another process with pid",
+                                             "socket lock file",         "Address already in use",
+                                             "unknown variable",         "unknown option",
+                                             "Error while setting value" };
+
+        for (size_t i = 0; i < sizeof(signs) / sizeof(signs[0]); i++)
+                if (strstr(words, signs[i]))
+                        return true;
+        return false;
+}
+
+/* The last complaint of the server that was started last, in what stands behind @from in the log. */
+static void find_reason(struct work *w, const char *path, off_t from, char ret[static TEXT_SIZE])
+{
+        _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);
+        _cleanup_(buffer_done) struct buffer text = { 0 };
+        char *line, *rest;
+
+        snprintf(ret, TEXT_SIZE, "see %.200s", path);
+        if (fd < 0 || lseek(fd, from, SEEK_SET) < 0 || read_all(fd, LOG_SIZE_MAX, &text) < 0)
+                return;
+        for (size_t i = 0; i < text.n; i++) /* a power failure leaves zeros */
+                if (text.bytes[i] == '\0')
+                        text.bytes[i] = '\n';
+        buffer_put_u8(&text, '\0');
+        rest = (char *)text.bytes;
+        while ((line = strsep(&rest, "\n"))) {
+                const char *words = strstr(line, "[ERROR] ");
+
+                if (strstr(line, " as process ")) { /* what a server begins with */
+                        snprintf(ret, TEXT_SIZE, "see %.200s", path);
+                        w->found->is_not_the_data = false;
+                }
+                /* The last one only says that there were others. */
+                if (!words || strstr(words, "Aborting"))
+                        continue;
+                w->found->is_not_the_data = w->found->is_not_the_data || tells_of_others(words);
+                snprintf(ret, TEXT_SIZE, "%.200s", words + strlen("[ERROR] "));
+        }
+}
+
+static int open_log(struct work *w, char path[static PATH_SIZE])
+{
+        char old[PATH_SIZE];
+        struct stat st;
+
+        work_state_path(w, SERVER_LOG, path);
+        work_state_path(w, SERVER_LOG ".old", old);
+        if (stat(path, &st) == 0 && st.st_size > LOG_SIZE_MAX)
+                (void)rename(path, old); /* else it grows on */
+        return open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW, 0600);
+}
+
+static int launch(struct work *w, const struct dialect *d, int fd_log, pid_t *ret)
+{
+        const struct settings *s = w->settings;
+        char file[PATH_SIZE + 20], dir[PATH_SIZE + 20], socket[PATH_SIZE + 20], port[20], id[24];
+        const char *argv[6 + START_ARGS_MAX + 1] = { s->own->server };
+        size_t n = 1;
+
+        snprintf(file, sizeof(file), "--defaults-file=%s", s->own->config_file);
+        snprintf(dir, sizeof(dir), "--datadir=%s", s->data_dir);
+        snprintf(socket, sizeof(socket), "--socket=%s", s->own->socket);
+        snprintf(port, sizeof(port), "--port=%u", s->port);
+        if (s->own->config_file[0] != '\0')
+                argv[n++] = file;
+        argv[n++] = dir;
+        argv[n++] = socket;
+        argv[n++] = port;
+        snprintf(id, sizeof(id), "--server-id=%u", server_id_make(s));
+        if (!w->order.details->has_server_id)
+                argv[n++] = id;
+        for (size_t i = 0; i < START_ARGS_MAX && d->start_args[i]; i++)
+                argv[n++] = d->start_args[i];
+        argv[n] = NULL;
+        return work_launch(w, argv, process_environment, fd_log, ret);
+}
+
+/* Until it lets somebody in, has ended, or is busy with a recovery, which the agent waits for. */
+static int wait_for_server(struct work *w, pid_t pid, const char *log, off_t log_size)
+{
+        struct instant late = instant_after(clock_now(), EARLY_LIMIT);
+        char reason[TEXT_SIZE];
+
+        while (!lets_in(w) && !instant_reached(late, clock_now())) {
+                if (waitpid(pid, NULL, WNOHANG) == pid) {
+                        find_reason(w, log, log_size, reason);
+                        return work_fail(w, "the server did not start: %s", reason);
+                }
+                if (!work_wait(w))
+                        return work_fail(w, "the server did not start in time");
+        }
+        return 0;
+}
+
+static int start_directly(struct work *w)
+{
+        char log[PATH_SIZE];
+        _cleanup_(closep) int fd = -1;
+        const struct dialect *d;
+        struct stat st = { 0 };
+        pid_t pid;
+        int r;
+
+        r = options_find_dialect(w, &d);
+        if (r < 0)
+                return r;
+        fd = open_log(w, log);
+        if (fd < 0 || fstat(fd, &st) < 0)
+                return work_fail_errno(w, -errno, "cannot open %s", log);
+        oom_spare(); /* the server, which begins as a child of ours */
+        r = launch(w, d, fd, &pid);
+        oom_expose();
+        return r < 0 ? r : wait_for_server(w, pid, log, st.st_size);
+}
+
+/*
+ * MySQL does not start while any process has the number that a killed server has left beside its socket: that server
+ * itself as a zombie, or another one behind a boot.
+ */
+static void free_socket(const struct work *w)
+{
+        char path[PATH_SIZE + 8];
+        _cleanup_(freep) char *text = NULL;
+        pid_t pid;
+
+        snprintf(path, sizeof(path), "%s.lock", w->settings->own->socket);
+        if (file_read(path, &text) < 0)
+                return;
+        pid = (pid_t)strtol(text, NULL, 10);
+        if (proc_start(pid) == 0 || cluster_process_is_other(&mysql_signs, NULL, pid))
+                (void)unlink(path); /* else the server complains */
+}
+
+int work_start(struct work *w)
+{
+        char *const *args = w->settings->start_command.args;
+        int r;
+
+        r = place_finish(w, NULL);
+        if (r < 0)
+                return r;
+        if (!has_database(w))
+                return work_fail(w, "there is no database in %s", w->settings->data_dir);
+        r = persisted_close(w);
+        if (r < 0)
+                return r;
+        aside_close(w);
+        free_socket(w);
+        if (w->settings->start_command.n > 0)
+                return work_run_path(w, args[0], (const char *const *)args + 1, NULL, NULL);
+        return start_directly(w);
+}
+
+int work_explain(struct work *w)
+{
+        char log[PATH_SIZE], reason[TEXT_SIZE];
+
+        work_state_path(w, SERVER_LOG, log);
+        find_reason(w, log, 0, reason);
+        return work_fail(w, "the server ended again during its start: %.200s", reason);
+}

@@ -1,0 +1,150 @@
+/* The job that keeps a running server to the order of synchronous replication. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "actions/mysql/jobs/jobs.h"
+#include "actions/mysql/jobs/replica.h"
+#include "actions/mysql/jobs/semi-sync.h"
+#include "election/base/cleanup.h"
+
+/* It needs mysql.h before it. */
+#include <mariadb_rpl.h>
+
+/* --- The master */
+
+/* A source takes the acknowledgement of any replica. */
+static int find_escape(struct work *w, MYSQL *m, bool was_off)
+{
+        char sql[TEXT_SIZE], n_members[16] = "0", is_durable[8] = "",
+                             *escape = w->sync_found.escape;
+        unsigned long n_before, n_after = 0;
+        const char *source = sql_dialect(m)->source;
+        int r;
+
+        snprintf(sql, sizeof(sql),
+                 "SELECT count(*) FROM information_schema.processlist WHERE user = '%s'",
+                 w->settings->replication_user);
+        r = semi_sync_get_status(w, m, source, "clients", &n_before);
+        if (r == 0)
+                r = sql_get(w, m, sql, n_members, sizeof(n_members));
+        if (r == 0)
+                r = semi_sync_get_status(w, m, source, "clients", &n_after);
+        if (r == 0)
+                r = sql_get(
+                        w, m,
+                        "SELECT @@sync_binlog = 1 AND @@innodb_flush_log_at_trx_commit IN (1, 3)",
+                        is_durable, sizeof(is_durable));
+        if (r < 0)
+                return r;
+        if (was_off)
+                snprintf(escape, TEXT_SIZE,
+                         "semi-synchronous replication was off, and is switched on again");
+        else if (n_before == n_after && n_after > strtoul(n_members, NULL, 10))
+                snprintf(escape, TEXT_SIZE, "a replica that is no member acknowledges commits");
+        else if (strcmp(is_durable, "1") != 0)
+                snprintf(
+                        escape, TEXT_SIZE,
+                        "a power failure may take commits: set sync_binlog and innodb_flush_log_at_trx_commit to 1");
+        else if (w->sync_found.number < w->sync->number)
+                snprintf(escape, TEXT_SIZE, "%s waits for one standby, not for %u",
+                         sql_dialect(m)->name, w->sync->number);
+        return 0;
+}
+
+static int synchronize_master(struct work *w, MYSQL *m, bool has_waited)
+{
+        const struct dialect *d = sql_dialect(m);
+        struct gtid_set written;
+        unsigned long is_on;
+        int r;
+
+        r = semi_sync_get_status(w, m, d->source, "status", &is_on);
+        if (r == 0)
+                r = semi_sync_enforce(w, m);
+        if (r == 0)
+                r = replica_get_written(w, m, "the server here", &written);
+        if (r != 0)
+                return r;
+        w->sync_found.lsn = gtid_count(&written);
+        if (w->sync->number == 0)
+                return 0;
+        w->sync_found.number = d->standby_count ? w->sync->number : 1;
+        return find_escape(w, m, has_waited && !is_on);
+}
+
+/* --- A standby */
+
+/* A source takes the place from which a semi-synchronous replica asks for its log as acknowledged. */
+static void ask_for_log(MYSQL *there, const struct replica *here)
+{
+        MARIADB_RPL *rpl = mariadb_rpl_init(there);
+
+        if (rpl && mysql_query(there, "SET @rpl_semi_sync_slave = 1") == 0 &&
+            mariadb_rpl_optionsv(rpl, MARIADB_RPL_FILENAME, here->source_file,
+                                 strlen(here->source_file)) == 0 &&
+            mariadb_rpl_optionsv(rpl, MARIADB_RPL_START, here->source_place) == 0 &&
+            mariadb_rpl_optionsv(rpl, MARIADB_RPL_FLAGS, MARIADB_RPL_BINLOG_DUMP_NON_BLOCK) == 0 &&
+            mariadb_rpl_open(rpl) == 0)
+                (void)mysql_net_read_packet(there); /* any answer says that it was heard */
+        mariadb_rpl_close(rpl);
+}
+
+/*
+ * A commit whose acknowledgement was lost with a connection waits for that of a later one, and the
+ * later ones wait behind it. A source that cannot be reached has nothing to hear.
+ */
+static void repeat_acknowledgement(struct work *w, const struct replica *here)
+{
+        struct member source = { .name = "the master", .port = (uint16_t)here->port };
+        _cleanup_(sql_closep) MYSQL *there = NULL;
+
+        memcpy(source.address, here->host, sizeof(source.address));
+        if (here->source_file[0] != '\0' &&
+            strcmp(here->user, w->settings->replication_user) == 0 &&
+            sql_connect_member(w, &source, &there) == 0 && semi_sync_is_stuck(w, there))
+                ask_for_log(there, here);
+}
+
+static int synchronize_standby(struct work *w, MYSQL *m)
+{
+        const struct dialect *d = sql_dialect(m);
+        unsigned long acknowledges;
+        struct replica here;
+        int r;
+
+        r = semi_sync_acknowledge(w, m);
+        if (r == 0)
+                r = replica_read(w, m, &here);
+        if (r == 0)
+                r = semi_sync_get_status(w, m, d->replica, "status", &acknowledges);
+        /* With both threads stopped, the relay log would be thrown away. */
+        if (r != 0 || !here.is_connected || !here.applies)
+                return r;
+        if ((acknowledges != 0) != sync_names(w->sync, w->settings->node)) {
+                r = replica_run(w, m, "STOP REPLICA IO_THREAD");
+                return r < 0 ? r : replica_run(w, m, "START REPLICA IO_THREAD");
+        }
+        if (acknowledges && d->loses_acknowledgements)
+                repeat_acknowledgement(w, &here);
+        return 0;
+}
+
+int work_synchronize(struct work *w)
+{
+        bool has_waited = w->sync_found.number > 0;
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+        char is_standby[8];
+        int r;
+
+        w->sync_found = (struct sync_found){ .id = w->sync_found.id };
+        r = sql_connect_here(w, &m);
+        if (r == 0)
+                r = sql_get(w, m, "SELECT @@global.read_only", is_standby, sizeof(is_standby));
+        if (r != 0)
+                return r;
+        if (w->sync->id == 0)
+                return semi_sync_end(w, m); /* the option files count again */
+        return strcmp(is_standby, "0") == 0 ? synchronize_master(w, m, has_waited)
+                                            : synchronize_standby(w, m);
+}

@@ -1,0 +1,99 @@
+/* A job finds the port in the option files and tries it, since the server cannot be asked. */
+#include "actions/mysql/tasks/admin-port.h"
+
+#include "actions/agent/jobs/advice.h"
+#include "actions/mysql/jobs/replica.h"
+#include "actions/mysql/jobs/setup/preflight-rights.h"
+#include "actions/mysql/server.h"
+#include "election/base/cleanup.h"
+#include "election/base/endpoint.h"
+
+#define FIND_LIMIT (30 * USEC_PER_SEC)
+#define FIND_INTERVAL (10 * USEC_PER_SEC)
+
+/* As the session will do it. */
+static int try_login(struct work *w, const struct member *where, struct admin_login *ret)
+{
+        const struct member *self = settings_self(w->settings);
+        const unsigned seconds = 5;
+        _cleanup_(sql_closep) MYSQL *m = mysql_init(NULL);
+        struct address numeric;
+        struct replica replica;
+        int r;
+
+        /* To look a name up would block the agent's loop. */
+        if (address_parse(where->address, &numeric) < 0)
+                return work_fail(w, "admin_address is %s: write a numeric address", where->address);
+        if (!m || !self || mysql_options(m, MYSQL_OPT_BIND, self->address) != 0 ||
+            mysql_options(m, MYSQL_OPT_CONNECT_TIMEOUT, &seconds) != 0)
+                return work_fail(w, "no memory for a connection");
+        r = password_read(w, ret->password);
+        if (r < 0)
+                return r;
+        if (!mysql_real_connect(m, where->address, w->settings->replication_user, ret->password,
+                                NULL, where->port, NULL, 0) ||
+            !sql_dialect(m))
+                return work_fail(w, "cannot connect to port %u, where a full server is asked: %s",
+                                 where->port, mysql_error(m));
+        ret->where = *where;
+        return replica_read(w, m, &replica);
+}
+
+static int find(struct work *w)
+{
+        struct options o;
+        int r = options_read(w, &o);
+
+        return r < 0 || o.admin.port == 0 ? r : try_login(w, &o.admin, &w->found->admin);
+}
+
+static void on_found(struct agent *a, const struct work_result *result)
+{
+        struct server *s = a->server;
+
+        s->admin_port = (struct admin_port){ .again = instant_after(clock_now(), FIND_INTERVAL) };
+        if (!result->ok) {
+                agent_log(a, "warning", "%s", result->error);
+        } else if (result->found->admin.where.port != 0 && !session_is_connected(s->watching)) {
+                agent_log(a, "info",
+                          "all connections of the server are in use: asking it at port %u",
+                          result->found->admin.where.port);
+                session_try_admin(s->watching, &result->found->admin);
+                view_hurry(a);
+        }
+}
+
+void admin_port_tend(struct agent *a)
+{
+        const struct work_order order = { .epoch = a->epoch.highest };
+        struct admin_port *p = &a->server->admin_port;
+
+        if (session_is_crowded_out(a->server->watching) && !p->finder &&
+            instant_reached(p->again, clock_now()))
+                (void)agent_work(a, find, &order, FIND_LIMIT, on_found,
+                                 &p->finder); /* or next time */
+}
+
+void admin_port_forget(struct agent *a)
+{
+        process_cancel(a->server->admin_port.finder);
+        a->server->admin_port = (struct admin_port){ 0 };
+}
+
+void admin_port_preflight(struct work *w, const struct options *o, bool runs)
+{
+        struct admin_login login;
+        char command[TEXT_SIZE];
+
+        if (o->admin.port == 0)
+                advice_find(
+                        VERDICT_WARNING, NULL,
+                        "%s is not in the option files: a server whose connections are all in use "
+                        "cannot be asked how it is",
+                        o->dialect->admin_line);
+        else if (runs && w->order.has_primary && try_login(w, &o->admin, &login) < 0)
+                advice_find_failure(w, VERDICT_WARNING,
+                                    preflight_grants(w, o->dialect, command, sizeof(command)));
+        else
+                advice_find(VERDICT_OK, NULL, "a full server is asked at port %u", o->admin.port);
+}

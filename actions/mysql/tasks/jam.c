@@ -1,0 +1,224 @@
+/* Waiting commits keep their connections, even when their clients leave, and their locks. */
+#include "actions/mysql/tasks/jam.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "actions/mysql/jobs/clients.h"
+#include "actions/mysql/jobs/semi-sync.h"
+#include "actions/mysql/jobs/survey.h"
+#include "actions/mysql/server.h"
+#include "actions/mysql/tables.h"
+#include "election/base/cleanup.h"
+
+enum {
+        ROOM = 24, /* connections; a copy of MySQL takes up to 16 */
+        GROWTH_MAX = 4, /* times as many as the administrator allows */
+        SQL_SIZE = 512,
+        BLIND_ROUNDS =
+                30, /* once in so many, a clone counts as held up: readers may drown its silence */
+        TRICKLE = 256 * 1024, /* bytes in an interval: answers to clients, and no copy */
+};
+
+#define INTERVAL USEC_PER_SEC
+#define LIMIT (30 * USEC_PER_SEC)
+#define PROCESSES "information_schema.processlist"
+
+static int get_number(struct work *w, MYSQL *m, const char *sql, unsigned long *ret)
+{
+        char text[24] = "";
+        int r = sql_get(w, m, sql, text, sizeof(text));
+
+        *ret = strtoul(text, NULL, 10);
+        return r;
+}
+
+/* --- Connections */
+
+/* Only for a member whose server runs: clients would take it all before one comes. */
+static int make_room(struct work *w, MYSQL *m)
+{
+        unsigned long *usual = &w->found->max_connections, max, used;
+        struct survey_answer others[MEMBERS_MAX];
+        int r;
+
+        r = get_number(w, m, "SELECT @@global.max_connections", &max);
+        if (r == 0)
+                r = get_number(w, m, "SELECT count(*) FROM " PROCESSES, &used);
+        if (r != 0 || used + ROOM / 2 <= max || (*usual > 0 && used > *usual * GROWTH_MAX) ||
+            survey_members(w, "", 2 * w->settings->health_timeout, others) == 0)
+                return r;
+        if (*usual == 0) {
+                work_log(
+                        "warning",
+                        "waiting commits take all connections: max_connections is raised until a standby is in");
+                *usual = max;
+        }
+        return sql_run(w, m, "SET GLOBAL max_connections = %lu", used + ROOM);
+}
+
+static int restore(struct work *w)
+{
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+        int r = sql_connect_here(w, &m);
+
+        return r < 0 ? r
+                     : sql_run(w, m, "SET GLOBAL max_connections = %lu",
+                               w->order.details->max_connections);
+}
+
+/* --- Copies */
+
+/* MariaDB's begin with a commit, and end with a lock on commits. */
+static int count_held_backups(struct work *w, MYSQL *m, unsigned long *ret)
+{
+        char sql[SQL_SIZE];
+
+        snprintf(sql, sizeof(sql),
+                 "SELECT count(*) FROM " PROCESSES " WHERE user IN ('%s', '%s') AND time >= 1"
+                 " AND info RLIKE '^(BACKUP STAGE|(REPLACE INTO|UPDATE|DELETE FROM) " TABLE_COPIES
+                 ")'",
+                 w->settings->user, w->settings->replication_user);
+        return get_number(w, m, sql, ret);
+}
+
+/* MySQL's wait for the commits under way before their end, which shows only in their silence. */
+static int count_held_clones(struct work *w, MYSQL *m, unsigned long *ret)
+{
+        static const char sent[] = "SELECT variable_value FROM performance_schema.global_status"
+                                   " WHERE variable_name = 'Bytes_sent'";
+        struct instant then = instant_after(clock_now(), INTERVAL);
+        unsigned long before = 0, after = 0;
+        int r = get_number(w, m, "SELECT count(*) FROM " PROCESSES " WHERE command = 'clone'", ret);
+
+        if (r < 0 || *ret == 0)
+                return r;
+        r = get_number(w, m, sent, &before);
+        while (r == 0 && !instant_reached(then, clock_now()) && work_wait(w))
+                ;
+        if (r == 0)
+                r = get_number(w, m, sent, &after);
+        if (after - before > TRICKLE && !w->order.details->is_overdue)
+                *ret = 0;
+        return r;
+}
+
+/* A lock on all tables holds new writes back from when it is asked for. */
+static int hold_writes_back(struct work *w, MYSQL *m, MYSQL *gate)
+{
+        static const char lock[] = "FLUSH TABLES WITH READ LOCK";
+        unsigned long n;
+        char sql[SQL_SIZE];
+        int r;
+
+        snprintf(sql, sizeof(sql),
+                 "SELECT count(*) FROM " PROCESSES " WHERE id = %lu AND state LIKE 'Waiting%%'",
+                 mysql_thread_id(gate));
+        if (mysql_send_query(gate, lock, strlen(lock)) != 0)
+                return work_fail(w, "cannot hold writes back: %s", mysql_error(gate));
+        while ((r = get_number(w, m, sql, &n)) == 0 && n == 0)
+                if (!semi_sync_is_stuck(w, m) || !work_wait(w))
+                        return work_fail(w, "commits wait no more");
+        return r;
+}
+
+/* Until no killed one is left: it would lead its next group past the wait. */
+static int end_waits(struct work *w, MYSQL *m)
+{
+        const char *end_all = sql_dialect(m)->end_waits;
+        unsigned long id;
+        int r;
+
+        while ((r = get_number(w, m,
+                               "SELECT id FROM " PROCESSES
+                               " WHERE state LIKE '%semi-sync ACK%' OR command = 'Killed'"
+                               " ORDER BY command = 'Killed'",
+                               &id)) == 0 &&
+               id != 0 && work_wait(w))
+                if (end_all)
+                        (void)sql_run(w, m, "%s", end_all); /* or in the next round */
+                else
+                        (void)sql_run(w, m, "KILL QUERY %lu", id); /* it may have ended */
+        return r;
+}
+
+/* The commits go through when no client is left to hear of it. The copy will have them. */
+static int make_way(struct work *w, MYSQL *m)
+{
+        _cleanup_(sql_closep) MYSQL *gate = NULL;
+        unsigned long n;
+        char sql[SQL_SIZE];
+        int r = sql_dialect(m)->copy_programs[0] ? count_held_backups(w, m, &n)
+                                                 : count_held_clones(w, m, &n);
+
+        if (r < 0 || n == 0 || !semi_sync_is_stuck(w, m))
+                return r;
+        work_log("warning",
+                 "commits that wait for a standby hold up its copy: disconnecting all clients");
+        r = sql_connect_here(w, &gate);
+        if (r < 0)
+                return r;
+        /* Also an administrator who writes under the agent's account. */
+        snprintf(
+                sql, sizeof(sql),
+                "SELECT id FROM " PROCESSES
+                " WHERE user NOT IN ('system user', 'event_scheduler', '%s')"
+                " AND id NOT IN (connection_id(), %lu) AND (user <> '%s' OR (command <> 'Sleep' AND info NOT RLIKE '^(BACKUP STAGE|SHOW|SELECT @@)|" SCHEMA
+                "[.]'))"
+                " ORDER BY state LIKE '%%semi-sync ACK%%'",
+                w->settings->replication_user, mysql_thread_id(gate), w->settings->user);
+        r = hold_writes_back(w, m, gate);
+        if (r == 0)
+                r = clients_end_listed(w, m, sql);
+        if (r == 0)
+                r = end_waits(w, m);
+        return r < 0 ? r : sql_run(w, m, "KILL CONNECTION %lu", mysql_thread_id(gate));
+}
+
+static int relieve(struct work *w)
+{
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+        int r;
+
+        w->found->max_connections = w->order.details->max_connections;
+        r = sql_connect_here(w, &m);
+        if (r == 0)
+                r = make_room(w, m);
+        return r < 0 ? r : make_way(w, m);
+}
+
+/* --- The agent's side */
+
+static void on_done(struct agent *a, const struct work_result *result)
+{
+        struct jam *j = &a->server->jam;
+
+        j->worker = NULL;
+        j->n_rounds++;
+        j->again = instant_after(clock_now(), INTERVAL);
+        if (result->ok || result->found->max_connections > 0)
+                j->max_connections = result->found->max_connections;
+}
+
+void jam_tend(struct agent *a)
+{
+        struct jam *j = &a->server->jam;
+        const struct details details = { .max_connections = j->max_connections,
+                                         .is_overdue = (j->n_rounds + 1) % BLIND_ROUNDS == 0 };
+        const struct work_order order = { .epoch = a->epoch.highest,
+                                          .deadline = instant_after(clock_now(), LIMIT),
+                                          .details = &details };
+        bool is_jammed = a->server->view.waits_for_standby && a->sync.wanted.number > 0;
+
+        if (!j->worker && !a->step && instant_reached(j->again, clock_now()) &&
+            (is_jammed || j->max_connections > 0))
+                (void)agent_work(a, is_jammed ? relieve : restore, &order, LIMIT, on_done,
+                                 &j->worker); /* or next time */
+}
+
+void jam_forget(struct agent *a)
+{
+        process_cancel(a->server->jam.worker);
+        a->server->jam = (struct jam){ 0 };
+}

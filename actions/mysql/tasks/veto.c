@@ -1,0 +1,59 @@
+/* The standbys are asked by a job, and only while something seems wrong. */
+#include "actions/mysql/tasks/veto.h"
+
+#include "actions/mysql/jobs/survey.h"
+#include "actions/mysql/server.h"
+
+static void add_all(struct gtid_set *set, const struct gtid_set *more)
+{
+        for (struct gtid_cursor c = gtid_begin(more); gtid_next(&c);)
+                gtid_add(set, more->kind, &c.range);
+}
+
+/* What one has written itself is no sign of the master. */
+static int ask_standbys(struct work *w)
+{
+        struct survey_answer others[MEMBERS_MAX];
+        size_t n = survey_members(w, "", w->settings->health_timeout, others);
+
+        for (size_t i = 0; i < n; i++) {
+                const struct gtid_set *received = &others[i].received;
+
+                for (struct gtid_cursor c = gtid_begin(received); gtid_next(&c);)
+                        if (others[i].is_standby && !survey_is_origin(&others[i], &c.range))
+                                gtid_add(&w->found->gtids, received->kind, &c.range);
+        }
+        return 0;
+}
+
+/* It lasts until the next answer is due. */
+static void on_answer(struct agent *a, const struct work_result *result)
+{
+        const struct settings *s = &a->settings;
+        struct veto *v = &a->server->veto;
+        uint64_t before;
+
+        v->asker = NULL;
+        add_all(&v->known, &a->server->view.gtids);
+        before = gtid_count(&v->known);
+        add_all(&v->known, &result->found->gtids);
+        if (gtid_count(&v->known) > before)
+                v->until = instant_after(clock_now(), s->health_timeout + 2 * s->health_interval);
+}
+
+bool veto_holds(struct agent *a)
+{
+        const struct work_order order = { .epoch = a->epoch.highest };
+        struct veto *v = &a->server->veto;
+
+        if (!v->asker) /* who cannot ask gets no veto */
+                (void)agent_work(a, ask_standbys, &order, 2 * a->settings.health_timeout, on_answer,
+                                 &v->asker);
+        return !instant_reached(v->until, clock_now());
+}
+
+void veto_forget(struct agent *a)
+{
+        process_cancel(a->server->veto.asker);
+        a->server->veto = (struct veto){ 0 };
+}
