@@ -6,15 +6,15 @@
 
 #include "daemon/base/journal.h"
 #include "daemon/base/systemd.h"
-#include "daemon/executor/address.h"
-#include "daemon/executor/agent.h"
+#include "daemon/executor/address/address.h"
+#include "daemon/executor/agent/agent.h"
 #include "daemon/executor/engine-child.h"
 #include "daemon/executor/files.h"
 #include "daemon/executor/grip.h"
-#include "daemon/executor/handler.h"
 #include "daemon/executor/internal.h"
 #include "daemon/executor/members.h"
 #include "daemon/executor/reload.h"
+#include "daemon/executor/scripts/handler.h"
 #include "daemon/executor/step.h"
 #include "daemon/executor/summary.h"
 

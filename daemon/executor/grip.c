@@ -14,8 +14,8 @@
 #include "daemon/executor/engine-child.h"
 #include "daemon/executor/hold-file.h"
 #include "daemon/executor/holding.h"
-#include "daemon/executor/hooks.h"
 #include "daemon/executor/internal.h"
+#include "daemon/executor/scripts/hooks.h"
 
 /* Explained in packaging/failoverd.catalog. */
 #define MESSAGE_LETTING_GO "2f0d8f7a4c5b4b0e9d3c6a1e7b85d210"

@@ -2,7 +2,7 @@
 #include "daemon/executor/members.h"
 
 #include "daemon/base/journal.h"
-#include "daemon/executor/agent.h"
+#include "daemon/executor/agent/agent.h"
 #include "daemon/executor/files.h"
 #include "daemon/executor/internal.h"
 #include "daemon/executor/member-list.h"

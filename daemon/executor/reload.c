@@ -11,14 +11,14 @@
 #include <string.h>
 
 #include "daemon/base/journal.h"
-#include "daemon/executor/address-reload.h"
-#include "daemon/executor/agent.h"
+#include "daemon/executor/address/address-reload.h"
+#include "daemon/executor/agent/agent.h"
 #include "daemon/executor/control.h"
 #include "daemon/executor/engine-child.h"
 #include "daemon/executor/files.h"
-#include "daemon/executor/handler.h"
-#include "daemon/executor/hooks.h"
 #include "daemon/executor/internal.h"
+#include "daemon/executor/scripts/handler.h"
+#include "daemon/executor/scripts/hooks.h"
 
 enum { WHY_SIZE = CONF_PATH_SIZE + CONF_TEXT_SIZE + 16 };
 

@@ -5,9 +5,9 @@
 #include <jansson.h>
 
 #include "conf/conf.h"
-#include "daemon/executor/address.h"
-#include "daemon/executor/agent.h"
-#include "daemon/executor/elastic.h"
+#include "daemon/executor/address/address.h"
+#include "daemon/executor/agent/agent.h"
+#include "daemon/executor/agent/elastic.h"
 #include "daemon/executor/grip.h"
 #include "daemon/executor/holding.h"
 

@@ -5,10 +5,10 @@
 #include "daemon/executor/shutdown.h"
 
 #include "daemon/base/journal.h"
-#include "daemon/executor/agent.h"
+#include "daemon/executor/agent/agent.h"
+#include "daemon/executor/agent/steps.h"
 #include "daemon/executor/grip.h"
 #include "daemon/executor/internal.h"
-#include "daemon/executor/steps.h"
 
 /* the agent makes it an immediate shutdown after half of that */
 #define CLOSE_LIMIT (60 * USEC_PER_SEC)

@@ -9,12 +9,12 @@
 #include <string.h>
 
 #include "daemon/base/journal.h"
-#include "daemon/executor/address.h"
-#include "daemon/executor/agent.h"
+#include "daemon/executor/address/address.h"
+#include "daemon/executor/agent/agent.h"
+#include "daemon/executor/agent/steps.h"
 #include "daemon/executor/grip.h"
-#include "daemon/executor/hooks.h"
 #include "daemon/executor/internal.h"
-#include "daemon/executor/steps.h"
+#include "daemon/executor/scripts/hooks.h"
 
 #define OPENING_LIMIT (60 * USEC_PER_SEC) /* for agents of others */
 

@@ -12,8 +12,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "daemon/executor/agent-hello.h"
-#include "daemon/executor/agent-program.h"
+#include "daemon/executor/agent/agent-hello.h"
+#include "daemon/executor/agent/agent-program.h"
 #include "daemon/executor/member-list.h"
 #include "daemon/executor/privileges.h"
 #include "daemon/failoverctl/ctl.h"

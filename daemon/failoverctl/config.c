@@ -1,7 +1,7 @@
 /* config: the files as the daemon reads them, also when no daemon runs. */
 #include <string.h>
 
-#include "daemon/executor/agent-program.h"
+#include "daemon/executor/agent/agent-program.h"
 #include "daemon/executor/member-list.h"
 #include "daemon/failoverctl/machine.h"
 #include "election/base/memory.h"

@@ -31,7 +31,7 @@ ROOMS = {
     "http": ("daemon/http", ["http.h"], ["base", "system", "ground", "tls"]),
     "pool": ("daemon/gossip", ["gossip.h", "rpc.h"], ["base", "system", "gossip", "conf", "ground"]),
     "peers": ("daemon/peers", ["peers.h"], ["base", "system", "ground", "tls"]),
-    "executor": ("daemon/executor", ["executor.h", "agent-hello.h", "agent-program.h", "child-guard.h", "member-list.h",
+    "executor": ("daemon/executor", ["executor.h", "agent/agent-hello.h", "agent/agent-program.h", "scripts/child-guard.h", "member-list.h",
                                      "ownership.h", "privileges.h"], ["base", "system", "netlink", "conf", "ground"]),
     "checks": ("daemon/checks", ["checks.h"], ["base", "system", "failover", "conf", "ground"]),
     "engine": ("daemon/engine", ["engine.h", "joining.h"],

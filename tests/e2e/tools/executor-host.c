@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #include "conf/conf.h"
-#include "daemon/executor/child-guard.h"
 #include "daemon/executor/executor.h"
+#include "daemon/executor/scripts/child-guard.h"
 
 int main(int argc, char **argv)
 {

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "daemon/executor/agent-program.h"
+#include "daemon/executor/agent/agent-program.h"
 
 static char installed[] = "/usr/libexec/failoverd", none[] = "";
 

@@ -1,5 +1,5 @@
 /* Commands that are run for events: what they get, their order, and that none harms the others. */
-#include "daemon/executor/handler.h"
+#include "daemon/executor/scripts/handler.h"
 
 #include <errno.h>
 #include <setjmp.h>
@@ -17,7 +17,7 @@
 #include <cmocka.h>
 
 #include "daemon/base/message-bytes.h"
-#include "daemon/executor/child-guard.h"
+#include "daemon/executor/scripts/child-guard.h"
 #include "system/link.h"
 #include "tests/lib/deadline.h"
 #include "tests/lib/tempdir.h"

@@ -12,7 +12,7 @@
 #include "conf/conf.h"
 #include "daemon/api/form.h"
 #include "daemon/api/internal.h"
-#include "daemon/executor/handler.h"
+#include "daemon/executor/scripts/handler.h"
 #include "daemon/gossip/streams.h"
 #include "daemon/http/http.h"
 #include "election/base/cleanup.h"

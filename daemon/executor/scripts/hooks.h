@@ -8,7 +8,7 @@
 #include <stdint.h>
 
 #include "conf/conf.h"
-#include "daemon/executor/steps.h"
+#include "daemon/executor/agent/steps.h"
 
 struct service;
 

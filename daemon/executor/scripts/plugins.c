@@ -1,12 +1,12 @@
 /* Each check has a run of its own, so that one that hangs keeps no other waiting. */
-#include "daemon/executor/plugins.h"
+#include "daemon/executor/scripts/plugins.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "daemon/base/message-bytes.h"
-#include "daemon/executor/handler-run.h"
 #include "daemon/executor/internal.h"
+#include "daemon/executor/scripts/handler-run.h"
 #include "election/base/memory.h"
 #include "system/link.h"
 

@@ -2,7 +2,7 @@
  * One address of a service at its interface: with a lifetime in the kernel that ends with the lease, and announced to
  * the neighbours again and again.
  */
-#include "daemon/executor/address-slot.h"
+#include "daemon/executor/address/address-slot.h"
 
 #include <errno.h>
 #include <stdio.h>

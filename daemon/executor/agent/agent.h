@@ -7,10 +7,10 @@
 #include <stdint.h>
 
 #include "conf/conf.h"
+#include "daemon/executor/agent/database.h"
+#include "daemon/executor/agent/steps.h"
 #include "daemon/executor/child.h"
-#include "daemon/executor/database.h"
 #include "daemon/executor/holding.h"
-#include "daemon/executor/steps.h"
 #include "system/link.h"
 
 #define AGENT_CHECK (100 * USEC_PER_MSEC) /* how often agent_check() is to be called */

@@ -12,7 +12,7 @@
 #include <stdbool.h>
 
 #include "conf/conf.h"
-#include "daemon/executor/child-output.h"
+#include "daemon/executor/scripts/child-output.h"
 #include "election/base/cleanup.h"
 
 enum {

@@ -1,5 +1,5 @@
 /* Patience with an address that does not stay where it belongs, or cannot be set: each try comes later than the last. */
-#include "daemon/executor/address-slot.h"
+#include "daemon/executor/address/address-slot.h"
 
 #include <stdio.h>
 

@@ -1,13 +1,13 @@
 /* Addresses of ours that an earlier life of this program has left on the host: removed, but for those that are held. */
-#include "daemon/executor/address-leftover.h"
+#include "daemon/executor/address/address-leftover.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "daemon/base/journal.h"
-#include "daemon/executor/address-slot.h"
-#include "daemon/executor/address.h"
+#include "daemon/executor/address/address-slot.h"
+#include "daemon/executor/address/address.h"
 #include "daemon/executor/internal.h"
 
 static bool is_adopted(const struct executor *x, const struct vip *vip)

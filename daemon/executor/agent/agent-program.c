@@ -1,5 +1,5 @@
 /* The programs of the agents: ours have their names from the blocks of the configuration, others are a command. */
-#include "daemon/executor/agent-program.h"
+#include "daemon/executor/agent/agent-program.h"
 
 #include <assert.h>
 #include <errno.h>

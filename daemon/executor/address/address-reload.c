@@ -2,15 +2,15 @@
  * Another configuration for the addresses of a service: what is new is put in place first, what is the same is not
  * touched, and the others are taken away when all agree.
  */
-#include "daemon/executor/address-reload.h"
+#include "daemon/executor/address/address-reload.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "daemon/base/journal.h"
-#include "daemon/executor/address-slot.h"
-#include "daemon/executor/address.h"
+#include "daemon/executor/address/address-slot.h"
+#include "daemon/executor/address/address.h"
 #include "daemon/executor/internal.h"
 
 /* Some addresses: those of before, or those to come. */

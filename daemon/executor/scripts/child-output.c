@@ -1,5 +1,5 @@
 /* The pipe is read, left alone for a moment, and read again. */
-#include "daemon/executor/child-output.h"
+#include "daemon/executor/scripts/child-output.h"
 
 #include <errno.h>
 #include <fcntl.h>

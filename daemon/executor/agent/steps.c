@@ -1,5 +1,5 @@
 /* The queue of one agent. It sends nothing itself: that is for the agent's side of the conversation. */
-#include "daemon/executor/steps.h"
+#include "daemon/executor/agent/steps.h"
 
 #include <assert.h>
 #include <string.h>

@@ -1,10 +1,10 @@
 /* The elastic addresses of a service as something that it holds, and as one report. */
-#include "daemon/executor/elastic.h"
+#include "daemon/executor/agent/elastic.h"
 
 #include <signal.h>
 #include <string.h>
 
-#include "daemon/executor/elastic-agent.h"
+#include "daemon/executor/agent/elastic-agent.h"
 #include "daemon/executor/internal.h"
 
 static bool may_act(const struct elastic *e)

@@ -1,13 +1,13 @@
 /* What the executor itself knows of a database: whether it may accept writes, and its postmaster. */
-#include "daemon/executor/database.h"
+#include "daemon/executor/agent/database.h"
 
 #include <string.h>
 
 #include "daemon/base/journal.h"
+#include "daemon/executor/agent/steps.h"
 #include "daemon/executor/grip.h"
 #include "daemon/executor/hold-file.h"
 #include "daemon/executor/internal.h"
-#include "daemon/executor/steps.h"
 #include "system/proc.h"
 
 /* Only in the file of a hold can a successor find this again. */

@@ -3,7 +3,7 @@
  * answers, and replaced when it dies or falls silent. The database does not notice: the new agent
  * adopts it.
  */
-#include "daemon/executor/agent.h"
+#include "daemon/executor/agent/agent.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -17,17 +17,17 @@
 #include <unistd.h>
 
 #include "daemon/base/journal.h"
-#include "daemon/executor/agent-hello.h"
-#include "daemon/executor/agent-program.h"
+#include "daemon/executor/agent/agent-hello.h"
+#include "daemon/executor/agent/agent-program.h"
+#include "daemon/executor/agent/cluster.h"
+#include "daemon/executor/agent/database.h"
+#include "daemon/executor/agent/steps.h"
 #include "daemon/executor/child.h"
-#include "daemon/executor/cluster.h"
-#include "daemon/executor/database.h"
 #include "daemon/executor/engine-child.h"
 #include "daemon/executor/grip.h"
 #include "daemon/executor/holding.h"
 #include "daemon/executor/internal.h"
 #include "daemon/executor/privileges.h"
-#include "daemon/executor/steps.h"
 #include "election/base/memory.h"
 #include "system/clock.h"
 

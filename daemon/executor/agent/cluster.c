@@ -3,7 +3,7 @@
  * works in the data directory. Looking into other users' processes needs a power that the executor
  * has given up, so a child does it as the database's own user.
  */
-#include "daemon/executor/cluster.h"
+#include "daemon/executor/agent/cluster.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -17,8 +17,8 @@
 #include <unistd.h>
 
 #include "daemon/base/journal.h"
+#include "daemon/executor/agent/database.h"
 #include "daemon/executor/child.h"
-#include "daemon/executor/database.h"
 #include "daemon/executor/internal.h"
 #include "system/proc.h"
 

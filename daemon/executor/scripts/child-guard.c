@@ -2,7 +2,7 @@
  * The group is reached as "0", our own: whatever has become of its other members, and of their
  * numbers, nobody else can be meant.
  */
-#include "daemon/executor/child-guard.h"
+#include "daemon/executor/scripts/child-guard.h"
 
 #include <errno.h>
 #include <poll.h>

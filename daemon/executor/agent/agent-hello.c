@@ -1,11 +1,11 @@
 /* What an agent must know: its database, by the configuration, and the members that may have it. */
-#include "daemon/executor/agent-hello.h"
+#include "daemon/executor/agent/agent-hello.h"
 
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "daemon/executor/agent-program.h"
+#include "daemon/executor/agent/agent-program.h"
 #include "daemon/executor/files.h"
 #include "daemon/executor/internal.h"
 

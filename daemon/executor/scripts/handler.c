@@ -1,5 +1,5 @@
 /* A queue of what is to be run, and one run at a time for each handler. */
-#include "daemon/executor/handler.h"
+#include "daemon/executor/scripts/handler.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -7,7 +7,7 @@
 
 #include "daemon/base/journal.h"
 #include "daemon/base/message-bytes.h"
-#include "daemon/executor/handler-run.h"
+#include "daemon/executor/scripts/handler-run.h"
 #include "election/base/memory.h"
 #include "system/link.h"
 

@@ -1,5 +1,5 @@
 /* Whatever happens only changes the round; advance() then does what is due, from the timer. */
-#include "daemon/executor/hooks.h"
+#include "daemon/executor/scripts/hooks.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "daemon/base/message-bytes.h"
-#include "daemon/executor/handler-run.h"
 #include "daemon/executor/internal.h"
+#include "daemon/executor/scripts/handler-run.h"
 #include "election/base/charset.h"
 #include "election/base/memory.h"
 #include "system/timer.h"

@@ -1,5 +1,5 @@
 /* A shell with pipes, a process group, and a clock. */
-#include "daemon/executor/handler-run.h"
+#include "daemon/executor/scripts/handler-run.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -12,10 +12,10 @@
 
 #include "daemon/base/journal.h"
 #include "daemon/base/message-bytes.h"
-#include "daemon/executor/child-guard.h"
-#include "daemon/executor/child-output.h"
 #include "daemon/executor/child.h"
-#include "daemon/executor/handler.h"
+#include "daemon/executor/scripts/child-guard.h"
+#include "daemon/executor/scripts/child-output.h"
+#include "daemon/executor/scripts/handler.h"
 #include "election/base/memory.h"
 #include "system/clock.h"
 

@@ -1,12 +1,12 @@
 /* An agent of an elastic address keeps nothing that the cloud does not know: whenever in doubt, it is killed. */
-#include "daemon/executor/elastic-agent.h"
+#include "daemon/executor/agent/elastic-agent.h"
 
 #include <signal.h>
 #include <string.h>
 
 #include "daemon/base/journal.h"
-#include "daemon/executor/agent-hello.h"
-#include "daemon/executor/agent-program.h"
+#include "daemon/executor/agent/agent-hello.h"
+#include "daemon/executor/agent/agent-program.h"
 #include "daemon/executor/internal.h"
 #include "election/base/charset.h"
 #include "election/base/memory.h"

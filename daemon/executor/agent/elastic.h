@@ -2,8 +2,8 @@
 #pragma once
 
 #include "conf/conf.h"
+#include "daemon/executor/agent/steps.h"
 #include "daemon/executor/holding.h"
-#include "daemon/executor/steps.h"
 
 struct elastic_agent;
 

@@ -3,14 +3,14 @@
  * away, removed and read back. What speaks against them is told to the engine, which gives the service away, or does
  * not take it.
  */
-#include "daemon/executor/address.h"
+#include "daemon/executor/address/address.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "daemon/base/journal.h"
-#include "daemon/executor/address-slot.h"
+#include "daemon/executor/address/address-slot.h"
 #include "daemon/executor/engine-child.h"
 #include "daemon/executor/grip.h"
 #include "daemon/executor/hold-file.h"

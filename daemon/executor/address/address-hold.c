@@ -1,10 +1,10 @@
 /* The addresses of a service as something that it holds as long as its lease lasts. */
-#include "daemon/executor/address.h"
+#include "daemon/executor/address/address.h"
 
 #include <string.h>
 
 #include "daemon/base/journal.h"
-#include "daemon/executor/address-slot.h"
+#include "daemon/executor/address/address-slot.h"
 #include "daemon/executor/holding.h"
 #include "daemon/executor/internal.h"
 

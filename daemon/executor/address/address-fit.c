@@ -2,7 +2,7 @@
  * Whether clients would find a service address at its interface. A machine where they would not is promoted in vain: the
  * engine is told before, and the others choose somebody else.
  */
-#include "daemon/executor/address-slot.h"
+#include "daemon/executor/address/address-slot.h"
 
 #include <errno.h>
 #include <stdarg.h>
