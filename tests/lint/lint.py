@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Proves the house rules that a compiler does not: which room includes which, that other rooms use
-public headers only, that the pure rooms call nothing that could reach the world, and that files
-are clean. Ends with the number of complaints as its verdict."""
+public headers only, that the pure rooms and the agents' parsers call nothing that could reach the
+world, and that files are clean. Ends with the number of complaints as its verdict."""
 
 import glob
 import os
@@ -22,7 +22,8 @@ ROOMS = {
     "netlink": ("netlink", ["netlink.h"], ["base"]),
     "conf": ("conf", ["conf.h"], ["base", "system"]),
     "cloud": ("actions/cloud", [], ["system", "base"]),
-    "agent": ("actions/agent", ["jobs/advice.h", "agent.h", "attempts.h", "cluster.h", "jobs/evidence.h", "loss.h", "jobs/place.h", "settings.h", "jobs/swap.h", "work.h"], ["system", "base"]),
+    "agent": ("actions/agent", ["jobs/advice.h", "agent.h", "attempts.h", "cluster.h", "jobs/evidence.h", "loss.h",
+                                "jobs/place.h", "settings.h", "jobs/swap.h", "work.h"], ["system", "base"]),
     "postgres": ("actions/postgres", [], ["agent", "system", "base"]),
     "mysql": ("actions/mysql", [], ["agent", "system", "base"]),
     "ground": ("daemon/base", None, ["base", "system"]),
@@ -31,8 +32,9 @@ ROOMS = {
     "http": ("daemon/http", ["http.h"], ["base", "system", "ground", "tls"]),
     "pool": ("daemon/gossip", ["gossip.h", "rpc.h"], ["base", "system", "gossip", "conf", "ground"]),
     "peers": ("daemon/peers", ["peers.h"], ["base", "system", "ground", "tls"]),
-    "executor": ("daemon/executor", ["executor.h", "agent/agent-hello.h", "agent/agent-program.h", "scripts/child-guard.h", "member-list.h",
-                                     "ownership.h", "privileges.h"], ["base", "system", "netlink", "conf", "ground"]),
+    "executor": ("daemon/executor", ["executor.h", "agent/agent-hello.h", "agent/agent-program.h", "scripts/child-guard.h",
+                                     "member-list.h", "ownership.h", "privileges.h"],
+                 ["base", "system", "netlink", "conf", "ground"]),
     "checks": ("daemon/checks", ["checks.h"], ["base", "system", "failover", "conf", "ground"]),
     "engine": ("daemon/engine", ["engine.h", "joining.h"],
                ["base", "system", "gossip", "node", "conf", "ground", "tls", "checks", "disk", "peers", "pool"]),
@@ -79,6 +81,9 @@ pcre2_match_data_create_8 pcre2_match_data_free_8
 pcre2_set_match_limit_8 pcre2_set_depth_limit_8 pcre2_set_heap_limit_8
 __stack_chk_fail _GLOBAL_OFFSET_TABLE_ __cpu_model
 """.split()
+PURE_ROOMS = ["base", "raft", "store", "gossip", "failover", "node"]
+# The parsers in an agent's formats/ do no I/O either. They may also read errno and convert dates.
+PURE_IN_FORMATS = ["__errno_location", "strptime", "timegm"]
 
 CLOCKS = re.compile(r"\b(clock_gettime|gettimeofday|time)\(")
 CLOCK_FILES = ["system/clock.c", "daemon/failoverctl/clock.c"]
@@ -162,21 +167,22 @@ def check_tables():
                 complain("tests/lint/lint.py", 0, "room %s need not be allowed %s" % (room, target))
 
 
-def check_purity(build):
+def check_purity(what, binaries, allowed):
+    """The archives or objects in @binaries call only each other and what is @allowed. Returns what they define."""
     ours = set()
     undefined = {}
-    for room in ["base", "raft", "store", "gossip", "failover", "node"]:
-        archive = os.path.join(build, "lib%s.a" % room)
-        output = subprocess.run(["nm", archive], check=True, capture_output=True, text=True).stdout
+    for binary in binaries:
+        output = subprocess.run(["nm", binary], check=True, capture_output=True, text=True).stdout
         for line in output.split("\n"):
             words = line.split()
             if len(words) == 2 and words[0] == "U":
-                undefined.setdefault(words[1], room)
+                undefined.setdefault(words[1], binary)
             elif len(words) == 3:
                 ours.add(words[2])
-    for symbol, room in sorted(undefined.items()):
-        if symbol not in ours and symbol not in PURE and not symbol.startswith(("__asan", "__ubsan")):
-            complain("election", 0, "the pure room %s calls %s" % (room, symbol))
+    for symbol, binary in sorted(undefined.items()):
+        if symbol not in ours and symbol not in allowed and not symbol.startswith(("__asan", "__ubsan")):
+            complain(binary, 0, "%s calls %s" % (what, symbol))
+    return ours
 
 
 def main():
@@ -185,7 +191,10 @@ def main():
     for path in sorted(paths):
         check_source(path)
     check_tables()
-    check_purity(build)
+    cores = check_purity("a pure room", [os.path.join(build, "lib%s.a" % room) for room in PURE_ROOMS], PURE)
+    for folder in sorted(glob.glob("actions/*/formats")):
+        objects = [os.path.join(build, source[:-1] + "o") for source in sorted(glob.glob(folder + "/*.c"))]
+        check_purity("a parser", objects, {*cores, *PURE, *PURE_IN_FORMATS})
     for text in complaints:
         print(text)
     print("lint: %d files, %d complaints" % (len(paths), len(complaints)))
