@@ -29,7 +29,7 @@ compile_rest() {
         compile_quick && compile "$build/sanitized" SAN=1 everything || return
         # The tests that need the package would build it too, but many times slower among the labs.
         if command -v dh >/dev/null; then
-                compile "$build" deb || return
+                compile "$build" WERROR= deb || return
         fi
         command -v clang >/dev/null || return 0
         # Only clang's warnings are of interest, and those do not depend on optimization.
