@@ -69,12 +69,12 @@ LIBRARIES = {
 # into memory.
 PURE = """
 abort assert __assert_fail calloc malloc realloc reallocarray free
-memcpy memmove memset memcmp memchr memrchr memmem
+memcpy memmove memset memcmp bcmp memchr memrchr memmem
 strlen strnlen strcmp strncmp strchr strrchr strstr strcpy strncpy strcspn strspn strcasecmp strncasecmp
 strtoul strtoull strtol strtoll sscanf __isoc99_sscanf __isoc99_strtoull
 __isoc23_strtoul __isoc23_strtoull __isoc23_strtol __isoc23_strtoll __isoc23_sscanf
 snprintf vsnprintf __snprintf_chk __vsnprintf_chk __memcpy_chk __memset_chk __memmove_chk
-qsort bsearch inet_pton inet_ntop __ctype_b_loc __ctype_tolower_loc tolower toupper
+qsort bsearch inet_pton inet_ntop htonl ntohl __ctype_b_loc __ctype_tolower_loc tolower toupper
 log log10 floor fmax fmin sqrt
 pcre2_compile_8 pcre2_code_free_8 pcre2_match_8 pcre2_match_context_create_8 pcre2_match_context_free_8
 pcre2_match_data_create_8 pcre2_match_data_free_8
