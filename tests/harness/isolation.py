@@ -9,7 +9,6 @@ import shlex
 import shutil
 import socket
 import struct
-import subprocess
 import sys
 import tempfile
 
@@ -111,7 +110,7 @@ def no_leftover_processes():
         yield
     finally:
         wait_for("the processes of the lab to end", all_killed)
-        subprocess.run(["ipcrm", "--all"], check=False)
+        run("ipcrm", "--all", check=False)
 
 
 @contextlib.contextmanager
