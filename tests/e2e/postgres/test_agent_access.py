@@ -146,10 +146,8 @@ def test_socket_that_is_gone_is_named(w):
     """As when somebody clears /run: no order waits for it without end."""
     node, agent, _ = w.primary()
     path = os.path.join(w.dir, ".s.PGSQL.%d" % node.port)
-    wait_for("the end of the promotion's own checkpoint, and of its session", lambda: node.sql(
-        "SELECT timeline_id = 2 AND NOT EXISTS (SELECT FROM pg_stat_activity WHERE query = 'CHECKPOINT')"
-        " FROM pg_control_checkpoint()") == "t")
     os.rename(path, path + ".away")
+    agent.done(agent.begin("checkpoint", 1))  # uses up the session that a periodic check may have opened already
     done = agent.run("checkpoint", 1, ok=False)
     assert "No such file" in done["error"], done
     os.rename(path + ".away", path)
