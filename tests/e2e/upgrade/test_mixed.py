@@ -81,7 +81,7 @@ COMMANDS = """
 0 restart orders
 0 drain
 """
-NEED_A_FIT_STANDBY = ("can-failover", "switchover", "failover", "restart", "drain")
+NEED_A_FIT_STANDBY = ("status", "can-failover", "switchover", "failover", "restart", "drain")
 
 
 @pytest.fixture(scope="module", params=COMMITS)
