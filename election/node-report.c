@@ -4,6 +4,11 @@
  */
 #include "election/node-internal.h"
 
+enum {
+        CONDITIONS_KNOWN = 2 * CONDITION_LAST - 1,
+        CONDITIONS_NOT_SENT = CONDITIONS_KNOWN + 1,
+};
+
 /* The numbers are a format. */
 enum extension {
         EXTENSION_SITE = 1,
@@ -13,6 +18,7 @@ enum extension {
         EXTENSION_ELASTIC = 5,
         EXTENSION_FAILOVER_SLOTS = 6,
         EXTENSION_WALL = 7,
+        EXTENSION_CONDITIONS = 8,
 };
 
 static void put_text(struct buffer *b, enum extension tag, const char *text)
@@ -48,13 +54,24 @@ static void get_elastic(struct reader *r, struct failover_elastic *ret)
         r->failed |= blob.failed || ret->state > FAILOVER_ELASTIC_UNKNOWN;
 }
 
-static void put_number(struct buffer *b, enum extension tag, uint64_t number)
+static void put_any_number(struct buffer *b, enum extension tag, uint64_t number)
 {
-        if (number == 0)
-                return;
         buffer_put_u8(b, (uint8_t)tag);
         buffer_put_u32(b, sizeof(number));
         buffer_put_u64(b, number);
+}
+
+static void put_number(struct buffer *b, enum extension tag, uint64_t number)
+{
+        if (number != 0)
+                put_any_number(b, tag, number);
+}
+
+/* Without this extension the reader goes by the texts, so an empty set may have to be sent. */
+static void put_conditions(struct buffer *b, const struct failover_report *r)
+{
+        if (r->conditions != 0 || conditions_from_texts(r->reason, r->checks.problem) != 0)
+                put_any_number(b, EXTENSION_CONDITIONS, r->conditions);
 }
 
 static uint64_t get_number(struct reader *r)
@@ -80,6 +97,7 @@ static void put_extensions(struct buffer *b, const struct failover_report *r)
         put_number(b, EXTENSION_WALL, r->wall);
         put_text(b, EXTENSION_ESCAPE, r->escape);
         put_number(b, EXTENSION_FAILOVER_SLOTS, r->failover_slots);
+        put_conditions(b, r);
 }
 
 static void get_extension(struct reader *r, struct failover_report *ret)
@@ -107,6 +125,9 @@ static void get_extension(struct reader *r, struct failover_report *ret)
                 break;
         case EXTENSION_FAILOVER_SLOTS:
                 ret->failover_slots = get_number(r);
+                break;
+        case EXTENSION_CONDITIONS:
+                ret->conditions = (unsigned)(get_number(r) & CONDITIONS_KNOWN);
                 break;
         default:
                 (void)reader_get_blob(r, &n); /* of a later version */
@@ -189,5 +210,8 @@ void node_message_get_report(struct reader *r, struct failover_report *ret)
         ret->upstream = reader_get_u8(r);
         ret->priority = reader_get_u32(r);
         reader_get_string(r, ret->reason, sizeof(ret->reason));
+        ret->conditions = CONDITIONS_NOT_SENT;
         get_tail(r, ret);
+        if (ret->conditions == CONDITIONS_NOT_SENT)
+                ret->conditions = conditions_from_texts(ret->reason, ret->checks.problem);
 }

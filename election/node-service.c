@@ -48,6 +48,22 @@ static void put_reason(struct failover_report *r, const char *errant, const char
                 (void)snprintf(r->reason + n, sizeof(r->reason) - n, "%s", reason);
 }
 
+/* A switchover waits for a node that is rejoining, so that counts only if nothing else is in the way. */
+static unsigned conditions_of(const struct node_service *s)
+{
+        unsigned conditions = 0;
+
+        if (s->address_problem[0] != '\0')
+                conditions |= CONDITION_ADDRESS;
+        if (failover_bar(s->failover)[0] != '\0')
+                conditions |= CONDITION_BARRED;
+        if (failover_is_ahead(s->failover))
+                conditions |= CONDITION_AHEAD;
+        if (conditions == 0 && failover_is_rejoining(s->failover, &s->view))
+                conditions |= CONDITION_REJOINING;
+        return conditions;
+}
+
 static void own_report(struct node *n, struct node_service *s)
 {
         struct failover_report *r = &s->view.reports[n->config.self];
@@ -92,16 +108,17 @@ static void own_report(struct node *n, struct node_service *s)
                 r->healthy = r->streaming = false;
         if (!s->config.failover.has_database)
                 r->writable = r->state == FAILOVER_MASTER;
-        if (s->address_problem[0] != '\0')
+        r->conditions = conditions_of(s) | r->checks.conditions;
+        if (r->conditions & CONDITION_ADDRESS)
                 memcpy(r->reason, s->address_problem, sizeof(r->reason));
-        else if (failover_bar(s->failover)[0] != '\0')
+        else if (r->conditions & CONDITION_BARRED)
                 memcpy(r->reason, failover_bar(s->failover), sizeof(r->reason));
         else if (failover_waits(s->failover)[0] != '\0')
                 memcpy(r->reason, failover_waits(s->failover), sizeof(r->reason));
-        else if (failover_is_ahead(s->failover))
-                memcpy(r->reason, FAILOVER_AHEAD, sizeof(FAILOVER_AHEAD));
-        else if (failover_is_rejoining(s->failover, &s->view))
-                memcpy(r->reason, FAILOVER_REJOINING, sizeof(FAILOVER_REJOINING));
+        else if (r->conditions & CONDITION_AHEAD)
+                memcpy(r->reason, REASON_AHEAD, sizeof(REASON_AHEAD));
+        else if (r->conditions & CONDITION_REJOINING)
+                memcpy(r->reason, REASON_REJOINING, sizeof(REASON_REJOINING));
         else if (d->reason[0] == '\0' && !d->streaming &&
                  (s->view.lease == FAILOVER_LEASE_THEIRS || d->state != FAILOVER_DATABASE_RUNNING))
                 put_reason(r, errant, s->why_apart);

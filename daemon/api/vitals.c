@@ -1,6 +1,5 @@
 /* The parts of the status that are there for monitoring: /metrics and check_failoverd read them. */
 #include <inttypes.h>
-#include <string.h>
 #include <sys/statvfs.h>
 
 #include "daemon/api/internal.h"
@@ -18,17 +17,29 @@ static json_t *divergence_json(const struct failover_report *r,
 {
         enum position_relation relation = position_compare(&r->position, &master->position, NULL);
 
-        if (r->n_errant > 0 || strcmp(r->reason, FAILOVER_AHEAD) == 0)
+        if (r->conditions & CONDITION_AHEAD)
+                return json_string(REASON_AHEAD);
+        if (r->n_errant > 0)
                 return api_json_string(r->reason);
         if (!position_is_known(&r->position) || !position_is_known(&master->position))
                 return json_null();
         if (relation == POSITION_OTHER_SYSTEM)
                 return json_string("its database is not a copy of the master's");
         if (relation == POSITION_DIVERGED && !r->streaming &&
-            strcmp(r->reason, FAILOVER_REJOINING) != 0)
+            !(r->conditions & CONDITION_REJOINING))
                 return json_sprintf("it is on timeline %" PRIu64 ", the master on %" PRIu64,
                                     r->position.timeline, master->position.timeline);
         return json_null();
+}
+
+static json_t *conditions_json(unsigned conditions)
+{
+        json_t *list = json_array();
+
+        for (unsigned bit = 1; bit <= CONDITION_LAST; bit <<= 1)
+                if (conditions & bit)
+                        (void)json_array_append_new(list, json_string(condition_name(bit)));
+        return list;
 }
 
 static void add_to_standby(json_t *node, const struct tally *tally,
@@ -113,6 +124,7 @@ static void add_to_service(struct api *a, size_t index, json_t *status, struct i
                                 instant_until(now, v.reports[id].heard) <= conf->ttl;
 
                 set(node, "reporting", json_boolean(is_heard));
+                set(node, "conditions", conditions_json(v.reports[id].conditions));
                 if (is_heard && v.reports[id].wall && v.reports[id].heard_wall)
                         add_clock_offset(json_object_get(status, "members"), id, &v.reports[id]);
                 if (conf->database && is_heard && id != v.holder)

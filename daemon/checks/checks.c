@@ -83,14 +83,17 @@ static struct failover_checks sum_in(const struct checks *all, enum failover_sta
                 if (applies(all->list[i], state))
                         list[n++] = &all->list[i]->tally;
         sum = tally_sum(list, n);
-        if (sum.color != FAILOVER_RED && all->hook_problem[0])
+        if (sum.color != FAILOVER_RED && all->hook_problem[0]) {
                 memcpy(sum.problem, all->hook_problem, sizeof(sum.problem));
+                sum.conditions = CONDITION_HOOK_FAILED;
+        }
         return sum;
 }
 
 static bool same_sum(const struct failover_checks *a, const struct failover_checks *b)
 {
-        return a->color == b->color && strcmp(a->problem, b->problem) == 0;
+        return a->color == b->color && a->conditions == b->conditions &&
+               strcmp(a->problem, b->problem) == 0;
 }
 
 static void on_sum(evutil_socket_t fd, short what, void *userdata)

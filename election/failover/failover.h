@@ -12,6 +12,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "election/base/conditions.h"
 #include "election/base/names.h"
 #include "election/base/time.h"
 #include "election/failover/position.h"
@@ -119,6 +120,7 @@ struct failover_checks {
         enum failover_color color;
         /* the first check that is red, or else does not vote; or empty */
         char problem[FAILOVER_REASON_SIZE];
+        unsigned conditions; /* what @problem is about, unless it is one of those two */
 };
 
 /* For both roles, so that a node is never judged by the checks of the one that it has just left. */
@@ -187,19 +189,11 @@ struct failover_report {
         /* how commits there can escape synchronous replication, or empty */
         char escape[FAILOVER_REASON_SIZE];
         char reason[FAILOVER_REASON_SIZE]; /* why it is not healthy, or cannot have the addresses */
+        unsigned conditions; /* enum condition; includes those of @checks */
 };
-
-/* The reason of one that cannot follow the master, and would bring back what that has lost, or lose what it has. */
-#define FAILOVER_AHEAD "it has WAL that the master lacks; was the master restored from a backup?"
-
-/* The reason of a node whose database is on its way to follow the master, and has had little time for it. */
-#define FAILOVER_REJOINING "rejoining"
 
 /* How long a candidate waits for the last master, which has more, if it has not seen that fail. */
 #define FAILOVER_RETURN_WAIT (60 * USEC_PER_SEC)
-
-/* Begins the reason of a node that is no candidate for a while. */
-#define FAILOVER_BARRED "before_promote failed: "
 
 enum failover_lease_state {
         FAILOVER_LEASE_UNUSED, /* never granted: the service was not set up yet */
@@ -390,14 +384,14 @@ bool failover_hands_over(const struct failover *f);
 const char *failover_stays(const struct failover *f);
 /* For whom a candidate waits that could take the lease, and why; empty if it does not. */
 const char *failover_waits(const struct failover *f);
-/* FAILOVER_BARRED with its cause, or empty. */
+/* Why this node is no candidate for a while (CONDITION_BARRED), or empty. */
 const char *failover_bar(const struct failover *f);
 /* Whether the database here has what its master lacks: the one or the other is of no use. */
 bool failover_is_ahead(const struct failover *f);
 /* How many transactions the database here has that its master never had; @ret_text names them, or is empty. */
 uint64_t failover_errant(const struct failover *f, const char **ret_text);
 
-/* Whether FAILOVER_REJOINING is the case. */
+/* Whether CONDITION_REJOINING is the case. */
 bool failover_is_rejoining(const struct failover *f, const struct failover_view *view);
 /* Why the database of this node cannot be restarted now, or NULL. Valid until the next call. */
 const char *failover_restart_objection(const struct failover *f, const struct failover_view *view);

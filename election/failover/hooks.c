@@ -52,7 +52,7 @@ void hooks_bar(struct failover *f, const struct failover_view *v, const char *wh
 
         h->bar_length = h->bar_length ? health_longer(h->bar_length) : BAR_FIRST;
         h->barred_until = instant_after(v->now, h->bar_length);
-        (void)snprintf(h->bar, sizeof(h->bar), FAILOVER_BARRED "%s", why);
+        (void)snprintf(h->bar, sizeof(h->bar), REASON_BARRED_PREFIX "%s", why);
 }
 
 const char *failover_bar(const struct failover *f)

@@ -88,7 +88,7 @@ static bool database_fit(const struct failover_view *v, const struct failover_re
         if (r->role != FAILOVER_ROLE_STANDBY)
                 return reject(ret, "its database is a %s, not a standby",
                               failover_database_role_name(r->role));
-        if (!r->healthy && !(is_forced(v, ret->node) && strcmp(r->reason, FAILOVER_AHEAD) == 0))
+        if (!r->healthy && !(is_forced(v, ret->node) && (r->conditions & CONDITION_AHEAD)))
                 return reject(ret, "its database is not healthy%s%s", r->reason[0] ? ": " : "",
                               r->reason);
         return true;
@@ -108,7 +108,6 @@ static bool may_be_red(const struct failover_view *v, node_id node)
 static bool fit(const struct failover_config *c, const struct failover_view *v,
                 struct failover_verdict *ret)
 {
-        static const char address[] = "address "; /* begins the reason of one that cannot have them */
         const struct failover_report *r = &v->reports[ret->node];
 
         if (!r->known && ret->node != c->self)
@@ -118,12 +117,10 @@ static bool fit(const struct failover_config *c, const struct failover_view *v,
                               (v->now.usec - r->heard.usec) / USEC_PER_MSEC);
         if (r->state == FAILOVER_FENCED)
                 return reject(ret, "fenced: it could not verify that it has released the service");
-        if (strncmp(r->reason, FAILOVER_BARRED, strlen(FAILOVER_BARRED)) == 0)
+        if (r->conditions & CONDITION_BARRED)
                 return reject(ret, "%s", r->reason);
         if (r->drained)
-                return reject(ret, "%s",
-                              strncmp(r->reason, address, strlen(address)) == 0 ? r->reason
-                                                                                : "it is being drained");
+                return reject(ret, "%s", r->conditions & CONDITION_ADDRESS ? r->reason : "it is being drained");
         if (is_red(r) && !may_be_red(v, ret->node))
                 return reject(ret, "%s", r->checks.problem);
         if (!c->has_database)
@@ -223,7 +220,7 @@ static void add_doubt(const struct failover_config *c, const struct failover_vie
                 (void)snprintf(ret->reason + n, sizeof(ret->reason) - n, ", but unhealthy%s%s",
                                r->reason[0] ? ": " : "", r->reason);
         if (r->database == FAILOVER_DATABASE_RUNNING && r->healthy && r->reason[0] != '\0' &&
-            strcmp(r->reason, FAILOVER_REJOINING) != 0)
+            !(r->conditions & CONDITION_REJOINING))
                 (void)snprintf(ret->reason + n, sizeof(ret->reason) - n, ", but %s", r->reason);
         else if (r->failover_slots > 0)
                 (void)snprintf(ret->reason + n, sizeof(ret->reason) - n, "; %" PRIu64 " failover slot%s ready",

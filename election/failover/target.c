@@ -94,7 +94,7 @@ bool target_is_rejoining(const struct failover *f, const struct failover_view *v
 
                 if ((target == NODE_NOBODY || target == node) &&
                     rank_is_fresh(&f->config, v, node) &&
-                    strcmp(v->reports[node].reason, FAILOVER_REJOINING) == 0)
+                    (v->reports[node].conditions & CONDITION_REJOINING))
                         return true;
         }
         return false;

@@ -1343,6 +1343,7 @@ static void node_without_a_place_for_the_address_is_no_candidate(void **state)
         w.view.reports[1] = standby(2, 5000);
         w.view.reports[1].drained = true;
         (void)strcpy(w.view.reports[1].reason, "address 10.0.0.100: there is no interface eth7 on this machine");
+        w.view.reports[1].conditions = CONDITION_ADDRESS;
         assert_int_equal(failover_rank(&c, &w.view, verdicts), 2);
         assert_false(verdicts[0].eligible);
         assert_string_equal(verdicts[verdicts[0].node == 1 ? 0 : 1].reason, w.view.reports[1].reason);

@@ -187,6 +187,50 @@ static void names_of_transactions_stand_behind_what_all_members_know(void **stat
         buffer_done(&with);
 }
 
+static unsigned conditions_received(const struct failover_report *report, size_t n_dropped)
+{
+        struct failover_report back;
+        struct buffer b = { 0 };
+        struct reader r;
+
+        node_message_put_report(&b, report);
+        r = reader_of(b.bytes, b.n - n_dropped);
+        node_message_get_report(&r, &back);
+        assert_true(reader_done(&r));
+        buffer_done(&b);
+        return back.conditions;
+}
+
+static void conditions_do_not_depend_on_the_wording(void **state)
+{
+        const struct failover_report reworded = {
+                .reason = "eth0 is down",
+                .conditions = CONDITION_ADDRESS | CONDITION_BARRED,
+        };
+        const struct failover_report lookalike = { .reason = "address already in use" };
+
+        (void)state;
+        assert_int_equal(conditions_received(&reworded, 0), reworded.conditions);
+        assert_int_equal(conditions_received(&lookalike, 0), 0);
+}
+
+/* Their reports end before the extension: a tag, a length and a number. */
+static void earlier_members_are_understood_by_their_texts(void **state)
+{
+        static const struct failover_report reports[] = {
+                { .reason = "rejoining", .conditions = CONDITION_REJOINING },
+                { .reason = "it has WAL that the master lacks; was the master restored from a backup?",
+                  .conditions = CONDITION_AHEAD },
+                { .reason = "before_promote failed: hook a", .conditions = CONDITION_BARRED },
+                { .reason = "address 10.0.0.100: eth0 is down", .conditions = CONDITION_ADDRESS },
+                { .checks.problem = "hook a: exit status 1", .conditions = CONDITION_HOOK_FAILED },
+        };
+
+        (void)state;
+        for (size_t i = 0; i < sizeof(reports) / sizeof(reports[0]); i++)
+                assert_int_equal(conditions_received(&reports[i], 1 + 4 + 8), reports[i].conditions);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -194,6 +238,8 @@ int main(void)
                 cmocka_unit_test(proposal_without_a_command_is_refused),
                 cmocka_unit_test(messages_of_strangers_are_not_read),
                 cmocka_unit_test(report_survives_the_wire),
+                cmocka_unit_test(conditions_do_not_depend_on_the_wording),
+                cmocka_unit_test(earlier_members_are_understood_by_their_texts),
                 cmocka_unit_test(names_of_transactions_stand_behind_what_all_members_know),
         };
 

@@ -1,0 +1,46 @@
+/* The names of conditions, and the only place that reads them from a message. */
+#include "election/base/conditions.h"
+
+#include <stdbool.h>
+#include <string.h>
+
+static bool starts_with(const char *text, const char *prefix)
+{
+        return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+unsigned conditions_from_texts(const char *reason, const char *checks_problem)
+{
+        unsigned conditions = 0;
+
+        if (strcmp(reason, REASON_REJOINING) == 0)
+                conditions |= CONDITION_REJOINING;
+        if (strcmp(reason, REASON_AHEAD) == 0)
+                conditions |= CONDITION_AHEAD;
+        if (starts_with(reason, REASON_BARRED_PREFIX))
+                conditions |= CONDITION_BARRED;
+        if (starts_with(reason, "address "))
+                conditions |= CONDITION_ADDRESS;
+        if (starts_with(checks_problem, "hook "))
+                conditions |= CONDITION_HOOK_FAILED;
+        return conditions;
+}
+
+const char *condition_name(enum condition condition)
+{
+        switch (condition) {
+        case CONDITION_REJOINING:
+                return "rejoining";
+        case CONDITION_AHEAD:
+                return "ahead";
+        case CONDITION_BARRED:
+                return "barred";
+        case CONDITION_ADDRESS:
+                return "address";
+        case CONDITION_HOOK_FAILED:
+                return "hook_failed";
+        case CONDITION_CHECK_WARNS:
+                return "check_warns";
+        }
+        return "unknown";
+}

@@ -1,0 +1,29 @@
+/*
+ * What a node's reasons mean, as a set of flags. Programs decide by these; the texts are for people.
+ */
+#pragma once
+
+/* Members send these bits to each other, so the numbers are a format. */
+enum condition {
+        CONDITION_REJOINING = 1 << 0, /* its database has just begun to follow the master */
+        CONDITION_AHEAD = 1 << 1, /* its database has data that the master lacks */
+        CONDITION_BARRED = 1 << 2, /* no candidate for a while, because before_promote failed */
+        CONDITION_ADDRESS = 1 << 3, /* it does not have the virtual IPs, or could not take them */
+        CONDITION_HOOK_FAILED = 1 << 4,
+        CONDITION_CHECK_WARNS = 1 << 5, /* a check passes, but keeps returning WARNING */
+        CONDITION_LAST = CONDITION_CHECK_WARNS,
+};
+
+/*
+ * Members of earlier versions know no conditions. They recognize these texts instead, so the texts
+ * are a format too.
+ */
+#define REASON_REJOINING "rejoining"
+#define REASON_AHEAD "it has WAL that the master lacks; was the master restored from a backup?"
+#define REASON_BARRED_PREFIX "before_promote failed: "
+
+/* The conditions of a member that sends only texts: its reason, and the problem of its checks. */
+unsigned conditions_from_texts(const char *reason, const char *checks_problem);
+
+/* As the status lists it. */
+const char *condition_name(enum condition condition);
