@@ -70,7 +70,8 @@ void node_order_ended(struct node *n, const struct node_service *s, const struct
 void node_order_history(struct node *n, const struct node_service *s,
                         const struct failover_effect *f)
 {
-        struct service_change change = { .epoch = s->view.epoch, .wall = n->wall, .took = f->took, .text = f->text };
+        struct service_change change = { .epoch = s->view.epoch, .wall = n->wall, .took = f->took,
+                                         .cause = f->cause, .text = f->text };
         char value[SERVICE_KEY_VALUE_SIZE];
 
         (void)snprintf(change.node, sizeof(change.node), "%s", node_name(n, n->config.self));

@@ -19,6 +19,7 @@ enum extension {
         EXTENSION_FAILOVER_SLOTS = 6,
         EXTENSION_WALL = 7,
         EXTENSION_CONDITIONS = 8,
+        EXTENSION_YIELDED = 9,
 };
 
 static void put_text(struct buffer *b, enum extension tag, const char *text)
@@ -88,6 +89,13 @@ static enum failover_color get_color(struct reader *r)
         return color <= FAILOVER_RED ? (enum failover_color)color : FAILOVER_UNDECIDED;
 }
 
+static enum failover_cause get_cause(struct reader *r)
+{
+        uint64_t cause = get_number(r);
+
+        return cause < FAILOVER_CAUSES ? (enum failover_cause)cause : FAILOVER_CAUSE_NONE;
+}
+
 static void put_extensions(struct buffer *b, const struct failover_report *r)
 {
         put_elastic(b, &r->elastic);
@@ -98,6 +106,7 @@ static void put_extensions(struct buffer *b, const struct failover_report *r)
         put_text(b, EXTENSION_ESCAPE, r->escape);
         put_number(b, EXTENSION_FAILOVER_SLOTS, r->failover_slots);
         put_conditions(b, r);
+        put_number(b, EXTENSION_YIELDED, r->yielded);
 }
 
 static void get_extension(struct reader *r, struct failover_report *ret)
@@ -128,6 +137,9 @@ static void get_extension(struct reader *r, struct failover_report *ret)
                 break;
         case EXTENSION_CONDITIONS:
                 ret->conditions = (unsigned)(get_number(r) & CONDITIONS_KNOWN);
+                break;
+        case EXTENSION_YIELDED:
+                ret->yielded = get_cause(r);
                 break;
         default:
                 (void)reader_get_blob(r, &n); /* of a later version */

@@ -93,6 +93,7 @@ static void own_report(struct node *n, struct node_service *s)
                 .epoch = s->holder.epoch > s->view.epoch ? s->holder.epoch : s->view.epoch,
                 .position = d->position,
                 .elastic = s->elastic,
+                .yielded = failover_yielded(s->failover),
                 .upstream = d->upstream,
                 .priority = s->config.failover.priority
         };

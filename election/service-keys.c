@@ -73,11 +73,63 @@ bool service_result_parse(const char *value, struct service_result *ret)
         return true;
 }
 
+/* What earlier versions wrote, and still search for. */
+static enum failover_cause cause_implied_by(const char *text)
+{
+        static const struct {
+                const char *words;
+                enum failover_cause cause;
+        } sentences[] = {
+                { "handed over by ", FAILOVER_CAUSE_HANDOVER },
+                { " released the lease", FAILOVER_CAUSE_RELEASED },
+                { " gave the lease back", FAILOVER_CAUSE_RELEASED },
+                { "the lease of ", FAILOVER_CAUSE_EXPIRED },
+                { "completed after a restart", FAILOVER_CAUSE_UNKNOWN },
+                { "the first master", FAILOVER_CAUSE_FIRST },
+                { "the database was restarted in place", FAILOVER_CAUSE_RESTART },
+                { "the database was started again in place", FAILOVER_CAUSE_RESTART },
+                { "the operator restarted the database", FAILOVER_CAUSE_RESTART },
+                { "a switchover was undone", FAILOVER_CAUSE_UNDONE },
+                { "a hand-over was undone", FAILOVER_CAUSE_UNDONE },
+        };
+
+        for (size_t i = 0; i < sizeof(sentences) / sizeof(sentences[0]); i++)
+                if (strstr(text, sentences[i].words))
+                        return sentences[i].cause;
+        return FAILOVER_CAUSE_NONE;
+}
+
+static void print_prefix(enum failover_cause cause, char ret[static NAME_SIZE])
+{
+        (void)snprintf(ret, NAME_SIZE, "[%s] ", failover_cause_name(cause));
+}
+
+/* Returns the text without its prefix. */
+static const char *parse_cause(const char *text, enum failover_cause *ret)
+{
+        char prefix[NAME_SIZE];
+
+        for (enum failover_cause cause = 0; cause < FAILOVER_CAUSES; cause++) {
+                print_prefix(cause, prefix);
+                if (strncmp(text, prefix, strlen(prefix)) == 0) {
+                        *ret = cause;
+                        return text + strlen(prefix);
+                }
+        }
+        *ret = cause_implied_by(text);
+        return text;
+}
+
 void service_change_print(const struct service_change *change,
                           char ret[static SERVICE_KEY_VALUE_SIZE])
 {
-        (void)snprintf(ret, SERVICE_KEY_VALUE_SIZE, "%" PRIu64 " %s %" PRIu64 " %" PRIu64 " %s",
-                       change->epoch, change->node, change->wall, change->took, change->text);
+        char prefix[NAME_SIZE] = "";
+
+        if (change->cause != cause_implied_by(change->text))
+                print_prefix(change->cause, prefix);
+        (void)snprintf(ret, SERVICE_KEY_VALUE_SIZE, "%" PRIu64 " %s %" PRIu64 " %" PRIu64 " %s%s",
+                       change->epoch, change->node, change->wall, change->took, prefix,
+                       change->text);
 }
 
 bool service_change_parse(const char *value, struct service_change *ret)
@@ -88,7 +140,7 @@ bool service_change_parse(const char *value, struct service_change *ret)
         if (!value || sscanf(value, "%" SCNu64 " %63s %" SCNu64 " %" SCNu64 " %n", &change.epoch,
                              change.node, &change.wall, &change.took, &n) != 4)
                 return false;
-        change.text = value + n;
+        change.text = parse_cause(value + n, &change.cause);
         *ret = change;
         return true;
 }

@@ -8,6 +8,9 @@
  *      sync/SERVICE            EPOCH MASTER MEMBERS COPIES FLOOR STANDBYS NUMBER SINCE
  *                                                              struct sync_record; sets have a bit for each node
  *      history/SERVICE/NUMBER  EPOCH NODE WALL TOOK TEXT       a change of master; times in microseconds
+ *
+ * The TEXT of a change begins with "[CAUSE] ", unless it is one of the sentences that imply their cause. Earlier
+ * versions write only those sentences, and show the prefix as part of the text.
  */
 #pragma once
 
@@ -47,6 +50,7 @@ struct service_change {
         char node[NAME_SIZE]; /* the new master */
         uint64_t wall; /* since 1970 */
         usec_t took;
+        enum failover_cause cause;
         const char *text;
 };
 

@@ -179,9 +179,10 @@ static void put_elastic_match(const struct series *s)
 
 static void put_changes(const struct series *s)
 {
-        for (enum tally_cause cause = 0; cause < TALLY_CAUSES; cause++)
-                series_put_for(s, "reason", tally_cause_name(cause),
-                               (double)tally_of(s)->n_changes[cause]);
+        for (enum failover_cause cause = 0; cause < FAILOVER_CAUSES; cause++)
+                if (failover_cause_changes_master(cause))
+                        series_put_for(s, "reason", failover_cause_name(cause),
+                                       (double)tally_of(s)->n_changes[cause]);
 }
 
 static void put_change_times(const struct series *s)
@@ -291,11 +292,11 @@ const struct metric metrics_own[] = {
         { "failoverd_split_brains_total", OF_SERVICE, "two_masters.count", NULL,
           "Times that a database accepted writes without the lease, or a lease expired early." },
         { "failoverd_failovers_total", OF_SERVICE, NULL, put_changes,
-          "Changes of master, by reason: handover, released, expired, unknown." },
+          "Changes of master, by reason: handover, released, expired, check, unhealthy, address, unknown." },
         { "failoverd_failover_duration_seconds", OF_SERVICE, NULL, put_change_times,
           "Time from the end of a lease until the next master serves." },
         { "failoverd_last_failover_timestamp_seconds", OF_SERVICE, "last_failover.time_ms", NULL,
-          "When the master last changed other than by a switchover." },
+          "When the master last changed other than by a planned switchover." },
         { "failoverd_database_disk_writable", OF_SERVICE, "disk_here.state=well", NULL,
           "1 if the disks of this node's database accept writes." },
         { "failoverd_database_disk_free_bytes", OF_SERVICE, "disk_here.free", NULL,

@@ -113,9 +113,10 @@ static json_t *change_json(const char *value)
 
         if (!service_change_parse(value, &change))
                 return NULL;
-        return json_pack("{s:o, s:o, s:o, s:o, s:o}", "epoch", api_json_u64(change.epoch), "node",
+        return json_pack("{s:o, s:o, s:o, s:o, s:s, s:o}", "epoch", api_json_u64(change.epoch), "node",
                          api_json_string(change.node), "at", api_json_time(change.wall), "took_ms",
-                         api_json_msec(change.took), "text", api_json_string(change.text));
+                         api_json_msec(change.took), "cause", failover_cause_name(change.cause),
+                         "text", api_json_string(change.text));
 }
 
 static int compare_created(const void *a, const void *b)

@@ -5,25 +5,8 @@
 #include "daemon/api/tally.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "election/service-keys.h"
-
-/* The history has only words, of every version. Entries with none of these changed no master. */
-static const struct {
-        const char *name;
-        const char *words;
-} causes[TALLY_CAUSES] = {
-        [TALLY_HANDOVER] = { "handover", "handed over by " },
-        [TALLY_RELEASED] = { "released", " released the lease" },
-        [TALLY_EXPIRED] = { "expired", "the lease of " },
-        [TALLY_UNKNOWN] = { "unknown", "completed after a restart" },
-};
-
-const char *tally_cause_name(enum tally_cause cause)
-{
-        return causes[cause].name;
-}
 
 void tally_note(struct tally *t, const struct node_note *note, struct instant now)
 {
@@ -39,17 +22,13 @@ void tally_note(struct tally *t, const struct node_note *note, struct instant no
 
 static void take_change(struct tally *t, const struct service_change *change)
 {
-        enum tally_cause cause = 0;
-
-        while (cause < TALLY_CAUSES && !strstr(change->text, causes[cause].words))
-                cause++;
-        if (cause == TALLY_CAUSES)
+        if (!failover_cause_changes_master(change->cause))
                 return;
         if (t->has_read_history) {
-                t->n_changes[cause]++;
+                t->n_changes[change->cause]++;
                 histogram_observe(&t->changes, change->took);
         }
-        if (cause != TALLY_HANDOVER && change->wall > t->failover_wall) {
+        if (change->cause != FAILOVER_CAUSE_HANDOVER && change->wall > t->failover_wall) {
                 t->failover_wall = change->wall;
                 (void)snprintf(t->failover_text, sizeof(t->failover_text), "to %s, because %s",
                                change->node, change->text);

@@ -5,22 +5,13 @@
 #include "daemon/api/trail.h"
 #include "election/node.h"
 
-/* How the master before lost the service. */
-enum tally_cause {
-        TALLY_HANDOVER,
-        TALLY_RELEASED,
-        TALLY_EXPIRED,
-        TALLY_UNKNOWN,
-        TALLY_CAUSES,
-};
-
 /* All zero at first. */
 struct tally {
         bool has_read_history; /* what it held at the start is not counted */
         uint64_t epoch_read; /* the newest one in it */
-        uint64_t n_changes[TALLY_CAUSES];
+        uint64_t n_changes[FAILOVER_CAUSES];
         struct histogram changes;
-        uint64_t failover_wall; /* of the last change that was no hand-over; 0: none is known */
+        uint64_t failover_wall; /* of the last change that was not planned; 0: none is known */
         char failover_text[NAME_SIZE + FAILOVER_REASON_SIZE + 16];
         struct histogram steps[FAILOVER_STEPS];
         uint64_t n_steps_failed[FAILOVER_STEPS];
@@ -32,4 +23,3 @@ struct tally {
 void tally_note(struct tally *t, const struct node_note *note, struct instant now);
 /* Takes in what no note tells: the history, and the master's position. About once a second. */
 void tally_look(struct tally *t, const struct node *n, size_t service, struct instant now);
-const char *tally_cause_name(enum tally_cause cause);

@@ -177,6 +177,8 @@ struct failover {
         struct instant began; /* of the role change that is under way */
         char why[FAILOVER_REASON_SIZE]; /* it is in its state */
         char cause[FAILOVER_REASON_SIZE]; /* of the role change that is under way */
+        enum failover_cause cause_code;
+        enum failover_cause yielded;
         struct failover_sync sync;
 
         /* The database while the service is not ours; see care.c. */

@@ -154,6 +154,34 @@ bool failover_elastic_works(const struct failover_elastic *e);
 /* There are some, and the node would not get them. */
 bool failover_elastic_fails(const struct failover_elastic *e);
 
+/* Why a node became the master. The names are stored, and members send the numbers: both are a format. */
+enum failover_cause {
+        FAILOVER_CAUSE_NONE, /* one that this version does not know */
+        FAILOVER_CAUSE_HANDOVER, /* planned: a switchover, a drain, an upgrade */
+        FAILOVER_CAUSE_RELEASED,
+        FAILOVER_CAUSE_EXPIRED,
+        FAILOVER_CAUSE_UNKNOWN, /* failoverd was restarted during the promotion */
+        FAILOVER_CAUSE_CHECK, /* the old master handed over because a check was failing */
+        FAILOVER_CAUSE_UNHEALTHY, /* because its database was unhealthy */
+        FAILOVER_CAUSE_ADDRESS, /* because clients could not reach it */
+        /* In the rest, no other node was the master before. */
+        FAILOVER_CAUSE_FIRST,
+        FAILOVER_CAUSE_RESTART,
+        FAILOVER_CAUSE_UNDONE,
+        FAILOVER_CAUSES,
+};
+
+static inline bool failover_cause_changes_master(enum failover_cause c)
+{
+        return c >= FAILOVER_CAUSE_HANDOVER && c <= FAILOVER_CAUSE_ADDRESS;
+}
+
+/* The faults that make a master hand over by itself. */
+static inline bool failover_cause_is_fault(enum failover_cause c)
+{
+        return c >= FAILOVER_CAUSE_CHECK && c <= FAILOVER_CAUSE_ADDRESS;
+}
+
 /* What a node tells the others about its side of a service. */
 struct failover_report {
         bool known; /* ever heard */
@@ -190,6 +218,7 @@ struct failover_report {
         char escape[FAILOVER_REASON_SIZE];
         char reason[FAILOVER_REASON_SIZE]; /* why it is not healthy, or cannot have the addresses */
         unsigned conditions; /* enum condition; includes those of @checks */
+        enum failover_cause yielded; /* see failover_yielded() */
 };
 
 /* How long a candidate waits for the last master, which has more, if it has not seen that fail. */
@@ -279,7 +308,7 @@ enum failover_effect_type {
         FAILOVER_END_ORDER, /* the operator's order is done or refused: @text says which */
         /* the restart that was ordered here has ended: @ok, @took without the database, @text */
         FAILOVER_RESTARTED,
-        FAILOVER_HISTORY, /* a change of master is complete: @text is why, @took how long */
+        FAILOVER_HISTORY, /* a change of master is complete: @cause and @text say why, @took how long */
         FAILOVER_MOVED, /* state changed from @from to @to because of @text */
         FAILOVER_NOTE, /* @text for the journal */
 };
@@ -296,6 +325,7 @@ struct failover_effect {
         enum failover_state from;
         enum failover_state to;
         struct sync_record record;
+        enum failover_cause cause;
         usec_t took;
         bool ok;
         char text[FAILOVER_REASON_SIZE];
@@ -380,6 +410,8 @@ struct instant failover_since(const struct failover *f);
 bool failover_wants_lease(const struct failover *f);
 /* Whether another node is meant to have the service next. */
 bool failover_hands_over(const struct failover *f);
+/* The fault for which this node last began to hand over; none if it has been the master since. */
+enum failover_cause failover_yielded(const struct failover *f);
 /* Why a master that is drained stays where it is; empty if it does not, or that is not known yet. */
 const char *failover_stays(const struct failover *f);
 /* For whom a candidate waits that could take the lease, and why; empty if it does not. */
@@ -432,6 +464,7 @@ void failover_foresee(const struct failover_config *c, const struct failover_vie
 const char *failover_state_name(enum failover_state s);
 const char *failover_state_phrase(enum failover_state s);
 const char *failover_step_name(enum failover_step s);
+const char *failover_cause_name(enum failover_cause c);
 const char *failover_color_name(enum failover_color c);
 const char *failover_database_state_name(enum failover_database_state s);
 const char *failover_database_role_name(enum failover_database_role r);

@@ -28,14 +28,32 @@ static void candidate(struct failover *f, const struct failover_view *v)
 }
 
 /* Remembers for the history why there will be a change of master. */
-__attribute__((format(printf, 2, 3))) static void set_cause(struct failover *f, const char *format,
-                                                            ...)
+__attribute__((format(printf, 3, 4))) static void set_cause(struct failover *f, enum failover_cause code,
+                                                            const char *format, ...)
 {
         va_list ap;
 
+        f->cause_code = code;
         va_start(ap, format);
         (void)vsnprintf(f->cause, sizeof(f->cause), format, ap);
         va_end(ap);
+}
+
+/* The old master has reported its fault, if it had one, before it closed. */
+static void set_cause_of_handover(struct failover *f, const struct failover_view *v)
+{
+        static const char *const faults[FAILOVER_CAUSES] = {
+                [FAILOVER_CAUSE_CHECK] = "where a check was failing",
+                [FAILOVER_CAUSE_UNHEALTHY] = "where the service was unhealthy",
+                [FAILOVER_CAUSE_ADDRESS] = "which clients could not reach",
+        };
+        const char *last = failover_member(&f->config, v->holder);
+        enum failover_cause yielded = v->reports[v->holder].yielded;
+
+        if (failover_cause_is_fault(yielded))
+                set_cause(f, yielded, "handed over by %s, %s", last, faults[yielded]);
+        else
+                set_cause(f, FAILOVER_CAUSE_HANDOVER, "handed over by %s", last);
 }
 
 static void campaign(struct failover *f, const struct failover_view *v)
@@ -43,13 +61,13 @@ static void campaign(struct failover *f, const struct failover_view *v)
         const char *last = failover_member(&f->config, v->holder);
 
         if (v->lease == FAILOVER_LEASE_UNUSED || v->holder == NODE_NOBODY)
-                set_cause(f, "the first master");
+                set_cause(f, FAILOVER_CAUSE_FIRST, "the first master");
         else if (v->reserved_for == f->config.self)
-                set_cause(f, "handed over by %s", last);
+                set_cause_of_handover(f, v);
         else if (v->expired)
-                set_cause(f, "the lease of %s expired", last);
+                set_cause(f, FAILOVER_CAUSE_EXPIRED, "the lease of %s expired", last);
         else
-                set_cause(f, "%s released the lease", last);
+                set_cause(f, FAILOVER_CAUSE_RELEASED, "%s released the lease", last);
         f->began = v->freed_at.usec ? v->freed_at : v->now;
         sync_campaign(f, v);
         failover_add(f, FAILOVER_CAMPAIGN);
@@ -63,7 +81,7 @@ static void promote(struct failover *f, const struct failover_view *v)
         /* Without a campaign, the process before this one had the lease: was it through with it? */
         if (!f->cause[0] && own->database != FAILOVER_DATABASE_UNKNOWN &&
             own->role != FAILOVER_ROLE_PRIMARY)
-                set_cause(f, "completed after a restart");
+                set_cause(f, FAILOVER_CAUSE_UNKNOWN, "completed after a restart");
         care_drop(f);
         f->apart_since = INSTANT_NEVER;
         f->bootstrapped = false;
@@ -110,6 +128,7 @@ static void rule(struct failover *f, const struct failover_view *v)
 
                 e->took = v->now.usec - f->began.usec;
                 e->ok = true;
+                e->cause = f->cause_code;
                 failover_text(e, "%s", f->cause);
         }
         f->cause[0] = '\0';
@@ -166,7 +185,7 @@ static void give_to_target(struct failover *f, const struct failover_view *v)
 
 static void restart(struct failover *f, const struct failover_view *v)
 {
-        set_cause(f, "the database was restarted in place");
+        set_cause(f, FAILOVER_CAUSE_RESTART, "the database was restarted in place");
         f->began = v->now;
         plan_restart(f, v);
         set_deadline(f, v, FAILOVER_RECOVERY_LIMIT);
@@ -174,7 +193,7 @@ static void restart(struct failover *f, const struct failover_view *v)
 
 static void renew(struct failover *f, const struct failover_view *v)
 {
-        set_cause(f, "the operator restarted the database");
+        set_cause(f, FAILOVER_CAUSE_RESTART, "the operator restarted the database");
         f->began = v->now;
         restart_close(f, v);
         set_deadline(f, v, FAILOVER_RECOVERY_LIMIT);
@@ -183,7 +202,7 @@ static void renew(struct failover *f, const struct failover_view *v)
 static void undo_handover(struct failover *f, const struct failover_view *v)
 {
         end_in_vain(f, v, "undone");
-        set_cause(f, "a switchover was undone");
+        set_cause(f, FAILOVER_CAUSE_UNDONE, "a switchover was undone");
         f->began = v->now;
         plan_undo(f, v);
         set_deadline(f, v, FAILOVER_RECOVERY_LIMIT);
@@ -402,6 +421,8 @@ static void move(struct failover *f, const struct failover_view *v, const struct
                 rule->action(f, v);
         f->state = rule->next;
         f->since = v->now;
+        if (f->state == FAILOVER_MASTER)
+                f->yielded = FAILOVER_CAUSE_NONE;
         failover_add(f, FAILOVER_REPORT);
 }
 
@@ -426,6 +447,11 @@ static bool is_acting(const struct failover *f)
 bool failover_wants_lease(const struct failover *f)
 {
         return is_acting(f) || f->state == FAILOVER_CAMPAIGNING;
+}
+
+enum failover_cause failover_yielded(const struct failover *f)
+{
+        return f->yielded;
 }
 
 bool failover_is_closed(const struct failover *f)
@@ -772,6 +798,7 @@ static bool look_at_addresses(struct failover *f, const struct failover_view *v)
                                                                                       : FAILOVER_ADDRESS_PATIENCE_MAX;
         f->target = target;
         f->is_ordered = false;
+        f->yielded = FAILOVER_CAUSE_ADDRESS;
         return happen(f, v, MASTER_UNADDRESSED, v->unaddressed ? own_report(f, v)->reason : own_report(f, v)->elastic.reason);
 }
 
@@ -786,6 +813,7 @@ static bool look_at_health(struct failover *f, const struct failover_view *v)
         health_moves(f, v);
         f->target = target;
         f->is_ordered = false;
+        f->yielded = FAILOVER_CAUSE_UNHEALTHY;
         return happen(f, v, MASTER_UNHEALTHY, own_report(f, v)->reason);
 }
 
@@ -794,6 +822,7 @@ static bool look_at_checks(struct failover *f, const struct failover_view *v)
         if (!health_yields(f, v, &f->target))
                 return false;
         f->is_ordered = false;
+        f->yielded = FAILOVER_CAUSE_CHECK;
         return happen(f, v, MASTER_UNHEALTHY, own_report(f, v)->checks.problem);
 }
 

@@ -22,6 +22,20 @@ const char *failover_state_name(enum failover_state s)
         return NAME_OF(names, s);
 }
 
+const char *failover_cause_name(enum failover_cause c)
+{
+        static const char *const names[] = {
+                [FAILOVER_CAUSE_NONE] = "other",          [FAILOVER_CAUSE_HANDOVER] = "handover",
+                [FAILOVER_CAUSE_RELEASED] = "released",   [FAILOVER_CAUSE_EXPIRED] = "expired",
+                [FAILOVER_CAUSE_UNKNOWN] = "unknown",     [FAILOVER_CAUSE_CHECK] = "check",
+                [FAILOVER_CAUSE_UNHEALTHY] = "unhealthy", [FAILOVER_CAUSE_ADDRESS] = "address",
+                [FAILOVER_CAUSE_FIRST] = "first",         [FAILOVER_CAUSE_RESTART] = "restart",
+                [FAILOVER_CAUSE_UNDONE] = "undone",
+        };
+
+        return NAME_OF(names, c);
+}
+
 const char *failover_state_phrase(enum failover_state s)
 {
         static const char *const phrases[] = {

@@ -172,6 +172,14 @@ def without_backups(answer):
     return answer
 
 
+def without_causes(answer):
+    """The programs that wrote the fixtures did not report them. Today's must know each."""
+    for change in answer.get("history", []):
+        if change.pop("cause", None) == "other":
+            raise Failure("the cause of %s is not recognized" % change)
+    return answer
+
+
 # The store.
 
 
@@ -192,7 +200,7 @@ def synchronous_members(node):
 
 
 def answers_of(node):
-    found = {path: without_seconds(without_backups(ask(node, path))) for path in QUESTIONS}
+    found = {path: without_seconds(without_causes(without_backups(ask(node, path)))) for path in QUESTIONS}
     found["events"] = without_seconds(events(node))
     if not node.lab.fixture.is_basic:
         found.update({words: json.loads(node.ctl("-o", "json", *words.split())) for words in SECURITY_COMMANDS})

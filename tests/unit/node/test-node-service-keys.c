@@ -69,9 +69,29 @@ static void change_is_written_and_read(void **state)
         assert_string_equal(change.node, "db2");
         assert_int_equal(change.wall, 1766522401000000);
         assert_int_equal(change.took, 1250000);
+        assert_int_equal(change.cause, FAILOVER_CAUSE_EXPIRED);
         assert_string_equal(change.text, "the lease of db1 ran out");
         service_change_print(&change, value);
         assert_string_equal(value, text);
+}
+
+static void a_cause_survives_any_wording(void **state)
+{
+        static const char *const texts[] = { "handed over by db1", "the first master", "new words",
+                                             "" };
+        char value[SERVICE_KEY_VALUE_SIZE];
+        struct service_change change = { .node = "db2" }, back;
+
+        (void)state;
+        for (change.cause = 0; change.cause < FAILOVER_CAUSES; change.cause++) {
+                for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+                        change.text = texts[i];
+                        service_change_print(&change, value);
+                        assert_true(service_change_parse(value, &back));
+                        assert_int_equal(back.cause, change.cause);
+                        assert_string_equal(back.text, change.text);
+                }
+        }
 }
 
 static void what_is_no_such_value_is_refused(void **state)
@@ -99,6 +119,7 @@ int main(void)
                 cmocka_unit_test(order_is_written_and_read),
                 cmocka_unit_test(result_is_written_and_read),
                 cmocka_unit_test(change_is_written_and_read),
+                cmocka_unit_test(a_cause_survives_any_wording),
                 cmocka_unit_test(what_is_no_such_value_is_refused),
         };
 
