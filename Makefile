@@ -54,6 +54,7 @@ ROOM_executor    := daemon/executor
 ROOM_checks      := daemon/checks
 ROOM_engine      := daemon/engine
 ROOM_access      := daemon/access
+ROOM_problems    := daemon/problems
 ROOM_api         := daemon/api
 ROOM_daemon      := daemon
 ROOM_failoverctl := daemon/failoverctl
@@ -61,7 +62,7 @@ ROOM_manual      := packaging/manual
 ROOM_sim         := tests/sim
 ROOM_testlib     := tests/lib
 ROOMS := base raft store gossip failover node system netlink conf agent $(DATABASES) cloud ground tls disk http peers pool \
-         executor checks engine access api daemon failoverctl manual sim testlib
+         executor checks engine access problems api daemon failoverctl manual sim testlib
 
 NEEDS_base        := base
 NEEDS_raft        := raft base
@@ -74,9 +75,10 @@ NEEDS_netlink     := netlink base
 NEEDS_conf        := conf system base
 NEEDS_cloud       := cloud system base
 NEEDS_agent       := agent system base
-NEEDS_daemon      := daemon api access engine checks executor peers pool http disk tls ground conf netlink system gossip \
+NEEDS_problems    := problems base
+NEEDS_daemon      := daemon api problems access engine checks executor peers pool http disk tls ground conf netlink system gossip \
                      $(NEEDS_node)
-NEEDS_failoverctl := failoverctl executor conf system base
+NEEDS_failoverctl := failoverctl problems executor conf system base
 NEEDS_manual      := manual daemon $(NEEDS_failoverctl)
 NEEDS_sim         := sim $(NEEDS_node)
 

@@ -3,6 +3,7 @@
 
 #include "daemon/api/metrics.h"
 #include "daemon/gossip/gossip.h"
+#include "daemon/problems/problems.h"
 #include "election/base/version.h"
 
 static const struct tally *tally_of(const struct series *s)
@@ -171,6 +172,53 @@ static void put_check_values(const struct series *s)
         }
 }
 
+static bool have_same_labels(const json_t *a, const json_t *b)
+{
+        static const char *const keys[] = { "code", "severity", "service", "node" };
+
+        for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
+                if (!json_equal(json_object_get(a, keys[i]), json_object_get(b, keys[i])))
+                        return false;
+        return true;
+}
+
+/* Prometheus rejects a series that appears twice. */
+static bool repeats_labels(const json_t *problems, size_t index)
+{
+        for (size_t i = 0; i < index; i++)
+                if (have_same_labels(json_array_get(problems, i), json_array_get(problems, index)))
+                        return true;
+        return false;
+}
+
+static void put_problems(const struct series *s)
+{
+        const json_t *problems = json_object_get(s->object, "problems"), *problem;
+        size_t i;
+
+        json_array_foreach(problems, i, problem) {
+                const struct label code = label_from(s->labels, problem, "code");
+                const struct label severity = label_from(&code, problem, "severity");
+                const struct label service = label_from(&severity, problem, "service");
+                const struct label node = label_from(&service, problem, "node");
+
+                if (!repeats_labels(problems, i))
+                        exposition_put(s->out, &node, 1);
+        }
+}
+
+static void put_problem_counts(const struct series *s)
+{
+        unsigned n[PROBLEM_SEVERITIES] = { 0 };
+        const json_t *problem;
+        size_t i;
+
+        json_array_foreach(json_object_get(s->object, "problems"), i, problem)
+                n[problem_severity(problem)]++;
+        for (enum problem_severity severity = 0; severity < PROBLEM_SEVERITIES; severity++)
+                series_put_for(s, "severity", problem_severity_name(severity), n[severity]);
+}
+
 static void put_elastic_match(const struct series *s)
 {
         if (series_read(s->service, "held_here") == 1)
@@ -214,6 +262,10 @@ const struct metric metrics_own[] = {
           "Always 1, with this node's name and version." },
         { "failoverd_up", OF_DAEMON, "raft.current", NULL,
           "1 once this member has caught up with the cluster after its start." },
+        { "failoverd_problem", OF_DAEMON, NULL, put_problems,
+          "1 for each problem that this member sees, by code, severity, service and node." },
+        { "failoverd_problems", OF_DAEMON, NULL, put_problem_counts,
+          "The number of problems that this member sees, by severity." },
         { "failoverd_start_time_seconds", OF_DAEMON, "started_ms", NULL,
           "When the engine started. The counters start at that time." },
         { "failoverd_loop_stall_seconds_max", OF_DAEMON, "longest_stall_ms", NULL,

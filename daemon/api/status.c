@@ -6,6 +6,7 @@
 #include "daemon/api/internal.h"
 #include "daemon/api/replication.h"
 #include "daemon/api/tls.h"
+#include "daemon/problems/problems.h"
 #include "system/clock.h"
 
 static json_t *order_of(const struct api *a, const struct failover_order *order)
@@ -230,6 +231,7 @@ json_t *api_status_json(struct api *a)
 
         (void)json_object_set_new(o, "access", api_access(a));
         api_add_vitals(a, o, now);
+        (void)json_object_set_new(o, "problems", problems_find(o));
         return o;
 }
 

@@ -338,9 +338,12 @@ struct ctl_table {
 };
 void ctl_table_done(struct ctl_table *t);
 
-/* A line for each of @nodes that has elastic addresses, or for the one called @name; what is wrong, or NULL. elastic.c */
+/* A line for each of @nodes that has elastic addresses, or for the one called @name. elastic.c */
 void ctl_print_elastic(const json_t *nodes, const char *name);
-json_t *ctl_elastic_problem(const json_t *service, const json_t *node);
+
+/* A new array: the problems that @status lists, or that it would list if the daemon were new enough. problems.c */
+json_t *ctl_problems(const json_t *status);
+void ctl_print_problems(const struct ctl *c, const json_t *problems);
 /* The next row, all empty. */
 struct ctl_cell *ctl_table_row(struct ctl_table *t);
 void ctl_cell(struct ctl_cell *cell, enum ctl_color color, const char *format, ...)

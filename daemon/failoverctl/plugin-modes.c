@@ -1,10 +1,12 @@
-/* What each mode of the monitoring plugin looks for in a member's status. */
+/* The plugin's modes. Each selects from the list of problems, and applies thresholds to a figure. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "daemon/failoverctl/ctl.h"
 #include "daemon/failoverctl/plugin.h"
+#include "daemon/problems/problems.h"
+#include "election/base/cleanup.h"
 
 static bool is(const json_t *o, const char *key, const char *word)
 {
@@ -28,103 +30,108 @@ static void blame(struct plugin *p, enum plugin_state state, const json_t *node,
                     ctl_has(node, "reason") ? ": " : "", ctl_string(node, "reason"));
 }
 
+/* A set of problem codes. */
+#define CODE(code) (UINT64_C(1) << PROBLEM_##code)
+_Static_assert(PROBLEM_CODES <= 64, "a set of codes must fit into 64 bits");
+
+static bool is_among(const json_t *problem, uint64_t codes)
+{
+        for (enum problem_code code = 0; code < PROBLEM_CODES; code++)
+                if ((codes >> code & 1) && problem_is(problem, code))
+                        return true;
+        return false;
+}
+
+/* Whether it is about the service that is being judged, or about none if the member is. */
+static bool is_in_scope(const struct plugin *p, const json_t *problem)
+{
+        return is(problem, "service", p->service ? p->service : "");
+}
+
+static enum plugin_state state_of(const json_t *problem)
+{
+        static const enum plugin_state states[PROBLEM_SEVERITIES] = {
+                [PROBLEM_NOTICE] = PLUGIN_OK,
+                [PROBLEM_WARNING] = PLUGIN_WARNING,
+                [PROBLEM_CRITICAL] = PLUGIN_CRITICAL,
+        };
+
+        return states[problem_severity(problem)];
+}
+
+static void report(struct plugin *p, enum plugin_state state, const json_t *problem)
+{
+        plugin_find(p, state, "%s [%s]", ctl_string(problem, "text"), ctl_string(problem, "code"));
+}
+
+static void report_only(struct plugin *p, uint64_t codes)
+{
+        const json_t *problem;
+        size_t i;
+
+        json_array_foreach(p->problems, i, problem)
+                if (is_in_scope(p, problem) && is_among(problem, codes))
+                        report(p, state_of(problem), problem);
+}
+
+/* This includes the codes of later versions. */
+static void report_all_but(struct plugin *p, uint64_t codes)
+{
+        const json_t *problem;
+        size_t i;
+
+        json_array_foreach(p->problems, i, problem)
+                if (is_in_scope(p, problem) && !is_among(problem, codes))
+                        report(p, state_of(problem), problem);
+}
+
+/* The first problem of @node, or with NULL of the whole service, that has one of @codes; or NULL. */
+static const json_t *problem_of(const struct plugin *p, const json_t *node, uint64_t codes)
+{
+        const json_t *problem;
+        size_t i;
+
+        json_array_foreach(p->problems, i, problem)
+                if (is_in_scope(p, problem) && is(problem, "node", ctl_string(node, "node")) &&
+                    is_among(problem, codes))
+                        return problem;
+        return NULL;
+}
+
+static unsigned count_nodes_with(const struct plugin *p, const json_t *service, uint64_t codes)
+{
+        const json_t *node;
+        unsigned n = 0;
+        size_t i;
+
+        json_array_foreach(json_object_get(service, "nodes"), i, node)
+                n += problem_of(p, node, codes) != NULL;
+        return n;
+}
+
 static void judge_cluster(struct plugin *p)
 {
-        const json_t *raft = json_object_get(p->status, "raft"), *member;
+        const json_t *raft = json_object_get(p->status, "raft");
         int64_t margin = ctl_number(raft, "quorum_margin");
         enum plugin_state state = plugin_measure(p, "quorum_margin", (double)margin);
-        size_t i;
 
         plugin_record(p, "term", (double)ctl_number(raft, "term"), "c");
         if (ctl_has(raft, "leader"))
                 plugin_find(p, state, "%s leads, %" PRId64 " more of the voters may fail",
                             ctl_string(raft, "leader"), margin);
-        else
-                plugin_find(p, PLUGIN_CRITICAL, "%s has no quorum", ctl_string(p->status, "node"));
-        json_array_foreach(json_object_get(p->status, "members"), i, member)
-                if (!ctl_bool(member, "up"))
-                        plugin_find(p, PLUGIN_WARNING, "%s does not respond",
-                                    ctl_string(member, "name"));
-}
-
-/* Why @node has not, or could not have, the addresses; or NULL. */
-static const char *address_problem(const json_t *service, const json_t *node)
-{
-        const json_t *elastic = json_object_get(node, "elastic_ip");
-        bool is_elsewhere = is_master(service, node) && is(elastic, "state", "not held");
-
-        if (strncmp(ctl_string(node, "reason"), "address ", strlen("address ")) == 0)
-                return ctl_string(node, "reason");
-        if (!is_elsewhere && !is(elastic, "state", "unknown") && !ctl_bool(elastic, "stuck"))
-                return NULL;
-        if (!is_master(service, node) && is(elastic, "state", "not held"))
-                return "the elastic addresses could not be moved there when it was master";
-        return ctl_has(elastic, "reason") ? ctl_string(elastic, "reason")
-                                          : "the cloud does not confirm the elastic addresses";
-}
-
-/* What keeps @node from doing its part, or NULL. */
-static const char *fault_of(const json_t *service, const json_t *node)
-{
-        if (!ctl_bool(node, "reporting"))
-                return "does not report";
-        if (is(node, "state", "fenced"))
-                return "is fenced";
-        if (is(json_object_get(node, "checks"), "state", "red"))
-                return "has a red check";
-        if (address_problem(service, node))
-                return "has trouble with an address";
-        if (is_master(service, node) && !is(node, "state", "master"))
-                return "holds the lease, but does not serve";
-        if (!ctl_bool(service, "database"))
-                return ctl_has(node, "reason") ? "is unhealthy" : NULL;
-        if (!ctl_bool(node, "healthy"))
-                return "has no healthy database";
-        if (is_master(service, node))
-                return ctl_bool(node, "writable") ? NULL : "accepts no writes";
-        return ctl_bool(node, "streaming") ? NULL : "does not stream from the master";
-}
-
-static void judge_replication(struct plugin *p, const json_t *replication)
-{
-        const json_t *escape;
-        size_t i;
-
-        if (ctl_bool(replication, "waits"))
-                plugin_find(p, PLUGIN_CRITICAL, "commits wait for a standby");
-        else if (ctl_number(replication, "wanted") > 0 && !ctl_bool(replication, "protected"))
-                plugin_find(p, PLUGIN_WARNING, "commits are acknowledged without a standby");
-        json_array_foreach(json_object_get(replication, "escapes"), i, escape)
-                plugin_find(p, PLUGIN_WARNING, "on %s, %s", ctl_string(escape, "node"),
-                            ctl_string(escape, "text"));
+        report_all_but(p, 0);
 }
 
 static void judge_service(struct plugin *p, const json_t *service)
 {
         int64_t left = ctl_number(service, "lease_left_ms");
         enum plugin_state state = plugin_measure(p, "lease_left", seconds(left));
-        const json_t *node;
-        size_t i;
 
         if (ctl_has(service, "holder"))
                 plugin_find(p, state, "%s holds the lease for %.1f s more",
                             ctl_string(service, "holder"), seconds(left));
-        else
-                plugin_find(p, PLUGIN_CRITICAL, "no master");
-        if (ctl_bool(service, "paused"))
-                plugin_find(p, PLUGIN_WARNING, "paused");
-        judge_replication(p, json_object_get(service, "replication"));
-        json_array_foreach(json_object_get(service, "nodes"), i, node) {
-                const char *fault = fault_of(service, node);
-                const char *problem = ctl_string(json_object_get(node, "checks"), "problem");
-
-                if (fault)
-                        blame(p, is_master(service, node) ? PLUGIN_CRITICAL : PLUGIN_WARNING, node,
-                              fault);
-                if (problem[0])
-                        plugin_find(p, PLUGIN_WARNING, "on %s, %s", ctl_string(node, "node"),
-                                    problem);
-        }
+        /* These two have modes of their own, with the user's thresholds. */
+        report_all_but(p, CODE(CANNOT_FAIL_OVER) | CODE(STANDBY_LAGS));
 }
 
 static void judge_prospect(struct plugin *p, const json_t *service)
@@ -133,8 +140,12 @@ static void judge_prospect(struct plugin *p, const json_t *service)
         int64_t n = ctl_number(prospect, "candidates");
         enum plugin_state state = plugin_measure(p, "candidates", (double)n);
 
+        /* The answer can be no without being a problem, as in manual mode. */
         if (ctl_bool(prospect, "possible"))
                 plugin_find(p, state, "%s (%" PRId64 " ready)", ctl_string(prospect, "reason"), n);
+        else if (problem_of(p, NULL, CODE(CANNOT_FAIL_OVER)))
+                plugin_find(p, PLUGIN_CRITICAL, "%s [%s]", ctl_string(prospect, "reason"),
+                            problem_code_name(PROBLEM_CANNOT_FAIL_OVER));
         else
                 plugin_find(p, PLUGIN_CRITICAL, "%s", ctl_string(prospect, "reason"));
 }
@@ -170,65 +181,54 @@ static void judge_lag(struct plugin *p, const json_t *service)
                         judge_standby_lag(p, node);
 }
 
-static void judge_addresses_of_nodes(struct plugin *p, const json_t *service)
+static void judge_addresses_of_master(struct plugin *p, const json_t *node, uint64_t codes,
+                                      enum plugin_state if_well)
 {
-        const json_t *nodes = json_object_get(service, "nodes"), *node;
-        enum plugin_state state;
-        unsigned n_troubled = 0;
-        size_t i;
+        const json_t *problem = problem_of(p, node, codes | CODE(NODE_SILENT));
 
-        json_array_foreach(nodes, i, node)
-                n_troubled += address_problem(service, node) != NULL;
-        state = plugin_measure(p, "troubled", n_troubled);
-        json_array_foreach(nodes, i, node) {
-                const char *name = ctl_string(node, "node"),
-                           *problem = address_problem(service, node);
-
-                if (problem)
-                        plugin_find(p, is_master(service, node) ? PLUGIN_CRITICAL : state,
-                                    "on %s, %s", name, problem);
-                else if (!is_master(service, node))
-                        continue;
-                else if (ctl_bool(node, "reporting") && is(node, "state", "master"))
-                        plugin_find(p, n_troubled > 0 ? PLUGIN_OK : state, "%s has the addresses",
-                                    name);
-                else
-                        blame(p, PLUGIN_CRITICAL, node, "does not confirm the addresses");
-        }
+        if (problem)
+                report(p, PLUGIN_CRITICAL, problem);
+        else if (is(node, "state", "master"))
+                plugin_find(p, if_well, "%s has the addresses", ctl_string(node, "node"));
+        else
+                blame(p, PLUGIN_CRITICAL, node, "does not confirm the addresses");
 }
 
 static void judge_address(struct plugin *p, const json_t *service)
 {
-        const char *here = ctl_string(p->status, "node");
-        bool has_vips = json_array_size(json_object_get(service, "vips")) > 0;
-        bool holds = is(service, "holder", here);
+        bool has_elastic_ips = ctl_has(service, "elastic_ips");
+        /* Nobody knows whether a silent node can still reach the cloud. */
+        uint64_t codes = CODE(ADDRESS) | CODE(ELASTIC_IP) |
+                         (has_elastic_ips ? CODE(NODE_SILENT) : 0);
+        unsigned n_troubled = count_nodes_with(p, service, codes);
+        enum plugin_state state;
+        const json_t *node;
+        size_t i;
 
-        if (!has_vips && !ctl_has(service, "elastic_ips")) {
+        if (json_array_size(json_object_get(service, "vips")) == 0 && !has_elastic_ips) {
                 plugin_find(p, PLUGIN_OK, "no floating address");
                 return;
         }
-        if (!ctl_has(service, "holder"))
-                plugin_find(p, PLUGIN_CRITICAL, "no master has the addresses");
-        if (has_vips && ctl_bool(service, "addresses_here") != holds)
-                plugin_find(p, PLUGIN_CRITICAL, "%s has the %s", here,
-                            holds ? "lease without the addresses" : "addresses without the lease");
-        judge_addresses_of_nodes(p, service);
+        report_only(p, CODE(NO_MASTER) | CODE(ADDRESS_STRAY));
+        state = plugin_measure(p, "troubled", n_troubled);
+        json_array_foreach(json_object_get(service, "nodes"), i, node) {
+                const json_t *problem = problem_of(p, node, codes);
+
+                if (is_master(service, node))
+                        judge_addresses_of_master(p, node, codes,
+                                                  n_troubled > 0 ? PLUGIN_OK : state);
+                else if (problem)
+                        report(p, state, problem);
+        }
 }
 
 /* A second master is usually closed within a second, long before the next check. */
 static void judge_two_masters(struct plugin *p, const json_t *service)
 {
-        const json_t *past = json_object_get(service, "two_masters"), *node;
+        const json_t *past = json_object_get(service, "two_masters");
         double age = seconds(ctl_number(past, "age_ms"));
-        size_t i;
 
-        json_array_foreach(json_object_get(service, "writable_without_lease"), i, node)
-                plugin_find(p, PLUGIN_CRITICAL, "%s accepts writes without the lease",
-                            json_string_value(node));
-        json_array_foreach(json_object_get(service, "nodes"), i, node)
-                if (is(node, "state", "fenced"))
-                        blame(p, PLUGIN_CRITICAL, node,
-                              "cannot verify that it has released the service");
+        report_only(p, CODE(TWO_MASTERS) | CODE(FENCED));
         plugin_record(p, "incidents", (double)ctl_number(past, "count"), "c");
         if (ctl_has(past, "age_ms"))
                 plugin_find(p, plugin_measure(p, "age", age),
@@ -239,22 +239,21 @@ static void judge_two_masters(struct plugin *p, const json_t *service)
 
 static void judge_divergence(struct plugin *p, const json_t *service)
 {
-        const json_t *nodes = json_object_get(service, "nodes"), *node;
-        enum plugin_state state;
-        unsigned n = 0;
+        unsigned n = count_nodes_with(p, service, CODE(DIVERGED));
+        enum plugin_state state = plugin_measure(p, "diverged", n);
+        const json_t *node;
         size_t i;
 
-        json_array_foreach(nodes, i, node)
-                n += ctl_has(node, "divergence");
-        state = plugin_measure(p, "diverged", n);
         if (n == 0)
                 plugin_find(p, state, "no standby is known to have diverged");
-        json_array_foreach(nodes, i, node) {
-                if (ctl_has(node, "divergence"))
-                        plugin_find(p, state, "%s has diverged: %s", ctl_string(node, "node"),
-                                    ctl_string(node, "divergence"));
-                else if (ctl_bool(service, "database") && !ctl_bool(node, "reporting"))
-                        blame(p, PLUGIN_UNKNOWN, node, "does not report");
+        json_array_foreach(json_object_get(service, "nodes"), i, node) {
+                const json_t *divergence = problem_of(p, node, CODE(DIVERGED));
+                const json_t *silence = problem_of(p, node, CODE(NODE_SILENT));
+
+                if (divergence)
+                        report(p, state, divergence);
+                else if (silence && ctl_bool(service, "database"))
+                        report(p, PLUGIN_UNKNOWN, silence);
         }
 }
 
@@ -263,9 +262,7 @@ static void judge_disk(struct plugin *p, const json_t *disk, const char *whose)
         int64_t size = ctl_number(disk, "size"), left = ctl_number(disk, "free");
         char bytes[32];
 
-        if (ctl_has(disk, "state") && !is(disk, "state", "well"))
-                plugin_find(p, PLUGIN_CRITICAL, "%s disk %s", whose,
-                            is(disk, "state", "hangs") ? "hangs" : "is full or accepts no writes");
+        report_only(p, CODE(LOG_DISK) | CODE(DATABASE_DISK));
         if (size > 0) {
                 int permille = (int)(1000 * (double)left / (double)size);
 
@@ -362,6 +359,7 @@ void plugin_judge(struct plugin *p, const char *only)
         const json_t *service;
         size_t i, n = 0;
 
+        p->problems = ctl_problems(p->status);
         if (p->mode->judge_member)
                 p->mode->judge_member(p);
         json_array_foreach(json_object_get(p->status, "services"), i, service) {
@@ -375,4 +373,5 @@ void plugin_judge(struct plugin *p, const char *only)
                 plugin_find(p, PLUGIN_UNKNOWN, "unknown service \"%s\"", only);
         else if (n == 0 && !p->mode->judge_member)
                 plugin_find(p, PLUGIN_UNKNOWN, "no service is configured");
+        json_decref(TAKE_PTR(p->problems));
 }

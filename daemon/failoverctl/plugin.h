@@ -21,6 +21,7 @@ struct plugin {
         struct range warning, critical;
         const char *member; /* that was asked, or NULL */
         const json_t *status;
+        json_t *problems; /* of @status, while it is judged */
         const char *service; /* that findings are about now, or NULL */
         struct buffer findings[PLUGIN_STATES];
         struct buffer perfdata;

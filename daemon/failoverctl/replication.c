@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "daemon/failoverctl/ctl.h"
+#include "daemon/problems/problems.h"
 
 /* The mode is that of the member which answers; the rest is the master's. */
 static bool is_async_here(const json_t *replication)
@@ -58,67 +59,14 @@ void ctl_print_replication(const json_t *service, const char *indent)
                 print_loss(json_object_get(service, "possible_loss"), indent);
 }
 
-static json_t *find_shortfall(const json_t *replication, const char *name)
-{
-        int64_t copies = ctl_number(replication, "copies"),
-                wanted = ctl_number(replication, "wanted");
-
-        if (ctl_bool(replication, "waits"))
-                return json_sprintf(
-                        "commits of service %s wait: too few synchronous standbys stream", name);
-        if (ctl_bool(replication, "one_site"))
-                return json_sprintf(
-                        "commits of service %s are safe at the master's site only: no standby at "
-                        "another site keeps up",
-                        name);
-        if (copies >= wanted || !ctl_has(replication, "since"))
-                return NULL;
-        if (copies == 0)
-                return json_sprintf(
-                        "service %s has had no synchronous standby since %s: its commits are safe on the "
-                        "master only, and there is no automatic failover",
-                        name, ctl_string(replication, "since"));
-        return json_sprintf("commits of service %s wait for %" PRId64 " of the %" PRId64
-                            " standbys that are wanted",
-                            name, copies, wanted);
-}
-
-static json_t *find_difference(const json_t *replication, const char *name)
-{
-        if (!ctl_bool(replication, "differs"))
-                return NULL;
-        return json_sprintf(
-                "service %s has replication = %s on this member, but its master is %s: give all members "
-                "the same options, and reload them",
-                name, ctl_string(replication, "mode"),
-                is_async_here(replication) ? "synchronous" : "asynchronous");
-}
-
-void ctl_find_replication_problems(const json_t *service, const char *name, json_t *problems)
-{
-        const json_t *replication = json_object_get(service, "replication"), *escape;
-        size_t i;
-
-        (void)json_array_append_new(problems,
-                                    find_shortfall(replication, name)); /* takes no NULL */
-        (void)json_array_append_new(problems, find_difference(replication, name));
-        json_array_foreach(json_object_get(replication, "escapes"), i, escape)
-                (void)json_array_append_new(
-                        problems,
-                        json_sprintf(
-                                "commits of service %s can escape synchronous replication on %s: %s",
-                                name, ctl_string(escape, "node"), ctl_string(escape, "text")));
-}
-
 void ctl_explain_replication(const json_t *service)
 {
-        json_t *problems = json_array();
+        json_t *problems = problems_find_in_replication(service, ctl_string(service, "service"));
         const json_t *problem;
         size_t i;
 
         ctl_print_replication(service, "");
-        ctl_find_replication_problems(service, ctl_string(service, "service"), problems);
         json_array_foreach(problems, i, problem)
-                printf("! %s\n", json_string_value(problem));
+                printf("! %s; %s\n", ctl_string(problem, "text"), ctl_string(problem, "advice"));
         json_decref(problems);
 }

@@ -26,7 +26,8 @@ groups:
 
       - alert: FailoverdNoMaster
         expr: >-
-          max by (cluster, service) (failoverd_has_master and on (instance, cluster) failoverd_raft_has_leader == 1) == 0
+          max by (cluster, service) (failoverd_problem{code="no_master"}
+          and on (instance, cluster) failoverd_raft_has_leader == 1)
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -47,9 +48,7 @@ groups:
           summary: "{{ $labels.instance }} cannot verify that it has released {{ $labels.service }}"
 
       - alert: FailoverdCannotFailOver
-        expr: >-
-          min by (cluster, service) (failoverd_can_failover == 0 and failoverd_automatic == 1
-          and failoverd_paused == 0)
+        expr: max by (cluster, service) (failoverd_problem{code="cannot_fail_over"})
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -57,21 +56,22 @@ groups:
 
       - alert: FailoverdCommitsBlocked
         expr: >-
-          max by (cluster, service) (failoverd_sync_blocked and on (instance, cluster) failoverd_raft_has_leader == 1) == 1
+          max by (cluster, service) (failoverd_problem{code="commits_blocked"}
+          and on (instance, cluster) failoverd_raft_has_leader == 1)
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: "Commits of {{ $labels.service }} wait for a standby"
 
       - alert: FailoverdUnprotected
-        expr: min by (cluster, service) (failoverd_sync_guarantee and failoverd_sync_wanted == 1) == 0
+        expr: max by (cluster, service) (failoverd_problem{code="unprotected"})
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "Commits of {{ $labels.service }} are acknowledged without a standby"
 
       - alert: FailoverdCommitsEscape
-        expr: max by (cluster, service) (failoverd_sync_escapes) > 0
+        expr: max by (cluster, service) (failoverd_problem{code="sync_bypassed"})
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -86,11 +86,24 @@ groups:
           summary: "A failover of {{ $labels.service }} could lose more than 30 s of commits"
 
       - alert: FailoverdPaused
-        expr: max by (cluster, service) (failoverd_paused) == 1
+        expr: max by (cluster, service) (failoverd_problem{code="paused"})
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: "Service {{ $labels.service }} is still paused"
+
+      # Every problem that has no alert of its own, including those of later versions.
+      - alert: FailoverdProblem
+        expr: >-
+          max by (cluster, service, node, code) (failoverd_problem{severity!="notice",
+          code!~"no_quorum|not_voting|member_unreachable|member_silent|log_disk|database_disk|two_masters|fenced",
+          code!~"no_master|paused|cannot_fail_over|commits_blocked|unprotected|sync_bypassed|standby_lags|diverged",
+          code!~"database_down|database_unhealthy|check_failing|check_ignored"}
+          and on (instance, cluster) failoverd_raft_has_leader == 1)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Problem {{ $labels.code }} in {{ $labels.cluster }}; see failoverctl status"
 
       - alert: FailoverdFailedOver
         expr: time() - max by (cluster, service) (failoverd_last_failover_timestamp_seconds) < 900
@@ -141,14 +154,14 @@ groups:
           summary: "The database of {{ $labels.service }} on {{ $labels.instance }} is not healthy"
 
       - alert: FailoverdStandbyLags
-        expr: max by (cluster, service, node) (failoverd_replication_lag_seconds) > 30
+        expr: max by (cluster, service, node) (failoverd_problem{code="standby_lags"})
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.node }} is more than 30 s behind the master of {{ $labels.service }}"
 
       - alert: FailoverdDiverged
-        expr: max by (cluster, service, node) (failoverd_diverged) == 1
+        expr: max by (cluster, service, node) (failoverd_problem{code="diverged"})
         for: 5m
         labels: {severity: warning}
         annotations:

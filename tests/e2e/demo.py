@@ -128,7 +128,8 @@ def main():
         lab.make_pair()
         lab.wait_whole()
         say()
-        say(lab.db1.ctl("status").rstrip())
+        say(wait_for("all to be well", lambda: "All is well" in (text := lab.db1.ctl("status", check=False)) and text,
+                     poll=0.1).rstrip())
         say()
         say("  failoverctl who-is-master %s: %s" % (SERVICE, lab.witness.ctl("who-is-master", SERVICE).strip()))
         writer = lab.write_by_address()

@@ -39,16 +39,17 @@ ROOMS = {
     "engine": ("daemon/engine", ["engine.h", "joining.h"],
                ["base", "system", "gossip", "node", "conf", "ground", "tls", "checks", "disk", "peers", "pool"]),
     "access": ("daemon/access", ["edit.h", "logins.h", "peer.h", "policy.h"], ["base", "system", "ground"]),
+    "problems": ("daemon/problems", ["problems.h"], ["base"]),
     "api": ("daemon/api", ["api.h"],
-            ["base", "system", "store", "node", "conf", "ground", "tls", "http", "pool", "access", "engine"]),
+            ["base", "system", "store", "node", "conf", "ground", "tls", "http", "pool", "access", "problems", "engine"]),
     "daemon": ("daemon", [], ["base", "system", "node", "conf", "ground", "tls", "disk", "executor", "engine", "api"]),
-    "failoverctl": ("daemon/failoverctl", [], ["base", "system", "conf", "executor"]),
+    "failoverctl": ("daemon/failoverctl", [], ["base", "system", "conf", "problems", "executor"]),
 }
 
 # Libraries by the beginning of the header's name, and the rooms that may use them.
 LIBRARIES = {
     "event2/": ["checks", "access", "cloud", "system", "agent", "postgres", "mysql", "ground", "disk", "http", "peers", "pool", "executor", "engine"],
-    "jansson.h": ["checks", "access", "cloud", "system", "agent", "ground", "tls", "pool", "executor", "engine", "api", "failoverctl"],
+    "jansson.h": ["checks", "access", "cloud", "system", "agent", "ground", "tls", "pool", "executor", "engine", "problems", "api", "failoverctl"],
     "curl/": ["cloud", "failoverctl"],
     "libpq-fe.h": ["postgres"],
     "mysql.h": ["mysql"],

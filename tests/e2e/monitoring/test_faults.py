@@ -123,7 +123,7 @@ def test_synchronous_replication_is_undermined(lab):
         lab.prometheus.alerts("CommitsEscape")
         with paused(lab):
             kill_pids([standby.postmaster()], signal.SIGINT)
-            lab.turns(lab.witness, "service", "CRITICAL", "commits wait")
+            lab.turns(lab.witness, "service", "CRITICAL", "[commits_blocked]")
             lab.prometheus.alerts("CommitsBlocked")
     lab.turns(lab.witness, "service", "OK")
     lab.wait_whole()[0].sql("ALTER ROLE app RESET synchronous_commit")

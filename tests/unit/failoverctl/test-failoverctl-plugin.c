@@ -70,7 +70,8 @@ static void any_range_is_printed_as_it_was_meant(void **state)
 /* Takes @service. */
 static void assert_report(const char *mode, json_t *service, const char *wanted)
 {
-        json_t *status = json_pack("{s:[o]}", "services", service);
+        json_t *status = json_pack("{s:{s:s, s:b}, s:[o]}", "raft", "leader", "a", "current", 1,
+                                   "services", service);
         struct plugin p = { .status = status };
         char text[512] = "";
         FILE *file = fmemopen(text, sizeof(text), "w");
@@ -92,7 +93,7 @@ static void a_fenced_node_is_critical_and_its_words_stay_in_their_line(void **st
                 "two-masters",
                 json_pack("{s:s, s:[{s:s, s:s, s:s}]}", "name", "s", "nodes", "node", "a", "state",
                           "fenced", "reason", "x|y\nz"),
-                "FAILOVERD CRITICAL: s: a cannot verify that it has released the service: x y z | s_incidents=0c\n"
+                "FAILOVERD CRITICAL: s: a is fenced: it could not verify that it has released service s: x y z [fenced] | s_incidents=0c\n"
                 "OK: s: no second master was seen\n");
 }
 
@@ -112,23 +113,24 @@ static void an_elastic_address_that_is_not_with_the_master_is_critical(void **st
         (void)state;
         assert_report(
                 "address",
-                json_pack("{s:s, s:[s], s:s, s:{s:b}, s:[{s:s, s:{s:s}}]}", "name", "s",
+                json_pack("{s:s, s:[s], s:s, s:{s:b}, s:[{s:s, s:b, s:{s:s}}]}", "name", "s",
                           "elastic_ips", "192.0.2.1", "holder", "a", "can_failover", "possible", 1,
-                          "nodes", "node", "a", "elastic_ip", "state", "not held"),
-                "FAILOVERD CRITICAL: s: on a, the cloud does not confirm the elastic addresses | s_troubled=1;;\n");
+                          "nodes", "node", "a", "known", 1, "elastic_ip", "state", "not held"),
+                "FAILOVERD CRITICAL: s: a is the master of service s, but lacks its elastic IP "
+                "[elastic_ip] | s_troubled=1;;\n");
 }
 
 static void a_standby_that_could_not_get_the_address_is_named_for_that(void **state)
 {
         (void)state;
-        assert_report(
-                "address",
-                json_pack("{s:s, s:[s], s:s, s:{s:b}, s:[{s:s, s:{s:s, s:b, s:s}}]}", "name", "s",
-                          "elastic_ips", "192.0.2.1", "holder", "a", "can_failover", "possible", 0,
-                          "nodes", "node", "b", "elastic_ip", "state", "not held", "stuck", 1,
-                          "reason", "it is at eni-1"),
-                "FAILOVERD OK: s: on b, the elastic addresses could not be moved there when it was "
-                "master | s_troubled=1;;\n");
+        assert_report("address",
+                      json_pack("{s:s, s:[s], s:s, s:{s:b}, s:[{s:s, s:b, s:{s:s, s:b, s:s}}]}",
+                                "name", "s", "elastic_ips", "192.0.2.1", "holder", "a",
+                                "can_failover", "possible", 0, "nodes", "node", "b", "known", 1,
+                                "elastic_ip", "state", "not held", "stuck", 1, "reason",
+                                "it is at eni-1"),
+                      "FAILOVERD OK: s: b could not get the elastic IP when it was master "
+                      "[elastic_ip] | s_troubled=1;;\n");
 }
 
 static void alerts_name_only_commands_that_exist(void **state)

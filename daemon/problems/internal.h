@@ -1,0 +1,65 @@
+/* What the rules share: the list that they add to, and readers that take a missing key as empty. */
+#pragma once
+
+#include <string.h>
+
+#include "daemon/problems/problems.h"
+
+/* What is being judged. */
+struct subject {
+        json_t *list;
+        const char *service; /* or NULL */
+        const char *node; /* or NULL */
+        bool is_master; /* @node holds the lease of @service */
+};
+
+/* Returns the new entry, which the list owns. */
+json_t *problem_add(const struct subject *s, enum problem_code code, const char *format, ...)
+        __attribute__((format(printf, 3, 4)));
+/* Replaces the code's general advice. */
+void problem_advise(json_t *problem, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void problem_escalate(json_t *problem);
+
+void problems_of_cluster(json_t *list, const json_t *status);
+void problems_of_service(json_t *list, const json_t *status, const json_t *service);
+void problems_of_node(const struct subject *s, const json_t *service, const json_t *node);
+void problems_of_replication(const struct subject *s, const json_t *replication);
+
+static inline const char *text_at(const json_t *o, const char *key)
+{
+        const char *text = json_string_value(json_object_get(o, key));
+
+        return text ? text : "";
+}
+
+static inline json_int_t number_at(const json_t *o, const char *key)
+{
+        return json_integer_value(json_object_get(o, key));
+}
+
+static inline bool is_true(const json_t *o, const char *key)
+{
+        return json_is_true(json_object_get(o, key));
+}
+
+/* Unlike a key that is missing or null. */
+static inline bool is_false(const json_t *o, const char *key)
+{
+        return json_is_false(json_object_get(o, key));
+}
+
+static inline bool is_word(const json_t *o, const char *key, const char *word)
+{
+        return strcmp(text_at(o, key), word) == 0;
+}
+
+static inline bool has_text(const json_t *o, const char *key)
+{
+        return text_at(o, key)[0] != '\0';
+}
+
+/* What goes between a sentence and its reason, which may be empty. */
+static inline const char *colon_before(const char *reason)
+{
+        return reason[0] ? ": " : "";
+}

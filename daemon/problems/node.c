@@ -1,0 +1,193 @@
+/* Problems of one node of a service, by its last report. */
+#include "daemon/problems/internal.h"
+
+enum { LAG_MAX_MSEC = 30000 };
+
+bool problems_node_has(const json_t *node, enum condition condition)
+{
+        const json_t *names = json_object_get(node, "conditions"), *name;
+        const char *checks_problem = text_at(json_object_get(node, "checks"), "problem");
+        size_t i;
+
+        if (!names)
+                return conditions_from_texts(text_at(node, "reason"), checks_problem) & condition;
+        json_array_foreach(names, i, name)
+                if (json_is_string(name) &&
+                    strcmp(json_string_value(name), condition_name(condition)) == 0)
+                        return true;
+        return false;
+}
+
+/* Reports come several times within a TTL. */
+bool problems_node_is_silent(const json_t *service, const json_t *node)
+{
+        return !is_true(node, "known") || number_at(node, "age_ms") > number_at(service, "ttl_ms");
+}
+
+static void add_silence(const struct subject *s, const json_t *node)
+{
+        if (is_true(node, "known"))
+                problem_add(s, PROBLEM_NODE_SILENT, "%s has not reported on service %s for %.1f s",
+                            s->node, s->service, (double)number_at(node, "age_ms") / 1000);
+        else
+                problem_add(s, PROBLEM_NODE_SILENT, "%s has never reported on service %s", s->node,
+                            s->service);
+}
+
+static void judge_elastic_ip(const struct subject *s, const json_t *elastic)
+{
+        const char *reason = text_at(elastic, "reason");
+        json_t *problem = NULL;
+
+        if (!elastic || is_word(elastic, "state", "held"))
+                return;
+        if (is_word(elastic, "state", "unknown"))
+                problem = problem_add(s, PROBLEM_ELASTIC_IP,
+                                      "%s cannot tell where the elastic IP of service %s is%s%s",
+                                      s->node, s->service, colon_before(reason), reason);
+        else if (s->is_master)
+                problem = problem_add(
+                        s, PROBLEM_ELASTIC_IP,
+                        "%s is the master of service %s, but lacks its elastic IP%s%s", s->node,
+                        s->service, colon_before(reason), reason);
+        else if (is_true(elastic, "stuck"))
+                problem = problem_add(s, PROBLEM_ELASTIC_IP,
+                                      "%s could not get the elastic IP when it was master",
+                                      s->node);
+        if (problem)
+                problem_advise(problem, "run \"failoverctl preflight %s\" there", s->service);
+}
+
+static void judge_checks(const struct subject *s, const json_t *node)
+{
+        const json_t *checks = json_object_get(node, "checks");
+        enum problem_code code = PROBLEM_CHECK_IGNORED;
+
+        if (!has_text(checks, "problem"))
+                return;
+        if (is_word(checks, "state", "red"))
+                code = PROBLEM_CHECK_FAILING;
+        else if (problems_node_has(node, CONDITION_HOOK_FAILED))
+                code = PROBLEM_HOOK_FAILED;
+        else if (problems_node_has(node, CONDITION_CHECK_WARNS))
+                code = PROBLEM_CHECK_WARNING;
+        problem_add(s, code, "service %s on %s: %s", s->service, s->node,
+                    text_at(checks, "problem"));
+}
+
+static void judge_standby(const struct subject *s, const json_t *node)
+{
+        if (has_text(node, "divergence"))
+                problem_add(s, PROBLEM_DIVERGED, "%s has diverged from the master: %s", s->node,
+                            text_at(node, "divergence"));
+        if (number_at(node, "lag_ms") > LAG_MAX_MSEC)
+                problem_add(s, PROBLEM_STANDBY_LAGS, "%s is %.0f s behind the master", s->node,
+                            (double)number_at(node, "lag_ms") / 1000);
+}
+
+static void add_not_serving(const struct subject *s, const json_t *node, const char *reason)
+{
+        if (is_word(node, "state", "promoting"))
+                problem_add(s, PROBLEM_MASTER_NOT_SERVING, "%s is not the master yet%s%s", s->node,
+                            colon_before(reason), reason);
+        else
+                problem_add(s, PROBLEM_MASTER_NOT_SERVING,
+                            "%s holds the lease of service %s, but its state is %s%s%s", s->node,
+                            s->service, text_at(node, "state"), colon_before(reason), reason);
+}
+
+static bool holds_without_serving(const struct subject *s, const json_t *node)
+{
+        return s->is_master && !is_word(node, "state", "master");
+}
+
+/* Only the first fault: the later ones follow from it. */
+static void judge_database(const struct subject *s, const json_t *node, const char *reason)
+{
+        const char *colon = colon_before(reason);
+
+        if (is_word(node, "database", "absent"))
+                problem_advise(
+                        problem_add(s, PROBLEM_DATABASE_ABSENT, "%s has no database yet", s->node),
+                        "run \"failoverctl clone %s\" on %s", s->service, s->node);
+        else if (!is_word(node, "database", "running"))
+                problem_add(s, PROBLEM_DATABASE_DOWN, "the database on %s is %s%s%s", s->node,
+                            text_at(node, "database"), colon, reason);
+        else if (!is_true(node, "healthy"))
+                problem_add(s, PROBLEM_DATABASE_UNHEALTHY, "the database on %s is unhealthy%s%s",
+                            s->node, colon, reason);
+        else if (holds_without_serving(s, node))
+                add_not_serving(s, node, reason);
+        else if (s->is_master && !is_true(node, "writable"))
+                problem_add(s, PROBLEM_NOT_WRITABLE, "the database on %s is not writable%s%s",
+                            s->node, colon, reason);
+        else if (!s->is_master && !is_true(node, "streaming"))
+                problem_add(s, PROBLEM_NOT_STREAMING, "%s does not stream from the master%s%s",
+                            s->node, colon, reason);
+        else if (reason[0])
+                problem_add(s, PROBLEM_DATABASE_WARNING, "the database on %s: %s", s->node, reason);
+        if (is_true(node, "outdated"))
+                problem_advise(
+                        problem_add(s, PROBLEM_DATABASE_OUTDATED,
+                                    "the database on %s runs outdated programs and needs a restart",
+                                    s->node),
+                        "run \"failoverctl restart %s\" on %s", s->service, s->node);
+}
+
+/* Addresses alone, or with a database that elects its own primary. */
+static void judge_unmanaged(const struct subject *s, const json_t *node, const char *reason)
+{
+        if (reason[0])
+                problem_add(s, PROBLEM_DATABASE_UNHEALTHY, "the database on %s: %s", s->node,
+                            reason);
+        else if (s->is_master && is_word(node, "role", "standby"))
+                problem_add(s, PROBLEM_NOT_WRITABLE, "the database on %s is not writable", s->node);
+        else if (holds_without_serving(s, node))
+                add_not_serving(s, node, reason);
+}
+
+/* Before the first master no database needs to run, but none can be created without an agent. */
+static bool needs_no_database_yet(const json_t *service, const json_t *node)
+{
+        bool agent_fails = is_word(node, "database", "unknown") && has_text(node, "reason");
+
+        return is_word(service, "lease", "unused") && !agent_fails;
+}
+
+/* Returns whether the node has such an obstacle. Its reason is then about that. */
+static bool judge_obstacle(const struct subject *s, const json_t *node)
+{
+        bool has_address_problem = problems_node_has(node, CONDITION_ADDRESS);
+
+        if (!has_address_problem && !problems_node_has(node, CONDITION_BARRED))
+                return false;
+        problem_add(s, has_address_problem ? PROBLEM_ADDRESS : PROBLEM_HOOK_FAILED,
+                    s->is_master ? "%s is the master of service %s, but: %s"
+                                 : "%s cannot take over service %s: %s",
+                    s->node, s->service, text_at(node, "reason"));
+        return true;
+}
+
+void problems_of_node(const struct subject *s, const json_t *service, const json_t *node)
+{
+        const char *reason = text_at(node, "reason");
+
+        if (problems_node_is_silent(service, node)) {
+                add_silence(s, node);
+                return;
+        }
+        judge_elastic_ip(s, json_object_get(node, "elastic_ip"));
+        judge_checks(s, node);
+        if (problems_node_has(node, CONDITION_REJOINING)) {
+                problem_add(s, PROBLEM_REJOINING, "%s is rejoining as a standby of %s", s->node,
+                            s->service);
+                return;
+        }
+        judge_standby(s, node);
+        if (judge_obstacle(s, node) || is_word(node, "divergence", reason))
+                reason = ""; /* it has been said */
+        if (!is_true(service, "database"))
+                judge_unmanaged(s, node, reason);
+        else if (!needs_no_database_yet(service, node))
+                judge_database(s, node, reason);
+}

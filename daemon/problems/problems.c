@@ -1,0 +1,139 @@
+/* The codes with their severity and advice, and the entries of the list. */
+#include "daemon/problems/problems.h"
+
+#include <stdarg.h>
+
+#include "daemon/problems/internal.h"
+
+#define NOTICE PROBLEM_NOTICE, PROBLEM_NOTICE
+#define WARNING PROBLEM_WARNING, PROBLEM_WARNING
+#define BY_ROLE PROBLEM_WARNING, PROBLEM_CRITICAL
+#define CRITICAL PROBLEM_CRITICAL, PROBLEM_CRITICAL
+
+/* clang-format off */
+static const struct {
+        const char *name;
+        enum problem_severity severity, severity_on_master;
+        const char *advice;
+} codes[PROBLEM_CODES] = {
+        [PROBLEM_NO_QUORUM]           = { "no_quorum",           CRITICAL, "start the other members, or repair the network between them" },
+        [PROBLEM_NOT_CURRENT]         = { "not_current",         WARNING,  "ask another member" },
+        [PROBLEM_NOT_VOTING]          = { "not_voting",          WARNING,  "ask a member that votes" },
+        [PROBLEM_MEMBER_UNREACHABLE]  = { "member_unreachable",  WARNING,  "check that machine, its failoverd and the network" },
+        [PROBLEM_MEMBER_SILENT]       = { "member_silent",       WARNING,  "check whether that machine is frozen or overloaded" },
+        [PROBLEM_MEMBERS_DIFFER]      = { "members_differ",      WARNING,  "correct the configuration files" },
+        [PROBLEM_CERTIFICATE]         = { "certificate",         WARNING,  "run \"failoverctl tls status\", and renew the certificate" },
+        [PROBLEM_LOG_DISK]            = { "log_disk",            CRITICAL, "free some space in failoverd's data directory" },
+
+        [PROBLEM_TWO_MASTERS]         = { "two_masters",         CRITICAL, "if failoverd does not shut that database down, stop it yourself" },
+        [PROBLEM_FENCED]              = { "fenced",              CRITICAL, "disconnect that machine from its clients, or power it off" },
+        [PROBLEM_NO_MASTER]           = { "no_master",           CRITICAL, "check that failoverd is up on the nodes of the service" },
+        [PROBLEM_MASTER_NOT_SERVING]  = { "master_not_serving",  CRITICAL, "if this lasts, read the journal on that node" },
+        [PROBLEM_PAUSED]              = { "paused",              WARNING,  "resume it when the maintenance is over" },
+        [PROBLEM_CANNOT_FAIL_OVER]    = { "cannot_fail_over",    CRITICAL, "repair the standby or bring back the missing member" },
+        [PROBLEM_NODE_SILENT]         = { "node_silent",         BY_ROLE,  "check that failoverd is up there and has this service" },
+
+        [PROBLEM_DATABASE_ABSENT]     = { "database_absent",     BY_ROLE,  "clone it from the master" },
+        [PROBLEM_DATABASE_DOWN]       = { "database_down",       BY_ROLE,  "if this lasts, read the journal and the database's log on that node" },
+        [PROBLEM_DATABASE_UNHEALTHY]  = { "database_unhealthy",  BY_ROLE,  "read the database's log on that node" },
+        [PROBLEM_DATABASE_WARNING]    = { "database_warning",    WARNING,  "correct this before the next failover" },
+        [PROBLEM_DATABASE_OUTDATED]   = { "database_outdated",   WARNING,  "restart it with failoverctl on that node" },
+        [PROBLEM_DATABASE_DISK]       = { "database_disk",       CRITICAL, "free some space, or repair the disk" },
+        [PROBLEM_NOT_WRITABLE]        = { "not_writable",        CRITICAL, "if this lasts, read the journal on that node" },
+        [PROBLEM_REJOINING]           = { "rejoining",           NOTICE,   "wait a few seconds" },
+        [PROBLEM_NOT_STREAMING]       = { "not_streaming",       WARNING,  "if this lasts, read the journal and the database's log on that node" },
+        [PROBLEM_STANDBY_LAGS]        = { "standby_lags",        WARNING,  "check the network and the standby's disk" },
+        [PROBLEM_DIVERGED]            = { "diverged",            WARNING,  "unless it rejoins by itself, save the data that you need and clone it" },
+
+        [PROBLEM_COMMITS_BLOCKED]     = { "commits_blocked",     CRITICAL, "bring a standby back" },
+        [PROBLEM_UNPROTECTED]         = { "unprotected",         WARNING,  "bring a standby back" },
+        [PROBLEM_TOO_FEW_STANDBYS]    = { "too_few_standbys",    WARNING,  "bring a standby back, or lower sync_standbys" },
+        [PROBLEM_ONE_SITE]            = { "one_site",            WARNING,  "bring back a standby at another site" },
+        [PROBLEM_SYNC_BYPASSED]       = { "sync_bypassed",       WARNING,  "change the setting, or the client that does this" },
+        [PROBLEM_REPLICATION_DIFFERS] = { "replication_differs", WARNING,  "give all members the same options, and reload them" },
+
+        [PROBLEM_ADDRESS]             = { "address",             BY_ROLE,  "check the network interface on that node" },
+        [PROBLEM_ADDRESS_STRAY]       = { "address_stray",       CRITICAL, "if this lasts, disconnect that machine from its clients" },
+        [PROBLEM_ELASTIC_IP]          = { "elastic_ip",          BY_ROLE,  "check the cloud credentials on that node" },
+        [PROBLEM_CHECK_FAILING]       = { "check_failing",       BY_ROLE,  "repair what the check tests" },
+        [PROBLEM_CHECK_WARNING]       = { "check_warning",       WARNING,  "repair what the check tests; set warning_is_bad if this should cause a failover" },
+        [PROBLEM_CHECK_IGNORED]       = { "check_ignored",       WARNING,  "repair the check, which protects nothing meanwhile" },
+        [PROBLEM_HOOK_FAILED]         = { "hook_failed",         WARNING,  "repair the hook; if it is not being retried, do its work by hand and reload failoverd there" },
+};
+/* clang-format on */
+
+const char *problem_code_name(enum problem_code code)
+{
+        return codes[code].name;
+}
+
+const char *problem_severity_name(enum problem_severity severity)
+{
+        static const char *const names[PROBLEM_SEVERITIES] = { "notice", "warning", "critical" };
+
+        return names[severity];
+}
+
+bool problem_is(const json_t *problem, enum problem_code code)
+{
+        return is_word(problem, "code", codes[code].name);
+}
+
+enum problem_severity problem_severity(const json_t *problem)
+{
+        for (enum problem_severity s = 0; s < PROBLEM_SEVERITIES; s++)
+                if (is_word(problem, "severity", problem_severity_name(s)))
+                        return s;
+        return PROBLEM_WARNING;
+}
+
+json_t *problem_add(const struct subject *s, enum problem_code code, const char *format, ...)
+{
+        enum problem_severity severity = s->is_master ? codes[code].severity_on_master
+                                                      : codes[code].severity;
+        json_t *problem, *text;
+        va_list ap;
+
+        va_start(ap, format);
+        text = json_vsprintf(format, ap);
+        va_end(ap);
+        /* A text that is not UTF-8 must not make the problem vanish. */
+        problem = json_pack("{s:s, s:s, s:s?, s:s?, s:o, s:s}", "code", codes[code].name,
+                            "severity", problem_severity_name(severity), "service", s->service,
+                            "node", s->node, "text", text ? text : json_string(codes[code].name),
+                            "advice", codes[code].advice);
+        return json_array_append_new(s->list, problem) == 0 ? problem : NULL;
+}
+
+void problem_advise(json_t *problem, const char *format, ...)
+{
+        va_list ap;
+
+        va_start(ap, format);
+        (void)json_object_set_new(problem, "advice", json_vsprintf(format, ap)); /* or it stays */
+        va_end(ap);
+}
+
+void problem_escalate(json_t *problem)
+{
+        (void)json_string_set(json_object_get(problem, "severity"),
+                              problem_severity_name(PROBLEM_CRITICAL)); /* or it stays */
+}
+
+void problems_append(json_t *list, enum problem_code code, const char *text, const char *advice)
+{
+        problem_advise(problem_add(&(struct subject){ .list = list }, code, "%s", text), "%s",
+                       advice);
+}
+
+json_t *problems_find(const json_t *status)
+{
+        json_t *list = json_array();
+        const json_t *service;
+        size_t i;
+
+        problems_of_cluster(list, status);
+        json_array_foreach(json_object_get(status, "services"), i, service)
+                problems_of_service(list, status, service);
+        return list;
+}

@@ -1,0 +1,91 @@
+/*
+ * What is wrong with a cluster, judged from one member's status. These are the only such rules:
+ * failoverctl, the monitoring plugin and the metrics select from the list and print it.
+ *
+ * Pure: JSON in, JSON out. The daemon serves the list, and failoverctl computes it for a daemon
+ * that is too old to do so. Any key of the status may therefore be missing.
+ */
+#pragma once
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#include "election/base/conditions.h"
+
+/* The names are an interface, and each has a heading in docs/runbook.md. */
+enum problem_code {
+        PROBLEM_NO_QUORUM,
+        PROBLEM_NOT_CURRENT,
+        PROBLEM_NOT_VOTING,
+        PROBLEM_MEMBER_UNREACHABLE,
+        PROBLEM_MEMBER_SILENT,
+        PROBLEM_MEMBERS_DIFFER,
+        PROBLEM_CERTIFICATE,
+        PROBLEM_LOG_DISK,
+
+        PROBLEM_TWO_MASTERS,
+        PROBLEM_FENCED,
+        PROBLEM_NO_MASTER,
+        PROBLEM_MASTER_NOT_SERVING,
+        PROBLEM_PAUSED,
+        PROBLEM_CANNOT_FAIL_OVER,
+        PROBLEM_NODE_SILENT,
+
+        PROBLEM_DATABASE_ABSENT,
+        PROBLEM_DATABASE_DOWN,
+        PROBLEM_DATABASE_UNHEALTHY,
+        PROBLEM_DATABASE_WARNING,
+        PROBLEM_DATABASE_OUTDATED,
+        PROBLEM_DATABASE_DISK,
+        PROBLEM_NOT_WRITABLE,
+        PROBLEM_REJOINING,
+        PROBLEM_NOT_STREAMING,
+        PROBLEM_STANDBY_LAGS,
+        PROBLEM_DIVERGED,
+
+        PROBLEM_COMMITS_BLOCKED,
+        PROBLEM_UNPROTECTED,
+        PROBLEM_TOO_FEW_STANDBYS,
+        PROBLEM_ONE_SITE,
+        PROBLEM_SYNC_BYPASSED,
+        PROBLEM_REPLICATION_DIFFERS,
+
+        PROBLEM_ADDRESS,
+        PROBLEM_ADDRESS_STRAY,
+        PROBLEM_ELASTIC_IP,
+        PROBLEM_CHECK_FAILING,
+        PROBLEM_CHECK_WARNING,
+        PROBLEM_CHECK_IGNORED,
+        PROBLEM_HOOK_FAILED,
+        PROBLEM_CODES,
+};
+
+enum problem_severity {
+        PROBLEM_NOTICE, /* expected to pass within seconds; no reason for an alarm */
+        PROBLEM_WARNING,
+        PROBLEM_CRITICAL,
+        PROBLEM_SEVERITIES,
+};
+
+/*
+ * Returns a new array of { code, severity, service, node, text, advice }. Service and node can be
+ * null.
+ */
+json_t *problems_find(const json_t *status);
+
+/* Only those of synchronous replication, from any object with the key "replication". */
+json_t *problems_find_in_replication(const json_t *object, const char *service);
+
+/* Appends a problem that only the caller can know of. It concerns no service or node. */
+void problems_append(json_t *list, enum problem_code code, const char *text, const char *advice);
+
+const char *problem_code_name(enum problem_code code);
+const char *problem_severity_name(enum problem_severity severity);
+
+bool problem_is(const json_t *problem, enum problem_code code);
+/* A severity of a later version counts as a warning. */
+enum problem_severity problem_severity(const json_t *problem);
+
+/* For an entry of a service's "nodes". */
+bool problems_node_has(const json_t *node, enum condition condition);
+bool problems_node_is_silent(const json_t *service, const json_t *node);

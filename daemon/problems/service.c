@@ -1,0 +1,178 @@
+/* Problems of a service as a whole: its master, and whether another node could take over. */
+#include "daemon/problems/internal.h"
+
+static struct subject on_node(const struct subject *s, const json_t *service, const char *name)
+{
+        return (struct subject){ .list = s->list,
+                                 .service = s->service,
+                                 .node = name,
+                                 .is_master = has_text(service, "holder") &&
+                                              is_word(service, "holder", name) };
+}
+
+static void judge_second_masters(const struct subject *s, const json_t *service)
+{
+        const char *holder = text_at(service, "holder");
+        const json_t *entry;
+        size_t i;
+
+        json_array_foreach(json_object_get(service, "writable_without_lease"), i, entry) {
+                const char *name = json_is_string(entry) ? json_string_value(entry) : "";
+                const struct subject n = on_node(s, service, name);
+
+                problem_add(&n, PROBLEM_TWO_MASTERS,
+                            "ALARM: %s accepts writes of service %s %s%s, and they will be lost",
+                            name, s->service,
+                            holder[0] ? "beside the master " : "without the lease", holder);
+        }
+        json_array_foreach(json_object_get(service, "nodes"), i, entry) {
+                const struct subject n = on_node(s, service, text_at(entry, "node"));
+                const char *reason = text_at(entry, "reason");
+
+                if (is_word(entry, "state", "fenced"))
+                        problem_add(
+                                &n, PROBLEM_FENCED,
+                                "%s is fenced: it could not verify that it has released service %s%s%s",
+                                n.node, s->service, colon_before(reason), reason);
+        }
+}
+
+static void judge_disk_here(const struct subject *here, const json_t *disk)
+{
+        if (has_text(disk, "state") && !is_word(disk, "state", "well"))
+                problem_add(here, PROBLEM_DATABASE_DISK, "the database's disk on %s %s", here->node,
+                            is_word(disk, "state", "hangs") ? "hangs"
+                                                            : "is full or accepts no writes");
+}
+
+static bool has_any_database(const json_t *service)
+{
+        const json_t *node;
+        size_t i;
+
+        json_array_foreach(json_object_get(service, "nodes"), i, node)
+                if (is_true(node, "known") && !is_word(node, "database", "absent"))
+                        return true;
+        return false;
+}
+
+static void judge_lease(const struct subject *s, const json_t *service)
+{
+        if (is_word(service, "lease", "unused")) {
+                json_t *problem = problem_add(s, PROBLEM_NO_MASTER,
+                                              "service %s has never had a master", s->service);
+
+                if (is_true(service, "database"))
+                        problem_advise(problem, "run \"failoverctl bootstrap %s %s", s->service,
+                                       has_any_database(service)
+                                               ? "--adopt\" on the machine with the data"
+                                               : "--initdb\" on one machine");
+        } else if (!has_text(service, "holder")) {
+                problem_advise(
+                        problem_add(s, PROBLEM_NO_MASTER, "service %s has no master", s->service),
+                        "\"failoverctl why-not %s\" shows the reasons", s->service);
+        }
+        if (is_true(service, "paused"))
+                problem_advise(problem_add(s, PROBLEM_PAUSED,
+                                           "service %s is paused: there is no automatic failover",
+                                           s->service),
+                               "run \"failoverctl resume %s\" when you are done", s->service);
+}
+
+/* A node that knows why it lacks its addresses reports that itself. */
+static void judge_addresses_here(const struct subject *here, const json_t *service,
+                                 const json_t *node)
+{
+        if (json_array_size(json_object_get(service, "vips")) == 0)
+                return;
+        if (!here->is_master && is_true(service, "addresses_here"))
+                problem_add(here, PROBLEM_ADDRESS_STRAY,
+                            "%s has the addresses of service %s without the lease", here->node,
+                            here->service);
+        if (here->is_master && is_false(service, "addresses_here") &&
+            is_word(node, "state", "master") && !problems_node_has(node, CONDITION_ADDRESS))
+                problem_add(here, PROBLEM_ADDRESS,
+                            "%s is the master of service %s, but lacks its addresses", here->node,
+                            here->service);
+}
+
+static bool has_rejoining_node(const json_t *service)
+{
+        const json_t *node;
+        size_t i;
+
+        json_array_foreach(json_object_get(service, "nodes"), i, node)
+                if (!problems_node_is_silent(service, node) &&
+                    problems_node_has(node, CONDITION_REJOINING))
+                        return true;
+        return false;
+}
+
+/* Not in manual mode or with a single node. A pause or a missing master is a problem already. */
+static bool should_fail_over(const json_t *service)
+{
+        return is_word(service, "mode", "automatic") && !is_true(service, "paused") &&
+               has_text(service, "holder") &&
+               json_array_size(json_object_get(service, "nodes")) > 1;
+}
+
+/* With @is_explained, the list already says what is wrong with a standby. */
+static void judge_failover(const struct subject *s, const json_t *service, bool is_explained)
+{
+        const json_t *prospect = json_object_get(service, "can_failover");
+        bool lacks_standby = number_at(prospect, "candidates") == 0;
+
+        if (!is_false(prospect, "possible") || !should_fail_over(service))
+                return;
+        if (lacks_standby && has_rejoining_node(service))
+                return;
+        problem_add(s, PROBLEM_CANNOT_FAIL_OVER, "service %s cannot fail over: %s", s->service,
+                    lacks_standby && is_explained ? "no standby is ready"
+                                                  : text_at(prospect, "reason"));
+}
+
+static void judge_nodes(const struct subject *s, const json_t *service, const char *here)
+{
+        bool has_faulty_standby = false;
+        const json_t *node;
+        size_t i;
+
+        json_array_foreach(json_object_get(service, "nodes"), i, node) {
+                const struct subject n = on_node(s, service, text_at(node, "node"));
+                size_t n_before = json_array_size(s->list);
+
+                problems_of_node(&n, service, node);
+                if (strcmp(n.node, here) == 0)
+                        judge_addresses_here(&n, service, node);
+                has_faulty_standby |= !n.is_master && json_array_size(s->list) > n_before;
+        }
+        judge_failover(s, service, has_faulty_standby);
+}
+
+/* With a leader and an up-to-date log, that is the only reason not to know about a failover. */
+static bool lacks_vote(const json_t *raft, const json_t *service)
+{
+        return has_text(raft, "leader") &&
+               json_is_null(json_object_get(json_object_get(service, "can_failover"), "possible"));
+}
+
+void problems_of_service(json_t *list, const json_t *status, const json_t *service)
+{
+        const struct subject s = { .list = list, .service = text_at(service, "name") };
+        const struct subject here = on_node(&s, service, text_at(status, "node"));
+        const json_t *raft = json_object_get(status, "raft");
+
+        judge_second_masters(&s, service);
+        judge_disk_here(&here, json_object_get(service, "disk_here"));
+        if (!is_true(raft, "current"))
+                return; /* all else comes from an old log */
+        judge_lease(&s, service);
+        if (lacks_vote(raft, service)) {
+                problem_add(&here, PROBLEM_NOT_VOTING,
+                            "%s has no vote, and gets no reports on service %s", here.node,
+                            s.service);
+                return;
+        }
+        judge_nodes(&s, service, here.node);
+        problems_of_replication(&s, json_object_get(service, "replication"));
+}

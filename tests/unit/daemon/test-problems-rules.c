@@ -1,0 +1,280 @@
+/* Each rule of the list of problems, as a change to the status of a healthy cluster. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "daemon/problems/problems.h"
+
+/* clang-format off */
+static const char healthy[] =
+        "{'node': 'a', 'time_ms': 5000, 'raft': {'leader': 'a', 'current': true}, 'disk': {'state': 'well'},"
+        " 'tls': {'expires': 9, 'problems': []},"
+        " 'members': [{'name': 'a', 'connected': true, 'up': true}, {'name': 'w', 'connected': true, 'up': true}],"
+        " 'services': [{'name': 's', 'mode': 'automatic', 'lease': 'held', 'holder': 'a', 'ttl_ms': 3000,"
+        "   'database': true, 'vips': ['192.0.2.1'], 'addresses_here': true, 'disk_here': {'state': 'well'},"
+        "   'can_failover': {'possible': true, 'candidates': 1},"
+        "   'replication': {'mode': 'sync', 'copies': 1, 'wanted': 1, 'since': 'noon'},"
+        "   'nodes': [{'node': 'a', 'known': true, 'state': 'master', 'database': 'running', 'healthy': true,"
+        "              'writable': true, 'conditions': []},"
+        "             {'node': 'b', 'known': true, 'state': 'standby', 'database': 'running', 'healthy': true,"
+        "              'streaming': true, 'conditions': []}]}]}";
+
+#define NO_STANDBY "'can_failover': {'possible': false, 'candidates': 0}"
+
+/* The keys to replace in each part. A problem is written CODE@NODE, with "!" if critical and "?" for a notice. */
+static const struct example {
+        const char *wanted;
+        const char *status, *witness, *service, *master, *standby;
+} examples[] = {
+        { "",                        .status = "" },
+        { "no_quorum@a!",            .status = "'raft': {'leader': null}", .service = "'can_failover': {'possible': null}" },
+        { "not_current@a",           .status = "'raft': {'current': false}", .service = "'holder': null" },
+        { "not_current@a fenced@b!", .status = "'raft': {'current': false}", .standby = "'state': 'fenced'" },
+        { "not_voting@a",            .service = "'can_failover': {'possible': null}", .standby = "'known': false" },
+        { "member_unreachable@w",    .witness = "'connected': false, 'up': false" },
+        { "member_silent@w cannot_fail_over!", .witness = "'up': false", .service = "'can_failover': {'possible': false}" },
+        { "certificate@a",           .status = "'tls': {'problems': ['x']}" },
+        { "certificate@a!",          .status = "'tls': {'problems': ['x'], 'expires': 4}" },
+        { "log_disk@a!",             .status = "'disk': {'state': 'refuses'}" },
+
+        { "two_masters@b!",          .service = "'writable_without_lease': ['b']" },
+        { "no_master!",              .service = "'holder': null, 'addresses_here': false, " NO_STANDBY, .master = "'streaming': true" },
+        { "no_master!",              .service = "'lease': 'unused', 'holder': null, 'addresses_here': false", .master = "'database': 'absent'" },
+        { "master_not_serving@a!",   .master = "'state': 'promoting', 'writable': false" },
+        { "master_not_serving@a!",   .service = "'database': false", .master = "'state': 'demoting'" },
+        { "paused",                  .service = "'paused': true, " NO_STANDBY },
+        { "cannot_fail_over!",       .service = NO_STANDBY },
+        { "",                        .service = "'mode': 'manual', " NO_STANDBY },
+        { "",                        .service = "'nodes': [], " NO_STANDBY },
+        { "node_silent@b",           .standby = "'known': false" },
+        { "node_silent@a!",          .master = "'age_ms': 3001, 'healthy': false" },
+        { "",                        .master = "'age_ms': 3000" },
+
+        { "database_absent@b",       .standby = "'database': 'absent'" },
+        { "database_down@b",         .standby = "'database': 'crashed', 'healthy': false, 'streaming': false" },
+        { "database_down@a!",        .master = "'database': 'hung'" },
+        { "database_unhealthy@a!",   .master = "'healthy': false" },
+        { "database_unhealthy@b",    .service = "'database': false, 'observed': true", .standby = "'reason': 'x'" },
+        { "database_warning@a",      .master = "'reason': 'x'" },
+        { "database_outdated@a",     .master = "'outdated': true" },
+        { "database_disk@a!",        .service = "'disk_here': {'state': 'hangs'}" },
+        { "not_writable@a!",         .master = "'writable': false" },
+        { "not_writable@a!",         .service = "'database': false, 'observed': true", .master = "'role': 'standby'" },
+        { "rejoining@b?",            .service = NO_STANDBY, .standby = "'conditions': ['rejoining'], 'database': 'down'" },
+        { "not_streaming@b",         .standby = "'streaming': false" },
+        { "standby_lags@b",          .standby = "'lag_ms': 30001" },
+        { "",                        .standby = "'lag_ms': 30000" },
+        { "diverged@b",              .standby = "'divergence': 'x', 'reason': 'x'" },
+
+        { "commits_blocked!",        .service = "'replication': {'waits': true}" },
+        { "unprotected",             .service = "'replication': {'copies': 0}" },
+        { "unprotected",             .service = "'replication': {'copies': 0, 'since': null}" },
+        { "too_few_standbys",        .service = "'replication': {'wanted': 2}" },
+        { "one_site",                .service = "'replication': {'one_site': true}" },
+        { "sync_bypassed@a",         .service = "'replication': {'escapes': [{'node': 'a', 'text': 'x'}]}" },
+        { "replication_differs",     .service = "'replication': {'differs': true}" },
+
+        { "address@b",               .standby = "'conditions': ['address'], 'reason': 'x'" },
+        { "address@a!",              .service = "'addresses_here': false", .master = "'conditions': ['address'], 'reason': 'x'" },
+        { "address@a!",              .service = "'addresses_here': false" },
+        { "address_stray@b!",        .status = "'node': 'b'" },
+        { "elastic_ip@a!",           .master = "'elastic_ip': {'state': 'not held'}" },
+        { "elastic_ip@b",            .standby = "'elastic_ip': {'state': 'unknown'}" },
+        { "elastic_ip@b",            .standby = "'elastic_ip': {'state': 'not held', 'stuck': true}" },
+        { "",                        .master = "'elastic_ip': {'state': 'held'}", .standby = "'elastic_ip': {'state': 'not held'}" },
+        { "check_failing@a!",        .master = "'checks': {'state': 'red', 'problem': 'x'}" },
+        { "check_warning@a",         .master = "'checks': {'state': 'green', 'problem': 'x'}, 'conditions': ['check_warns']" },
+        { "check_ignored@a",         .master = "'checks': {'state': 'green', 'problem': 'x'}" },
+        { "hook_failed@a",           .master = "'checks': {'problem': 'x'}, 'conditions': ['hook_failed']" },
+        { "hook_failed@b",           .standby = "'conditions': ['barred'], 'reason': 'x'" },
+
+        /* The wording decides nothing, unless the daemon is too old to list conditions. */
+        { "database_warning@b",      .standby = "'reason': 'address already in use'" },
+        { "address@b",               .standby = "'reason': 'address 192.0.2.1: x', 'conditions': null" },
+        { "rejoining@b?",            .standby = "'reason': 'rejoining', 'streaming': false, 'conditions': null" },
+        { "hook_failed@b",           .standby = "'reason': 'before_promote failed: x', 'conditions': null" },
+};
+/* clang-format on */
+
+enum { N_EXAMPLES = sizeof(examples) / sizeof(examples[0]), TEXT_SIZE = 2048 };
+
+/* With single quotes for double ones. */
+static json_t *parse(const char *before, const char *body, const char *after)
+{
+        char text[TEXT_SIZE];
+        json_t *value;
+
+        (void)snprintf(text, sizeof(text), "%s%s%s", before, body, after);
+        for (char *quote = text; (quote = strchr(quote, '\''));)
+                *quote = '"';
+        value = json_loads(text, 0, NULL);
+        if (!value)
+                fail_msg("not JSON: %s", text);
+        return value;
+}
+
+static void replace(json_t *object, const char *keys)
+{
+        json_t *changes = parse("{", keys ? keys : "", "}");
+
+        assert_int_equal(json_object_update_recursive(object, changes), 0);
+        if (json_is_null(json_object_get(object, "conditions")))
+                assert_int_equal(json_object_del(object, "conditions"), 0);
+        json_decref(changes);
+}
+
+static json_t *problems_in(const struct example *e)
+{
+        json_t *status = parse("", healthy, ""), *problems;
+        json_t *service = json_array_get(json_object_get(status, "services"), 0);
+
+        replace(json_array_get(json_object_get(service, "nodes"), 0), e->master);
+        replace(json_array_get(json_object_get(service, "nodes"), 1), e->standby);
+        replace(json_array_get(json_object_get(status, "members"), 1), e->witness);
+        replace(service, e->service);
+        replace(status, e->status);
+        problems = problems_find(status);
+        json_decref(status);
+        return problems;
+}
+
+static void summarize(const json_t *problems, char ret[static TEXT_SIZE])
+{
+        static const char *const marks[PROBLEM_SEVERITIES] = { "?", "", "!" };
+        const json_t *p;
+        size_t i, n = 0;
+
+        ret[0] = '\0';
+        json_array_foreach(problems, i, p) {
+                const char *node = json_string_value(json_object_get(p, "node"));
+
+                assert_true(json_string_length(json_object_get(p, "text")) > 0);
+                assert_true(json_string_length(json_object_get(p, "advice")) > 0);
+                n += (size_t)snprintf(ret + n, TEXT_SIZE - n, "%s%s%s%s%s", i > 0 ? " " : "",
+                                      json_string_value(json_object_get(p, "code")),
+                                      node ? "@" : "", node ? node : "",
+                                      marks[problem_severity(p)]);
+        }
+}
+
+static void each_fault_gives_its_problems_and_no_others(void **state)
+{
+        (void)state;
+        for (size_t i = 0; i < N_EXAMPLES; i++) {
+                json_t *problems = problems_in(&examples[i]);
+                char found[TEXT_SIZE];
+
+                summarize(problems, found);
+                if (strcmp(found, examples[i].wanted) != 0)
+                        fail_msg("example %zu: \"%s\", not \"%s\"", i, found, examples[i].wanted);
+                json_decref(problems);
+        }
+}
+
+static void each_code_has_an_example(void **state)
+{
+        json_t *all = json_array();
+
+        (void)state;
+        problems_append(all, PROBLEM_MEMBERS_DIFFER, "only failoverctl", "can know this one");
+        for (size_t i = 0; i < N_EXAMPLES; i++) {
+                json_t *problems = problems_in(&examples[i]);
+
+                assert_int_equal(json_array_extend(all, problems), 0);
+                json_decref(problems);
+        }
+        for (enum problem_code code = 0; code < PROBLEM_CODES; code++) {
+                size_t i = 0;
+
+                while (i < json_array_size(all) && !problem_is(json_array_get(all, i), code))
+                        i++;
+                if (i == json_array_size(all))
+                        fail_msg("no example has %s", problem_code_name(code));
+        }
+        json_decref(all);
+}
+
+static void an_empty_status_is_not_well(void **state)
+{
+        json_t *problems = problems_find(NULL);
+
+        (void)state;
+        assert_true(problem_is(json_array_get(problems, 0), PROBLEM_NO_QUORUM));
+        json_decref(problems);
+}
+
+static char *read_all(const char *path)
+{
+        FILE *file = fopen(path, "re");
+        char *text = NULL;
+        size_t size = 0;
+
+        assert_non_null(file);
+        assert_true(getdelim(&text, &size, '\0', file) > 0);
+        (void)fclose(file);
+        return text;
+}
+
+static void each_code_has_a_heading_in_the_runbook(void **state)
+{
+        char *page = read_all("docs/runbook.md"), heading[TEXT_SIZE];
+
+        (void)state;
+        for (enum problem_code code = 0; code < PROBLEM_CODES; code++) {
+                (void)snprintf(heading, sizeof(heading), "\n### `%s`\n", problem_code_name(code));
+                if (!strstr(page, heading))
+                        fail_msg("docs/runbook.md lacks %s", problem_code_name(code));
+        }
+        free(page);
+}
+
+static bool is_code(const char *word, size_t n)
+{
+        for (enum problem_code code = 0; code < PROBLEM_CODES; code++)
+                if (strlen(problem_code_name(code)) == n &&
+                    strncmp(problem_code_name(code), word, n) == 0)
+                        return true;
+        return false;
+}
+
+static void alerts_name_only_codes_that_exist(void **state)
+{
+        char *rules = read_all("packaging/monitoring/prometheus-alerts.yml");
+        unsigned n_found = 0;
+
+        (void)state;
+        for (const char *s = rules; (s = strstr(s, "code")); s++) {
+                if (s[4] != '=' && s[4] != '!')
+                        continue;
+                s += strcspn(s, "\"");
+                do {
+                        size_t n = strcspn(++s, "|\"");
+
+                        if (!is_code(s, n))
+                                fail_msg("there is no problem %.*s", (int)n, s);
+                        s += n;
+                        n_found++;
+                } while (*s == '|');
+        }
+        assert_true(n_found > 0);
+        free(rules);
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test(each_fault_gives_its_problems_and_no_others),
+                cmocka_unit_test(each_code_has_an_example),
+                cmocka_unit_test(an_empty_status_is_not_well),
+                cmocka_unit_test(each_code_has_a_heading_in_the_runbook),
+                cmocka_unit_test(alerts_name_only_codes_that_exist),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}
