@@ -253,7 +253,8 @@ static void put_step_failures(const struct series *s)
 {
         for (enum failover_step step = FAILOVER_STEP_NONE + 1; step < FAILOVER_STEPS; step++)
                 series_put_for(s, "action", failover_step_name(step),
-                               (double)tally_of(s)->n_steps_failed[step]);
+                               (double)(tally_of(s)->n_steps_failed[step] +
+                                        engine_hook_failures(s->api->engine, s->index, step)));
 }
 
 /* clang-format off */
@@ -383,7 +384,7 @@ const struct metric metrics_own[] = {
         { "failoverd_action_duration_seconds", OF_SELF, NULL, put_step_times,
           "Time that steps took on this node, by action." },
         { "failoverd_action_failures_total", OF_SELF, NULL, put_step_failures,
-          "Steps that failed on this node, by action." },
+          "Steps and hooks that failed on this node, by action." },
 
         { "failoverd_replication_lag_bytes", OF_NODE, NULL, put_lag_bytes,
           "Bytes of the master's log that the standby has not received." },

@@ -40,7 +40,8 @@ struct checks {
         uint64_t last_look;
         struct event *sum; /* comes when a tally has changed */
         struct failover_findings told;
-        char hook_problem[FAILOVER_REASON_SIZE];
+        char hook_problem[FAILOVER_REASON_SIZE]; /* of one that is being retried */
+        char hook_failures[CONF_HOOKS_MAX][FAILOVER_REASON_SIZE]; /* of those that are not */
 };
 
 static bool applies(const struct check *c, enum failover_state state)
@@ -73,9 +74,20 @@ static void arm(struct event *timer, usec_t wait)
 
 /* Results. */
 
+/* Or an empty text. */
+static const char *first_hook_problem(const struct checks *all)
+{
+        const char *problem = all->hook_problem;
+
+        for (size_t i = 0; i < CONF_HOOKS_MAX && !problem[0]; i++)
+                problem = all->hook_failures[i];
+        return problem;
+}
+
 static struct failover_checks sum_in(const struct checks *all, enum failover_state state)
 {
         const struct tally *list[CONF_CHECKS_MAX] = { 0 };
+        const char *hook_problem = first_hook_problem(all);
         struct failover_checks sum;
         size_t n = 0;
 
@@ -83,8 +95,8 @@ static struct failover_checks sum_in(const struct checks *all, enum failover_sta
                 if (applies(all->list[i], state))
                         list[n++] = &all->list[i]->tally;
         sum = tally_sum(list, n);
-        if (sum.color != FAILOVER_RED && all->hook_problem[0]) {
-                memcpy(sum.problem, all->hook_problem, sizeof(sum.problem));
+        if (sum.color != FAILOVER_RED && hook_problem[0]) {
+                memcpy(sum.problem, hook_problem, sizeof(sum.problem));
                 sum.conditions = CONDITION_HOOK_FAILED;
         }
         return sum;
@@ -246,6 +258,23 @@ void checks_retrying(struct checks *all, const json_t *message)
                 return;
         (void)snprintf(all->hook_problem, sizeof(all->hook_problem), "%s%s", reason,
                        reason[0] ? "; it is being retried" : ""); /* may be cut */
+        event_active(all->sum, EV_TIMEOUT, 0);
+}
+
+void checks_hook_ended(struct checks *all, size_t hook, const char *failure)
+{
+        char *text = all->hook_failures[hook];
+
+        text[0] = '\0';
+        if (failure)
+                (void)snprintf(text, FAILOVER_REASON_SIZE, "%s",
+                               result_of(RESULT_CRITICAL, "hook %s", failure).text);
+        event_active(all->sum, EV_TIMEOUT, 0);
+}
+
+void checks_forget_hooks(struct checks *all)
+{
+        memset(all->hook_failures, 0, sizeof(all->hook_failures));
         event_active(all->sum, EV_TIMEOUT, 0);
 }
 

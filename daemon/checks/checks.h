@@ -44,5 +44,12 @@ void checks_answered(struct checks *all, const json_t *message);
 /* The same for "retrying": a hook that keeps failing is a problem of the node, without a vote. */
 void checks_retrying(struct checks *all, const json_t *message);
 
+/*
+ * A hook has ended, and will not be retried. @failure is a problem of the node until that hook next
+ * ends with NULL, or until checks_forget_hooks(). @hook is its place in the service's configuration.
+ */
+void checks_hook_ended(struct checks *all, size_t hook, const char *failure);
+void checks_forget_hooks(struct checks *all);
+
 /* Each check with its colour and last result, for the status. */
 json_t *checks_json(const struct checks *all);

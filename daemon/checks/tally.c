@@ -5,8 +5,8 @@
 
 void tally_add(struct tally *t, const struct result *result, bool is_excused)
 {
-        bool is_bad = result->status == RESULT_CRITICAL ||
-                      (result->status == RESULT_WARNING && t->conf->warning_is_bad);
+        bool is_warning = result->status == RESULT_WARNING;
+        bool is_bad = result->status == RESULT_CRITICAL || (is_warning && t->conf->warning_is_bad);
 
         t->has_result = true;
         t->last = *result;
@@ -14,6 +14,7 @@ void tally_add(struct tally *t, const struct result *result, bool is_excused)
                 return;
         t->n_bad = is_bad ? t->n_bad + (t->n_bad < t->conf->fall) : 0;
         t->n_good = is_bad ? 0 : t->n_good + (t->n_good < t->conf->rise);
+        t->n_warnings = is_warning && !is_bad ? t->n_warnings + (t->n_warnings < t->conf->fall) : 0;
         t->is_red = t->is_red ? t->n_good < t->conf->rise : t->n_bad >= t->conf->fall;
         t->is_green = !t->is_red && (t->is_green || !is_bad);
 }
@@ -46,12 +47,16 @@ struct failover_checks tally_sum(const struct tally *const *list, size_t n)
                 const struct tally *t = list[i];
 
                 if (t->is_red) {
-                        sum.color = FAILOVER_RED;
+                        sum = (struct failover_checks){ .color = FAILOVER_RED };
                         explain(t, t->n_good > 0 ? "is still red" : "is red", &sum);
                         return sum;
                 }
                 if (t->last.status == RESULT_UNKNOWN && !sum.problem[0])
                         explain(t, "does not vote", &sum);
+                if (t->n_warnings >= t->conf->fall && !sum.problem[0]) {
+                        explain(t, "keeps returning WARNING", &sum);
+                        sum.conditions = CONDITION_CHECK_WARNS;
+                }
                 has_green |= t->is_green;
                 has_doubt |= !t->has_result || t->n_bad > 0;
         }

@@ -12,6 +12,7 @@ struct tally {
         struct result last;
         bool is_green, is_red; /* neither: the votes have not decided yet */
         unsigned n_good, n_bad; /* in a row, as far as they are needed */
+        unsigned n_warnings; /* likewise, of those that count as good */
 };
 
 /* With @is_excused a bad result does not vote. */

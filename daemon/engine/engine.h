@@ -74,6 +74,8 @@ bool engine_is_connected(const struct engine *e, node_id id, char *ret_reason, s
 bool engine_is_up(const struct engine *e, node_id id);
 /* What the death of its master would do to @service. False if this member cannot know: the reason says why. */
 bool engine_foresee(const struct engine *e, size_t service, struct failover_prospect *ret);
+/* How often hooks without must_succeed have failed at @step, which did not fail for that. */
+uint64_t engine_hook_failures(const struct engine *e, size_t service, enum failover_step step);
 /* The last "status" message about @service on this machine, or NULL. */
 const json_t *engine_agent_status(const struct engine *e, size_t service);
 bool engine_is_disk_full(const struct engine *e);

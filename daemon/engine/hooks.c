@@ -4,6 +4,7 @@
 
 #include "daemon/base/journal.h"
 #include "daemon/base/message-bytes.h"
+#include "daemon/checks/checks.h"
 #include "daemon/engine/internal.h"
 #include "election/base/charset.h"
 #include "system/clock.h"
@@ -11,17 +12,28 @@
 
 #define ENDING (2 * USEC_PER_SEC) /* of a hook whose time is over */
 
+static const enum failover_step steps[] = {
+        [CONF_BEFORE_PROMOTE] = FAILOVER_STEP_BEFORE_PROMOTE,
+        [CONF_AFTER_PROMOTE] = FAILOVER_STEP_AFTER_PROMOTE,
+        [CONF_BEFORE_DEMOTE] = FAILOVER_STEP_BEFORE_DEMOTE,
+        [CONF_AFTER_DEMOTE] = FAILOVER_STEP_AFTER_DEMOTE,
+};
+
 void engine_hooks_configure(const struct conf_service *s, struct failover_config *ret)
 {
-        static const enum failover_step steps[] = {
-                [CONF_BEFORE_PROMOTE] = FAILOVER_STEP_BEFORE_PROMOTE,
-                [CONF_AFTER_PROMOTE] = FAILOVER_STEP_AFTER_PROMOTE,
-                [CONF_BEFORE_DEMOTE] = FAILOVER_STEP_BEFORE_DEMOTE,
-                [CONF_AFTER_DEMOTE] = FAILOVER_STEP_AFTER_DEMOTE,
-        };
-
         for (size_t i = 0; i < s->n_hooks; i++)
                 ret->hook_limits[steps[s->hooks[i]->on]] += s->hooks[i]->timeout + ENDING;
+}
+
+void engine_hooks_forget_failures(struct engine *e)
+{
+        for (size_t i = 0; i < e->conf->n_services; i++)
+                checks_forget_hooks(e->checks[i]);
+}
+
+uint64_t engine_hook_failures(const struct engine *e, size_t service, enum failover_step step)
+{
+        return e->vitals.n_hooks_failed[service][step];
 }
 
 /* As a string of UTF-8 lines without control characters. */
@@ -57,6 +69,23 @@ static void describe(const json_t *message, const char *output, char ret[static 
                        output[0] ? ": " : "", last ? last + 1 : output); /* may be cut */
 }
 
+/* The step succeeds even if a hook without must_succeed fails, so the core never hears of that. */
+static void note_final_end(struct engine *e, const json_t *message, const char *failure)
+{
+        for (size_t i = 0; i < e->conf->n_services; i++) {
+                const struct conf_service *s = e->conf->services[i];
+
+                if (strcmp(s->name, message_get_string(message, "service")) != 0)
+                        continue;
+                for (size_t k = 0; k < s->n_hooks; k++) {
+                        if (strcmp(s->hooks[k]->name, message_get_string(message, "hook")) != 0)
+                                continue;
+                        checks_hook_ended(e->checks[i], k, failure);
+                        e->vitals.n_hooks_failed[i][steps[s->hooks[k]->on]] += failure != NULL;
+                }
+        }
+}
+
 void engine_hook_ended(struct engine *e, const json_t *message)
 {
         char text[HISTORY_TEXT_SIZE];
@@ -81,6 +110,8 @@ void engine_hook_ended(struct engine *e, const json_t *message)
                                         .took = event.took },
                   "hook %s", text);
         engine_history_add(e, &event);
+        if (message_is_true(message, "final"))
+                note_final_end(e, message, json_integer_value(status) != 0 ? text : NULL);
         free(details);
         json_decref(facts);
         buffer_done(&bytes);

@@ -34,6 +34,7 @@ struct engine_vitals {
         struct instant timer_due;
         usec_t stalls[ENGINE_STALL_SECONDS]; /* the longest of each second: a ring */
         size_t second;
+        uint64_t n_hooks_failed[SERVICES_MAX][FAILOVER_STEPS];
 };
 
 /* Whether a service could fail over, as an event for handlers. */
@@ -157,6 +158,7 @@ void engine_checks_done(struct engine *e);
 
 void engine_hooks_configure(const struct conf_service *s, struct failover_config *ret);
 /* A "hooked" message of the executor. */
+void engine_hooks_forget_failures(struct engine *e);
 void engine_hook_ended(struct engine *e, const json_t *message);
 
 /* tls.c: each second, and after a reload. */

@@ -28,6 +28,7 @@ void engine_reload(struct engine *e, const char *path)
         log_level_set(LOG_ERR + (int)e->conf->node.log_level);
         engine_members_follow(e); /* the cluster's list, not that of the files */
         engine_node_configure(e);
+        engine_hooks_forget_failures(e);
         engine_tls_refresh(e);
         engine_gossip_configure(e, &next->gossip);
         conf_free(next);

@@ -118,9 +118,9 @@ enum failover_color {
 
 struct failover_checks {
         enum failover_color color;
-        /* the first check that is red, or else does not vote; or empty */
+        /* the first check that is red; or else a failed hook, or a check that warns or does not vote */
         char problem[FAILOVER_REASON_SIZE];
-        unsigned conditions; /* what @problem is about, unless it is one of those two */
+        unsigned conditions; /* if @problem is about a hook or a warning */
 };
 
 /* For both roles, so that a node is never judged by the checks of the one that it has just left. */

@@ -126,6 +126,7 @@ static void tell_end(const struct hooks *h, const struct run_end *end)
 
         (void)message_set_bytes(message, "output", end->output + end->n_output - n,
                                 n); /* or without */
+        (void)json_object_set_new(message, "final", json_boolean(a->counts && !a->must_succeed));
         executor_tell_engine(h->service->executor, message);
 }
 

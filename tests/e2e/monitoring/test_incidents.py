@@ -142,6 +142,20 @@ def check_is_broken(lab, primary, standby):
     yield from check_exits(lab, standby, 3)
 
 
+def masters_check_fails_like_pidof(lab, primary, standby):
+    yield from check_exits(lab, primary, 1)
+
+
+def after_promote_fails(lab, primary, standby):
+    with configured(lab, 'hook "after_promote" { command = "false"  user = root  timeout = 1min }'):
+        primary.ctl("switchover", SERVICE)
+        yield
+        counted = r'^failoverd_action_failures_total\{.*action="after_promote"\} [1-9]'
+        check(re.search(counted, get(standby, "/metrics"), re.M), "the failure is not counted")
+        standby.ctl("reload")
+        wait_quiet(primary)
+
+
 INCIDENTS = [
     (witness_hangs, "member_silent cannot_fail_over"),
     (witness_is_stopped, "member_unreachable cannot_fail_over"),
@@ -152,6 +166,8 @@ INCIDENTS = [
     (standbys_link_has_no_carrier, "address cannot_fail_over"),
     (standbys_check_fails, "check_failing cannot_fail_over"),
     (check_is_broken, "check_ignored"),
+    (masters_check_fails_like_pidof, "check_warning"),
+    (after_promote_fails, "hook_failed"),
     pytest.param(standbys_engine_hangs, "node_silent", marks=pytest.mark.long),
     pytest.param(role_commits_asynchronously, "sync_bypassed", marks=pytest.mark.long),
 ]
@@ -177,3 +193,16 @@ def test_the_list_is_served_and_scripts_still_get_strings(lab):
     equal((served["severity"], served["service"], served["node"]), ("warning", SERVICE, None))
     check(served in printed["problem_details"], printed)
     check("%(text)s; %(advice)s" % served in printed["problems"], printed)
+
+
+@pytest.mark.own_lab
+def test_a_move_because_of_a_failing_check_is_a_failover(lab):
+    primary, standby = lab.wait_whole()
+    wait_quiet(primary)
+    with contextlib.contextmanager(check_exits)(lab, primary, 2):
+        wait_for("the plugin to warn", lambda: "WARNING: %s: failed over" % SERVICE in
+                 lab.witness.ctl("check", "last-failover", check=False), poll=POLL)
+        last = lab.witness.ctl_json("history", SERVICE)["history"][-1]
+        equal((last["node"], last["cause"]), (standby.name, "check"))
+        check(re.search(r'^failoverd_failovers_total\{.*reason="check"\} 1$', get(lab.witness, "/metrics"), re.M),
+              "the move is not counted")

@@ -45,6 +45,24 @@ static void votes_in_a_row_decide(void **state)
         }
 }
 
+static void a_lasting_warning_is_reported_but_passes(void **state)
+{
+        static const char *const quiet[] = { "11", "11011", "1110" };
+        struct tally t = after("0111");
+        struct failover_checks sum = tally_sum((const struct tally *[]){ &t }, 1);
+
+        (void)state;
+        assert_int_equal(sum.color, FAILOVER_GREEN);
+        assert_int_equal(sum.conditions, CONDITION_CHECK_WARNS);
+        assert_string_equal(sum.problem, "check web keeps returning WARNING");
+        for (size_t i = 0; i < sizeof(quiet) / sizeof(quiet[0]); i++) {
+                t = after(quiet[i]);
+                sum = tally_sum((const struct tally *[]){ &t }, 1);
+                assert_int_equal(sum.conditions, 0);
+                assert_string_equal(sum.problem, "");
+        }
+}
+
 static enum failover_color sum_of(const char *first, const char *second)
 {
         const struct tally a = after(first), b = after(second);
@@ -157,6 +175,7 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(votes_in_a_row_decide),
+                cmocka_unit_test(a_lasting_warning_is_reported_but_passes),
                 cmocka_unit_test(a_node_is_green_only_without_doubt),
                 cmocka_unit_test(a_plugin_votes_on_standard_output_or_silently),
                 cmocka_unit_test(only_a_good_status_line_is_ok),
