@@ -79,7 +79,7 @@ enum ctl_exit ctl_pause_service(struct ctl *c)
 
 enum ctl_exit ctl_resume_service(struct ctl *c)
 {
-        return send_order(c, "resume", "is not paused");
+        return send_order(c, "resume", "is resumed");
 }
 
 /* Following. */

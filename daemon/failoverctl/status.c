@@ -55,36 +55,44 @@ static void put_headings(struct ctl_table *t, const char *const *headings, size_
                 ctl_cell(&row[i], CTL_DIM, "%s", headings[i]);
 }
 
-static void put_member(struct ctl_table *t, const json_t *status, const json_t *member)
+static bool has_problem(const json_t *problems, enum problem_code code, const char *member)
+{
+        const json_t *p;
+        size_t i;
+
+        json_array_foreach(problems, i, p)
+                if (problem_is(p, code) && strcmp(ctl_string(p, "node"), member) == 0)
+                        return true;
+        return false;
+}
+
+static void put_member(struct ctl_table *t, const json_t *status, const json_t *member, const json_t *problems)
 {
         const char *name = ctl_string(member, "name");
-        const json_t *raft = json_object_get(status, "raft");
-        bool leads = strcmp(ctl_string(raft, "leader"), name) == 0;
-        bool is_here = strcmp(ctl_string(status, "node"), name) == 0;
-        bool connected = ctl_bool(member, "connected");
+        bool leads = strcmp(ctl_string(json_object_get(status, "raft"), "leader"), name) == 0;
         struct ctl_cell *row = ctl_table_row(t);
 
         ctl_cell(&row[0], leads ? CTL_BOLD : CTL_PLAIN, "%s", name);
         ctl_cell(&row[1], CTL_PLAIN, "%s", ctl_string(member, "address"));
         ctl_cell(&row[2], CTL_PLAIN, "%s", ctl_string(member, "role"));
-        ctl_cell(&row[3], leads ? CTL_GREEN : CTL_PLAIN, "%s", leads ? "leader" : "-");
-        if (is_here)
-                ctl_cell(&row[4], CTL_PLAIN, "answers");
+        if (has_problem(problems, PROBLEM_MEMBER_UNREACHABLE, name))
+                ctl_cell(&row[3], CTL_RED, "unreachable");
+        else if (has_problem(problems, PROBLEM_MEMBER_SILENT, name))
+                ctl_cell(&row[3], CTL_RED, "not responding");
         else
-                ctl_cell(&row[4], connected ? CTL_GREEN : CTL_RED, "%s",
-                         connected ? "connected" : "not connected");
+                ctl_cell(&row[3], CTL_GREEN, "up%s", leads ? ", Raft leader" : "");
 }
 
-static void print_members(const struct ctl *c, const json_t *status)
+static void print_members(const struct ctl *c, const json_t *status, const json_t *problems)
 {
-        static const char *const headings[] = { "MEMBER", "ADDRESS", "ROLE", "RAFT", "" };
+        static const char *const headings[] = { "MEMBER", "ADDRESS", "ROLE", "STATE" };
         struct ctl_table t = { 0 };
         const json_t *member;
         size_t i;
 
-        put_headings(&t, headings, 5);
+        put_headings(&t, headings, 4);
         json_array_foreach(json_object_get(status, "members"), i, member)
-                put_member(&t, status, member);
+                put_member(&t, status, member, problems);
         ctl_table_print(c, &t, 2, stdout);
         ctl_table_done(&t);
 }
@@ -124,6 +132,9 @@ static void put_database(struct ctl_cell *row, const json_t *service, const json
         if (ctl_bool(node, "streaming"))
                 ctl_cell(&row[7], CTL_PLAIN, "streams from %s",
                          ctl_has(node, "upstream") ? ctl_string(node, "upstream") : "somewhere");
+        else if (is_holder(service, node) && ctl_bool(node, "writable") &&
+                 ctl_bool(json_object_get(service, "replication"), "waits"))
+                ctl_cell(&row[7], CTL_RED, "commits wait");
         else if (is_holder(service, node))
                 ctl_cell(&row[7], CTL_PLAIN, "%s",
                          ctl_bool(node, "writable") ? "writable" : "not writable");
@@ -243,7 +254,7 @@ static void print_status(const struct ctl *c, const json_t *status, const json_t
         ctl_print_colored(c, stdout, CTL_BOLD, "%s", ctl_string(status, "cluster"));
         printf(", as %s sees it, term %" PRId64 "\n\n", ctl_string(status, "node"),
                ctl_number(json_object_get(status, "raft"), "term"));
-        print_members(c, status);
+        print_members(c, status, problems);
         json_array_foreach(json_object_get(status, "services"), i, service)
                 print_service(c, service, is_current(status));
         putchar('\n');

@@ -40,7 +40,7 @@ def test_status_is_a_table_and_json(d):
     status, out, _ = d.ctl("status")
     equal(status, 1)
     check("! service x is paused" in out, out)
-    d.ctl("resume", "x")
+    equal(d.ctl("resume", "x")[1], "x is resumed\n")
     equal(d.ctl("status")[0], 0)
 
 

@@ -101,7 +101,10 @@ def standby_is_shut_down(lab, primary, standby):
 def strict_standby_is_shut_down(lab, primary, standby):
     with configured(lab, "replication = strict"):
         wait_for("synchronous commits", lambda: "commits wait for" in primary.ctl("status", check=False), poll=POLL)
-        yield from standby_is_shut_down(lab, primary, standby)
+        with paused(lab):
+            kill_pids([standby.postmaster()], signal.SIGINT)
+            yield
+            check(re.search(r" master .* commits wait$", primary.ctl("status", check=False), re.M), "the table")
 
 
 def role_commits_asynchronously(lab, primary, standby):
