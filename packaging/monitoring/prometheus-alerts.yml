@@ -1,4 +1,5 @@
 # Alert rules for Prometheus; metrics.md lists them. Scrape every member, witnesses included.
+# A clause that ends in "unless on (cluster) failoverd_problems" is for earlier versions, which lack that metric.
 groups:
   - name: failoverd
     rules:
@@ -28,6 +29,8 @@ groups:
         expr: >-
           max by (cluster, service) (failoverd_problem{code="no_master"}
           and on (instance, cluster) failoverd_raft_has_leader == 1)
+          or max by (cluster, service) (failoverd_has_master and on (instance, cluster) failoverd_raft_has_leader == 1) == 0
+          unless on (cluster) failoverd_problems
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -48,7 +51,11 @@ groups:
           summary: "{{ $labels.instance }} cannot verify that it has released {{ $labels.service }}"
 
       - alert: FailoverdCannotFailOver
-        expr: max by (cluster, service) (failoverd_problem{code="cannot_fail_over"})
+        expr: >-
+          max by (cluster, service) (failoverd_problem{code="cannot_fail_over"})
+          or min by (cluster, service) (failoverd_can_failover == 0 and failoverd_automatic == 1
+          and failoverd_paused == 0)
+          unless on (cluster) failoverd_problems
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -58,20 +65,28 @@ groups:
         expr: >-
           max by (cluster, service) (failoverd_problem{code="commits_blocked"}
           and on (instance, cluster) failoverd_raft_has_leader == 1)
+          or max by (cluster, service) (failoverd_sync_blocked and on (instance, cluster) failoverd_raft_has_leader == 1) == 1
+          unless on (cluster) failoverd_problems
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: "Commits of {{ $labels.service }} wait for a standby"
 
       - alert: FailoverdUnprotected
-        expr: max by (cluster, service) (failoverd_problem{code="unprotected"})
+        expr: >-
+          max by (cluster, service) (failoverd_problem{code="unprotected"})
+          or min by (cluster, service) (failoverd_sync_guarantee and failoverd_sync_wanted == 1) == 0
+          unless on (cluster) failoverd_problems
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "Commits of {{ $labels.service }} are acknowledged without a standby"
 
       - alert: FailoverdCommitsEscape
-        expr: max by (cluster, service) (failoverd_problem{code="sync_bypassed"})
+        expr: >-
+          max by (cluster, service) (failoverd_problem{code="sync_bypassed"})
+          or max by (cluster, service) (failoverd_sync_escapes) > 0
+          unless on (cluster) failoverd_problems
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -86,7 +101,10 @@ groups:
           summary: "A failover of {{ $labels.service }} could lose more than 30 s of commits"
 
       - alert: FailoverdPaused
-        expr: max by (cluster, service) (failoverd_problem{code="paused"})
+        expr: >-
+          max by (cluster, service) (failoverd_problem{code="paused"})
+          or max by (cluster, service) (failoverd_paused) == 1
+          unless on (cluster) failoverd_problems
         for: 1h
         labels: {severity: warning}
         annotations:
@@ -154,14 +172,20 @@ groups:
           summary: "The database of {{ $labels.service }} on {{ $labels.instance }} is not healthy"
 
       - alert: FailoverdStandbyLags
-        expr: max by (cluster, service, node) (failoverd_problem{code="standby_lags"})
+        expr: >-
+          max by (cluster, service, node) (failoverd_problem{code="standby_lags"})
+          or max by (cluster, service, node) (failoverd_replication_lag_seconds) > 30
+          unless on (cluster) failoverd_problems
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.node }} is more than 30 s behind the master of {{ $labels.service }}"
 
       - alert: FailoverdDiverged
-        expr: max by (cluster, service, node) (failoverd_problem{code="diverged"})
+        expr: >-
+          max by (cluster, service, node) (failoverd_problem{code="diverged"})
+          or max by (cluster, service, node) (failoverd_diverged) == 1
+          unless on (cluster) failoverd_problems
         for: 5m
         labels: {severity: warning}
         annotations:
