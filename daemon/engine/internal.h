@@ -157,8 +157,8 @@ void engine_checks_done(struct engine *e);
 /* hooks.c */
 
 void engine_hooks_configure(const struct conf_service *s, struct failover_config *ret);
-/* A "hooked" message of the executor. */
 void engine_hooks_forget_failures(struct engine *e);
+/* A "hooked" message of the executor. */
 void engine_hook_ended(struct engine *e, const json_t *message);
 
 /* tls.c: each second, and after a reload. */
