@@ -154,6 +154,7 @@ def test_what_cannot_be_let_go_is_told_as_fenced(lab):
         told = old.wait_heard("fenced", old.name)
         equal((told["service"], told["epoch"]), ("web", old.heard("promoted")[-1][1]["epoch"]), "what is fenced")
         check(VIP in told["reason"], told)
+        old.wait_heard("quorum-lost", old.name)  # it may have been fenced long before
     finally:
         run("ip", "-n", old.name, "addr", "del", address, "dev", "lo")
         old.heal()
