@@ -8,11 +8,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/api/etcd.h"
-#include "daemon/api/gate.h"
+#include "daemon/api/auth/gate.h"
+#include "daemon/api/etcd/etcd.h"
+#include "daemon/api/etcd/members.h"
 #include "daemon/api/gossip.h"
 #include "daemon/api/internal.h"
-#include "daemon/api/members.h"
 #include "system/clock.h"
 
 /* Answers. */

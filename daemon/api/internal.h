@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 #include "daemon/api/form.h"
-#include "daemon/api/tally.h"
+#include "daemon/api/monitoring/tally.h"
 #include "daemon/engine/engine.h"
 #include "daemon/http/http.h"
 

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "daemon/api/gate.h"
+#include "daemon/api/auth/gate.h"
 #include "daemon/base/journal.h"
 #include "daemon/engine/joining.h"
 #include "daemon/tls/authority.h"

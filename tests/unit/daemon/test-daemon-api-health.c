@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "daemon/api/health.h"
+#include "daemon/api/monitoring/health.h"
 
 enum { SELF = 1, OTHER = 2 };
 

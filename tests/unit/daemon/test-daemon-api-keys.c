@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "daemon/api/keys.h"
+#include "daemon/api/etcd/keys.h"
 #include "election/base/cleanup.h"
 
 /* Parses @query into what is valid until the next call. */

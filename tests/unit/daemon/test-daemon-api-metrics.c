@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "daemon/api/metrics.h"
+#include "daemon/api/monitoring/metrics.h"
 
 static char *read_all(const char *path)
 {

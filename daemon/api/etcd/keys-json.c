@@ -5,7 +5,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "daemon/api/keys.h"
+#include "daemon/api/etcd/keys.h"
 
 #define REPLACEMENT "\xEF\xBF\xBD" /* U+FFFD */
 

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "daemon/access/peer.h"
-#include "daemon/api/gate.h"
+#include "daemon/api/auth/gate.h"
 
 /* A user that does not exist takes as long as one that does. */
 static enum login by_secret(struct visit *v)

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "daemon/api/keys.h"
+#include "daemon/api/etcd/keys.h"
 
 enum {
         PREV_VALUE_REQUIRED = 201,

@@ -1,7 +1,7 @@
 /* The same rules for the port of serf's client, whose only credential is the rpc_key. */
 #include <stdio.h>
 
-#include "daemon/api/gate.h"
+#include "daemon/api/auth/gate.h"
 
 static bool is_remote(const struct gate *g, const struct gossip_rpc_attempt *attempt,
                       const struct caller *who)

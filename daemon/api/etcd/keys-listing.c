@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "daemon/api/etcd/keys.h"
 #include "daemon/api/internal.h"
-#include "daemon/api/keys.h"
 #include "election/base/memory.h"
 
 enum {

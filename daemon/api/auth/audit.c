@@ -1,5 +1,5 @@
 /* Who has asked for what, from where, and what came of it. */
-#include "daemon/api/audit.h"
+#include "daemon/api/auth/audit.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* When a master was at which position. */
-#include "daemon/api/trail.h"
+#include "daemon/api/monitoring/trail.h"
 
 #include <string.h>
 

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "daemon/api/metrics.h"
+#include "daemon/api/monitoring/metrics.h"
 #include "election/base/version.h"
 #include "system/clock.h"
 

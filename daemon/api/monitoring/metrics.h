@@ -4,8 +4,8 @@
  */
 #pragma once
 
-#include "daemon/api/exposition.h"
 #include "daemon/api/internal.h"
+#include "daemon/api/monitoring/exposition.h"
 
 /* What a metric has one series for, and its labels besides "cluster". */
 enum metric_scope {

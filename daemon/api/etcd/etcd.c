@@ -4,8 +4,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "daemon/api/etcd.h"
-#include "daemon/api/members.h"
+#include "daemon/api/etcd/etcd.h"
+#include "daemon/api/etcd/members.h"
 #include "system/clock.h"
 
 #define VERSION_BODY "{\"etcdserver\":\"3.4.23\",\"etcdcluster\":\"3.4.0\"}"

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "daemon/access/logins.h"
-#include "daemon/api/audit.h"
+#include "daemon/api/auth/audit.h"
 #include "daemon/gossip/rpc.h"
 
 /* Where the policy is. Listings and watches of directories leave out what begins with '_'. */

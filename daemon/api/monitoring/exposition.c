@@ -1,5 +1,5 @@
 /* Prometheus's text format, version 0.0.4. */
-#include "daemon/api/exposition.h"
+#include "daemon/api/monitoring/exposition.h"
 
 #include <math.h>
 #include <stdio.h>

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "daemon/api/health.h"
+#include "daemon/api/monitoring/health.h"
 #include "election/base/units.h"
 
 static bool no(char reason[static HEALTH_REASON_SIZE], const char *text)

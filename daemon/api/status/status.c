@@ -2,9 +2,9 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "daemon/api/health.h"
 #include "daemon/api/internal.h"
-#include "daemon/api/replication.h"
+#include "daemon/api/monitoring/health.h"
+#include "daemon/api/status/replication.h"
 #include "daemon/api/tls.h"
 #include "daemon/problems/problems.h"
 #include "system/clock.h"

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "daemon/access/edit.h"
-#include "daemon/api/gate.h"
+#include "daemon/api/auth/gate.h"
 #include "election/base/memory.h"
 #include "system/clock.h"
 

@@ -1,5 +1,5 @@
 /* /metrics: walks the tables of metrics over the status of this moment. */
-#include "daemon/api/metrics.h"
+#include "daemon/api/monitoring/metrics.h"
 
 #include <math.h>
 #include <string.h>

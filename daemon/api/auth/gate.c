@@ -1,5 +1,5 @@
 /* The verdict on each request. */
-#include "daemon/api/gate.h"
+#include "daemon/api/auth/gate.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* The record of synchronous replication, and the lag of the next master, for people and their monitoring. */
-#include "daemon/api/replication.h"
+#include "daemon/api/status/replication.h"
 
 #include <string.h>
 

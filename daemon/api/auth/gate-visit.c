@@ -2,7 +2,7 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "daemon/api/gate.h"
+#include "daemon/api/auth/gate.h"
 #include "daemon/api/tls.h"
 #include "election/base/memory.h"
 

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/api/members.h"
+#include "daemon/api/etcd/members.h"
 #include "daemon/api/tls.h"
 #include "election/base/memory.h"
 

@@ -1,7 +1,7 @@
 /* The metrics of failoverd. docs/metrics.md is tested against this table. */
 #include <string.h>
 
-#include "daemon/api/metrics.h"
+#include "daemon/api/monitoring/metrics.h"
 #include "daemon/gossip/gossip.h"
 #include "daemon/problems/problems.h"
 #include "election/base/version.h"

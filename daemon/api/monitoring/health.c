@@ -3,7 +3,7 @@
  * from what the node knows at that moment, with a fresh look at the clock: a master whose lease has
  * run out stops being one in the next answer, whatever the rest of the node has noticed.
  */
-#include "daemon/api/health.h"
+#include "daemon/api/monitoring/health.h"
 
 #include <inttypes.h>
 #include <string.h>

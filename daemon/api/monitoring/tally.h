@@ -1,8 +1,8 @@
 /* What has happened to a service since this engine started, counted for monitoring. */
 #pragma once
 
-#include "daemon/api/exposition.h"
-#include "daemon/api/trail.h"
+#include "daemon/api/monitoring/exposition.h"
+#include "daemon/api/monitoring/trail.h"
 #include "election/node.h"
 
 /* All zero at first. */

@@ -2,7 +2,7 @@
  * What has happened to a service since this engine started. Changes of master are counted from the
  * history, so that all members count the same, and the death of one loses nothing.
  */
-#include "daemon/api/tally.h"
+#include "daemon/api/monitoring/tally.h"
 
 #include <stdio.h>
 

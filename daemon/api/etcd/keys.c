@@ -6,9 +6,9 @@
 
 #include <uthash.h>
 
-#include "daemon/api/gate.h"
+#include "daemon/api/auth/gate.h"
+#include "daemon/api/etcd/keys.h"
 #include "daemon/api/internal.h"
-#include "daemon/api/keys.h"
 #include "election/base/memory.h"
 #include "system/clock.h"
 
