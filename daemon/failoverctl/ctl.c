@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "daemon/executor/member-list.h"
-#include "daemon/failoverctl/https.h"
-#include "daemon/failoverctl/login.h"
+#include "daemon/failoverctl/base/https.h"
+#include "daemon/failoverctl/base/login.h"
 #include "election/base/endpoint.h"
 #include "election/base/memory.h"
 #include "election/base/version.h"

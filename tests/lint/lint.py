@@ -87,7 +87,7 @@ PURE_ROOMS = ["base", "raft", "store", "gossip", "failover", "node"]
 PURE_IN_FORMATS = ["__errno_location", "strptime", "timegm"]
 
 CLOCKS = re.compile(r"\b(clock_gettime|gettimeofday|time)\(")
-CLOCK_FILES = ["system/clock.c", "daemon/failoverctl/clock.c"]
+CLOCK_FILES = ["system/clock.c", "daemon/failoverctl/base/clock.c"]
 # Asks the compiler for which processor it builds: an instruction and its substitute in one file.
 PROCESSOR_FILES = ["election/base/crc32c.c"]
 JOURNAL = re.compile(r"\b(sd_journal_\w+|syslog)\s*\(")

@@ -9,8 +9,8 @@
 
 #include <cmocka.h>
 
+#include "daemon/failoverctl/check/plugin.h"
 #include "daemon/failoverctl/ctl.h"
-#include "daemon/failoverctl/plugin.h"
 
 static void ranges_alert_as_the_guidelines_say(void **state)
 {

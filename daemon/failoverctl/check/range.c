@@ -1,5 +1,5 @@
 /* Thresholds as monitoring plugins write them. */
-#include "daemon/failoverctl/range.h"
+#include "daemon/failoverctl/check/range.h"
 
 #include <errno.h>
 #include <math.h>

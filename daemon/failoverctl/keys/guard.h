@@ -9,7 +9,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "daemon/failoverctl/terminal.h"
+#include "daemon/failoverctl/keys/terminal.h"
 #include "election/base/time.h"
 
 /* Until when the command may run, as instants of the lease clock. */

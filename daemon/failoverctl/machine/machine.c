@@ -1,5 +1,5 @@
 /* This machine as a whole: its findings, and those of what belongs to no service. */
-#include "daemon/failoverctl/machine.h"
+#include "daemon/failoverctl/machine/machine.h"
 
 #include <errno.h>
 #include <libgen.h>

@@ -4,7 +4,7 @@
 
 #include "daemon/executor/member-list.h"
 #include "daemon/failoverctl/ctl.h"
-#include "daemon/failoverctl/replication.h"
+#include "daemon/failoverctl/services/replication.h"
 #include "daemon/problems/problems.h"
 
 static bool has_quorum(const json_t *status)

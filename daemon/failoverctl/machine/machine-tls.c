@@ -3,7 +3,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "daemon/failoverctl/machine.h"
+#include "daemon/failoverctl/machine/machine.h"
 #include "system/files.h"
 
 static void look_at_file(struct machine *m, const char *path, bool is_secret)

@@ -1,5 +1,5 @@
 /* Where credentials come from: options, the environment, a file beside the configuration. */
-#include "daemon/failoverctl/login.h"
+#include "daemon/failoverctl/base/login.h"
 
 #include <limits.h>
 #include <string.h>

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "daemon/failoverctl/ctl.h"
-#include "daemon/failoverctl/manager.h"
+#include "daemon/failoverctl/machine/manager.h"
 
 #define DRAIN_TIMEOUT (60 * USEC_PER_SEC)
 #define DRAIN_TIMEOUT_MAX (3600 * USEC_PER_SEC)

@@ -14,9 +14,9 @@
 #include <unistd.h>
 
 #include "daemon/failoverctl/ctl.h"
-#include "daemon/failoverctl/guard.h"
-#include "daemon/failoverctl/lock.h"
-#include "daemon/failoverctl/ticket.h"
+#include "daemon/failoverctl/keys/guard.h"
+#include "daemon/failoverctl/keys/lock.h"
+#include "daemon/failoverctl/keys/ticket.h"
 #include "election/base/chain.h"
 #include "system/clock.h"
 

@@ -1,14 +1,14 @@
 /* check, and check_failoverd: from the command line to one question and a plugin's answer. */
-#include "daemon/failoverctl/plugin.h"
+#include "daemon/failoverctl/check/plugin.h"
 
 #include <math.h>
 #include <string.h>
 #include <strings.h>
 #include <unistd.h>
 
+#include "daemon/failoverctl/base/https.h"
+#include "daemon/failoverctl/base/login.h"
 #include "daemon/failoverctl/ctl.h"
-#include "daemon/failoverctl/https.h"
-#include "daemon/failoverctl/login.h"
 
 #define TIMEOUT_DEFAULT (10 * USEC_PER_SEC)
 

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "daemon/failoverctl/check/plugin.h"
 #include "daemon/failoverctl/ctl.h"
-#include "daemon/failoverctl/plugin.h"
 #include "daemon/problems/problems.h"
 #include "election/base/cleanup.h"
 

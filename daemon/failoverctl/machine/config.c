@@ -3,7 +3,7 @@
 
 #include "daemon/executor/agent/agent-program.h"
 #include "daemon/executor/member-list.h"
-#include "daemon/failoverctl/machine.h"
+#include "daemon/failoverctl/machine/machine.h"
 #include "election/base/memory.h"
 
 static json_t *complaint_json(const struct conf_complaint *c)

@@ -4,7 +4,7 @@
 #include <net/if.h>
 #include <string.h>
 
-#include "daemon/failoverctl/machine.h"
+#include "daemon/failoverctl/machine/machine.h"
 
 static const void *bytes_of(const struct sockaddr *sa)
 {

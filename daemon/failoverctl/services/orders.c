@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "daemon/failoverctl/ctl.h"
-#include "daemon/failoverctl/manager.h"
+#include "daemon/failoverctl/machine/manager.h"
 
 #define MOVE_TIMEOUT (90 * USEC_PER_SEC) /* longer than the order itself lives */
 #define SETUP_TIMEOUT (24 * 3600 * USEC_PER_SEC)

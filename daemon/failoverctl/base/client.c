@@ -7,9 +7,9 @@
 #include <string.h>
 #include <strings.h>
 
+#include "daemon/failoverctl/base/https.h"
+#include "daemon/failoverctl/base/login.h"
 #include "daemon/failoverctl/ctl.h"
-#include "daemon/failoverctl/https.h"
-#include "daemon/failoverctl/login.h"
 #include "election/base/memory.h"
 
 #define CONNECT_TIMEOUT USEC_PER_SEC

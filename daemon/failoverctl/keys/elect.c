@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "daemon/failoverctl/ctl.h"
-#include "daemon/failoverctl/lock.h"
-#include "daemon/failoverctl/ticket.h"
+#include "daemon/failoverctl/keys/lock.h"
+#include "daemon/failoverctl/keys/ticket.h"
 
 #define RETRY_PAUSE (200 * USEC_PER_MSEC)
 

@@ -9,7 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "daemon/failoverctl/machine.h"
+#include "daemon/failoverctl/machine/machine.h"
 
 #define DATABASE_SPARE (UINT64_C(1) << 30) /* its log may grow by that while a standby is away */
 

@@ -1,5 +1,5 @@
 /* Asking systemd over its bus, with a limit for each answer. */
-#include "daemon/failoverctl/manager.h"
+#include "daemon/failoverctl/machine/manager.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "daemon/failoverctl/machine.h"
+#include "daemon/failoverctl/machine/machine.h"
 #include "system/proc.h"
 
 enum { PATH_SIZE = 64 }; /* of a file below /proc */

@@ -2,7 +2,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 
-#include "daemon/failoverctl/plugin.h"
+#include "daemon/failoverctl/check/plugin.h"
 
 enum { FINDING_SIZE = 1024 };
 

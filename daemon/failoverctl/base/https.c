@@ -1,5 +1,5 @@
 /* The command line comes first, then the environment, then this member's own files. */
-#include "daemon/failoverctl/https.h"
+#include "daemon/failoverctl/base/https.h"
 
 #include <errno.h>
 #include <string.h>

@@ -4,7 +4,7 @@
 #include <jansson.h>
 #include <stdio.h>
 
-#include "daemon/failoverctl/range.h"
+#include "daemon/failoverctl/check/range.h"
 #include "election/base/buffer.h"
 
 /* The numbers are the exit statuses. */

@@ -4,7 +4,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "daemon/failoverctl/login.h"
+#include "daemon/failoverctl/base/login.h"
 
 /* What a command is about. */
 struct subject {

@@ -1,5 +1,5 @@
 /* Job control; see terminal.h, and "Implementing a Shell" in the manual of the GNU C library. */
-#include "daemon/failoverctl/terminal.h"
+#include "daemon/failoverctl/keys/terminal.h"
 
 #include <errno.h>
 #include <fcntl.h>
