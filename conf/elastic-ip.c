@@ -3,7 +3,7 @@
 #include <fnmatch.h>
 #include <string.h>
 
-#include "conf/check.h"
+#include "conf/checks/check.h"
 #include "conf/options.h"
 
 #define HTTP " instance credentials endpoint metadata_endpoint ca_file release "

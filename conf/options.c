@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "conf/check.h"
+#include "conf/checks/check.h"
 #include "conf/complete.h"
 
 #define MSEC(n) ((n)*USEC_PER_MSEC)

@@ -1,7 +1,7 @@
 /* The tls block: writing it turns TLS on, and its files have usual places. */
 #include <stdio.h>
 
-#include "conf/check.h"
+#include "conf/checks/check.h"
 #include "conf/complete.h"
 
 int complete_tls(const struct loading *l, void *block)

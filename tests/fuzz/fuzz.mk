@@ -5,16 +5,16 @@ FUZZ_SECONDS ?= 30
 FUZZ ?= $(patsubst tests/fuzz/fuzz-%.c,%,$(wildcard tests/fuzz/fuzz-*.c))
 
 FUZZ_SOURCES_access        := $(addprefix daemon/access/,edit.c policy.c rights.c secret.c)
-FUZZ_SOURCES_conf          := $(wildcard conf/*.c)
+FUZZ_SOURCES_conf          := $(wildcard conf/*.c conf/*/*.c)
 FUZZ_SOURCES_store-command := $(wildcard election/store/*.c)
 FUZZ_SOURCES_store-snapshot := $(wildcard election/store/*.c)
 FUZZ_LOG := daemon/base/journal.c daemon/base/systemd.c
-FUZZ_TLS := $(wildcard daemon/tls/*.c conf/*.c) daemon/base/sockaddr.c $(FUZZ_LOG)
+FUZZ_TLS := $(wildcard daemon/tls/*.c conf/*.c conf/*/*.c) daemon/base/sockaddr.c $(FUZZ_LOG)
 FUZZ_SOURCES_snapshot      := election/snapshot.c $(wildcard election/store/*.c election/raft/*.c)
 FUZZ_SOURCES_members       := election/members.c daemon/engine/joining.c $(wildcard daemon/disk/wal*.c)
 FUZZ_SOURCES_raft-message  := $(wildcard election/raft/*.c)
 FUZZ_SOURCES_node-message  := $(wildcard election/*.c election/raft/*.c election/store/*.c election/failover/*.c)
-FUZZ_SOURCES_link          := daemon/engine/hands.c $(FUZZ_LOG) $(wildcard conf/*.c election/failover/*.c)
+FUZZ_SOURCES_link          := daemon/engine/hands.c $(FUZZ_LOG) $(wildcard conf/*.c conf/*/*.c election/failover/*.c)
 FUZZ_SOURCES_lines         := actions/agent/settings.c actions/postgres/own-settings.c \
                               actions/postgres/version.c
 FUZZ_SOURCES_wal           := $(wildcard daemon/disk/wal*.c) tests/lib/scratch.c

@@ -3,7 +3,7 @@
 #include <pwd.h>
 #include <string.h>
 
-#include "conf/check.h"
+#include "conf/checks/check.h"
 #include "conf/complete.h"
 #include "conf/options.h"
 

@@ -2,7 +2,7 @@
 #include <pwd.h>
 #include <string.h>
 
-#include "conf/check.h"
+#include "conf/checks/check.h"
 
 /*
  * Bytes of @s in the msgpack of memberlist: its length stands in front, in one byte if it is below

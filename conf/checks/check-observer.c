@@ -1,5 +1,5 @@
 /* A database that is only observed. */
-#include "conf/check.h"
+#include "conf/checks/check.h"
 
 int complete_observer(const struct loading *l, void *block)
 {

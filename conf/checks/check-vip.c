@@ -1,5 +1,5 @@
 /* Addresses of services: each is there once, and is no machine's own. */
-#include "conf/check.h"
+#include "conf/checks/check.h"
 
 static int check_alone(const struct loading *l, const struct conf_vip *vip)
 {

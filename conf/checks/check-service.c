@@ -1,5 +1,5 @@
 /* The times of a service: renewals that fail must fit into the lease, behind the chain of election/base/chain.h. */
-#include "conf/check.h"
+#include "conf/checks/check.h"
 #include "conf/options.h"
 #include "election/base/chain.h"
 

@@ -1,7 +1,7 @@
 /* Whether the members of a service can give what its options of replication ask for. */
 #include <string.h>
 
-#include "conf/check.h"
+#include "conf/checks/check.h"
 
 static int check_sites(const struct loading *l, const struct conf_service *s)
 {

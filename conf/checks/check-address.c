@@ -1,5 +1,5 @@
 /* Addresses that no machine can have, or that others cannot reach. */
-#include "conf/check.h"
+#include "conf/checks/check.h"
 
 int check_member_address(const struct loading *l, const struct conf_member *m)
 {

@@ -2,7 +2,7 @@
 #include <pwd.h>
 #include <string.h>
 
-#include "conf/check.h"
+#include "conf/checks/check.h"
 #include "conf/values.h"
 
 int check_database(const struct loading *l, const void *block)

@@ -1,5 +1,5 @@
 /* The cluster: members that can be told apart, voters that can decide, and a heartbeat that is quick enough. */
-#include "conf/check.h"
+#include "conf/checks/check.h"
 #include "conf/values.h"
 
 struct ports {
