@@ -3,7 +3,7 @@
 
 #include "daemon/gossip/gossip.h"
 #include "daemon/gossip/rpc.h"
-#include "election/gossip/msgpack.h"
+#include "election/gossip/wire/msgpack.h"
 
 enum {
         LIST_MAX = 64, /* elements of a list in a request */

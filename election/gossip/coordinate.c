@@ -8,7 +8,7 @@
 #include <math.h>
 #include <string.h>
 
-#include "election/gossip/msgpack.h"
+#include "election/gossip/wire/msgpack.h"
 
 enum { PAYLOAD_VERSION = 1 };
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "election/gossip/lamport.h"
-#include "election/gossip/message.h"
+#include "election/gossip/wire/message.h"
 
 struct gossip;
 

@@ -1,7 +1,7 @@
 /* Whole states are exchanged with one other member at a time, over connections. */
 #pragma once
 
-#include "election/gossip/message.h"
+#include "election/gossip/wire/message.h"
 
 enum {
         STREAMS_MAX = 64, /* connections of ours */

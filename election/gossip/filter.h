@@ -1,7 +1,7 @@
 /* For whom a query is meant. */
 #pragma once
 
-#include "election/gossip/message.h"
+#include "election/gossip/wire/message.h"
 
 struct gossip;
 

@@ -6,7 +6,7 @@
 
 #include "election/base/time.h"
 #include "election/gossip/gossip.h"
-#include "election/gossip/message.h"
+#include "election/gossip/wire/message.h"
 
 enum { INTENTS_MAX = 256 };
 

@@ -8,14 +8,14 @@
 #include "election/gossip/filter.h"
 #include "election/gossip/keys.h"
 #include "election/gossip/member.h"
-#include "election/gossip/message.h"
-#include "election/gossip/packet.h"
 #include "election/gossip/ping.h"
 #include "election/gossip/probe.h"
 #include "election/gossip/query.h"
 #include "election/gossip/serf.h"
 #include "election/gossip/spread.h"
 #include "election/gossip/watch.h"
+#include "election/gossip/wire/message.h"
+#include "election/gossip/wire/packet.h"
 
 /* Memory for effects, until the next step. */
 struct kept {

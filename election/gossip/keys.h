@@ -1,7 +1,7 @@
 /* Orders for the keyrings of the pool, which travel as queries. */
 #pragma once
 
-#include "election/gossip/message.h"
+#include "election/gossip/wire/message.h"
 
 struct gossip;
 

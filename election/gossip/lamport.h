@@ -9,7 +9,7 @@
 #include <stdint.h>
 
 #include "election/base/buffer.h"
-#include "election/gossip/msgpack.h"
+#include "election/gossip/wire/msgpack.h"
 
 enum {
         SEEN_MAX = 512, /* ticks that are remembered */

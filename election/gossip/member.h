@@ -2,10 +2,10 @@
 #pragma once
 
 #include "election/gossip/coordinate.h"
-#include "election/gossip/message.h"
 #include "election/gossip/news.h"
 #include "election/gossip/tags.h"
 #include "election/gossip/watch.h"
+#include "election/gossip/wire/message.h"
 
 enum {
         ACCUSERS_MAX = 8, /* that are told apart */

@@ -1,7 +1,7 @@
 /* Pings and their answers: ours, those of others, and those that we send for others. */
 #pragma once
 
-#include "election/gossip/message.h"
+#include "election/gossip/wire/message.h"
 
 enum {
         PINGS_MAX = 1024, /* whose acks are still understood; a ring by sequence */

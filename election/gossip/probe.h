@@ -1,8 +1,8 @@
 /* The look at each member in turn, and how far we trust it. */
 #pragma once
 
-#include "election/gossip/message.h"
 #include "election/gossip/round.h"
+#include "election/gossip/wire/message.h"
 
 enum {
         HEALTH_MAX = 7,

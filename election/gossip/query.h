@@ -2,7 +2,7 @@
 #pragma once
 
 #include "election/gossip/lamport.h"
-#include "election/gossip/message.h"
+#include "election/gossip/wire/message.h"
 
 enum {
         ASKED_MAX = 128, /* queries of others that wait for our answer */

@@ -1,9 +1,9 @@
 /* News on their way to all: packets with as many of them as fit, in rounds. */
 #pragma once
 
-#include "election/gossip/message.h"
 #include "election/gossip/news.h"
-#include "election/gossip/packet.h"
+#include "election/gossip/wire/message.h"
+#include "election/gossip/wire/packet.h"
 
 enum {
         PACKETS_MAX = 256, /* that leave in one step, however much was asked in it */

@@ -1,7 +1,7 @@
 /* Tags of members: names with values, which travel as one text of memberlist. */
 #pragma once
 
-#include "election/gossip/message.h"
+#include "election/gossip/wire/message.h"
 
 struct tags {
         struct gossip_tag *list; /* by key */

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "election/base/time.h"
-#include "election/gossip/message.h"
+#include "election/gossip/wire/message.h"
 
 enum {
         WATCHED_MAX = 8, /* members that we look at more often */

@@ -10,8 +10,8 @@
 #include <string.h>
 
 #include "election/gossip/gossip.h"
-#include "election/gossip/message.h"
-#include "election/gossip/packet.h"
+#include "election/gossip/wire/message.h"
+#include "election/gossip/wire/packet.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t n);
 

@@ -21,8 +21,8 @@ FUZZ_SOURCES_wal           := $(wildcard daemon/disk/wal*.c) tests/lib/scratch.c
 FUZZ_SOURCES_peers-wire    := daemon/peers/wire.c
 FUZZ_SOURCES_peers         := $(wildcard daemon/peers/*.c) daemon/base/tcp.c daemon/base/port.c $(FUZZ_TLS)
 FUZZ_SOURCES_tls           := $(FUZZ_SOURCES_peers) $(wildcard daemon/http/*.c) tests/lib/scratch.c
-FUZZ_SOURCES_gossip        := $(wildcard election/gossip/*.c)
-FUZZ_SOURCES_envelope      := daemon/gossip/envelope.c daemon/gossip/seal.c $(wildcard election/gossip/*.c)
+FUZZ_SOURCES_gossip        := $(wildcard election/gossip/*.c election/gossip/*/*.c)
+FUZZ_SOURCES_envelope      := daemon/gossip/envelope.c daemon/gossip/seal.c $(wildcard election/gossip/*.c election/gossip/*/*.c)
 FUZZ_SOURCES_http          := daemon/http/parse.c daemon/api/form.c daemon/api/etcd/keys-parse.c election/store/path.c
 
 FUZZ_CFLAGS := -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=undefined -g -O1 \

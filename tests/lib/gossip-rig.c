@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "election/gossip/packet.h"
+#include "election/gossip/wire/packet.h"
 
 #define BEGINNING (100 * USEC_PER_SEC)
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "election/gossip/gossip.h"
-#include "election/gossip/message.h"
+#include "election/gossip/wire/message.h"
 
 enum { RIG_SENT_MAX = 512 };
 

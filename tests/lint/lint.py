@@ -15,7 +15,7 @@ ROOMS = {
     "base": ("election/base", None, []),
     "raft": ("election/raft", ["raft.h"], ["base"]),
     "store": ("election/store", ["store.h"], ["base"]),
-    "gossip": ("election/gossip", ["gossip.h", "msgpack.h"], ["base"]),
+    "gossip": ("election/gossip", ["gossip.h", "wire/msgpack.h"], ["base"]),
     "failover": ("election/failover", ["failover.h"], ["base"]),
     "node": ("election", ["node.h", "describe.h", "history.h", "members.h", "service-keys.h", "snapshot.h"], ["base", "raft", "store", "gossip", "failover"]),
     "system": ("system", None, ["base"]),

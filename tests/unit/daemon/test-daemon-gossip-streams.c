@@ -14,7 +14,7 @@
 #include "daemon/base/sockaddr.h"
 #include "daemon/gossip/streams.h"
 #include "election/base/memory.h"
-#include "election/gossip/message.h"
+#include "election/gossip/wire/message.h"
 #include "tests/lib/deadline.h"
 
 enum {

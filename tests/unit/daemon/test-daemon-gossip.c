@@ -18,7 +18,7 @@
 #include "daemon/gossip/gossip.h"
 #include "daemon/gossip/memory.h"
 #include "daemon/gossip/rpc.h"
-#include "election/gossip/msgpack.h"
+#include "election/gossip/wire/msgpack.h"
 #include "tests/lib/deadline.h"
 #include "tests/lib/tempdir.h"
 

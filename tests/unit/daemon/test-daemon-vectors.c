@@ -17,9 +17,9 @@
 
 #include "daemon/gossip/seal.h"
 #include "election/base/memory.h"
-#include "election/gossip/lzw.h"
-#include "election/gossip/message.h"
-#include "election/gossip/packet.h"
+#include "election/gossip/wire/lzw.h"
+#include "election/gossip/wire/message.h"
+#include "election/gossip/wire/packet.h"
 
 #define VECTORS "tests/unit/daemon/serf-vectors.txt"
 

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "election/base/memory.h"
-#include "election/gossip/packet.h"
+#include "election/gossip/wire/packet.h"
 #include "tests/lib/gossip-rig.h"
 
 static int setup(void **state)

@@ -4,7 +4,7 @@
  */
 #include <errno.h>
 
-#include "election/gossip/message.h"
+#include "election/gossip/wire/message.h"
 
 enum {
         STAGE_HEAD,

@@ -1,5 +1,5 @@
 /* Strings are kept as a code of their beginning and a last byte. */
-#include "election/gossip/lzw.h"
+#include "election/gossip/wire/lzw.h"
 
 #include <errno.h>
 #include <string.h>

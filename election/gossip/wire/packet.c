@@ -1,10 +1,10 @@
 /* The layers around messages. A packet is never believed: depth and decompressed size are bounded. */
-#include "election/gossip/packet.h"
+#include "election/gossip/wire/packet.h"
 
 #include <errno.h>
 
-#include "election/gossip/lzw.h"
-#include "election/gossip/message.h"
+#include "election/gossip/wire/lzw.h"
+#include "election/gossip/wire/message.h"
 
 #define CHECKSUM_POLYNOMIAL 0xedb88320U /* CRC-32 of IEEE 802.3, bits reversed */
 

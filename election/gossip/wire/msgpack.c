@@ -1,5 +1,5 @@
 /* The msgpack of gossip. Numbers are big-endian. */
-#include "election/gossip/msgpack.h"
+#include "election/gossip/wire/msgpack.h"
 
 #include <string.h>
 

@@ -2,7 +2,7 @@
  * The messages, each a table of its fields as serf names and sorts them. After the tables: what a
  * message must be like beyond that, so that nothing is passed on that breaks a serf agent.
  */
-#include "election/gossip/message.h"
+#include "election/gossip/wire/message.h"
 
 #include <errno.h>
 #include <string.h>

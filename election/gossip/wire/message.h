@@ -6,7 +6,7 @@
 #pragma once
 
 #include "election/gossip/gossip.h"
-#include "election/gossip/msgpack.h"
+#include "election/gossip/wire/msgpack.h"
 
 enum message_type {
         MESSAGE_PING = 0,
