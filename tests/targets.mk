@@ -70,6 +70,8 @@ env.wrong-plugins           = INTERVAL=5 MINUTES=$(or $(MINUTES),60)
 suite.pgbouncer-switchovers = $(call e2e,scripts,pgbouncer) -s
 env.pgbouncer-switchovers   = SWITCHOVERS=$(or $(SWITCHOVERS),50)
 suite.e2e-monitoring        = tests/e2e/monitoring
+suite.incidents             = $(call e2e,monitoring,incidents*) -s
+env.incidents               = NAMED_WITHIN=15
 suite.e2e-journal           = $(call e2e,monitoring,journal)
 
 suite.e2e-tls               = $(call e2e,security,tls tls_company_ca tls_limits)

@@ -1,0 +1,68 @@
+"""For each incident, status, the plugin and the metrics name the same problem, and are quiet after the repair.
+
+The table has one file for each kind of lab, test_incidents*.py, so that workers can share it. An incident is a
+generator: it causes the fault, yields, and repairs it. It yields the member to ask, unless that is the master."""
+
+import contextlib
+import os
+import re
+
+import pytest
+
+from expect import check, now, run, wait_for
+
+POLL = 0.2
+MODES = ("cluster", "service", "can-failover")
+# Seconds. This is speed and not safety, so only "make incidents" sets a limit.
+NAMED_WITHIN = float(os.environ.get("NAMED_WITHIN", "inf"))
+
+
+def get(node, path):
+    return run(*node.inside("curl", "-s", "--noproxy", "*", "http://127.0.0.1:4001" + path), check=False)
+
+
+def codes_in_status(node):
+    return set(re.findall(r"^  \[(\w+)\] ", node.ctl("status", check=False), re.M))
+
+
+def codes_in_plugin(node):
+    return set(re.findall(r"\[(\w+)\]", "".join(node.ctl("check", mode, check=False) for mode in MODES)))
+
+
+def codes_in_metrics(node):
+    return set(re.findall(r'^failoverd_problem\{.*\bcode="(\w+)".*\} 1$', get(node, "/metrics"), re.M))
+
+
+def wait_named(node, *codes):
+    for codes_in in (codes_in_status, codes_in_plugin, codes_in_metrics):
+        wait_for("%s in %s" % (codes, codes_in.__name__), lambda read=codes_in: read(node) >= set(codes), poll=POLL)
+
+
+def wait_quiet(node):
+    def metrics_are_quiet():
+        return re.findall(r"^failoverd_problems\{.*\} (\d+)$", get(node, "/metrics"), re.M) == ["0", "0", "0"]
+
+    wait_for("all to be well", lambda: "All is well" in node.ctl("status", check=False), poll=POLL)
+    for mode in MODES:
+        wait_for(mode + " to be OK", lambda m=mode: node.ctl("check", m, check=False).startswith("FAILOVERD OK"),
+                 poll=POLL)
+    wait_for("the metrics to be quiet", metrics_are_quiet, poll=POLL)
+
+
+def table(incidents):
+    """Decorates a test that runs for each pair of an incident and the codes that it must raise."""
+    return pytest.mark.parametrize("incident, codes", incidents, ids=lambda value: getattr(value, "__name__", ""))
+
+
+def live_through(lab, incident, codes, record_property):
+    master, standby = lab.wait_whole()
+    wait_quiet(master)
+    with contextlib.contextmanager(incident)(lab, master, standby) as asked:
+        asked, began = asked or master, now()
+        wait_named(asked, *codes.split())
+        seconds = now() - began
+        check("All is well" not in asked.ctl("status", check=False), "status says that all is well")
+    wait_quiet(asked)
+    record_property("named_after_seconds", round(seconds, 1))
+    print("\n    %-45s%5.1f s  %s" % (incident.__name__, seconds, codes), end=" ")
+    check(seconds <= NAMED_WITHIN, "named after %.1f s" % seconds)

@@ -1,0 +1,198 @@
+"""Incidents of addresses, checks and hooks, which need no database; see incidents.py."""
+
+import contextlib
+import json
+import os
+import re
+
+import pytest
+
+from expect import check, equal, run, wait_for
+from harness.labs import shared_lab
+from lab import SERVICE, VIP
+from monitoring.incidents import POLL, get, live_through, table, wait_named, wait_quiet
+from monitoring.watched import configured, paused
+from scripts.scriptlab import AddressLab, write
+
+pytestmark = pytest.mark.needs("postgresql-common", "curl")
+
+CHECK = 'check "app" { plugin = ". @HERE@/check"  user = root  interval = 200ms  timeout = %s }'
+HOOK = 'hook "%s" { command = ". @HERE@/hook"  user = root  timeout = 1min  must_succeed = %s }'
+
+
+class TwoLinksLab(AddressLab):
+    """The service has a second address, on a link that can fail alone."""
+
+    def __init__(self, build):
+        super().__init__(build, extra='  vip { address = "10.78.0.100"  interface = "front" }\n')
+
+    def start(self):
+        for node in self.databases():
+            add_link(node)
+        super().start()
+
+
+def add_link(node):
+    run("ip", "-n", node.namespace, "link", "add", "front", "up", "type", "veth", "peer", "name", "cable")
+    run("ip", "-n", node.namespace, "link", "set", "cable", "up")
+
+
+@shared_lab
+def lab(build):
+    with TwoLinksLab(build) as lab:
+        yield lab.start_pair()
+
+
+def write_everywhere(lab, name, text):
+    for node in lab.databases():
+        write(os.path.join(node.dir, name), text)
+
+
+def service_is_paused(lab, master, standby):
+    with paused(lab):
+        yield
+
+
+@contextlib.contextmanager
+def unplugged(*nodes):
+    for node in nodes:
+        run("ip", "-n", node.namespace, "link", "set", "cable", "down")
+    yield
+    for node in nodes:
+        run("ip", "-n", node.namespace, "link", "set", "cable", "up")
+
+
+def standbys_link_has_no_carrier(lab, master, standby):
+    with unplugged(standby):
+        yield
+
+
+def no_link_has_a_carrier(lab, master, standby):
+    with unplugged(standby, master):
+        yield lab.witness
+
+
+def standbys_interface_is_deleted(lab, master, standby):
+    run("ip", "-n", standby.namespace, "link", "del", "front")
+    yield
+    add_link(standby)
+
+
+def address_is_set_by_hand_on_the_standby(lab, master, standby):
+    run("ip", "-n", standby.namespace, "addr", "add", VIP + "/32", "dev", "eth0")
+    yield
+    run("ip", "-n", standby.namespace, "addr", "del", VIP + "/32", "dev", "eth0")
+
+
+def check_becomes(lab, script, *nodes, timeout="1min"):
+    write_everywhere(lab, "check", "exit 0")
+    with configured(lab, CHECK % timeout):
+        for node in nodes:
+            write(node.dir + "/check", script)
+        yield
+        write_everywhere(lab, "check", "exit 0")
+        wait_quiet(lab.witness)
+
+
+def standbys_check_fails(lab, master, standby):
+    yield from check_becomes(lab, "exit 2", standby)
+
+
+def check_is_broken(lab, master, standby):
+    yield from check_becomes(lab, "exit 3", standby)
+
+
+def check_hangs(lab, master, standby):
+    yield from check_becomes(lab, "sleep 600", master, timeout="2s")
+
+
+def masters_check_fails_like_pidof(lab, master, standby):
+    yield from check_becomes(lab, "pidof no-such-program", master)
+
+
+def checked_port_is_closed_everywhere(lab, master, standby):
+    with configured(lab, 'check "port" { tcp = "127.0.0.1:9"  interval = 200ms }'):
+        yield
+
+
+def checked_file_is_deleted(lab, master, standby):
+    write_everywhere(lab, "alive", "")
+    with configured(lab, 'check "alive" { file = "@HERE@/alive"  max_age = 1h  interval = 200ms }'):
+        os.unlink(standby.dir + "/alive")
+        yield
+        write(standby.dir + "/alive", "")
+        wait_quiet(master)
+
+
+def hook_fails(lab, point, node, must_succeed):
+    """On @node, in a switchover. Only a hook that must succeed is retried; a reload clears the others."""
+    write_everywhere(lab, "hook", "exit 0")
+    with configured(lab, HOOK % (point, str(must_succeed).lower())):
+        write(node.dir + "/hook", "exit 1")
+        lab.witness.ctl("switchover", SERVICE)
+        yield
+        counted = r'^failoverd_action_failures_total\{.*action="%s"\} [1-9]' % point
+        check(re.search(counted, get(node, "/metrics"), re.M), "the failure is not counted")
+        write(node.dir + "/hook", "exit 0")
+        if not must_succeed:
+            node.ctl("reload")
+        wait_quiet(lab.witness)
+
+
+def after_promote_fails(lab, master, standby):
+    yield from hook_fails(lab, "after_promote", standby, must_succeed=False)
+
+
+def after_promote_fails_and_is_retried(lab, master, standby):
+    yield from hook_fails(lab, "after_promote", standby, must_succeed=True)
+
+
+def after_demote_fails(lab, master, standby):
+    yield from hook_fails(lab, "after_demote", master, must_succeed=False)
+
+
+INCIDENTS = [
+    (service_is_paused, "paused"),
+    (standbys_link_has_no_carrier, "address cannot_fail_over"),
+    (no_link_has_a_carrier, "address cannot_fail_over"),
+    (standbys_interface_is_deleted, "address cannot_fail_over"),
+    (address_is_set_by_hand_on_the_standby, "address cannot_fail_over"),
+    (standbys_check_fails, "check_failing cannot_fail_over"),
+    (check_is_broken, "check_ignored"),
+    (check_hangs, "check_ignored"),
+    (masters_check_fails_like_pidof, "check_warning"),
+    (checked_port_is_closed_everywhere, "check_failing cannot_fail_over"),
+    (checked_file_is_deleted, "check_failing cannot_fail_over"),
+    (after_promote_fails, "hook_failed"),
+    (after_promote_fails_and_is_retried, "hook_failed"),
+    (after_demote_fails, "hook_failed"),
+]
+
+
+@table(INCIDENTS)
+def test_all_name_the_problem_until_it_is_repaired(lab, incident, codes, record_property):
+    live_through(lab, incident, codes, record_property)
+
+
+def test_the_list_is_served_and_scripts_still_get_strings(lab):
+    wait_quiet(lab.db1)
+    with paused(lab):
+        wait_named(lab.db1, "paused")
+        served, = (p for p in json.loads(get(lab.db1, "/v1/status"))["problems"] if p["code"] == "paused")
+        printed = lab.db1.ctl_json("status")
+    equal((served["severity"], served["service"], served["node"]), ("warning", SERVICE, None))
+    check(served in printed["problem_details"], printed)
+    check("%(text)s; %(advice)s" % served in printed["problems"], printed)
+
+
+@pytest.mark.own_lab
+def test_a_move_because_of_a_failing_check_is_a_failover(lab):
+    master, standby = lab.wait_whole()
+    wait_quiet(master)
+    with contextlib.contextmanager(check_becomes)(lab, "exit 2", master):
+        wait_for("the plugin to warn", lambda: "WARNING: %s: failed over" % SERVICE in
+                 lab.witness.ctl("check", "last-failover", check=False), poll=POLL)
+        last = lab.witness.ctl_json("history", SERVICE)["history"][-1]
+        equal((last["node"], last["cause"]), (standby.name, "check"))
+        check(re.search(r'^failoverd_failovers_total\{.*reason="check"\} 1$', get(lab.witness, "/metrics"), re.M),
+              "the move is not counted")
