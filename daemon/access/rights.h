@@ -1,4 +1,4 @@
-/* What a client may do with the cluster, and which path of the API asks for what. */
+/* What a client may do with the cluster, and what a request can ask for. */
 #pragma once
 
 #include <stdbool.h>
@@ -29,6 +29,3 @@ struct demand {
         enum demand_kind kind;
         enum right right;
 };
-
-/* What a request needs; @is_change: not GET, HEAD or OPTIONS. What is unknown needs RIGHT_ADMIN. */
-struct demand demand_of(const char *path, bool is_change);

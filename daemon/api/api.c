@@ -9,10 +9,9 @@
 #include <string.h>
 
 #include "daemon/api/auth/gate.h"
-#include "daemon/api/etcd/etcd.h"
 #include "daemon/api/etcd/members.h"
-#include "daemon/api/gossip.h"
-#include "daemon/api/internal.h"
+#include "daemon/api/routes.h"
+#include "daemon/api/tls.h"
 #include "system/clock.h"
 
 /* Answers. */
@@ -247,88 +246,14 @@ bool call_started(struct call *c, uint64_t number)
         return true;
 }
 
-/* Paths. */
-
-/* A path of which @prefix is the first part: what follows, or NULL. */
-static const char *below(const char *path, const char *prefix)
+static void enter(void *api, struct http_request *r)
 {
-        size_t n = strlen(prefix);
+        const struct route_match m = route_find(r->path);
+        struct api *a = api;
 
-        if (strncmp(path, prefix, n) != 0 || (path[n] != '\0' && path[n] != '/'))
-                return NULL;
-        return path + n;
-}
-
-/* Of the service that comes first, or of one that is named: there OPTIONS is an answer like GET. */
-static bool is_health_check(const char *path)
-{
-        return health_check_by_name(path[0] == '/' ? path + 1 : path) ||
-               strncmp(path, "/v1/services/", 13) == 0;
-}
-
-bool api_is_idle_options(const struct http_request *r)
-{
-        return r->method == HTTP_OPTIONS && !is_health_check(r->path);
-}
-
-/* The checks of health of the service that is meant when none is named. */
-static bool route_default_health(struct api *a, struct http_request *r)
-{
-        const struct health_check *check = health_check_by_name(r->path + 1);
-        struct api_target t;
-
-        if (!check)
-                return false;
-        api_health(a, r, check, api_find_service(a, NULL, &t) ? &t : NULL);
-        return true;
-}
-
-static void route(void *userdata, struct http_request *r)
-{
-        struct api *a = userdata;
-        const char *rest;
-
-        if (api_is_idle_options(r)) {
-                api_reply_text(r, HTTP_OK, "");
-                return;
-        }
-        rest = below(r->path, "/v2/keys");
-        if (rest) {
-                api_keys(a, r, rest);
-                return;
-        }
-        if (api_auth(a, r))
-                return;
-        rest = below(r->path, "/v1/members");
-        if (rest) {
-                api_members_v1(a, r, rest);
-                return;
-        }
-        rest = below(r->path, "/v1/gossip");
-        if (rest) {
-                api_gossip(a, r, rest);
-                return;
-        }
-        rest = below(r->path, "/v1");
-        if (rest) {
-                api_v1(a, r, rest);
-                return;
-        }
-        rest = below(r->path, "/v2/members");
-        if (rest) {
-                api_members_route(a, r, rest);
-                return;
-        }
-        if (strcmp(r->path, "/v2/machines") == 0) {
-                api_machines(a, r);
-                return;
-        }
-        if (strcmp(r->path, "/metrics") == 0) {
-                api_metrics(a, r);
-                return;
-        }
-        if (!api_etcd(a, r) && !route_default_health(a, r))
-                api_reply_unknown_path(r);
+        /* Load balancers may check health without TLS. */
+        if ((m.route->check && !m.has_extra_slash) || api_tls_admits(a, r))
+                gate_enter(a->gate, r, route_demand(&m, r->method));
 }
 
 /* Start and end. */
@@ -362,8 +287,8 @@ static int api_open(struct engine *e, struct api **ret)
         a->conf = conf;
         a->port = a->port_first = conf_member_by_id(conf, conf->self)->api_port;
         a->stats.started = clock_wall();
-        a->gate = gate_new(a, route);
-        r = http_new(engine_base(e), at, places_of(conf, a->port, at), gate_enter, a->gate, &a->http);
+        a->gate = gate_new(a, route_serve);
+        r = http_new(engine_base(e), at, places_of(conf, a->port, at), enter, a, &a->http);
         if (r < 0) {
                 gate_free(a->gate);
                 free(a);

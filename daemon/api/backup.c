@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/api/internal.h"
+#include "daemon/api/handlers.h"
 
 struct backup {
         struct api *api;
@@ -32,10 +32,11 @@ static void on_gone(struct http_request *r)
         free(b);
 }
 
-void api_backup(struct api *a, struct http_request *r)
+void api_backup(struct api *a, struct http_request *r, const struct form *form)
 {
         struct backup *b = calloc(1, sizeof(*b));
 
+        (void)form;
         if (!b) {
                 api_reply_json(r, HTTP_SERVUNAVAIL, NULL);
                 return;

@@ -1,7 +1,7 @@
 /* /v1/drain: this member gives away what it holds, and how far that has come. */
 #include <string.h>
 
-#include "daemon/api/internal.h"
+#include "daemon/api/handlers.h"
 #include "election/base/units.h"
 #include "system/clock.h"
 
@@ -104,10 +104,8 @@ static void begin(struct api *a, struct http_request *r, const struct form *form
 
 void api_drain(struct api *a, struct http_request *r, const struct form *form)
 {
-        if (r->method == HTTP_GET || r->method == HTTP_HEAD)
-                reply_progress(a, r, HTTP_OK);
-        else if (r->method != HTTP_POST)
-                api_reply_not_allowed(r, "GET,HEAD,POST");
-        else
+        if (r->method == HTTP_POST)
                 begin(a, r, form);
+        else
+                reply_progress(a, r, HTTP_OK);
 }

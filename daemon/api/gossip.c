@@ -2,14 +2,12 @@
  * Gossip over HTTP. Orders are answered when the core has carried them out; what goes on, as the
  * answers to a query, comes as one JSON object a line.
  */
-#include "daemon/api/gossip.h"
-
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/api/internal.h"
+#include "daemon/api/handlers.h"
 #include "daemon/gossip/gossip.h"
 #include "election/base/memory.h"
 #include "system/clock.h"
@@ -111,7 +109,7 @@ static const char *bad_filter(const struct form *form)
         return NULL;
 }
 
-static void show_members(struct gossiper *g, struct http_request *r, const struct form *form)
+void api_gossip_members(struct gossiper *g, struct http_request *r, const struct form *form)
 {
         const char *bad = bad_filter(form);
         struct gossip_member m;
@@ -144,7 +142,7 @@ static const struct gossip_coordinate *find_place(struct gossiper *g, struct htt
         return NULL;
 }
 
-static void show_rtt(struct gossiper *g, struct http_request *r, const struct form *form)
+void api_gossip_rtt(struct gossiper *g, struct http_request *r, const struct form *form)
 {
         struct gossip_member from, to;
 
@@ -156,7 +154,7 @@ static void show_rtt(struct gossiper *g, struct http_request *r, const struct fo
                                  api_json_u64(gossip_distance(from.coordinate, to.coordinate))));
 }
 
-static void show_state(struct gossiper *g, struct http_request *r, const struct form *form)
+void api_gossip_state(struct gossiper *g, struct http_request *r, const struct form *form)
 {
         struct gossip_clocks clocks = gossip_clocks(gossiper_core(g));
         struct gossip_stats s;
@@ -255,7 +253,7 @@ static void order(struct gossiper *g, struct http_request *r, struct gossip_even
         errand_started(e, gossiper_order(g, event, on_answered, e));
 }
 
-static void join(struct gossiper *g, struct http_request *r, const struct form *form)
+void api_gossip_join(struct gossiper *g, struct http_request *r, const struct form *form)
 {
         struct contact contacts[ADDRESSES_MAX];
         struct errand *e;
@@ -279,7 +277,7 @@ static void join(struct gossiper *g, struct http_request *r, const struct form *
         errand_started(e, gossiper_join(g, &(struct gossip_contacts){ contacts, n, false }, on_answered, e));
 }
 
-static void leave(struct gossiper *g, struct http_request *r, const struct form *form)
+void api_gossip_leave(struct gossiper *g, struct http_request *r, const struct form *form)
 {
         (void)form;
         order(g, r, &(struct gossip_event){ .type = GOSSIP_LEAVE });
@@ -297,7 +295,7 @@ static bool is_true(const struct form *form, const char *name)
         return strcmp(value_or_empty(form, name), "true") == 0;
 }
 
-static void force_leave(struct gossiper *g, struct http_request *r, const struct form *form)
+void api_gossip_force_leave(struct gossiper *g, struct http_request *r, const struct form *form)
 {
         order(g, r,
               &(struct gossip_event){ .type = GOSSIP_FORCE_LEAVE,
@@ -312,7 +310,7 @@ static struct raw payload_of(const struct form *form)
         return f ? (struct raw){ (const uint8_t *)f->value, f->n_value } : (struct raw){ 0 };
 }
 
-static void send_event(struct gossiper *g, struct http_request *r, const struct form *form)
+void api_gossip_event(struct gossiper *g, struct http_request *r, const struct form *form)
 {
         const char *name = value_or_empty(form, "name");
 
@@ -354,7 +352,7 @@ static void change_tag(struct gossip_tag *tags, size_t *n, const struct gossip_t
         }
 }
 
-static void set_tags(struct gossiper *g, struct http_request *r, const struct form *form)
+void api_gossip_tags(struct gossiper *g, struct http_request *r, const struct form *form)
 {
         struct gossip_tag tags[GOSSIP_TAGS_BYTES_MAX + FORM_FIELDS_MAX];
         struct gossip_event event = { .type = GOSSIP_TAGS, .tags = tags };
@@ -419,7 +417,7 @@ static void on_query_answered(void *userdata, const struct gossip_effect *answer
         }
 }
 
-static void query(struct gossiper *g, struct http_request *r, const struct form *form)
+void api_gossip_query(struct gossiper *g, struct http_request *r, const struct form *form)
 {
         const char *name = value_or_empty(form, "name");
         const char *nodes[FORM_FIELDS_MAX];
@@ -502,7 +500,7 @@ static void on_keys_answered(void *userdata, const struct gossip_effect *answer)
         errand_end(e);
 }
 
-static void keys(struct gossiper *g, struct http_request *r, const struct form *form)
+void api_gossip_keys(struct gossiper *g, struct http_request *r, const struct form *form)
 {
         static const char *const names[GOSSIP_KEY_ORDERS] = { "install", "use", "remove", "list" };
         const char *name = value_or_empty(form, "order"), *problem;
@@ -565,7 +563,7 @@ static void on_heard(void *userdata, const struct gossip_effect *heard)
                 send_line(e, o, false);
 }
 
-static void monitor(struct gossiper *g, struct http_request *r, const struct form *form)
+void api_gossip_monitor(struct gossiper *g, struct http_request *r, const struct form *form)
 {
         struct errand *e;
 
@@ -581,52 +579,18 @@ static void monitor(struct gossiper *g, struct http_request *r, const struct for
         errand_started(e, 0);
 }
 
-/* clang-format off */
-static const struct route {
-        const char *path;
-        bool is_order; /* POST */
-        void (*serve)(struct gossiper *g, struct http_request *r, const struct form *form);
-} routes[] = {
-        { "",             false, show_state },
-        { "/members",     false, show_members },
-        { "/rtt",         false, show_rtt },
-        { "/monitor",     false, monitor },
-        { "/join",        true,  join },
-        { "/leave",       true,  leave },
-        { "/force-leave", true,  force_leave },
-        { "/tags",        true,  set_tags },
-        { "/event",       true,  send_event },
-        { "/query",       true,  query },
-        { "/keys",        true,  keys },
-};
-/* clang-format on */
-
-static const struct route *find_route(const char *path)
+void api_gossip(struct api *a, struct http_request *r, gossip_handler *handler)
 {
-        for (size_t i = 0; i < sizeof(routes) / sizeof(routes[0]); i++) {
-                if (strcmp(path, routes[i].path) == 0)
-                        return &routes[i];
-        }
-        return NULL;
-}
-
-void api_gossip(struct api *a, struct http_request *r, const char *path)
-{
-        const struct route *route = find_route(path);
         struct gossiper *g = engine_gossiper(a->engine);
         char cause[FORM_CAUSE_SIZE];
         struct form form;
 
-        if (!route)
-                api_reply_error(r, HTTP_NOTFOUND, "there is no /v1/gossip%s", path);
-        else if (route->is_order != (r->method == HTTP_POST))
-                api_reply_not_allowed(r, route->is_order ? "POST" : "GET");
-        else if (!g)
+        if (!g)
                 api_reply_error(
                         r, HTTP_SERVUNAVAIL,
                         "gossip is off on this node: see enabled in its gossip block, or its log");
         else if (form_parse(r->form, r->n_form, r->query, &form, cause) < 0)
                 api_reply_error(r, HTTP_BADREQUEST, "%s", cause);
         else
-                route->serve(g, r, &form);
+                handler(g, r, &form);
 }

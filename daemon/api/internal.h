@@ -119,10 +119,6 @@ void api_reply_outcome(struct http_request *r, const struct node_effect *answer)
 
 void api_put_cluster_id(const struct api *a, struct http_request *r);
 
-/* OPTIONS where it is no check of health: the answer is empty. */
-bool api_is_idle_options(const struct http_request *r);
-/* Answers @r and returns true if its path is about users, roles, tokens or certificates. */
-bool api_auth(struct api *a, struct http_request *r);
 /* For the status: whether authentication is enabled, and the counts of orders and refusals. */
 json_t *api_access(struct api *a);
 
@@ -133,9 +129,8 @@ void api_keep_saying(struct api_sayings *s, const json_t *message);
 bool api_joining(struct api *a, struct http_request *r, const struct member *m,
                  struct joining *ret);
 void api_join_token(struct api *a, struct http_request *r, const struct member *m);
-void api_backup(struct api *a, struct http_request *r);
-void api_drain(struct api *a, struct http_request *r, const struct form *form);
 #define API_NO_ROOM "too many requests are waiting for an answer"
+#define API_UNKNOWN_SERVICE "unknown service \"%s\""
 
 /* The service of that name; the only one, or the first by name, if @name is NULL. */
 bool api_find_service(const struct api *a, const char *name, struct api_target *ret);
@@ -155,8 +150,6 @@ json_t *api_json_address(const struct address *a);
 /* How far @node is behind the last known master in bytes, or transactions; false if it cannot be said. */
 bool api_lag(const struct node_service_view *v, node_id node, uint64_t *ret);
 
-/* Below /v2/keys. @path is what follows, "" or beginning with a slash. */
-void api_keys(struct api *a, struct http_request *r, const char *path);
 void api_keys_woken(struct api *a, const uint64_t *watchers, size_t n);
 /* Tells streams that want to know it up to which index they have been sent everything. */
 void api_keys_tell_progress(struct api *a);
@@ -172,22 +165,9 @@ void api_keys_overloaded(struct api *a, struct http_request *r);
 void api_list(struct api *a, struct http_request *r, const struct store_node *node,
               struct store_listing listing);
 
-/* What a check of health may ask, by the last part of its path; NULL if there is none. */
-struct health_check;
-const struct health_check *health_check_by_name(const char *name);
-void api_health(struct api *a, struct http_request *r, const struct health_check *check,
-                const struct api_target *t); /* @t is NULL if no service is configured */
-
-/* Below /v1, without it. */
-void api_v1(struct api *a, struct http_request *r, const char *path);
-
-void api_status(struct api *a, struct http_request *r);
 json_t *api_status_json(struct api *a);
 /* Adds to @status what monitoring wants to know. */
 void api_add_vitals(struct api *a, json_t *status, struct instant now);
-void api_metrics(struct api *a, struct http_request *r);
-void api_cluster(struct api *a, struct http_request *r, const struct api_target *t);
-void api_history(struct api *a, struct http_request *r, const struct api_target *t);
 /* The events in the history of the cluster, and of @service unless that is NULL, oldest first; NULL if none. */
 json_t *api_events(struct api *a, const char *service);
 /* Of microseconds since 1970. */

@@ -4,8 +4,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "daemon/api/internal.h"
-#include "daemon/api/tls.h"
+#include "daemon/api/handlers.h"
 #include "election/base/memory.h"
 #include "election/service-keys.h"
 #include "system/clock.h"
@@ -13,16 +12,6 @@
 enum {
         SAYINGS_MAX = 32, /* lines of an agent that are kept */
 };
-
-/* The name of a service, or false after an answer of 404. */
-static bool find_or_reply(struct api *a, struct http_request *r, const char *name,
-                          struct api_target *ret)
-{
-        if (api_find_service(a, name, ret))
-                return true;
-        api_reply_error(r, HTTP_NOTFOUND, "unknown service \"%s\"", name ? name : "");
-        return false;
-}
 
 /* Who is master. */
 
@@ -79,7 +68,7 @@ static void ask_majority(struct api *a, struct http_request *r, const struct api
                 on_master_confirmed(c, &(struct node_effect){ .outcome = NODE_OVERLOADED });
 }
 
-static void who_is_master(struct api *a, struct http_request *r, const struct form *form)
+void api_who_is_master(struct api *a, struct http_request *r, const struct form *form)
 {
         const char *name = form_value(form, "service");
         struct api_target t;
@@ -87,14 +76,10 @@ static void who_is_master(struct api *a, struct http_request *r, const struct fo
         if (!name && a->conf->n_services != 1)
                 api_reply_error(r, HTTP_BADREQUEST, "there are %zu services; name one",
                                 a->conf->n_services);
-        else if (find_or_reply(a, r, name, &t))
+        else if (!api_find_service(a, name, &t))
+                api_reply_error(r, HTTP_NOTFOUND, API_UNKNOWN_SERVICE, name ? name : "");
+        else
                 ask_majority(a, r, &t);
-}
-
-static void status(struct api *a, struct http_request *r, const struct form *form)
-{
-        (void)form;
-        api_status(a, r);
 }
 
 /* What happened. */
@@ -162,13 +147,13 @@ void api_history(struct api *a, struct http_request *r, const struct api_target 
                                  api_events(a, t->conf->name)));
 }
 
-static void cluster_history(struct api *a, struct http_request *r, const struct form *form)
+void api_cluster_history(struct api *a, struct http_request *r, const struct form *form)
 {
         (void)form;
         api_reply_json(r, HTTP_OK, json_pack("{s:o*}", "events", api_events(a, NULL)));
 }
 
-static void why_not(struct api *a, struct http_request *r, const struct api_target *t)
+void api_reply_why_not(struct api *a, struct http_request *r, const struct api_target *t)
 {
         api_reply_json(r, HTTP_OK, api_why_not(a, t));
 }
@@ -191,7 +176,7 @@ void api_keep_saying(struct api_sayings *s, const json_t *message)
 }
 
 /* What the agent here does, as it says it. */
-static void progress(struct api *a, struct http_request *r, const struct api_target *t)
+void api_progress(struct api *a, struct http_request *r, const struct api_target *t)
 {
         json_t *lines = a->sayings[t->service].lines;
 
@@ -201,7 +186,7 @@ static void progress(struct api *a, struct http_request *r, const struct api_tar
 }
 
 /* How the last order ended. */
-static void result(struct api *a, struct http_request *r, const struct api_target *t)
+void api_result(struct api *a, struct http_request *r, const struct api_target *t)
 {
         const struct store_node *node;
         struct service_result ended;
@@ -224,25 +209,6 @@ static void result(struct api *a, struct http_request *r, const struct api_targe
 }
 
 /* Orders. */
-
-struct order_verb {
-        const char *name;
-        enum node_order order;
-        bool needs_target;
-};
-
-/* clang-format off */
-static const struct order_verb order_verbs[] = {
-        { "switchover", NODE_ORDER_SWITCHOVER, false },
-        { "failover",   NODE_ORDER_FAILOVER,   true  },
-        { "cancel",     NODE_ORDER_CANCEL,     false },
-        { "pause",      NODE_ORDER_PAUSE,      false },
-        { "resume",     NODE_ORDER_RESUME,     false },
-        { "bootstrap",  NODE_ORDER_BOOTSTRAP,  false },
-        { "clone",      NODE_ORDER_CLONE,      false },
-        { "restart",    NODE_ORDER_RESTART,    false },
-};
-/* clang-format on */
 
 static void reply_ordered(struct call *c)
 {
@@ -294,10 +260,10 @@ static void begin_order(struct api *a, struct http_request *r, const struct api_
                 on_ordered(c, &(struct node_effect){ .outcome = NODE_OVERLOADED });
 }
 
-static bool take_target(struct api *a, struct http_request *r, const struct order_verb *verb,
-                        const struct api_target *t, const char *to, struct engine_order *order)
+static bool take_target(struct api *a, struct http_request *r, const struct api_target *t,
+                        const char *to, struct engine_order *order)
 {
-        if (!to && !verb->needs_target)
+        if (!to && order->order != NODE_ORDER_FAILOVER)
                 return true;
         if (!to) {
                 api_reply_error(r, HTTP_BADREQUEST, "name the new master: ?to=NODE");
@@ -329,126 +295,12 @@ static bool take_method(struct http_request *r, const char *method, struct engin
         return true;
 }
 
-static void take_order(struct api *a, struct http_request *r, const struct order_verb *verb,
-                       const struct api_target *t, const struct form *form)
+void api_order(struct api *a, struct http_request *r, enum node_order verb,
+               const struct api_target *t, const struct form *form)
 {
-        struct engine_order order = { .order = verb->order, .service = t->service };
+        struct engine_order order = { .order = verb, .service = t->service };
 
-        if (r->method != HTTP_POST)
-                api_reply_not_allowed(r, "POST");
-        else if (take_target(a, r, verb, t, form_value(form, "to"), &order) &&
-                 take_method(r, form_value(form, "method"), &order))
+        if (take_target(a, r, t, form_value(form, "to"), &order) &&
+            take_method(r, form_value(form, "method"), &order))
                 begin_order(a, r, t, &order);
-}
-
-/* Paths. */
-
-static const struct {
-        const char *path;
-        void (*handle)(struct api *a, struct http_request *r, const struct form *form);
-} routes[] = {
-        { "/who-is-master", who_is_master },
-        { "/history", cluster_history },
-        { "/status", status },
-};
-
-static const struct {
-        const char *name;
-        void (*handle)(struct api *a, struct http_request *r, const struct api_target *t);
-} readings[] = {
-        { "why-not", why_not },
-        { "result", result },
-        { "progress", progress },
-};
-
-static bool is_reading(struct http_request *r)
-{
-        if (r->method == HTTP_GET || r->method == HTTP_HEAD)
-                return true;
-        api_reply_not_allowed(r, "GET,HEAD");
-        return false;
-}
-
-static void route_verb(struct api *a, struct http_request *r, const struct api_target *t,
-                       const char *verb, const struct form *form)
-{
-        const struct health_check *check = health_check_by_name(verb);
-
-        if (check) {
-                api_health(a, r, check, t);
-                return;
-        }
-        for (size_t i = 0; i < sizeof(readings) / sizeof(readings[0]); i++) {
-                if (strcmp(verb, readings[i].name) != 0)
-                        continue;
-                if (is_reading(r))
-                        readings[i].handle(a, r, t);
-                return;
-        }
-        for (size_t i = 0; i < sizeof(order_verbs) / sizeof(order_verbs[0]); i++) {
-                if (strcmp(verb, order_verbs[i].name) == 0) {
-                        take_order(a, r, &order_verbs[i], t, form);
-                        return;
-                }
-        }
-        api_reply_error(r, HTTP_NOTFOUND, "unknown path");
-}
-
-/* @path is "NAME" or "NAME/VERB". */
-static void route_service(struct api *a, struct http_request *r, const char *path,
-                          const struct form *form)
-{
-        const char *slash = strchrnul(path, '/');
-        struct api_target t;
-        char name[NAME_SIZE];
-
-        (void)snprintf(name, sizeof(name), "%.*s",
-                       slash - path < NAME_SIZE ? (int)(slash - path) : 0, path);
-        if (find_or_reply(a, r, name, &t))
-                route_verb(a, r, &t, *slash ? slash + 1 : "", form);
-}
-
-static void route(struct api *a, struct http_request *r, const char *path, const struct form *form)
-{
-        static const char services[] = "/services/";
-
-        if (strncmp(path, services, strlen(services)) == 0) {
-                route_service(a, r, path + strlen(services), form);
-                return;
-        }
-        if (strncmp(path, "/tls", strlen("/tls")) == 0) {
-                api_tls(a, r, path + strlen("/tls"), form);
-                return;
-        }
-        if (strcmp(path, "/drain") == 0) {
-                api_drain(a, r, form);
-                return;
-        }
-        if (strcmp(path, "/backup") == 0) {
-                if (r->method != HTTP_POST)
-                        api_reply_not_allowed(r, "POST");
-                else
-                        api_backup(a, r);
-                return;
-        }
-        for (size_t i = 0; i < sizeof(routes) / sizeof(routes[0]); i++) {
-                if (strcmp(path, routes[i].path) != 0)
-                        continue;
-                if (is_reading(r))
-                        routes[i].handle(a, r, form);
-                return;
-        }
-        api_reply_error(r, HTTP_NOTFOUND, "unknown path");
-}
-
-void api_v1(struct api *a, struct http_request *r, const char *path)
-{
-        char cause[FORM_CAUSE_SIZE];
-        struct form form;
-
-        if (form_parse(r->form, r->n_form, r->query, &form, cause) < 0) {
-                api_reply_error(r, HTTP_BADREQUEST, "%s", cause);
-                return;
-        }
-        route(a, r, path, &form);
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "daemon/api/auth/gate.h"
+#include "daemon/api/handlers.h"
 #include "daemon/base/journal.h"
 #include "daemon/engine/joining.h"
 #include "daemon/tls/authority.h"
@@ -23,23 +24,11 @@ static void refuse(struct api *a, struct http_request *r, enum tls_refusal refus
         api_reply_json(r, 403, json_pack("{s:s, s:s}", "message", why, "error", why));
 }
 
-/* "/primary", or "/v1/services/orders/primary"; not the lists that stand beside these. */
-static bool asks_for_health(const char *path)
-{
-        static const char services[] = "/v1/services/";
-
-        if (strncmp(path, services, strlen(services)) == 0)
-                path = strchrnul(path + strlen(services), '/');
-        return path[0] == '/' && health_check_by_name(path + 1) && strcmp(path, "/cluster") != 0 &&
-               strcmp(path, "/history") != 0;
-}
-
 bool api_tls_admits(struct api *a, struct http_request *r)
 {
         struct audit_entry e;
 
-        if (!conf_tls_is_required_of_clients(a->conf) || http_is_encrypted(r) || r->is_local ||
-            asks_for_health(r->path))
+        if (!conf_tls_is_required_of_clients(a->conf) || http_is_encrypted(r) || r->is_local)
                 return true;
         e = (struct audit_entry){ .from = r->from };
         audit_describe(a, r, false, &e);
@@ -73,7 +62,7 @@ static const struct member *find_applicant(struct api *a, struct http_request *r
 }
 
 /* With "join" it also makes the data directory of a member that was added. */
-static void give_token(struct api *a, struct http_request *r, const struct form *form)
+void api_tls_token(struct api *a, struct http_request *r, const struct form *form)
 {
         const char *name = form_value(form, "member"), *join = form_value(form, "join");
         const struct member *m = find_applicant(a, r, name ? name : "");
@@ -114,7 +103,7 @@ static void certify(struct api *a, struct http_request *r, const struct member *
                                  "ca_key", b.ca_key));
 }
 
-static void give_certificate(struct api *a, struct http_request *r, const struct form *form)
+void api_tls_certificate(struct api *a, struct http_request *r, const struct form *form)
 {
         json_auto_t *body = r->n_body > ENROLMENT_MAX ? NULL
                                                       : json_loadb(r->body, r->n_body, 0, NULL);
@@ -158,7 +147,7 @@ static void on_revoked(struct call *call, const struct node_effect *answer)
 }
 
 /* Each member finds it in the store. */
-static void revoke_serial(struct api *a, struct http_request *r, const struct form *form)
+void api_tls_revoke(struct api *a, struct http_request *r, const struct form *form)
 {
         char serial[TLS_SERIAL_SIZE], path[sizeof(ENGINE_REVOKED_DIRECTORY) + TLS_SERIAL_SIZE];
         const struct store_key_command key = { .action = STORE_SET, .path = path, .system = true };
@@ -177,33 +166,8 @@ static void revoke_serial(struct api *a, struct http_request *r, const struct fo
                 on_revoked(call, &(struct node_effect){ .outcome = NODE_OVERLOADED });
 }
 
-static void show(struct api *a, struct http_request *r, const struct form *form)
+void api_tls(struct api *a, struct http_request *r, const struct form *form)
 {
         (void)form;
         api_reply_json(r, HTTP_OK, api_tls_status(a));
-}
-
-void api_tls(struct api *a, struct http_request *r, const char *path, const struct form *form)
-{
-        static const struct {
-                const char *path;
-                enum http_method method;
-                void (*handle)(struct api *a, struct http_request *r, const struct form *form);
-        } routes[] = {
-                { "", HTTP_GET, show },
-                { "/certificate", HTTP_POST, give_certificate },
-                { "/revoke", HTTP_POST, revoke_serial },
-                { "/token", HTTP_POST, give_token },
-        };
-
-        for (size_t i = 0; i < sizeof(routes) / sizeof(routes[0]); i++) {
-                if (strcmp(path, routes[i].path) != 0)
-                        continue;
-                if (r->method != routes[i].method)
-                        api_reply_not_allowed(r, routes[i].method == HTTP_GET ? "GET" : "POST");
-                else
-                        routes[i].handle(a, r, form);
-                return;
-        }
-        api_reply_error(r, HTTP_NOTFOUND, "unknown path");
 }

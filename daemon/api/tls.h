@@ -8,8 +8,5 @@ bool api_tls_admits(struct api *a, struct http_request *r);
 /* "https" or "http": how the client of @r is to reach the other members. */
 const char *api_tls_scheme(const struct api *a, const struct http_request *r);
 
-/* Below /v1/tls, without it. */
-void api_tls(struct api *a, struct http_request *r, const char *path, const struct form *form);
-
 /* tls-status.c: certificates, connections, refusals, and what an operator should do something about. */
 json_t *api_tls_status(const struct api *a);

@@ -27,8 +27,6 @@ static void judge(const json_t *policy, const char *header, const char *path)
         if (policy_allows_key(policy, &who,
                               &(struct key_use){ .path = path, .is_recursive = true }))
                 assert(policy_allows_key(policy, &who, &(struct key_use){ .path = path }));
-        assert(demand_of(path, true).kind != DEMAND_OPEN &&
-               demand_of(path, true).kind != DEMAND_QUESTION);
 }
 
 static void change(struct edit e, edit_action *action)

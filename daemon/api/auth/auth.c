@@ -1,50 +1,18 @@
 /* /v2/auth, as in etcd, and /v1/auth for what etcd has not: the policy is read, edited, and swapped. */
 #include <string.h>
 
-#include "daemon/access/edit.h"
 #include "daemon/api/auth/gate.h"
+#include "daemon/api/handlers.h"
 #include "election/base/memory.h"
 #include "system/clock.h"
 
 enum { BODY_MAX = 16 * 1024 };
 
-static bool show_enabled(struct edit *e)
+bool api_auth_is_enabled(struct edit *e)
 {
         e->status = HTTP_OK;
         e->answer = json_pack("{s:b}", "enabled", policy_is_enabled(e->policy));
         return true;
-}
-
-/* A name follows a path that ends with a slash. */
-/* clang-format off */
-static const struct route {
-        const char *path;
-        const char *table;
-        edit_action *get, *put, *delete;
-} routes[] = {
-        { "/v1/auth",               NULL,           NULL,         edit_settings,    NULL },
-        { "/v1/auth/tokens",        "tokens",       edit_list,    NULL,             NULL },
-        { "/v1/auth/tokens/",       "tokens",       edit_show,    edit_put_account, edit_remove },
-        { "/v1/auth/certificates",  "certificates", edit_list,    NULL,             NULL },
-        { "/v1/auth/certificates/", "certificates", edit_show,    edit_put_account, edit_remove },
-        { "/v2/auth/enable",        NULL,           show_enabled, edit_enable,      edit_disable },
-        { "/v2/auth/users",         "users",        edit_list,    NULL,             NULL },
-        { "/v2/auth/users/",        "users",        edit_show,    edit_put_account, edit_remove },
-        { "/v2/auth/roles",         "roles",        edit_list,    NULL,             NULL },
-        { "/v2/auth/roles/",        "roles",        edit_show,    edit_put_role,    edit_remove },
-};
-/* clang-format on */
-
-static const struct route *find_route(const char *path)
-{
-        for (size_t i = 0; i < sizeof(routes) / sizeof(routes[0]); i++) {
-                size_t n = strlen(routes[i].path);
-
-                if (strncmp(path, routes[i].path, n) == 0 &&
-                    (path[n - 1] == '/' || path[n] == '\0' || strcmp(path + n, "/") == 0))
-                        return &routes[i];
-        }
-        return NULL;
 }
 
 static void show_state(struct gate *g, struct http_request *r)
@@ -181,31 +149,21 @@ static void change(struct api *a, struct http_request *r, edit_action *action, s
                 reply(a, r, &e);
 }
 
-static edit_action *action_of(const struct route *route, enum http_method method)
+void api_auth(struct api *a, struct http_request *r, const struct auth_resource *resource,
+              const char *name)
 {
-        if (method == HTTP_GET)
-                return route->get;
-        if (method == HTTP_PUT)
-                return route->put;
-        return method == HTTP_DELETE ? route->delete : NULL;
-}
-
-static void serve(struct api *a, struct http_request *r, const struct route *route)
-{
-        edit_action *action = action_of(route, r->method);
+        edit_action *action = r->method == HTTP_GET   ? resource->get
+                              : r->method == HTTP_PUT ? resource->put
+                                                      : resource->delete;
         struct visit *v = r->visit;
         struct edit e = { .policy = (json_t *)gate_policy(a->gate), /* a change works on a copy */
-                          .table = route->table,
-                          .name = r->path + strlen(route->path),
+                          .table = resource->table,
+                          .name = name,
                           .wall = clock_wall() };
 
-        if (!action && r->method == HTTP_GET) {
+        if (!action) {
                 show_state(a->gate, r);
-        } else if (!action) {
-                api_reply_not_allowed(r, route->delete ? "GET,PUT,DELETE"
-                                         : route->put  ? "GET,PUT"
-                                                       : "GET");
-        } else if (!v->is_confirmed && action != show_enabled) {
+        } else if (!v->is_confirmed && action != api_auth_is_enabled) {
                 visit_confirm(v);
         } else if (r->method == HTTP_GET) {
                 (void)action(&e); /* a refusal is an answer like another */
@@ -213,13 +171,4 @@ static void serve(struct api *a, struct http_request *r, const struct route *rou
         } else {
                 change(a, r, action, e);
         }
-}
-
-bool api_auth(struct api *a, struct http_request *r)
-{
-        const struct route *route = find_route(r->path);
-
-        if (route)
-                serve(a, r, route);
-        return route != NULL;
 }

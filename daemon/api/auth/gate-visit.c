@@ -3,7 +3,6 @@
 #include <utlist.h>
 
 #include "daemon/api/auth/gate.h"
-#include "daemon/api/tls.h"
 #include "election/base/memory.h"
 
 enum {
@@ -57,19 +56,13 @@ static void on_turn(struct http_request *r)
                 visit_free(v);
 }
 
-void gate_enter(void *gate, struct http_request *r)
+void gate_enter(struct gate *g, struct http_request *r, struct demand demand)
 {
-        struct gate *g = gate;
-        struct visit *v;
+        struct visit *v = must_alloc(1, sizeof(*v));
 
-        if (!api_tls_admits(g->api, r))
-                return;
-        v = must_alloc(1, sizeof(*v));
         v->gate = g;
         v->request = r;
-        v->demand = demand_of(r->path, http_method_changes(r->method));
-        if (api_is_idle_options(r))
-                v->demand = (struct demand){ DEMAND_OPEN, RIGHT_NONE };
+        v->demand = demand;
         v->entry.from = r->from;
         DL_APPEND(v->gate->visits, v);
         r->visit = v;

@@ -62,8 +62,7 @@ void gate_second(struct gate *g);
 
 /* gate-visit.c */
 
-/* The handler of the HTTP server. */
-void gate_enter(void *gate, struct http_request *r);
+void gate_enter(struct gate *g, struct http_request *r, struct demand demand);
 /* It is judged again when the store has all that is committed now, or answered if no majority says what that is. */
 void visit_confirm(struct visit *v);
 /* For anything but LOGIN_DONE: it is judged again later, or answered now. */

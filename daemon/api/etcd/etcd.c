@@ -4,8 +4,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "daemon/api/etcd/etcd.h"
 #include "daemon/api/etcd/members.h"
+#include "daemon/api/handlers.h"
 #include "system/clock.h"
 
 #define VERSION_BODY "{\"etcdserver\":\"3.4.23\",\"etcdcluster\":\"3.4.0\"}"
@@ -16,7 +16,7 @@ enum {
 
 /* The version. */
 
-static void get_version(struct api *a, struct http_request *r)
+void api_version(struct api *a, struct http_request *r)
 {
         (void)a;
         http_reply(r, HTTP_OK, "application/json", VERSION_BODY, strlen(VERSION_BODY));
@@ -63,7 +63,7 @@ static void print_id_of(const struct api *a, node_id id, char ret[static API_MEM
         }
 }
 
-static void get_self(struct api *a, struct http_request *r)
+void api_stats_self(struct api *a, struct http_request *r)
 {
         const struct raft *raft = node_raft(engine_node(a->engine));
         struct raft_traffic traffic = raft_traffic(raft);
@@ -120,7 +120,7 @@ static json_t *describe_follower(const struct raft_latency *l)
                          api_json_u64(l->n_answers));
 }
 
-static void get_leader(struct api *a, struct http_request *r)
+void api_stats_leader(struct api *a, struct http_request *r)
 {
         const struct raft *raft = node_raft(engine_node(a->engine));
         struct api_member members[MEMBERS_MAX];
@@ -145,7 +145,7 @@ static void get_leader(struct api *a, struct http_request *r)
         api_reply_json(r, HTTP_OK, json_pack("{s:s, s:o}", "leader", id, "followers", followers));
 }
 
-static void get_store(struct api *a, struct http_request *r)
+void api_stats_store(struct api *a, struct http_request *r)
 {
         const struct store_stats s = store_stats(node_store(engine_node(a->engine)));
         const struct store_counter gets = { .success = a->stats.gets[1], .fail = a->stats.gets[0] };
@@ -173,32 +173,4 @@ static void get_store(struct api *a, struct http_request *r)
         (void)json_object_set_new(o, "expireCount", api_json_u64(s.expirations));
         (void)json_object_set_new(o, "watchers", api_json_u64(s.watchers));
         api_reply_json(r, HTTP_OK, o);
-}
-
-/* Paths. */
-
-/* clang-format off */
-static const struct {
-        const char *path;
-        void (*handle)(struct api *a, struct http_request *r);
-} routes[] = {
-        { "/version",         get_version },
-        { "/v2/stats/self",   get_self },
-        { "/v2/stats/leader", get_leader },
-        { "/v2/stats/store",  get_store },
-};
-/* clang-format on */
-
-bool api_etcd(struct api *a, struct http_request *r)
-{
-        for (size_t i = 0; i < sizeof(routes) / sizeof(routes[0]); i++) {
-                if (strcmp(r->path, routes[i].path) != 0)
-                        continue;
-                if (r->method == HTTP_GET)
-                        routes[i].handle(a, r);
-                else
-                        api_reply_not_allowed(r, "GET");
-                return true;
-        }
-        return false;
 }

@@ -8,7 +8,7 @@
 
 #include "daemon/api/auth/gate.h"
 #include "daemon/api/etcd/keys.h"
-#include "daemon/api/internal.h"
+#include "daemon/api/handlers.h"
 #include "election/base/memory.h"
 #include "system/clock.h"
 
@@ -527,8 +527,9 @@ static bool understand(struct api *a, struct http_request *r, enum keys_method m
         return true;
 }
 
-void api_keys(struct api *a, struct http_request *r, const char *path)
+void api_keys(struct api *a, struct http_request *r)
 {
+        const char *path = r->path + strlen("/v2/keys");
         char clean[STORE_KEY_BYTES_MAX + 1];
         struct keys_request request;
         enum keys_method method;

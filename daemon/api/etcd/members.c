@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "daemon/api/etcd/members.h"
+#include "daemon/api/handlers.h"
 #include "daemon/api/tls.h"
 #include "election/base/memory.h"
 
@@ -201,10 +202,6 @@ void api_machines(struct api *a, struct http_request *r)
         size_t n = api_members(a, members), n_urls = 0;
         struct buffer b = { 0 };
 
-        if (r->method != HTTP_GET && r->method != HTTP_HEAD) {
-                api_reply_not_allowed(r, "GET,HEAD");
-                return;
-        }
         for (size_t i = 0; i < n; i++) {
                 if (members[i].has_started)
                         print_url(api_tls_scheme(a, r), &members[i].member.api, urls[n_urls++]);
@@ -515,64 +512,37 @@ static json_t *member_json_v1(const struct api *a, const struct api_member *m)
                          "client", client);
 }
 
-static void list_v1(struct api *a, struct http_request *r)
+void api_members_v1(struct api *a, struct http_request *r)
 {
         struct api_member members[MEMBERS_MAX];
         size_t n = api_members(a, members);
         json_t *list = json_array();
 
-        if (r->method != HTTP_GET) {
-                json_decref(list);
-                api_reply_not_allowed(r, "GET");
-                return;
-        }
         for (size_t i = 0; i < n; i++)
                 (void)json_array_append_new(list, member_json_v1(a, &members[i]));
         api_reply_json(r, HTTP_OK, json_pack("{s:o}", "members", list));
 }
 
-static void reply_token(struct api *a, struct http_request *r, const char *id)
+void api_member_token(struct api *a, struct http_request *r, const char *id)
 {
         struct api_member members[MEMBERS_MAX];
         size_t n = api_members(a, members);
         const struct api_member *m = find(members, n, id);
 
-        if (r->method != HTTP_GET)
-                api_reply_not_allowed(r, "GET");
-        else if (!m)
+        if (!m)
                 reply_no_member(a, r, id);
         else
                 api_join_token(a, r, &m->member);
 }
 
-void api_members_v1(struct api *a, struct http_request *r, const char *path)
+void api_member_promote(struct api *a, struct http_request *r, const char *id)
 {
-        const char *id = path[0] == '/' ? path + 1 : path, *verb = strchrnul(id, '/');
-        char printed[API_MEMBER_ID_SIZE];
-
-        (void)snprintf(printed, sizeof(printed), "%.*s",
-                       verb - id < API_MEMBER_ID_SIZE ? (int)(verb - id) : 0, id);
-        if (*id == '\0') {
-                list_v1(a, r);
-                return;
-        }
-        if (strcmp(verb, "/token") == 0) {
-                reply_token(a, r, printed);
-                return;
-        }
-        if (strcmp(verb, "/promote") != 0) {
-                api_reply_error(r, HTTP_NOTFOUND, "unknown path");
-                return;
-        }
-        if (r->method != HTTP_POST) {
-                api_reply_not_allowed(r, "POST");
-                return;
-        }
-        change(a, r, NODE_CHANGE_PROMOTE, printed);
+        change(a, r, NODE_CHANGE_PROMOTE, id);
 }
 
-void api_members_route(struct api *a, struct http_request *r, const char *path)
+void api_members_v2(struct api *a, struct http_request *r)
 {
+        const char *path = r->path + strlen("/v2/members");
         const char *id = path[0] == '/' ? path + 1 : path;
 
         switch (r->method) {

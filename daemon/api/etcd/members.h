@@ -22,12 +22,5 @@ size_t api_members(const struct api *a, struct api_member ret[static MEMBERS_MAX
 uint64_t api_member_etcd_id(uint64_t cluster_id, node_id id, const char *name);
 void api_member_id_print(uint64_t etcd_id, char ret[static API_MEMBER_ID_SIZE]);
 
-/* /v2/machines */
-void api_machines(struct api *a, struct http_request *r);
-/* Below /v2/members, without it. */
-void api_members_route(struct api *a, struct http_request *r, const char *path);
-/* Below /v1/members, without it: ID/promote. */
-void api_members_v1(struct api *a, struct http_request *r, const char *path);
-
 /* The member list has changed: those who are gone are remembered, as far as there is room. */
 void api_members_changed(struct api *a);

@@ -8,48 +8,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "daemon/api/internal.h"
+#include "daemon/api/handlers.h"
 #include "system/clock.h"
-
-struct health_check {
-        const char *name; /* the last part of the path */
-        health_answer *answer;
-        void (*list)(struct api *a, struct http_request *r, const struct api_target *t);
-};
-
-/* clang-format off */
-static const struct health_check checks[] = {
-        { "",           health_is_primary,   NULL },
-        { "primary",    health_is_primary,   NULL },
-        { "read-write", health_is_primary,   NULL },
-        { "leader",     health_is_primary,   NULL },
-        { "master",     health_is_primary,   NULL },
-        { "replica",    health_is_replica,   NULL },
-        { "read-only",  health_is_read_only, NULL },
-        { "health",     health_is_up,        NULL },
-        { "liveness",   health_is_alive,     NULL },
-        { "readiness",  health_is_ready,     NULL },
-        { "cluster",    NULL,                api_cluster },
-        { "history",    NULL,                api_history },
-
-        { "sync",             health_is_sync,             NULL },
-        { "synchronous",      health_is_sync,             NULL },
-        { "quorum",           health_is_quorum,           NULL },
-        { "async",            health_is_async,            NULL },
-        { "asynchronous",     health_is_async,            NULL },
-        { "read-only-sync",   health_is_read_only_sync,   NULL },
-        { "read-only-quorum", health_is_read_only_quorum, NULL },
-};
-/* clang-format on */
-
-const struct health_check *health_check_by_name(const char *name)
-{
-        for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]); i++) {
-                if (strcmp(checks[i].name, name) == 0)
-                        return &checks[i];
-        }
-        return NULL;
-}
 
 static const char *role_of(const struct health_question *q)
 {
@@ -89,13 +49,12 @@ static json_t *describe(const struct health_question *q, struct instant now, boo
 }
 
 /* Only "alive" and, with a leader, "healthy" can be said of a node without any service. */
-static void reply_without_service(struct api *a, struct http_request *r,
-                                  const struct health_check *check)
+void api_health_without_service(struct api *a, struct http_request *r, health_answer *answer)
 {
         bool has_leader = raft_leader(node_raft(engine_node(a->engine))) != NODE_NOBODY;
-        bool ok = check->answer == health_is_alive ||
-                  (check->answer == health_is_up && has_leader) ||
-                  (check->answer == health_is_ready && node_is_current(engine_node(a->engine)));
+        bool ok = answer == health_is_alive ||
+                  (answer == health_is_up && has_leader) ||
+                  (answer == health_is_ready && node_is_current(engine_node(a->engine)));
 
         if (ok)
                 api_reply_json(r, HTTP_OK, json_pack("{s:s}", "health", "true"));
@@ -106,7 +65,7 @@ static void reply_without_service(struct api *a, struct http_request *r,
                                                     : "the cluster has no leader"));
 }
 
-static void answer_check(struct api *a, struct http_request *r, const struct health_check *check,
+static void answer_check(struct api *a, struct http_request *r, health_answer *answer,
                          const struct api_target *t, const struct form *form)
 {
         struct node *n = engine_node(a->engine);
@@ -126,32 +85,20 @@ static void answer_check(struct api *a, struct http_request *r, const struct hea
         }
         node_service_view(n, t->service, now, &view);
         q.has_lag = api_lag(&view, a->conf->self, &q.lag);
-        ok = check->answer(&q, reason);
+        ok = answer(&q, reason);
         http_header_u64(r, "X-Failoverd-Epoch", view.epoch);
         api_reply_json(r, ok ? HTTP_OK : HTTP_SERVUNAVAIL, describe(&q, now, ok, reason));
 }
 
-void api_health(struct api *a, struct http_request *r, const struct health_check *check,
+void api_health(struct api *a, struct http_request *r, health_answer *answer,
                 const struct api_target *t)
 {
         char cause[FORM_CAUSE_SIZE];
         struct form form;
 
-        if (r->method != HTTP_GET && r->method != HTTP_HEAD && r->method != HTTP_OPTIONS) {
-                api_reply_not_allowed(r, "GET,HEAD,OPTIONS");
-                return;
-        }
-        if (!t) {
-                reply_without_service(a, r, check);
-                return;
-        }
-        if (check->list) {
-                check->list(a, r, t);
-                return;
-        }
         if (form_parse(NULL, 0, r->query, &form, cause) < 0) {
                 api_reply_error(r, HTTP_BADREQUEST, "%s", cause);
                 return;
         }
-        answer_check(a, r, check, t, &form);
+        answer_check(a, r, answer, t, &form);
 }

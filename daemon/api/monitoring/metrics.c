@@ -4,6 +4,8 @@
 #include <math.h>
 #include <string.h>
 
+#include "daemon/api/handlers.h"
+
 double series_read(const json_t *object, const char *key)
 {
         size_t n = strcspn(key, ".=?");
@@ -104,10 +106,6 @@ void api_metrics(struct api *a, struct http_request *r)
         const struct series s = { .out = &out, .labels = &cluster, .api = a };
         json_t *status;
 
-        if (r->method != HTTP_GET && r->method != HTTP_HEAD) {
-                api_reply_not_allowed(r, "GET,HEAD");
-                return;
-        }
         status = api_status_json(a);
         put_table(metrics_own, s, status);
         if (a->conf->node.patroni_metrics)

@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "daemon/api/internal.h"
+#include "daemon/api/handlers.h"
 #include "daemon/api/monitoring/health.h"
 #include "daemon/api/status/replication.h"
 #include "daemon/api/tls.h"
@@ -235,8 +235,9 @@ json_t *api_status_json(struct api *a)
         return o;
 }
 
-void api_status(struct api *a, struct http_request *r)
+void api_status(struct api *a, struct http_request *r, const struct form *form)
 {
+        (void)form;
         api_reply_json(r, HTTP_OK, api_status_json(a));
 }
 

@@ -1,0 +1,57 @@
+/* The handlers that routes.c names. Each gets a request that is authorized and has a method of its route. */
+#pragma once
+
+#include "daemon/access/edit.h"
+#include "daemon/api/internal.h"
+#include "daemon/api/monitoring/health.h"
+
+struct gossiper;
+
+typedef void plain_handler(struct api *a, struct http_request *r);
+typedef void form_handler(struct api *a, struct http_request *r, const struct form *form);
+typedef void member_handler(struct api *a, struct http_request *r, const char *id);
+typedef void service_handler(struct api *a, struct http_request *r, const struct api_target *t);
+typedef void gossip_handler(struct gossiper *g, struct http_request *r, const struct form *form);
+
+/* A part of the access policy, and what each method does with it. */
+struct auth_resource {
+        const char *table;
+        edit_action *get, *put, *delete;
+};
+
+/* auth/ */
+void api_auth(struct api *a, struct http_request *r, const struct auth_resource *resource,
+              const char *name);
+edit_action api_auth_is_enabled;
+
+/* etcd/ */
+plain_handler api_keys, api_version, api_stats_self, api_stats_leader, api_stats_store;
+plain_handler api_machines, api_members_v1, api_members_v2;
+member_handler api_member_token, api_member_promote;
+
+/* monitoring/ */
+plain_handler api_metrics;
+void api_health(struct api *a, struct http_request *r, health_answer *answer,
+                const struct api_target *t);
+/* Answers for a node that has no service. @answer may be NULL. */
+void api_health_without_service(struct api *a, struct http_request *r, health_answer *answer);
+
+/* status/ */
+form_handler api_status;
+service_handler api_cluster;
+
+/* service.c */
+form_handler api_who_is_master, api_cluster_history;
+service_handler api_history, api_reply_why_not, api_result, api_progress;
+void api_order(struct api *a, struct http_request *r, enum node_order verb,
+               const struct api_target *t, const struct form *form);
+
+/* backup.c, drain.c, tls.c */
+form_handler api_backup, api_drain;
+form_handler api_tls, api_tls_token, api_tls_certificate, api_tls_revoke;
+
+/* gossip.c: calls @handler if gossip runs. */
+void api_gossip(struct api *a, struct http_request *r, gossip_handler *handler);
+gossip_handler api_gossip_state, api_gossip_members, api_gossip_rtt, api_gossip_monitor;
+gossip_handler api_gossip_event, api_gossip_query, api_gossip_tags;
+gossip_handler api_gossip_join, api_gossip_leave, api_gossip_force_leave, api_gossip_keys;
