@@ -32,7 +32,7 @@ member_handler api_member_token, api_member_promote;
 /* monitoring/ */
 plain_handler api_metrics;
 void api_health(struct api *a, struct http_request *r, health_answer *answer,
-                const struct api_target *t);
+                const struct api_target *t, const struct form *form);
 /* Answers for a node that has no service. @answer may be NULL. */
 void api_health_without_service(struct api *a, struct http_request *r, health_answer *answer);
 

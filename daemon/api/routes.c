@@ -184,9 +184,20 @@ struct demand route_demand(const struct route_match *m, enum http_method method)
         return http_method_changes(method) ? m->route->change : m->route->read;
 }
 
+/* Decodes the parameters in place, so it must not run twice. Returns false after an answer. */
+static bool take_form(struct http_request *r, struct form *ret)
+{
+        char cause[FORM_CAUSE_SIZE];
+
+        if (form_parse(r->form, r->n_form, r->query, ret, cause) == 0)
+                return true;
+        api_reply_error(r, HTTP_BADREQUEST, "%s", cause);
+        return false;
+}
+
 /* @t is NULL if no service is configured. */
 static void call_handler(struct api *a, struct http_request *r, const struct route_match *m,
-                         const struct api_target *t, const struct form *form)
+                         const struct api_target *t, struct form *form)
 {
         const struct route *route = m->route;
 
@@ -206,10 +217,10 @@ static void call_handler(struct api *a, struct http_request *r, const struct rou
                 api_reply_unknown_path(r);
         else if (!t)
                 api_health_without_service(a, r, route->check);
-        else if (route->check)
-                api_health(a, r, route->check, t);
-        else
+        else if (route->service)
                 route->service(a, r, t);
+        else if (names_service(route) || take_form(r, form))
+                api_health(a, r, route->check, t, form);
 }
 
 void route_serve(void *api, struct http_request *r)
@@ -217,16 +228,14 @@ void route_serve(void *api, struct http_request *r)
         const struct route_match m = route_find(r->path);
         const char *service = names_service(m.route) ? m.name : NULL;
         unsigned methods = m.route->methods.mask;
-        char cause[FORM_CAUSE_SIZE];
         struct api_target t;
         bool has_service = api_find_service(api, service, &t);
         struct form form;
 
         if (is_idle_options(&m, r->method))
                 api_reply_text(r, HTTP_OK, "");
-        else if ((m.route->form || service) &&
-                 form_parse(r->form, r->n_form, r->query, &form, cause) < 0)
-                api_reply_error(r, HTTP_BADREQUEST, "%s", cause);
+        else if ((m.route->form || service) && !take_form(r, &form))
+                return;
         else if (service && !has_service)
                 api_reply_error(r, HTTP_NOTFOUND, API_UNKNOWN_SERVICE, service);
         else if (m.has_extra_slash)

@@ -65,7 +65,7 @@ void api_health_without_service(struct api *a, struct http_request *r, health_an
                                                     : "the cluster has no leader"));
 }
 
-static void answer_check(struct api *a, struct http_request *r, health_answer *answer,
+void api_health(struct api *a, struct http_request *r, health_answer *answer,
                          const struct api_target *t, const struct form *form)
 {
         struct node *n = engine_node(a->engine);
@@ -88,17 +88,4 @@ static void answer_check(struct api *a, struct http_request *r, health_answer *a
         ok = answer(&q, reason);
         http_header_u64(r, "X-Failoverd-Epoch", view.epoch);
         api_reply_json(r, ok ? HTTP_OK : HTTP_SERVUNAVAIL, describe(&q, now, ok, reason));
-}
-
-void api_health(struct api *a, struct http_request *r, health_answer *answer,
-                const struct api_target *t)
-{
-        char cause[FORM_CAUSE_SIZE];
-        struct form form;
-
-        if (form_parse(NULL, 0, r->query, &form, cause) < 0) {
-                api_reply_error(r, HTTP_BADREQUEST, "%s", cause);
-                return;
-        }
-        answer_check(a, r, answer, t, &form);
 }

@@ -27,36 +27,30 @@ WITNESS = """node "w" { data_dir = "DIR/lib"  run_dir = "DIR/run"  user = "nobod
 cluster "t" { member "w" { address = "%s" } }
 """ % NODE
 
-
 @shared_lab
 def d(build):
     with running(build, MEMBER) as daemon:
         wait_for_master()
         yield daemon
 
-
 @shared_lab
 def short_lease(build):
     with running(build, MEMBER.replace("ttl = 10s", "ttl = %ds" % SHORT_TTL)) as daemon:
         yield daemon
-
 
 @pytest.fixture
 def cut_off(build, sandbox):
     with running(build, CUT_OFF) as daemon:
         yield daemon
 
-
 @shared_lab
 def witness(build):
     with running(build, WITNESS) as daemon:
         yield daemon
 
-
 def epoch_of_master():
     status, headers, _ = ask("GET", "/primary")
     return status == 200 and headers["X-Failoverd-Epoch"]
-
 
 def test_the_master_is_primary_and_says_its_epoch(d):
     for path in ("/", "/primary", "/master", "/leader", "/read-write", "/read-only", "/health",
@@ -68,12 +62,13 @@ def test_the_master_is_primary_and_says_its_epoch(d):
     status, _, body = ask("GET", "/replica")
     equal((status, body["health"]), (503, "false"))
     check(body["reason"], "a reason")
-    equal(ask("GET", "/replica?lag=many")[0], 400)
+    for service in "", "/v1/services/x":
+        equal(ask("GET", service + "/replica?lag=many")[0], 400)
+        equal(ask("GET", service + "/replica?lag=1MB&replication_state=streaming")[0], 503)
     equal(ask("GET", "/v1/services/none/primary")[0], 404)
     body = ask("GET", "/cluster")[2]
     equal([(m["name"], m["role"]) for m in body["members"]], [("a", "leader")])
     equal(ask("GET", "/history")[2]["history"][-1]["node"], "a")
-
 
 def test_orders_come_only_from_this_machine(d):
     status, _, body = ask("POST", "/v1/services/x/pause", host=NODE, source=STRANGER)
@@ -87,7 +82,6 @@ def test_orders_come_only_from_this_machine(d):
     equal(ask("POST", "/v1/services/x/resume")[0], 202)
     equal(ask("GET", "/v1/status", host=NODE, source=STRANGER)[0], 200)
 
-
 def test_wrong_orders_are_refused_with_reasons(d):
     equal(ask("POST", "/v1/services/x/failover")[0], 400)
     equal(ask("POST", "/v1/services/x/switchover?to=nobody")[0], 400)
@@ -95,7 +89,6 @@ def test_wrong_orders_are_refused_with_reasons(d):
     status, _, body = ask("POST", "/v1/services/x/bootstrap?method=initdb")
     equal((status, body["refused"]), (409, True))
     equal(ask("POST", "/v1/services/x/dance")[0], 404)
-
 
 def test_a_lease_that_ran_out_is_no_longer_claimed(short_lease):
     """The engine is stopped for longer than the lease; what it says first afterwards is true."""
@@ -114,7 +107,6 @@ def test_a_lease_that_ran_out_is_no_longer_claimed(short_lease):
     connection.close()
     check(answer.status == 503 or body["epoch"] > epoch, "not master by the old lease: %s" % body)
     wait_for_master()
-
 
 def test_without_a_majority_nothing_is_claimed(cut_off):
     status, headers, body = key("PUT", "/a", {"value": "1"})
@@ -136,7 +128,6 @@ def test_without_a_majority_nothing_is_claimed(cut_off):
     check("no quorum" in out and "leader" not in out, out)
     equal(cut_off.ctl("pause", "x")[0], 3)
 
-
 def test_a_silent_cluster_is_unknown(cut_off):
     cut_off.stop()
     status, out, err = cut_off.ctl("who-is-master", "x")
@@ -147,7 +138,6 @@ def test_a_silent_cluster_is_unknown(cut_off):
     equal([cut_off.ctl("history")[0], cut_off.ctl("history", "x")[0], cut_off.ctl("why-not", "x")[0]], [3, 3, 3])
     status, answer = cut_off.ctl_json("status")
     check(status == 3 and answer["error"], "JSON as well")
-
 
 def test_a_witness_is_healthy_and_never_primary(witness):
     wait_for("a leader", lambda: ask("GET", "/health")[0] == 200)
