@@ -6,7 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "daemon/api/form.h"
+#include "daemon/api/base/form.h"
 #include "daemon/api/monitoring/tally.h"
 #include "daemon/engine/engine.h"
 #include "daemon/http/http.h"

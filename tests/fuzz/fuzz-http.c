@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "daemon/api/base/form.h"
 #include "daemon/api/etcd/keys.h"
-#include "daemon/api/form.h"
 #include "daemon/http/parse.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t n);

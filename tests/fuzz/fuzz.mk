@@ -23,7 +23,7 @@ FUZZ_SOURCES_peers         := $(wildcard daemon/peers/*.c) daemon/base/tcp.c dae
 FUZZ_SOURCES_tls           := $(FUZZ_SOURCES_peers) $(wildcard daemon/http/*.c) tests/lib/scratch.c
 FUZZ_SOURCES_gossip        := $(wildcard election/gossip/*.c election/gossip/*/*.c)
 FUZZ_SOURCES_envelope      := daemon/gossip/envelope.c daemon/gossip/seal.c $(wildcard election/gossip/*.c election/gossip/*/*.c)
-FUZZ_SOURCES_http          := daemon/http/parse.c daemon/api/form.c daemon/api/etcd/keys-parse.c election/store/path.c
+FUZZ_SOURCES_http          := daemon/http/parse.c daemon/api/base/form.c daemon/api/etcd/keys-parse.c election/store/path.c
 
 FUZZ_CFLAGS := -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=undefined -g -O1 \
                -std=c17 -D_GNU_SOURCE -I.

@@ -4,7 +4,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "daemon/api/form.h"
+#include "daemon/api/base/form.h"
 #include "election/base/buffer.h"
 #include "election/store/store.h"
 

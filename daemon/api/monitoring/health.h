@@ -5,7 +5,7 @@
 #include <stdint.h>
 
 #include "conf/conf.h"
-#include "daemon/api/form.h"
+#include "daemon/api/base/form.h"
 #include "election/node.h"
 
 enum { HEALTH_REASON_SIZE = 256 };

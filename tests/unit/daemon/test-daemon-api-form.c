@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "daemon/api/form.h"
+#include "daemon/api/base/form.h"
 #include "election/base/cleanup.h"
 
 /* What the form "v=CODED" has as its value; NULL if it is refused. Released by free(). */

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "conf/conf.h"
-#include "daemon/api/form.h"
+#include "daemon/api/base/form.h"
 #include "daemon/api/internal.h"
 #include "daemon/executor/scripts/handler.h"
 #include "daemon/gossip/streams.h"

@@ -1,5 +1,5 @@
 /* Parameters of a request, as application/x-www-form-urlencoded writes them. */
-#include "daemon/api/form.h"
+#include "daemon/api/base/form.h"
 
 #include <errno.h>
 #include <stdio.h>
