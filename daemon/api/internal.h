@@ -12,6 +12,7 @@
 #include "daemon/http/http.h"
 
 struct joining;
+struct keys_clock;
 struct watching;
 
 enum {
@@ -135,6 +136,8 @@ void api_join_token(struct api *a, struct http_request *r, const struct member *
 /* The service of that name; the only one, or the first by name, if @name is NULL. */
 bool api_find_service(const struct api *a, const char *name, struct api_target *ret);
 const char *api_member_name(const struct api *a, node_id id); /* NULL for nobody */
+/* "https" or "http": how the client of @r is to reach the other members. */
+const char *api_tls_scheme(const struct api *a, const struct http_request *r);
 /* A string, or null if it is NULL. */
 json_t *api_json_string(const char *s);
 json_t *api_json_u64(uint64_t n);
@@ -159,11 +162,9 @@ void api_keys_headers(struct api *a, struct http_request *r, uint64_t index);
 /* For a request that cannot be served, unless there is more wrong with it. */
 void api_keys_no_answer(struct api *a, struct http_request *r, const struct node_effect *answer);
 void api_keys_unauthorized(struct api *a, struct http_request *r);
-/* Too many clients wait already. */
-void api_keys_overloaded(struct api *a, struct http_request *r);
-/* Answers with what is in the directory @node, now or piece by piece. */
-void api_list(struct api *a, struct http_request *r, const struct store_node *node,
-              struct store_listing listing);
+/* Answers with what is in the directory @node, now or piece by piece. Returns false if too many wait. */
+bool api_list(struct api *a, struct http_request *r, const struct store_node *node,
+              struct store_listing listing, struct keys_clock clock);
 
 json_t *api_status_json(struct api *a);
 /* Adds to @status what monitoring wants to know. */

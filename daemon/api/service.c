@@ -84,13 +84,6 @@ void api_who_is_master(struct api *a, struct http_request *r, const struct form 
 
 /* What happened. */
 
-json_t *api_json_time(uint64_t wall)
-{
-        char text[WALL_TEXT_SIZE];
-
-        return json_string(clock_print_wall(wall, text));
-}
-
 /* NULL if the value is something else. */
 static json_t *change_json(const char *value)
 {

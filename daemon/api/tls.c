@@ -37,11 +37,6 @@ bool api_tls_admits(struct api *a, struct http_request *r)
         return false;
 }
 
-const char *api_tls_scheme(const struct api *a, const struct http_request *r)
-{
-        return conf_tls_is_required_of_clients(a->conf) || http_is_encrypted(r) ? "https" : "http";
-}
-
 /* The member @name, if it can get a certificate here; otherwise @r has been answered. */
 static const struct member *find_applicant(struct api *a, struct http_request *r, const char *name)
 {

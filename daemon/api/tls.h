@@ -5,8 +5,6 @@
 
 /* Whether @r may be served on the connection that it came by; if not, it has been answered. */
 bool api_tls_admits(struct api *a, struct http_request *r);
-/* "https" or "http": how the client of @r is to reach the other members. */
-const char *api_tls_scheme(const struct api *a, const struct http_request *r);
 
 /* tls-status.c: certificates, connections, refusals, and what an operator should do something about. */
 json_t *api_tls_status(const struct api *a);

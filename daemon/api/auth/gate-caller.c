@@ -51,11 +51,30 @@ enum login gate_local_caller(struct gate *g, int fd, struct caller *ret)
         return peer_uid(fd, &uid) < 0 ? LOGIN_DONE : logins_local(g->logins, uid, ret);
 }
 
+/* As in etcd, credentials that are not needed are ignored while authentication is off. */
+static bool is_for_anybody(const struct visit *v)
+{
+        const json_t *policy = gate_policy(v->gate);
+
+        if (v->demand.kind == DEMAND_OPEN)
+                return true;
+        if (gate_is_behind(v->gate) && v->demand.right != RIGHT_HEALTH)
+                return false;
+        if (v->demand.kind == DEMAND_KEYS)
+                return !policy_is_enabled(policy);
+        return v->demand.right != RIGHT_NONE &&
+               !(policy_is_enabled(policy) && v->request->authorization) &&
+               policy_right(policy, &(struct caller){ 0 }) >= v->demand.right;
+}
+
 enum login gate_identify(struct visit *v)
 {
         const struct http_request *r = v->request;
         struct caller *who = &v->entry.who;
 
+        *who = (struct caller){ 0 };
+        if (is_for_anybody(v))
+                return LOGIN_DONE;
         if (r->authorization && policy_is_enabled(gate_policy(v->gate)))
                 return by_secret(v);
         /* A web page gets nothing from the user of the browser. */

@@ -48,9 +48,13 @@ static void on_ended(struct http_request *r, int status, const void *body, size_
 static void on_turn(struct http_request *r)
 {
         struct visit *v = r->visit;
+        enum login login = gate_identify(v);
 
         v->is_on_stack = true;
-        gate_judge(v);
+        if (login != LOGIN_DONE)
+                visit_wait(v, login);
+        else if (!gate_judge(v))
+                visit_confirm(v);
         v->is_on_stack = false;
         if (!v->request)
                 visit_free(v);
@@ -114,7 +118,7 @@ static bool keep(struct visit *v)
 static void give_up(struct visit *v, const struct node_effect *answer)
 {
         if (v->demand.kind == DEMAND_KEYS)
-                api_keys_no_answer(v->gate->api, v->request, answer);
+                v->gate->calls->fail_key(v->gate->api, v->request, answer);
         else
                 api_reply_outcome(v->request, answer);
 }
@@ -175,7 +179,7 @@ void visit_wait(struct visit *v, enum login login)
         DL_APPEND2(v->gate->waiting, v, prev_waiting, next_waiting);
 }
 
-void visits_wake(void *gate)
+static void visits_wake(void *gate)
 {
         struct gate *g = gate;
 
@@ -183,4 +187,26 @@ void visits_wake(void *gate)
                 visit_repeat(g->waiting);
                 stop_waiting(g->waiting);
         }
+}
+
+struct gate *gate_new(struct api *a, const struct gate_calls *calls)
+{
+        struct gate *g = must_alloc(1, sizeof(*g));
+
+        *g = (struct gate){ .api = a,
+                            .calls = calls,
+                            .logins = logins_new(engine_base(a->engine), visits_wake, g),
+                            .audit = { .engine = a->engine },
+                            .policy_entry = gate_find_policy_entry(engine_node(a->engine)) };
+        tls_on_refusal(engine_tls(a->engine), audit_tls_connection, &g->audit);
+        return g;
+}
+
+void gate_free(struct gate *g)
+{
+        tls_on_refusal(engine_tls(g->api->engine), NULL, NULL);
+        logins_free(g->logins);
+        audit_done(&g->audit);
+        json_decref(g->policy);
+        free(g);
 }

@@ -8,53 +8,6 @@
 #include "election/base/memory.h"
 #include "system/clock.h"
 
-/* The policy. */
-
-const json_t *gate_policy(struct gate *g)
-{
-        const struct store_node *node;
-        struct store_view key = { 0 };
-
-        if (store_get(api_store(g->api), GATE_POLICY_KEY, &node) == STORE_OK)
-                key = store_node_view(node);
-        if (!g->policy || key.modified != g->policy_index) {
-                json_decref(g->policy);
-                g->policy = policy_parse(key.value);
-                g->policy_index = key.modified;
-        }
-        return g->policy;
-}
-
-static bool changes_policy(const struct raft_entry *e)
-{
-        struct store_command c;
-        bool does;
-
-        if (!e || store_command_peek(e->bytes, e->n) != STORE_KEY ||
-            store_command_is_clients(e->bytes, e->n) ||
-            store_command_decode(e->bytes, e->n, &c) < 0)
-                return false;
-        does = strcmp(c.key.path, GATE_POLICY_KEY) == 0;
-        store_command_done(&c);
-        return does;
-}
-
-static uint64_t find_policy_entry(const struct node *n)
-{
-        for (uint64_t i = raft_index_last(node_raft(n)); i > raft_index_snapshot(node_raft(n));
-             i--) {
-                if (changes_policy(node_entry_at(n, i)))
-                        return i;
-        }
-        return 0;
-}
-
-bool gate_is_behind(const struct gate *g)
-{
-        return !node_is_current(engine_node(g->api->engine)) &&
-               store_applied(api_store(g->api)) < g->policy_entry;
-}
-
 /* Refusals. */
 
 /* Why @v may not have what it asks for; NULL if it may. */
@@ -107,7 +60,7 @@ static void refuse(struct visit *v, const char *why)
         if (status == 401)
                 http_header(r, "WWW-Authenticate", "Basic realm=\"failoverd\"");
         if (v->demand.kind == DEMAND_KEYS) {
-                api_keys_unauthorized(v->gate->api, r);
+                v->gate->calls->refuse_key(v->gate->api, r);
                 return;
         }
         api_put_cluster_id(v->gate->api, r);
@@ -138,22 +91,6 @@ static void turn_away(struct visit *v, const char *why)
 
 /* Verdicts. */
 
-/* As in etcd, credentials that are not needed are ignored while authentication is off. */
-static bool is_for_anybody(const struct visit *v)
-{
-        const json_t *policy = gate_policy(v->gate);
-
-        if (v->demand.kind == DEMAND_OPEN)
-                return true;
-        if (gate_is_behind(v->gate) && v->demand.right != RIGHT_HEALTH)
-                return false;
-        if (v->demand.kind == DEMAND_KEYS)
-                return !policy_is_enabled(policy);
-        return v->demand.right != RIGHT_NONE &&
-               !(policy_is_enabled(policy) && v->request->authorization) &&
-               policy_right(policy, &(struct caller){ 0 }) >= v->demand.right;
-}
-
 /* Whether our policy may be too old for @v: a member that was away must not pass on what is forbidden by now. */
 static bool needs_confirmation(const struct visit *v)
 {
@@ -168,29 +105,21 @@ static bool needs_confirmation(const struct visit *v)
         return v->demand.kind == DEMAND_ORDER && v->demand.right != RIGHT_NONE && !objection(v);
 }
 
-void gate_judge(struct visit *v)
+bool gate_judge(struct visit *v)
 {
-        enum login login = LOGIN_DONE;
-        const char *why;
+        const char *why = objection(v);
 
-        v->entry.who = (struct caller){ 0 };
-        if (!is_for_anybody(v))
-                login = gate_identify(v);
-        if (login != LOGIN_DONE) {
-                visit_wait(v, login);
-                return;
-        }
-        why = objection(v);
         if (!why && v->demand.kind == DEMAND_ORDER) {
                 audit_describe(v->gate->api, v->request, true, &v->entry);
                 v->is_admitted = true;
         }
         if (needs_confirmation(v))
-                visit_confirm(v);
-        else if (why)
+                return false;
+        if (why)
                 turn_away(v, why);
         else
-                v->gate->route(v->gate->api, v->request);
+                v->gate->calls->serve(v->gate->api, v->request);
+        return true;
 }
 
 bool gate_admits_key(struct http_request *r, const struct key_use *use)
@@ -235,33 +164,4 @@ void gate_second(struct gate *g)
         if (policy_is_enabled(gate_policy(g)))
                 review(g); /* tokens expire */
         audit_second(&g->audit);
-}
-
-json_t *api_access(struct api *a)
-{
-        return json_pack("{s:b, s:o, s:o}", "enabled", policy_is_enabled(gate_policy(a->gate)),
-                         "orders", api_json_u64(a->gate->audit.n_orders), "refused",
-                         api_json_u64(a->gate->audit.n_refused));
-}
-
-struct gate *gate_new(struct api *a, http_handler *route)
-{
-        struct gate *g = must_alloc(1, sizeof(*g));
-
-        *g = (struct gate){ .api = a,
-                            .route = route,
-                            .logins = logins_new(engine_base(a->engine), visits_wake, g),
-                            .audit = { .engine = a->engine },
-                            .policy_entry = find_policy_entry(engine_node(a->engine)) };
-        tls_on_refusal(engine_tls(a->engine), audit_tls_connection, &g->audit);
-        return g;
-}
-
-void gate_free(struct gate *g)
-{
-        tls_on_refusal(engine_tls(g->api->engine), NULL, NULL);
-        logins_free(g->logins);
-        audit_done(&g->audit);
-        json_decref(g->policy);
-        free(g);
 }

@@ -11,9 +11,16 @@
 /* Where the policy is. Listings and watches of directories leave out what begins with '_'. */
 #define GATE_POLICY_KEY STORE_SYSTEM_DIRECTORY "/_access"
 
+struct gate_calls {
+        http_handler *serve; /* gets what is let in */
+        /* Requests for keys are refused and fail in etcd's format. */
+        void (*refuse_key)(struct api *a, struct http_request *r);
+        void (*fail_key)(struct api *a, struct http_request *r, const struct node_effect *answer);
+};
+
 struct gate {
         struct api *api;
-        http_handler *route; /* gets what is let in */
+        const struct gate_calls *calls;
         struct logins *logins;
         struct audit audit;
         json_t *policy; /* see gate_policy() */
@@ -43,24 +50,20 @@ struct visit {
 
 /* gate.c */
 
-struct gate *gate_new(struct api *a, http_handler *route);
-/* When all requests have ended. */
-void gate_free(struct gate *g);
-
-/* Lets it in, refuses it, or puts it aside. */
-void gate_judge(struct visit *v);
+/* Serves or refuses an identified caller. Returns false if the policy must be confirmed first. */
+bool gate_judge(struct visit *v);
 /* Whether @r may do that; it has been answered if not. */
 bool gate_admits_key(struct http_request *r, const struct key_use *use);
 
-/* As the store has it now; valid until the next call. */
-const json_t *gate_policy(struct gate *g);
-/* After a start, the log may have a policy that the store has not yet. */
-bool gate_is_behind(const struct gate *g);
 /* Before watchers are told anything: cuts off those that a new policy does not allow. */
 void gate_review(struct gate *g);
 void gate_second(struct gate *g);
 
 /* gate-visit.c */
+
+struct gate *gate_new(struct api *a, const struct gate_calls *calls);
+/* When all requests have ended. */
+void gate_free(struct gate *g);
 
 void gate_enter(struct gate *g, struct http_request *r, struct demand demand);
 /* It is judged again when the store has all that is committed now, or answered if no majority says what that is. */
@@ -69,12 +72,19 @@ void visit_confirm(struct visit *v);
 void visit_wait(struct visit *v, enum login login);
 /* One that was put aside before is judged again, soon. */
 void visit_repeat(struct visit *v);
-/* The progress of the logins. */
-void visits_wake(void *gate);
+
+/* gate-policy.c */
+
+/* As the store has it now; valid until the next call. */
+const json_t *gate_policy(struct gate *g);
+/* After a start, the log may have a policy that the store has not yet. */
+bool gate_is_behind(const struct gate *g);
+/* The index of the last change of the policy in the log; 0: none. */
+uint64_t gate_find_policy_entry(const struct node *n);
 
 /* gate-caller.c */
 
-/* Finds out who asks. What the policy makes of that is another matter. */
+/* Finds out who asks, unless anybody may. What the policy makes of that is another matter. */
 enum login gate_identify(struct visit *v);
 /* The user of this machine at the other end of @fd; anonymous if there is none. */
 enum login gate_local_caller(struct gate *g, int fd, struct caller *ret);

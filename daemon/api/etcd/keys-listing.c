@@ -64,11 +64,11 @@ static void send_piece(struct listing *l)
         buffer_clear(&l->piece);
 }
 
-static void go_on(struct listing *l);
+static bool go_on(struct listing *l);
 
 static void on_turn(struct http_request *r)
 {
-        go_on(r->userdata);
+        (void)go_on(r->userdata); /* it is kept already */
 }
 
 /* The store has no room for the state that it shows: what was sent is not whole, or nobody needs it. */
@@ -79,22 +79,22 @@ static void lose(struct listing *l)
         listing_free(l);
 }
 
-static void go_on(struct listing *l)
+/* Returns false, without an answer, if the first turn is not enough and the request may not wait. */
+static bool go_on(struct listing *l)
 {
         switch (keys_put_some(&l->piece, &l->text, STEPS_AT_ONCE)) {
         case KEYS_WHOLE:
                 end(l);
-                return;
+                return true;
         case KEYS_LOST:
                 lose(l);
-                return;
+                return true;
         case KEYS_MORE:
                 break;
         }
         if (!l->is_kept && !http_may_keep(l->request)) {
-                api_keys_overloaded(l->api, l->request);
                 listing_free(l);
-                return;
+                return false;
         }
         if (!l->is_kept)
                 http_on_gone(l->request, listing_gone, l, false);
@@ -102,10 +102,11 @@ static void go_on(struct listing *l)
         if (l->piece.n >= KEYS_PIECE)
                 send_piece(l);
         http_wait_turn(l->request, on_turn, true);
+        return true;
 }
 
-void api_list(struct api *a, struct http_request *r, const struct store_node *node,
-              struct store_listing listing)
+bool api_list(struct api *a, struct http_request *r, const struct store_node *node,
+              struct store_listing listing, struct keys_clock clock)
 {
         struct listing *l = must_alloc(1, sizeof(*l));
 
@@ -113,6 +114,6 @@ void api_list(struct api *a, struct http_request *r, const struct store_node *no
         l->request = r;
         l->index = store_index(api_store(a));
         l->text.scan = store_scan_new(api_store(a), node, listing);
-        l->text.clock = keys_clock_now();
-        go_on(l);
+        l->text.clock = clock;
+        return go_on(l);
 }

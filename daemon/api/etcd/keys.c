@@ -41,14 +41,9 @@ struct watching {
         UT_hash_handle hh;
 };
 
-struct keys_clock keys_clock_now(void)
+static struct keys_clock keys_clock_now(void)
 {
         return (struct keys_clock){ .now = clock_now(), .wall = clock_wall() };
-}
-
-struct store *api_store(struct api *a)
-{
-        return node_store(engine_node(a->engine));
 }
 
 /* The buffer for the next body; each is sent before the next one is made. */
@@ -61,16 +56,6 @@ static struct buffer *new_body(struct api *a)
 }
 
 /* Answers. */
-
-void api_keys_headers(struct api *a, struct http_request *r, uint64_t index)
-{
-        const struct raft *raft = node_raft(engine_node(a->engine));
-
-        api_put_cluster_id(a, r);
-        http_header_u64(r, "X-Etcd-Index", index);
-        http_header_u64(r, "X-Raft-Index", raft_index_committed(raft));
-        http_header_u64(r, "X-Raft-Term", raft_term(raft));
-}
 
 static void reply_error(struct api *a, struct http_request *r, const struct keys_error *e)
 {
@@ -135,11 +120,6 @@ static void reply_event(struct api *a, struct http_request *r, const struct stor
 
 /* Reads. */
 
-void api_keys_overloaded(struct api *a, struct http_request *r)
-{
-        reply_cause(a, r, RAFT_INTERNAL, 0, CAUSE_OVERLOADED);
-}
-
 static void reply_key(struct api *a, struct http_request *r, const struct store_view *v)
 {
         const struct keys_clock clock = keys_clock_now();
@@ -166,10 +146,10 @@ static void read_now(struct api *a, struct http_request *r, const char *path,
                 return;
         }
         view = store_node_view(node);
-        if (view.directory)
-                api_list(a, r, node, listing);
-        else
+        if (!view.directory)
                 reply_key(a, r, &view);
+        else if (!api_list(a, r, node, listing, keys_clock_now()))
+                reply_cause(a, r, RAFT_INTERNAL, 0, CAUSE_OVERLOADED);
 }
 
 static void on_read_confirmed(struct call *c, const struct node_effect *answer)

@@ -83,8 +83,6 @@ enum keys_progress {
 
 /* Appends what the next @n_steps of the scan show, or some of it if it is more than KEYS_PIECE. */
 enum keys_progress keys_put_some(struct buffer *b, struct keys_text *t, size_t n_steps);
-/* Both as they are now. */
-struct keys_clock keys_clock_now(void);
 
 /* Appends an event: the answer to a write or a watch. */
 void keys_put_event(struct buffer *b, const struct store_event *e, bool no_value,

@@ -9,7 +9,6 @@
 
 #include "daemon/api/etcd/members.h"
 #include "daemon/api/handlers.h"
-#include "daemon/api/tls.h"
 #include "election/base/memory.h"
 
 #define MEMBERS_METHODS "GET,POST,DELETE,PUT"

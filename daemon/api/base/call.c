@@ -1,0 +1,79 @@
+/* Requests that wait for an answer of the core. */
+#include <stdlib.h>
+
+#include "daemon/api/internal.h"
+
+bool api_may_wait(const struct http_request *r, size_t n, size_t max)
+{
+        return http_may_keep(r) && n + (r->is_local ? 0 : API_OWN_ROOM) < max;
+}
+
+static void call_free(struct call *c)
+{
+        c->api->n_calls--;
+        if (c->done)
+                c->done(c->data);
+        free(c);
+}
+
+void call_end(struct call *c)
+{
+        c->is_over = true;
+        if (!c->is_starting)
+                call_free(c);
+}
+
+static void call_gone(struct http_request *r)
+{
+        struct call *c = r->userdata;
+        uint64_t number = c->number;
+        struct engine *e = c->api->engine;
+
+        call_end(c);
+        engine_forget(e, number);
+}
+
+struct call *call_new(struct api *a, struct http_request *r,
+                      void (*answered)(struct call *c, const struct node_effect *answer),
+                      void *data, void (*done)(void *data))
+{
+        struct call *c = calloc(1, sizeof(*c));
+
+        if (!c) {
+                if (done)
+                        done(data);
+                api_reply_json(r, HTTP_SERVUNAVAIL, NULL);
+                return NULL;
+        }
+        *c = (struct call){ .api = a,
+                            .request = r,
+                            .answered = answered,
+                            .data = data,
+                            .done = done,
+                            .is_starting = true };
+        if (!api_may_wait(r, a->n_calls++, NODE_REQUESTS_MAX)) {
+                answered(c, &(struct node_effect){ .outcome = NODE_OVERLOADED });
+                call_free(c);
+                return NULL;
+        }
+        http_on_gone(r, call_gone, c, false);
+        return c;
+}
+
+void call_answered(void *call, const struct node_effect *answer)
+{
+        struct call *c = call;
+
+        c->answered(c, answer);
+}
+
+bool call_started(struct call *c, uint64_t number)
+{
+        c->is_starting = false;
+        c->number = number;
+        if (c->is_over) /* the answer came at once */
+                call_free(c);
+        else if (number == 0)
+                return false;
+        return true;
+}

@@ -1,0 +1,45 @@
+/* What handlers look up in the configuration and in the core. */
+#include <string.h>
+
+#include "daemon/api/internal.h"
+
+struct store *api_store(struct api *a)
+{
+        return node_store(engine_node(a->engine));
+}
+
+const char *api_member_name(const struct api *a, node_id id)
+{
+        const struct conf_member *m = id == NODE_NOBODY ? NULL : conf_member_by_id(a->conf, id);
+
+        return m ? m->name : NULL;
+}
+
+bool api_find_service(const struct api *a, const char *name, struct api_target *ret)
+{
+        for (size_t i = 0; i < a->conf->n_services; i++) {
+                if (name && strcmp(a->conf->services[i]->name, name) != 0)
+                        continue;
+                *ret = (struct api_target){ .service = i, .conf = a->conf->services[i] };
+                return true;
+        }
+        return false;
+}
+
+bool api_lag(const struct node_service_view *v, node_id node, uint64_t *ret)
+{
+        const struct failover_report *master = &v->reports[v->holder];
+        const struct failover_report *own = &v->reports[node];
+
+        if (v->holder == NODE_NOBODY || !master->known || !own->known ||
+            !position_is_known(&master->position) || !position_is_known(&own->position) ||
+            position_compare(&own->position, &master->position, NULL) == POSITION_OTHER_SYSTEM)
+                return false;
+        *ret = position_missing(&own->position, &master->position);
+        return true;
+}
+
+const char *api_tls_scheme(const struct api *a, const struct http_request *r)
+{
+        return conf_tls_is_required_of_clients(a->conf) || http_is_encrypted(r) ? "https" : "http";
+}
