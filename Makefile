@@ -181,7 +181,7 @@ everything: all $(UNIT) $(E2E_TOOLS) $(BUILD)/sim $(BUILD)/pool
 unit: $(UNIT)
 	$(Q)$(PYTEST) -q tests/unit -m quick
 
-lint: $(call archives,base raft store gossip failover node) $(patsubst %.c,$(BUILD)/%.o,$(wildcard actions/*/formats/*.c))
+lint: $(call archives,base raft store gossip failover node api failoverctl) $(patsubst %.c,$(BUILD)/%.o,$(wildcard actions/*/formats/*.c))
 	$(Q)python3 tests/lint/lint.py $(BUILD)
 	$(Q)python3 tests/lint/checkers.py
 

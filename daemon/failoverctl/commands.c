@@ -1,4 +1,4 @@
-/* The table of commands, and the help that is made from it. */
+/* The table of commands. */
 #include <string.h>
 
 #include "daemon/failoverctl/ctl.h"
@@ -245,50 +245,4 @@ const char *ctl_command_suggest(const char *word)
                 }
         }
         return best;
-}
-
-enum { OPTION_COLUMN = 28 };
-
-/* The options that have a bit of @command_options, or with 0 those of all commands. */
-static void print_options(FILE *file, unsigned command_options)
-{
-        const struct ctl_option_row *o;
-
-        for (size_t i = 0; (o = ctl_option_at(i)); i++) {
-                int n;
-
-                if (!o->meaning ||
-                    (command_options ? !(o->command_option & command_options) : o->command_option))
-                        continue;
-                n = o->letter ? fprintf(file, "  -%c, ", o->letter) : fprintf(file, "%6s", "");
-                n += fprintf(file, o->value ? "--%s %s" : "--%s", o->name, o->value);
-                fprintf(file, "%*s%s\n", n < OPTION_COLUMN ? OPTION_COLUMN - n : 1, "", o->meaning);
-        }
-}
-
-void ctl_print_help(FILE *file)
-{
-        fputs("usage: failoverctl [OPTION]... COMMAND [ARGUMENT]...\n\nCommands:\n", file);
-        for (size_t i = 0; i < N_COMMANDS; i++)
-                fprintf(file, "  %-13s %-27s %s\n", commands[i].name, commands[i].arguments,
-                        commands[i].meaning);
-        fputs("\nOptions:\n", file);
-        print_options(file, 0);
-        fputs("\n"
-              "Exit status: 0 yes or done, 1 no, 2 wrong usage, 3 unknown or no quorum,\n"
-              "4 refused for safety, 5 timed out.\n",
-              file);
-}
-
-void ctl_print_command_help(FILE *file, const struct ctl_command *command)
-{
-        fprintf(file, "usage: failoverctl [OPTION]... %s %s\n\n%s.\n", command->name,
-                command->arguments, command->meaning);
-        if (command->details)
-                fprintf(file, "\n%s\n", command->details);
-        if (command->options) {
-                fputs("\nOptions of this command:\n", file);
-                print_options(file, command->options);
-        }
-        fputs("\n\"failoverctl --help\" lists the options that every command takes.\n", file);
 }

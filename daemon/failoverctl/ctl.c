@@ -3,115 +3,11 @@
 
 #include <curl/curl.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
-#include "daemon/executor/member-list.h"
 #include "daemon/failoverctl/base/https.h"
 #include "daemon/failoverctl/base/login.h"
-#include "election/base/endpoint.h"
-#include "election/base/memory.h"
 #include "election/base/version.h"
-
-#define API_PORT_DEFAULT 4001
-
-static void add_endpoint(struct ctl *c, const char *name, const struct endpoint *at, bool has_tls)
-{
-        struct ctl_endpoint *e = &c->endpoints[c->n_endpoints++];
-
-        (void)snprintf(e->name, sizeof(e->name), "%s", name);
-        endpoint_print(at, e->host_port, sizeof(e->host_port));
-        e->has_tls = has_tls;
-}
-
-/* Monitoring systems know machines by name; libcurl looks it up, within the time-out. */
-static bool take_host_name(struct ctl *c, const char *text)
-{
-        struct ctl_endpoint *e = &c->endpoints[c->n_endpoints];
-        struct contact host;
-
-        if (c->n_endpoints == CTL_ENDPOINTS_MAX || contact_parse(text, API_PORT_DEFAULT, &host) < 0)
-                return false;
-        (void)snprintf(e->host_port, sizeof(e->host_port), "%s:%u", host.host, host.endpoint.port);
-        c->n_endpoints++;
-        return true;
-}
-
-/* "10.0.0.1:4001", or as etcdctl has it "http://10.0.0.1:4001". */
-static bool take_one(struct ctl *c, char *text)
-{
-        bool has_tls = strncmp(text, "https:", strlen("https:")) == 0;
-        const char *scheme = has_tls ? "https://" : "http://";
-        struct endpoint at;
-        size_t n;
-
-        if (strncmp(text, scheme, strlen(scheme)) == 0)
-                text += strlen(scheme);
-        n = strlen(text);
-        if (n > 0 && text[n - 1] == '/')
-                text[n - 1] = '\0';
-        if (c->n_endpoints == CTL_ENDPOINTS_MAX || endpoint_parse(text, API_PORT_DEFAULT, &at) < 0)
-                return false;
-        add_endpoint(c, "", &at, has_tls);
-        return true;
-}
-
-static enum ctl_exit take_endpoints(struct ctl *c)
-{
-        _cleanup_(freep)
-        char *list = must_copy(c->options.endpoint, strlen(c->options.endpoint));
-        char *rest = list;
-
-        for (char *one; (one = strsep(&rest, ","));) {
-                if (!take_one(c, one) && !(c->options.host && take_host_name(c, one))) {
-                        fprintf(stderr, "failoverctl: --endpoint takes ADDRESS:PORT, not \"%s\"\n",
-                                c->options.endpoint);
-                        return CTL_USAGE;
-                }
-        }
-        return CTL_YES;
-}
-
-/* The member @m, where the cluster's own list has it: the files may say what does not count yet. */
-static struct endpoint find_member(const struct conf_member *m, const struct conf_place *places,
-                                   size_t n)
-{
-        for (size_t i = 0; i < n; i++) {
-                if (strcmp(places[i].name, m->name) == 0)
-                        return places[i].api;
-        }
-        return (struct endpoint){ m->address, m->api_port };
-}
-
-/* This machine first, by loopback: there orders are accepted. */
-static enum ctl_exit take_configuration(struct ctl *c)
-{
-        struct conf_place places[MEMBERS_MAX];
-        const struct conf_member *self;
-        struct endpoint here;
-        size_t n;
-
-        if (!ctl_load_conf(c))
-                return CTL_USAGE;
-        n = member_list_read(c->conf, places);
-        self = conf_member_by_id(c->conf, c->conf->self);
-        here = find_member(self, places, n);
-        (void)address_parse("127.0.0.1", &here.address); /* is one */
-        add_endpoint(c, self->name, &here, false);
-        for (size_t i = 0; i < c->conf->cluster.n_members; i++) {
-                const struct conf_member *m = c->conf->cluster.members[i];
-                const struct endpoint at = find_member(m, places, n);
-
-                if (m != self)
-                        add_endpoint(c, m->name, &at, conf_tls_is_required_of_clients(c->conf));
-        }
-        return CTL_YES;
-}
-
-enum ctl_exit ctl_find_endpoints(struct ctl *c)
-{
-        return c->options.endpoint ? take_endpoints(c) : take_configuration(c);
-}
 
 static bool wants_color(const struct ctl_options *o)
 {

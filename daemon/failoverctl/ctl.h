@@ -282,6 +282,8 @@ void ctl_form_put(struct buffer *form, const char *name, const void *value, size
 void ctl_form_put_string(struct buffer *form, const char *name, const char *value);
 void ctl_form_put_number(struct buffer *form, const char *name, uint64_t value);
 
+/* 200 or 201, and JSON. */
+bool ctl_is_good(const struct ctl_answer *a);
 /* Fields of an answer; what is missing or of another type is "", 0 or false. */
 const char *ctl_string(const json_t *o, const char *key);
 int64_t ctl_number(const json_t *o, const char *key);
@@ -304,8 +306,6 @@ void ctl_pause(usec_t length);
 bool ctl_key_url(char url[static CTL_URL_SIZE], const char *key);
 /* What the store says about a key, with its number, to standard error; the exit status for it. */
 enum ctl_exit ctl_complain_key(struct ctl *c, const struct ctl_answer *a);
-/* 200 or 201, and JSON. */
-bool ctl_is_good(const struct ctl_answer *a);
 /* Prints what a change or an event says about its node, as etcdctl does. */
 void ctl_print_node(const struct ctl *c, const struct ctl_answer *a);
 

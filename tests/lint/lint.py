@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
 """Proves the house rules that a compiler does not: which room includes which, that other rooms use
 public headers only, that the pure rooms and the agents' parsers call nothing that could reach the
-world, and that files are clean. Ends with the number of complaints as its verdict."""
+world, that files do not call each other in a cycle, and that files are clean.
+Ends with the number of complaints as its verdict."""
 
 import glob
+import graphlib
 import os
 import re
 import subprocess
@@ -85,6 +87,8 @@ __stack_chk_fail _GLOBAL_OFFSET_TABLE_ __cpu_model
 PURE_ROOMS = ["base", "raft", "store", "gossip", "failover", "node"]
 # The parsers in an agent's formats/ do no I/O either. They may also read errno and convert dates.
 PURE_IN_FORMATS = ["__errno_location", "strptime", "timegm"]
+# In these rooms, calls between files go one way.
+ACYCLIC_ROOMS = ["api", "failoverctl"]
 
 CLOCKS = re.compile(r"\b(clock_gettime|gettimeofday|time)\(")
 CLOCK_FILES = ["system/clock.c", "daemon/failoverctl/base/clock.c"]
@@ -168,18 +172,31 @@ def check_tables():
                 complain("tests/lint/lint.py", 0, "room %s need not be allowed %s" % (room, target))
 
 
+def symbols_of(binary):
+    """The global symbols that it defines, and those that it uses."""
+    output = subprocess.run(["nm", "-g", binary], check=True, capture_output=True, text=True).stdout
+    rows = [line.split() for line in output.split("\n")]
+    return {row[2] for row in rows if len(row) == 3}, {row[1] for row in rows if len(row) == 2 and row[0] == "U"}
+
+
+def check_cycles(build, folder):
+    sources = sorted(set(glob.glob(folder + "/**/*.c", recursive=True)) - {folder + "/main.c"})
+    symbols = {source: symbols_of(os.path.join(build, source[:-1] + "o")) for source in sources}
+    callers = {a: [b for b in sources if symbols[a][0] & symbols[b][1]] for a in sources}
+    try:
+        graphlib.TopologicalSorter(callers).prepare()
+    except graphlib.CycleError as error:
+        complain(error.args[1][0], 0, "a cycle of calls: " + " -> ".join(error.args[1]))
+
+
 def check_purity(what, binaries, allowed):
     """The archives or objects in @binaries call only each other and what is @allowed. Returns what they define."""
     ours = set()
     undefined = {}
     for binary in binaries:
-        output = subprocess.run(["nm", binary], check=True, capture_output=True, text=True).stdout
-        for line in output.split("\n"):
-            words = line.split()
-            if len(words) == 2 and words[0] == "U":
-                undefined.setdefault(words[1], binary)
-            elif len(words) == 3:
-                ours.add(words[2])
+        defined, called = symbols_of(binary)
+        ours |= defined
+        undefined.update(dict.fromkeys(called, binary))
     for symbol, binary in sorted(undefined.items()):
         if symbol not in ours and symbol not in allowed and not symbol.startswith(("__asan", "__ubsan")):
             complain(binary, 0, "%s calls %s" % (what, symbol))
@@ -192,6 +209,8 @@ def main():
     for path in sorted(paths):
         check_source(path)
     check_tables()
+    for room in ACYCLIC_ROOMS:
+        check_cycles(build, ROOMS[room][0])
     cores = check_purity("a pure room", [os.path.join(build, "lib%s.a" % room) for room in PURE_ROOMS], PURE)
     for folder in sorted(glob.glob("actions/*/formats")):
         objects = [os.path.join(build, source[:-1] + "o") for source in sorted(glob.glob(folder + "/*.c"))]

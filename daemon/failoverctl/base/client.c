@@ -33,12 +33,6 @@ struct transfer {
         bool is_too_long;
 };
 
-void ctl_answer_done(struct ctl_answer *a)
-{
-        json_decref(a->body);
-        *a = (struct ctl_answer){ 0 };
-}
-
 /* Hands out the lines that are whole, and keeps the rest. */
 static void take_lines(struct transfer *t)
 {
@@ -415,73 +409,4 @@ void ctl_form_put_number(struct buffer *form, const char *name, uint64_t value)
 
         (void)snprintf(text, sizeof(text), "%" PRIu64, value);
         ctl_form_put_string(form, name, text);
-}
-
-const char *ctl_string(const json_t *o, const char *key)
-{
-        const char *s = json_string_value(json_object_get(o, key));
-
-        return s ? s : "";
-}
-
-int64_t ctl_number(const json_t *o, const char *key)
-{
-        return json_integer_value(json_object_get(o, key));
-}
-
-bool ctl_bool(const json_t *o, const char *key)
-{
-        return json_is_true(json_object_get(o, key));
-}
-
-bool ctl_has(const json_t *o, const char *key)
-{
-        const json_t *value = json_object_get(o, key);
-
-        return value && !json_is_null(value);
-}
-
-/* What was answered, or the same form of it where nobody did. */
-static void print_problem_json(const struct ctl_answer *a)
-{
-        json_t *o = a->body ? json_incref(a->body) : json_pack("{s:s}", "error", a->problem);
-
-        ctl_print_json(o);
-        json_decref(o);
-}
-
-/* The words of our own answers, and of etcd's other paths. */
-static const char *words_of(const json_t *body)
-{
-        const char *error = ctl_string(body, "error");
-
-        return error[0] ? error : ctl_string(body, "message");
-}
-
-enum ctl_exit ctl_complain(struct ctl *c, const struct ctl_answer *a)
-{
-        const char *error = words_of(a->body);
-
-        if (c->options.json)
-                print_problem_json(a);
-        if (a->status == 0)
-                fprintf(stderr, "failoverctl: no member answers: %s\n", a->problem);
-        else if (error[0])
-                fprintf(stderr, "failoverctl: %s\n", error);
-        else
-                fprintf(stderr, "failoverctl: %s answers with HTTP status %d\n", c->endpoints[a->endpoint].host_port,
-                        a->status);
-        if (a->is_open)
-                fputs("failoverctl: the change may still have been made\n", stderr);
-        switch (a->status) {
-        case 400:
-        case 404:
-                return CTL_USAGE;
-        case 401:
-        case 403:
-        case 409:
-                return CTL_REFUSED;
-        default:
-                return CTL_UNKNOWN;
-        }
 }

@@ -46,11 +46,6 @@ enum ctl_exit ctl_complain_key(struct ctl *c, const struct ctl_answer *a)
         return exit_of(a, code);
 }
 
-bool ctl_is_good(const struct ctl_answer *a)
-{
-        return (a->status == 200 || a->status == 201) && a->body;
-}
-
 /* A value may hold any bytes. */
 static void print_text(const char *label, const json_t *node)
 {

@@ -1,60 +1,14 @@
-/* This machine as a whole: its findings, and those of what belongs to no service. */
+/* This machine as a whole: runs all checks, and has those of users, clock and commands. */
 #include "daemon/failoverctl/machine/machine.h"
 
 #include <errno.h>
-#include <libgen.h>
 #include <pwd.h>
-#include <stdarg.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
-
-#include "election/base/memory.h"
 
 #define CLOCK_SOURCE "/sys/devices/system/clocksource/clocksource0/current_clocksource"
 /* beside six snapshots; docs/data-directory.md has the rule */
 #define STORE_SPARE (UINT64_C(64) << 20)
-
-void machine_done(struct machine *m)
-{
-        free(m->list);
-        *m = (struct machine){ 0 };
-}
-
-void machine_find(struct machine *m, enum machine_verdict verdict, const char *format, ...)
-{
-        struct machine_finding *f;
-        va_list ap;
-
-        MUST_GROW(m->list, m->n, m->n_max);
-        f = &m->list[m->n++];
-        f->verdict = verdict;
-        va_start(ap, format);
-        (void)vsnprintf(f->text, sizeof(f->text), format, ap); /* may be cut */
-        va_end(ap);
-}
-
-void machine_look_at_room(struct machine *m, const char *dir, uint64_t wanted)
-{
-        char path[CONF_VALUE_MAX], room_text[32], wanted_text[32];
-        struct statvfs fs;
-        uint64_t room;
-        int r;
-
-        (void)snprintf(path, sizeof(path), "%s", dir);
-        while ((r = statvfs(path, &fs)) < 0 && errno == ENOENT && strcmp(path, "/") != 0)
-                (void)dirname(path); /* cuts it in place */
-        if (r < 0) {
-                machine_find(m, MACHINE_UNKNOWN, "free space for %s: %s", dir, strerror(errno));
-                return;
-        }
-        room = (uint64_t)fs.f_bavail * fs.f_frsize;
-        machine_find(m, room < wanted ? MACHINE_WRONG : MACHINE_GOOD, "%s free for %s%s%s",
-                     ctl_print_bytes(room, room_text), dir,
-                     room < wanted ? ", which may need " : "",
-                     room < wanted ? ctl_print_bytes(wanted, wanted_text) : "");
-}
 
 static void look_at_user(struct machine *m)
 {

@@ -1,0 +1,82 @@
+/* A member's answer: its fields, and the message and exit status if it is an error. */
+#include "daemon/failoverctl/ctl.h"
+
+void ctl_answer_done(struct ctl_answer *a)
+{
+        json_decref(a->body);
+        *a = (struct ctl_answer){ 0 };
+}
+
+bool ctl_is_good(const struct ctl_answer *a)
+{
+        return (a->status == 200 || a->status == 201) && a->body;
+}
+
+const char *ctl_string(const json_t *o, const char *key)
+{
+        const char *s = json_string_value(json_object_get(o, key));
+
+        return s ? s : "";
+}
+
+int64_t ctl_number(const json_t *o, const char *key)
+{
+        return json_integer_value(json_object_get(o, key));
+}
+
+bool ctl_bool(const json_t *o, const char *key)
+{
+        return json_is_true(json_object_get(o, key));
+}
+
+bool ctl_has(const json_t *o, const char *key)
+{
+        const json_t *value = json_object_get(o, key);
+
+        return value && !json_is_null(value);
+}
+
+/* What was answered, or the same form of it where nobody did. */
+static void print_problem_json(const struct ctl_answer *a)
+{
+        json_t *o = a->body ? json_incref(a->body) : json_pack("{s:s}", "error", a->problem);
+
+        ctl_print_json(o);
+        json_decref(o);
+}
+
+/* The words of our own answers, and of etcd's other paths. */
+static const char *words_of(const json_t *body)
+{
+        const char *error = ctl_string(body, "error");
+
+        return error[0] ? error : ctl_string(body, "message");
+}
+
+enum ctl_exit ctl_complain(struct ctl *c, const struct ctl_answer *a)
+{
+        const char *error = words_of(a->body);
+
+        if (c->options.json)
+                print_problem_json(a);
+        if (a->status == 0)
+                fprintf(stderr, "failoverctl: no member answers: %s\n", a->problem);
+        else if (error[0])
+                fprintf(stderr, "failoverctl: %s\n", error);
+        else
+                fprintf(stderr, "failoverctl: %s answers with HTTP status %d\n",
+                        c->endpoints[a->endpoint].host_port, a->status);
+        if (a->is_open)
+                fputs("failoverctl: the change may still have been made\n", stderr);
+        switch (a->status) {
+        case 400:
+        case 404:
+                return CTL_USAGE;
+        case 401:
+        case 403:
+        case 409:
+                return CTL_REFUSED;
+        default:
+                return CTL_UNKNOWN;
+        }
+}
