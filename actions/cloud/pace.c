@@ -3,6 +3,8 @@
 
 #include <errno.h>
 
+#include "election/base/backoff.h"
+
 #define FIRST_PAUSE (200 * USEC_PER_MSEC)
 #define POLL_MAX (2 * USEC_PER_SEC)
 #define RETRY_MAX (5 * USEC_PER_SEC)
@@ -21,7 +23,7 @@ static usec_t shorter(usec_t a, usec_t b)
 static usec_t draw(struct pace *p, unsigned doublings, usec_t limit)
 {
         usec_t first = shorter(FIRST_PAUSE, p->interval / 16);
-        usec_t pause = shorter(first << shorter(doublings, 32), shorter(limit, p->interval));
+        usec_t pause = backoff_nth(doublings, first, shorter(limit, p->interval));
 
         return pause - random_below(&p->random, pause / 2 + 1);
 }

@@ -11,6 +11,7 @@
 
 #include "actions/agent/cluster.h"
 #include "actions/postgres/server.h"
+#include "election/base/backoff.h"
 #include "system/proc.h"
 
 #define FIRST_LOOK (150 * USEC_PER_MSEC) /* most promotions are over by then */
@@ -134,5 +135,5 @@ void readers_end(struct agent *a)
                  a->settings.own->facts->terminate_waits ? ", 100" : "");
         r->is_asking = session_query(a->server->background, sql, QUERY_LIMIT, on_ended, a) == 0;
         r->at = instant_after(now, r->pause);
-        r->pause = r->pause * 2 < PAUSE_MAX ? r->pause * 2 : PAUSE_MAX;
+        r->pause = backoff_next(r->pause, PAUSE_MAX);
 }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "election/base/backoff.h"
 #include "election/base/charset.h"
 #include "system/clock.h"
 
@@ -116,14 +117,12 @@ static int wait_for(struct session *s, short what)
 /* What a server that starts says is no refusal: it lets us in soon. */
 static void note_refusal(struct session *s)
 {
-        usec_t next = s->pause * 2;
-
         s->refusal = refusal_read(s->conn, s->trouble);
         if (s->is_elsewhere)
                 s->refusal = REFUSAL_NONE; /* it need not be there */
         if (s->refusal == REFUSAL_NONE)
                 return;
-        s->pause = next < PAUSE_MIN ? PAUSE_MIN : next > PAUSE_MAX ? PAUSE_MAX : next;
+        s->pause = s->pause ? backoff_next(s->pause, PAUSE_MAX) : PAUSE_MIN;
         s->again = instant_after(clock_now(), s->pause);
 }
 

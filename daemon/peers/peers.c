@@ -16,6 +16,7 @@
 #include "daemon/base/tcp.h"
 #include "daemon/peers/internal.h"
 #include "daemon/peers/wire.h"
+#include "election/base/backoff.h"
 #include "election/base/memory.h"
 #include "election/base/random.h"
 #include "system/clock.h"
@@ -119,7 +120,7 @@ void peer_lose_out(struct peer *peer, const char *reason)
                 conn_free(TAKE_PTR(peer->successor));
         half = peer->backoff / 2;
         peers_arm(peer->retry, half + random_below(&peer->p->random, half + 1));
-        peer->backoff = peer->backoff * 2 < BACKOFF_MAX_USEC ? peer->backoff * 2 : BACKOFF_MAX_USEC;
+        peer->backoff = backoff_next(peer->backoff, BACKOFF_MAX_USEC);
         (void)snprintf(peer->status.reason, sizeof(peer->status.reason), "%s", reason);
         if (!peer->status.is_up)
                 return;

@@ -7,11 +7,10 @@
 
 #include "election/failover/failover-internal.h"
 
-enum { CARE_PAUSE_DOUBLINGS_MAX = 5 };
-
 #define RECORD_AGE (2 * USEC_PER_SEC) /* a master says where it is, with each renewal, by its last look, */
 #define RECORD_LOOKS 2 /* which is less than so many intervals ago */
 #define CARE_PAUSE (500 * USEC_PER_MSEC)
+#define CARE_PAUSE_MAX (16 * USEC_PER_SEC)
 #define CARE_POLL (20 * USEC_PER_MSEC) /* between two questions how far the database is */
 #define CARE_CALM (60 * USEC_PER_SEC) /* without closing it, until the next time is as if it were the first */
 #define REJOIN_QUIET (10 * USEC_PER_SEC) /* how long a rejoin is no matter for complaint */
@@ -41,9 +40,7 @@ void care_drop(struct failover *f)
 /* How long to wait when the same has been in vain @n times in a row. */
 static usec_t pause_after(unsigned n)
 {
-        if (n == 0)
-                return 0;
-        return CARE_PAUSE << (n <= CARE_PAUSE_DOUBLINGS_MAX ? n - 1 : CARE_PAUSE_DOUBLINGS_MAX);
+        return n == 0 ? 0 : backoff_nth(n - 1, CARE_PAUSE, CARE_PAUSE_MAX);
 }
 
 /*

@@ -1,6 +1,7 @@
 /* What the files of this room share: the state of one service on this node. */
 #pragma once
 
+#include "election/base/backoff.h"
 #include "election/failover/failover.h"
 
 enum {
@@ -35,6 +36,8 @@ enum {
 #define FAILOVER_ADDRESS_PATIENCE (2 * USEC_PER_SEC)
 /* Each hand-over that came to nothing doubles the wait, up to this one. */
 #define FAILOVER_ADDRESS_PATIENCE_MAX (60 * USEC_PER_SEC)
+/* The longest back-off after bad health, failing checks or a failed hook. */
+#define FAILOVER_PATIENCE_MAX (300 * USEC_PER_SEC)
 #define FAILOVER_UPGRADE_PAUSE (5 * USEC_PER_SEC) /* for standbys that are restarted first */
 /* until the agent has seen what was done to the database in a pause */
 #define FAILOVER_RESUME_PAUSE USEC_PER_SEC
@@ -293,8 +296,6 @@ bool health_is_lost(struct failover *f, const struct failover_view *v);
 void health_moves(struct failover *f, const struct failover_view *v);
 /* Whether a master hands over now because its checks are red, and to which green node. */
 bool health_yields(struct failover *f, const struct failover_view *v, node_id *ret_target);
-/* The wait that follows on one of @patience that was in vain. */
-usec_t health_longer(usec_t patience);
 
 /* hooks.c */
 void hooks_promotion(struct failover *f, const struct failover_view *v);

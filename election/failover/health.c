@@ -10,7 +10,6 @@
 #define DATABASE_PATIENCE (10 * USEC_PER_SEC)
 #define PATIENCE USEC_PER_SEC /* of a service that is only addresses: it moves in a moment */
 #define RED_PATIENCE (10 * USEC_PER_SEC) /* with red checks, the second time */
-#define PATIENCE_MAX (300 * USEC_PER_SEC)
 #define TOLD_INTERVAL (60 * USEC_PER_SEC) /* trouble that comes and goes is told once in it */
 /* without a move, until the next one is as if there had been none */
 #define CALM (3600 * USEC_PER_SEC)
@@ -59,14 +58,9 @@ bool health_is_lost(struct failover *f, const struct failover_view *v)
         return false;
 }
 
-usec_t health_longer(usec_t patience)
-{
-        return patience * 2 < PATIENCE_MAX ? patience * 2 : PATIENCE_MAX;
-}
-
 void health_moves(struct failover *f, const struct failover_view *v)
 {
-        f->health_patience = health_longer(f->health_patience);
+        f->health_patience = backoff_next(f->health_patience, FAILOVER_PATIENCE_MAX);
         f->health_calm_at = instant_after(v->now, CALM);
 }
 
@@ -128,7 +122,8 @@ bool health_yields(struct failover *f, const struct failover_view *v, node_id *r
                 f->wake = instant_earlier(f->wake, next);
                 return false;
         }
-        f->red_patience = f->red_patience ? health_longer(f->red_patience) : RED_PATIENCE;
+        f->red_patience = f->red_patience ? backoff_next(f->red_patience, FAILOVER_PATIENCE_MAX)
+                                          : RED_PATIENCE;
         f->tried_at[target] = v->now; /* also if it never gets the lease */
         *ret_target = target;
         return true;

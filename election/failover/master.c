@@ -794,8 +794,7 @@ static bool look_at_addresses(struct failover *f, const struct failover_view *v)
         if (v->unaddressed ? !target_find(f, v, &target, why_not) : !target_find_for_elastic(f, v, &target))
                 return false;
         f->unaddressed_until = INSTANT_NEVER;
-        f->address_patience = f->address_patience * 2 < FAILOVER_ADDRESS_PATIENCE_MAX ? f->address_patience * 2
-                                                                                      : FAILOVER_ADDRESS_PATIENCE_MAX;
+        f->address_patience = backoff_next(f->address_patience, FAILOVER_ADDRESS_PATIENCE_MAX);
         f->target = target;
         f->is_ordered = false;
         f->yielded = FAILOVER_CAUSE_ADDRESS;

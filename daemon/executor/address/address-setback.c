@@ -5,6 +5,7 @@
 
 #include "daemon/base/journal.h"
 #include "daemon/executor/internal.h"
+#include "election/base/backoff.h"
 #include "system/clock.h"
 
 /* It has lasted since the last try, longer than any wait. */
@@ -16,15 +17,11 @@ static bool is_forgotten(const struct address_slot *a, struct instant now)
 void setback_note(struct address_slot *a, const char *why)
 {
         struct instant now = clock_now();
-        usec_t wait = SETBACK_WAIT_MIN;
 
         if (is_forgotten(a, now))
                 a->n_setbacks = 0;
-        for (unsigned i = 0; i < a->n_setbacks && wait < SETBACK_WAIT_MAX; i++)
-                wait *= 2;
-        wait = wait < SETBACK_WAIT_MAX ? wait : SETBACK_WAIT_MAX;
-        a->n_setbacks++;
-        a->again = instant_after(now, wait);
+        a->again = instant_after(now,
+                                 backoff_nth(a->n_setbacks++, SETBACK_WAIT_MIN, SETBACK_WAIT_MAX));
         (void)snprintf(a->setback, sizeof(a->setback), "%s", why); /* may be cut */
 }
 

@@ -9,6 +9,7 @@
 #include "daemon/base/message-bytes.h"
 #include "daemon/executor/internal.h"
 #include "daemon/executor/scripts/handler-run.h"
+#include "election/base/backoff.h"
 #include "election/base/charset.h"
 #include "election/base/memory.h"
 #include "system/timer.h"
@@ -156,8 +157,7 @@ static void fail(struct hooks *h, const struct run_end *end)
         if (r->is_active)
                 tell_retrying(h, error);
         r->retry_at = instant_after(clock_now(), r->retry_pause);
-        if (r->retry_pause < RETRY_MAX)
-                r->retry_pause *= 2;
+        r->retry_pause = backoff_next(r->retry_pause, RETRY_MAX);
 }
 
 static void on_ended(const struct run_end *end, void *userdata)
