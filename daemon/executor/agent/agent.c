@@ -228,6 +228,8 @@ static void on_hello(struct agent *a, json_t *message)
         }
         a->is_ready = true;
         a->last_status = clock_now();
+        if (a->hold_unanswered.usec != INSTANT_NEVER.usec)
+                a->hold_unanswered = a->last_status;
         log_debug("the agent of %s is ready", service_name(a));
         send_steps(a);
 }
@@ -508,13 +510,14 @@ void agent_check(struct agent *a, struct instant now)
         steps_check(&a->steps, now);
         if (!child_is_running(&a->child))
                 return;
-        if (a->hold_unanswered.usec != INSTANT_NEVER.usec &&
-            instant_reached(instant_after(a->hold_unanswered, answer_limit(a)), now))
+        /* Only HELLO_LIMIT applies to an agent that is starting: its replacement would start no faster. */
+        if (!a->is_ready) {
+                if (instant_reached(instant_after(a->started, HELLO_LIMIT), now))
+                        agent_kill(a, "it did not become ready");
+        } else if (a->hold_unanswered.usec != INSTANT_NEVER.usec &&
+                   instant_reached(instant_after(a->hold_unanswered, answer_limit(a)), now))
                 agent_kill(a, "it did not acknowledge a hold");
-        else if (!a->is_ready && instant_reached(instant_after(a->started, HELLO_LIMIT), now))
-                agent_kill(a, "it did not become ready");
-        else if (a->is_ready &&
-                 instant_reached(instant_after(a->last_status, silence_limit(a)), now))
+        else if (instant_reached(instant_after(a->last_status, silence_limit(a)), now))
                 agent_kill(a, "it has not sent a status for too long");
 }
 

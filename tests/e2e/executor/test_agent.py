@@ -75,6 +75,15 @@ def test_a_stopped_agent_is_replaced_and_told_the_hold(host):
     check(second.hear("hold")["epoch"] == 5, "it is told the hold before it is ready")
 
 
+def test_a_starting_agent_has_all_of_its_time_under_a_short_lease(host):
+    """Its replacement would start no faster, so the service would never have an agent again."""
+    host.configure(database=True, vip=False, ttl=3)
+    host.agent.write_text("#!/bin/sh\nexec sleep 1000\n")
+    engine = host.start().accept("engine")
+    wait_for("its replacement", lambda: hold(engine) and host.logged("replacing the agent"), poll=0.3)
+    check(host.logged("it did not become ready"), "it was killed before the time for its start was up")
+
+
 def test_an_agent_that_cannot_live_makes_its_database_unhealthy(host):
     engine = host.start().accept("engine")
     agent = ready_agent(host)
