@@ -50,7 +50,8 @@ class Agent:
     def __init__(self, build, cloud, node, ttl=2, **options):
         self.node, self.ttl, self.lease = node, ttl, None
         self.statuses, self.released = [{"state": "", "reason": "", "epoch": 0, "stuck": False}], threading.Event()
-        self.process = subprocess.Popen([build + "/failoverd-cloud"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self.process = subprocess.Popen([build + "/failoverd-cloud"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                        start_new_session=True)
         threading.Thread(target=self.listen, daemon=True).start()
         self.tell(**hello(cloud, node, ttl, **options))
 

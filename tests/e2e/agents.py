@@ -63,7 +63,7 @@ class Agent:
         self.next_id = 1
         self.held_epoch = None
         self.process = subprocess.Popen(node.inside(node.world.program), stdin=subprocess.PIPE,
-                                        stdout=subprocess.PIPE, cwd="/")
+                                        stdout=subprocess.PIPE, cwd="/", start_new_session=True)
         node.world.agents.append(self)
         self.reader = threading.Thread(target=self.read, daemon=True)
         self.reader.start()

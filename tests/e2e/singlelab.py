@@ -37,7 +37,8 @@ class Daemon:
         if self.descriptors_max:
             command = ["prlimit", "--nofile=%d" % self.descriptors_max, *command]
         with open(self.log_path, "ab") as log:
-            self.process = subprocess.Popen(command, stdout=log, stderr=log, stdin=subprocess.DEVNULL)
+            self.process = subprocess.Popen(command, stdout=log, stderr=log, stdin=subprocess.DEVNULL,
+                                            start_new_session=True)
         wait_for("the API", self.answers)
 
     def answers(self):

@@ -58,7 +58,7 @@ class Member:
     def start(self):
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen([self.cluster.failoverd, "-c", self.conf], stdout=log,
-                                            stderr=log, stdin=subprocess.DEVNULL)
+                                            stderr=log, stdin=subprocess.DEVNULL, start_new_session=True)
 
     def engine(self):
         return (children(self.process.pid) or [0])[0]

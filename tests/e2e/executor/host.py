@@ -145,7 +145,7 @@ gossip {{ {commands} }}
         argv = [self.program, str(self.conf), "/usr/bin/python3", "-IS", f"{self.dir}/relay.py", "engine",
                 str(self.socket_path)]
         with open(self.log, "ab") as log:
-            self.process = subprocess.Popen(argv, stderr=log, stdin=subprocess.DEVNULL,
+            self.process = subprocess.Popen(argv, stderr=log, stdin=subprocess.DEVNULL, start_new_session=True,
                                             env={**os.environ, **(environment or {})})
         return self
 
