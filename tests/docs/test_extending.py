@@ -112,6 +112,7 @@ def tree(build, tmp_path):
 CHAPTERS = chapters()
 
 
+@pytest.mark.busy
 @pytest.mark.timeout(BUILD_LIMIT)
 @pytest.mark.parametrize("title", CHAPTERS, ids=lambda title: title.lower().replace(" ", "_"))
 def test_chapter(tree, title):

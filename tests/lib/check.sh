@@ -31,6 +31,10 @@ compile_rest() {
         if command -v dh >/dev/null; then
                 compile "$build" WERROR= deb || return
         fi
+        # So would the tests of upgrades with earlier commits. They report it if one cannot be built.
+        for fixture in tests/fixtures/*/answers.json; do
+                tests/lib/commit.sh "$(basename "${fixture%/*}")" &>/dev/null
+        done
         command -v clang >/dev/null || return 0
         # Only clang's warnings are of interest, and those do not depend on optimization.
         compile "$build/clang" CC=clang CFLAGS=-O0 everything && compile "$build" fuzzers

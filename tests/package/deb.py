@@ -15,7 +15,7 @@ def plain_environment():
 
 
 def make(*words, wrapper=()):
-    return run(*wrapper, "make", *words, cwd=ROOT, env=plain_environment(), timeout=BUILD_LIMIT)
+    return run("nice", *wrapper, "make", *words, cwd=ROOT, env=plain_environment(), timeout=BUILD_LIMIT)
 
 
 def build_package(build, version=None, wrapper=()):

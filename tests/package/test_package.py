@@ -13,7 +13,7 @@ import pytest
 from expect import check, equal, run
 from package.deb import BUILD_LIMIT, build_package, make
 
-pytestmark = [pytest.mark.needs("debhelper"), pytest.mark.timeout(BUILD_LIMIT)]
+pytestmark = [pytest.mark.busy, pytest.mark.needs("debhelper"), pytest.mark.timeout(BUILD_LIMIT)]
 
 # By PREFIX; the others are in places that systemd and people know.
 PROGRAMS = ["sbin/failoverd", "bin/failoverctl", "libexec/failoverd/failoverd-postgres",
