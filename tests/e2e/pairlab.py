@@ -2,6 +2,7 @@
 
 import os
 import random
+import re
 import subprocess
 import time
 
@@ -69,6 +70,19 @@ def reported(node, about):
             if entry["node"] == about.name:
                 return entry
     return {}
+
+
+def wait_refused(node, pattern):
+    """Until the lease is free, and @node has decided not to take it for a reason that matches @pattern."""
+
+    def is_refused():
+        services = (node.ctl_json("status") or {}).get("services")
+        if not services or services[0]["holder"]:
+            return False
+        return any(v["node"] == node.name and not v["eligible"] and re.search(pattern, v["reason"])
+                   for v in (node.ctl_json("why-not", SERVICE) or {}).get("verdicts", []))
+
+    wait_for("%s to leave the lease alone" % node.name, is_refused, poll=0.1)
 
 
 def is_fit(primary, standby):

@@ -68,7 +68,8 @@ def pytest_collection_modifyitems(items):
     """Tests that can share a lab follow each other."""
     places = {}
     items.sort(key=lambda item: (not item.nodeid.startswith(SLOWEST),
-                                 places.setdefault(group_of(item.nodeid), len(places))))
+                                 places.setdefault(group_of(item.nodeid), len(places)),
+                                 bool(item.get_closest_marker("long_lease"))))
 
 
 class GroupScheduling(LoadScopeScheduling):

@@ -16,8 +16,14 @@ def lab_class(database, bench):
     return {**LABS, "redis": RedisLab}[database]
 
 
+@pytest.fixture
+def lease(request):
+    """Short by default, because most of these tests wait for it to expire."""
+    return "  ttl = 8s\n" if request.node.get_closest_marker("long_lease") else ""
+
+
 @shared_lab
-def lab(build, lab_class):
-    """A primary, a standby and a witness. The lease is short, because these tests wait for it to expire."""
-    with lab_class(build=build, profile=os.environ.get("PROFILE", "lan")) as lab:
+def lab(build, lab_class, lease):
+    """A primary, a standby and a witness."""
+    with lab_class(build=build, profile=os.environ.get("PROFILE", "lan"), extra=lease) as lab:
         yield lab.start_pair()

@@ -1,6 +1,8 @@
 """One fault at a time on the primary. Each test asserts with one clock, the test host's, that two databases never
 accept writes at the same time, and that the cluster recovers without help."""
 
+import pytest
+
 from expect import kill_pids, now, run, wait_for
 from harness.selection import databases
 from lab import SERVICE, VIP
@@ -21,18 +23,21 @@ def kill_process(lab, role):
     return primary, after
 
 
+@pytest.mark.long_lease
 @databases("postgres", long=["mariadb", "mysql"])
 def test_killed_engine_moves_nothing(lab):
     before, after = kill_process(lab, "engine")
     assert before is after, "mastership moved though the lease did not demand it"
 
 
+@pytest.mark.long_lease
 @databases("postgres", long=["mariadb", "mysql"])
 def test_killed_executor_moves_nothing(lab):
     before, after = kill_process(lab, "executor")
     assert before is after, "mastership moved though the lease did not demand it"
 
 
+@pytest.mark.long_lease
 @databases("postgres", "redis", long=["mariadb", "mysql"])
 def test_killed_agent_moves_nothing(lab):
     before, after = kill_process(lab, "agent")
@@ -49,6 +54,7 @@ def test_all_three_killed_at_once(lab):
     whole_again(lab, observer, since)
 
 
+@pytest.mark.long_lease
 @databases("postgres", "mariadb", "redis", long=["mysql"])
 def test_restart_within_the_ttl_moves_nothing(lab):
     """Stop and start of failoverd on the primary: no role change, no lost connection."""
@@ -124,6 +130,7 @@ def test_switchover_loses_nothing(lab):
     assert not missing, "%d acknowledged writes are missing" % len(missing)
 
 
+@pytest.mark.long_lease
 @databases("postgres", long=["mariadb", "mysql"])
 def test_address_taken_away_by_somebody_is_put_back(lab):
     primary, _ = lab.wait_whole()
@@ -167,6 +174,7 @@ def test_databases_that_do_not_start_say_why(lab):
     lab.wait_whole(120)
 
 
+@pytest.mark.long_lease
 @databases("postgres", long=["mariadb", "mysql"])
 def test_losing_the_witness_moves_nothing(lab):
     primary, _ = lab.wait_whole()

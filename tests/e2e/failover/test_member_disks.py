@@ -165,6 +165,7 @@ def segments(node):
     return [os.path.join(folder, name) for name in sorted(os.listdir(folder)) if name.startswith("wal")]
 
 
+@pytest.mark.long_lease
 def test_damaged_log_is_refused_with_its_place(lab):
     """And the rest of the cluster goes on; with the byte as it was the member takes part again."""
     primary, standby = lab.wait_whole()
@@ -201,6 +202,7 @@ def test_damaged_log_is_refused_with_its_place(lab):
     watch.check_uninterrupted(primary, since)
 
 
+@pytest.mark.long_lease
 @pytest.mark.long
 def test_lost_log_is_replaced_as_the_manual_says(lab):
     primary, standby = lab.wait_whole()
@@ -221,6 +223,7 @@ def test_lost_log_is_replaced_as_the_manual_says(lab):
     assert after is primary
 
 
+@pytest.mark.long_lease
 @pytest.mark.long
 def test_data_directory_of_another_cluster_is_refused(lab):
     primary, standby = lab.wait_whole()

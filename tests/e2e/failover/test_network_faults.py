@@ -65,6 +65,7 @@ def test_primary_cut_from_the_standby(lab):
     watch.settle(2, since)
 
 
+@pytest.mark.long_lease
 @pytest.mark.long
 def test_leader_that_is_not_master_is_cut_off(lab):
     primary, standby = lab.wait_whole()
@@ -88,6 +89,7 @@ def test_leader_that_is_not_master_is_cut_off(lab):
     watch.check_uninterrupted(primary, since)
 
 
+@pytest.mark.long_lease
 def test_all_engines_die_at_once(lab):
     """The lease lives in the log: nothing moves."""
     primary, _ = lab.wait_whole()
@@ -100,6 +102,7 @@ def test_all_engines_die_at_once(lab):
     watch.check_uninterrupted(primary, since)
 
 
+@pytest.mark.long_lease
 @pytest.mark.long
 def test_all_executors_die_at_once(lab):
     primary, _ = lab.wait_whole()

@@ -11,7 +11,7 @@ from expect import kill_pids, now, run, wait_for
 from harness.selection import databases
 from lab import PORT, SERVICE
 from observer import Watch
-from pairlab import Journal, exit_of, hold_fault, leader, reported
+from pairlab import Journal, exit_of, leader, reported
 
 pytestmark = databases("postgres")
 
@@ -39,6 +39,7 @@ time.sleep(600)
 """
 
 
+@pytest.mark.long_lease
 @pytest.mark.long
 def test_rude_clients(lab):
     """A hundred silent connections and garbage on each port of each member."""
@@ -82,7 +83,7 @@ def test_pause_keeps_everything_as_it_is(lab):
     try:
         kill_pids([primary.postmaster()])
         wait_for("the crash to be known", lambda: reported(standby, primary).get("database") == "crashed", poll=0.1)
-        hold_fault(6, until=standby.is_primary)
+        assert lab.outlast_lease(standby)["holder"] == primary.name, "the master gave up its lease"
         assert not standby.is_primary(), "a pause did not keep the standby"
         status, text = exit_of(standby, "status")
         assert "paused" in text, text
@@ -91,6 +92,7 @@ def test_pause_keeps_everything_as_it_is(lab):
     watch.settle(1, since)
 
 
+@pytest.mark.long_lease
 def test_exit_codes(lab):
     """As the operator's manual promises them, from each node."""
     primary, standby = lab.wait_whole()

@@ -11,7 +11,7 @@ from failover.redislab import PORT
 from harness.selection import databases
 from lab import SERVICE, timeline
 from observer import PATIENT, unused_numbers
-from pairlab import hold_fault
+from pairlab import wait_refused
 
 pytestmark = databases("redis")
 
@@ -80,6 +80,7 @@ def test_redis_started_by_somebody_with_older_data(lab):
         has_all(lab, before)
 
 
+@pytest.mark.long_lease
 def test_master_started_by_somebody_on_the_standby(lab):
     """By the service manager at boot, say, or by root: it is closed as soon as the agent sees it."""
     for user in ("redis", "root"):
@@ -104,6 +105,7 @@ def replace(node, guard, text):
     kill_pids(node.processes("agent"))
 
 
+@pytest.mark.long_lease
 def test_agent_that_takes_its_standby_for_a_master(lab):
     """Its Redis is closed each time, and started later each time; the master does not notice."""
     primary, standby = lab.wait_whole()
@@ -121,11 +123,11 @@ def test_agent_that_takes_its_standby_for_a_master(lab):
 
     try:
         replace(standby, guard, wrong)
-        hold_fault(12)
-        wait_for("it to be closed each time", lambda: len(closings()) >= 3, poll=0.1)
+        wait_for("a pause of 2 s between two restarts",
+                 lambda: len(times := closings()) >= 3 and times[-1] - times[-2] >= 2, poll=0.1)
     finally:
         replace(standby, guard, right)
-    assert len([at for at in closings() if at < since_wall + 12]) <= 7, "the restarts do not back off"
+    assert len(closings()) <= 7, "the restarts do not back off"
     assert lab.wait_whole()[0] is primary
     writer.stop()
     assert not writer.errors(since), "the master's client was disturbed"
@@ -151,9 +153,7 @@ def test_redis_that_has_lost_all_waits_for_a_decision(lab):
     os.remove(primary.data_dir + "/dump.rdb")
     kill_pids(primary.database_pids())
     try:
-        wait_for("the reason",
-                 lambda: "older than the last master's" in primary.ctl("why-not", SERVICE, check=False), poll=0.1)
-        hold_fault(5, until=primary.is_primary)
+        wait_refused(primary, "older than the last master's")
         assert not primary.is_primary(), "it became master without its data"
         primary.ctl("failover", SERVICE, "--to", primary.name, "--yes")
         wait_for("a writable Redis", lambda: primary.is_primary() and primary.has_address(), poll=0.1)

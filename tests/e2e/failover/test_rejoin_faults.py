@@ -1,6 +1,5 @@
 """One fault follows another, or strikes a node while it rejoins or is cloned."""
 
-import re
 import shutil
 import signal
 import time
@@ -11,7 +10,7 @@ from expect import kill_pids, now, wait_for
 from harness.selection import databases
 from lab import SERVICE
 from observer import PATIENT, Watch
-from pairlab import Journal, exit_of, hold_fault, in_background, pick_moment
+from pairlab import Journal, exit_of, hold_fault, in_background, pick_moment, wait_refused
 
 pytestmark = databases("postgres")
 
@@ -50,10 +49,8 @@ def test_nobody_is_promoted_with_unbounded_loss(lab):
     died = now()
     standby.die()
     primary.boot()
-    hold_fault(15, until=primary.is_primary)
+    wait_refused(primary, "behind|timeline|last master")
     assert not primary.is_primary(), "promoted though it lacks more than max_loss"
-    wait_for("the reason", lambda: re.search("behind|timeline|last master",
-                                             primary.ctl("why-not", SERVICE, check=False)), poll=0.1)
     standby.boot()
     after, _ = watch.settle(2, died, 120)
     assert after is standby

@@ -50,17 +50,20 @@ def test_targets_postmaster_dies_in_a_switchover(lab):
     watch.nothing_missing()
 
 
+@pytest.mark.long_lease
 def test_holders_engine_dies_in_a_switchover(lab):
     watch, *_ = disturbed_switchover(lab, lambda p, s: kill_pids(p.processes("engine")))
     watch.nothing_missing()
 
 
+@pytest.mark.long_lease
 @pytest.mark.long
 def test_holders_executor_dies_in_a_switchover(lab):
     watch, *_ = disturbed_switchover(lab, lambda p, s: kill_pids(p.processes("executor")))
     watch.nothing_missing()
 
 
+@pytest.mark.long_lease
 @pytest.mark.long
 def test_holders_agent_dies_in_a_switchover(lab):
     watch, *_ = disturbed_switchover(lab, lambda p, s: kill_pids(p.processes("agent")))

@@ -155,7 +155,8 @@ def test_when_all_disks_are_full_the_service_recovers_by_itself(lab):
         before = starts_of(primary)
         primary.sql("SELECT pg_switch_wal() FROM generate_series(1, 40), pg_logical_emit_message(true, '', 'x')",
                     check=False)
-        hold_fault(10)
+        wait_for("the server to crash", lambda: not primary.is_primary(), poll=0.1)
+        hold_fault(10)  # the limit below is a rate
         check(starts_of(primary) <= before + 2, "it is started again and again")
     finally:
         for disk in lab.disks.values():
