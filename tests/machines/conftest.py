@@ -26,10 +26,16 @@ def machines(build, image):
         yield lab
 
 
+@pytest.fixture
+def ttl():
+    """Seconds. A restart of failoverd must fit into the lease, also on a busy host."""
+    return 8
+
+
 @shared_lab
-def pair(build, image):
+def pair(build, image, ttl):
     """Three machines on which the README was followed, and clients that write all the time."""
-    with Pair(build, image) as lab:
+    with Pair(build, image, ttl) as lab:
         try:
             lab.boot()
             lab.install_by_the_readme()

@@ -22,7 +22,7 @@ MARKS = [pytest.mark.needs("debootstrap", "systemd-container", "debhelper", "pos
 
 SERVICE = "orders"
 ADDRESS = "10.0.0.100"
-TTL = 3.0
+DEFAULT_TTL = 3  # seconds
 CONFIGURATION = "/etc/failoverd/failoverd.conf"
 POSTGRESQL = debian.RELEASE.postgresql if debian.RELEASE else ""
 
@@ -69,8 +69,9 @@ class Image:
 
 
 class Pair(Network):
-    def __init__(self, build, image):
+    def __init__(self, build, image, ttl=DEFAULT_TTL):
         super().__init__(debian.THREE, image.layers)
+        self.ttl = ttl
         self.build = os.path.abspath(build)
         self.package = image.package
         self.configurations = {}  # by machine, as the README has them
@@ -99,8 +100,9 @@ class Pair(Network):
             return list(threads.map(lambda machine: machine.run(*words, timeout=200), machines))
 
     def do_as_said(self, step, *machines: Machine):
-        """The commands of that step; what they said."""
-        return "".join(self.on_each(machines, "bash", "-euc", README[step]))
+        """The commands of that step, with our TTL if that is not the default; what they said."""
+        ttl = "" if self.ttl == DEFAULT_TTL else "ttl = %ds\n        " % self.ttl
+        return "".join(self.on_each(machines, "bash", "-euc", README[step].replace("postgres {", ttl + "postgres {")))
 
     def install_by_the_readme(self):
         """Returns what the installation of the package said on each machine."""
@@ -186,7 +188,7 @@ class Pair(Network):
 
     def wait_for_writes(self, since):
         """The service goes on, a whole lease after @since: what had to move by then has moved."""
-        wait_for("the service to accept writes", lambda: self.by_service.last_ack() > since + TTL)
+        wait_for("the service to accept writes", lambda: self.by_service.last_ack() > since + self.ttl)
 
     def writers_in_turn(self, since):
         """The names of those whose database accepted writes, one behind the other. Two at a time would alternate."""

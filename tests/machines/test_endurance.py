@@ -8,11 +8,16 @@ import subprocess
 import pytest
 
 from expect import now
-from machines.pair import MARKS
+from machines.pair import DEFAULT_TTL, MARKS
 
 pytestmark = [*MARKS, pytest.mark.long]
 
 LOAD = 10
+
+
+@pytest.fixture
+def ttl():
+    return DEFAULT_TTL
 
 
 def describe(what, seconds):
