@@ -2,12 +2,13 @@
 it takes, how soon it answers after a start, and how long its loop stands still while snapshots are
 taken, sent and installed, as a client sees it that asks every two milliseconds. Root.
 
-Fails if a start takes longer than five seconds, or a snapshot makes anybody wait for more than 50 ms;
-for the latter, the machine must be quiet otherwise.
+Fails if a start takes longer than five seconds, or if a snapshot, a listing or a removal makes anybody wait for more
+than 50 ms; for the latter, the machine must be quiet otherwise.
 
     big-store.py [--build DIR] [--keys N] [PART...]
 
-Parts: nothing, snapshots, snapshot_under_load, restarts, all_at_once, catch_up_by_log, replacement."""
+Parts: nothing, snapshots, snapshot_under_load, restarts, all_at_once, catch_up_by_log, replacement,
+whole_directory."""
 
 import contextlib
 import json
@@ -20,7 +21,7 @@ from expect import now, run, wait_for
 from script import parser_of, sandbox
 from store.memberslab import MembersLab, put, snapshots_of
 from store.pulse import Pulse
-from storelab import API
+from storelab import API, key
 
 START_MAX = 5.0  # seconds
 PAUSE_MAX = 50.0  # milliseconds
@@ -200,6 +201,25 @@ class Big:
 
         self.pauses("a snapshot is sent", [leader], body)
 
+    def whole_directory(self):
+        leader = self.lab.leader()
+
+        def list_ten_times(query):
+            url = "http://%s:%d/v2/keys/bench%s" % (leader.address, API, query)
+            run("curl", "-fsS", "--parallel", "--parallel-immediate", *["-o", "/dev/null", url] * 10, timeout=600)
+
+        def remove(*request):
+            key(leader.address, *request, timeout=60)
+            wait_for("the keys to go", lambda: key(leader.address, "GET", "/bench/00000000")[0] == 404, poll=0.1)
+            time.sleep(2)  # their memory is released by and by
+
+        self.pauses("ten list all keys", [leader], lambda: list_ten_times(""))
+        self.pauses("ten list them in order", [leader], lambda: list_ten_times("?sorted=true&recursive=true"))
+        self.pauses("all keys expire", self.lab.stores,
+                    lambda: remove("PUT", "/bench", {"dir": "true", "ttl": "1", "prevExist": "true"}))
+        self.load()
+        self.pauses("all keys are deleted", self.lab.stores, lambda: remove("DELETE", "/bench?recursive=true"))
+
     def nothing(self):
         stores = [self.lab.leader(), self.lab.follower()]
         self.pauses("nothing happens", stores, lambda: time.sleep(QUIET_SECONDS), None)
@@ -208,7 +228,7 @@ class Big:
         self.load()
         self.memory("loaded")
         for part in (Big.nothing, Big.snapshots, Big.snapshot_under_load, Big.restarts, Big.all_at_once,
-                     Big.catch_up_by_log, Big.replacement):
+                     Big.catch_up_by_log, Big.replacement, Big.whole_directory):
             if not names or part.__name__ in names:
                 part(self)
                 self.memory("then")

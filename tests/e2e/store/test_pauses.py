@@ -1,36 +1,29 @@
-"""How long a member's loop stands still while clients list and delete very many keys, as another client sees
-it that asks every two milliseconds."""
+"""The leader stays the leader while clients list and delete very many keys: its loop never stands still for an
+election timeout. "make big-store" measures the pauses."""
 
+import contextlib
 import json
 import os
 import subprocess
-import time
 
 import pytest
 
 from expect import LIMIT, check, equal, now, wait_for
 from harness.labs import shared_lab
 from store.memberslab import MembersLab, put
-from store.pulse import Pulse
-from storelab import API, key
+from storelab import API, ask, key
 
 KEYS = int(os.environ.get("KEYS", 100000))
-PAUSE_MAX = 50.0  # milliseconds: a tenth of the shortest TTL that a service may have
-ROUNDS = 3
-AFTERWARDS = 1  # seconds in which the memory of removed keys is released
 LISTERS = 10
-PRIORITY = -15  # that of the pulse, for the engines, too: it is they who are measured, not the machine
 KEY_TEXT = 90  # bytes of JSON for each, at least
 
-pytestmark = pytest.mark.timing
+pytestmark = pytest.mark.timing  # the election timeout is 150 ms
 
 
 @shared_lab
 def members(build):
     with MembersLab(build) as lab:
         lab.start()
-        for store in lab.stores:
-            os.setpriority(os.PRIO_PROCESS, store.engine(), PRIORITY)
         yield lab
 
 
@@ -69,54 +62,36 @@ def list_all(lab, n, query=""):
     check(len(sizes) == 1 and sizes.pop() > KEY_TEXT * KEYS, "each has all: %s" % sizes)
 
 
-def longest_wait(lab, what, body):
-    """At any member while body() runs, in milliseconds."""
-    pulses = [(s, Pulse(lab, s)) for s in lab.stores]
-    begun = now()
-    try:
-        body()
-    finally:
-        took = now() - begun
-        (_, longest, long_ones), name = max(((pulse.stop(), s.name) for s, pulse in pulses), key=lambda f: f[0][1])
-    print("%s (%.1f s): longest wait %.1f ms, at %s; %d over 10 ms" % (what, took, longest, name, len(long_ones)),
-          flush=True)
-    return longest
+def terms(lab):
+    return [ask(store.address, "GET", "/v1/status", timeout=LIMIT)[2]["raft"]["term"] for store in lab.stores]
 
 
-def no_pause(lab, what, body, before=None):
-    """A pause of the loop is there each time; one that this machine makes is not."""
-    for i in range(ROUNDS):
-        if i > 0 and before:
-            before(lab)
-        longest = longest_wait(lab, what, body)
-        if longest <= PAUSE_MAX:
-            return
-    check(False, "the loop stands still for %.0f ms" % longest)
+@contextlib.contextmanager
+def no_election(lab):
+    everywhere(lab)
+    before = terms(lab)
+    yield
+    everywhere(lab)
+    equal(terms(lab), before, "the members' terms")
 
 
 def test_many_list_at_once(lab):
-    no_pause(lab, "%d list %d keys" % (LISTERS, KEYS), lambda: list_all(lab, LISTERS))
+    with no_election(lab):
+        list_all(lab, LISTERS)
 
 
 def test_sorted_listing(lab):
-    no_pause(lab, "one lists them in order", lambda: list_all(lab, 1, "?sorted=true&recursive=true"))
+    with no_election(lab):
+        list_all(lab, LISTERS, "?sorted=true&recursive=true")
 
 
 def test_directory_runs_out(lab):
-    def body():
+    with no_election(lab):
         equal(key(lab.leader().address, "PUT", "/bench", {"dir": "true", "ttl": "1", "prevExist": "true"})[0], 200)
         wait_for("the end", lambda: key(lab.leader().address, "GET", "/bench/00000000", timeout=LIMIT)[0] == 404,
-                 poll=0.5)
-        everywhere(lab)
-        time.sleep(AFTERWARDS)
-
-    no_pause(lab, "they run out", body, fill)
+                 poll=0.1)
 
 
 def test_recursive_delete(lab):
-    def body():
+    with no_election(lab):
         equal(key(lab.leader().address, "DELETE", "/bench", query="?recursive=true", timeout=LIMIT)[0], 200)
-        everywhere(lab)
-        time.sleep(AFTERWARDS)
-
-    no_pause(lab, "they are deleted", body, fill)
