@@ -6,10 +6,11 @@ target is missed, so the machine should be quiet. Root.
 import statistics
 import sys
 
+from expect import now, run, wait_for
 from script import parser_of, sandbox
 from store.losses import lose_two, outage_of
 from store.memberslab import MembersLab, walk_to_five_and_back
-from storelab import Store
+from storelab import Store, key, takes_writes
 
 ELECTION_MAX = 0.3  # seconds
 
@@ -23,6 +24,38 @@ def slowest_refusal(lab, survivor, folder):
     return max(took for _, _, took, status, _ in sent if status not in (200, 201))
 
 
+def seconds_of(action):
+    begun = now()
+    action()
+    return now() - begun
+
+
+def refusal_of_a_read(lab):
+    survivor = lab.leader()
+    for store in lab.stores:
+        if store is not survivor:
+            store.kill()
+    took = seconds_of(lambda: key(survivor.address, "GET", "/after?quorum=true"))
+    lab.restore()
+    return took
+
+
+def late_join(store):
+    """From the arrival of its address, for a member that was started without it."""
+    store.kill()
+    run("ip", "-n", store.name, "addr", "del", store.address + "/24", "dev", "eth0")
+    known = len(store.log())
+    store.start()
+    wait_for("it to wait", lambda: "waiting until this machine has" in store.log()[known:])
+    store.take(store.address)
+    return seconds_of(lambda: wait_for("it to join", lambda: takes_writes(store.address)))
+
+
+def expiry(store, ttl):
+    index = key(store.address, "PUT", "/brief", {"value": "1", "ttl": ttl})[2]["node"]["modifiedIndex"]
+    return seconds_of(lambda: key(store.address, "GET", "/brief?wait=true&waitIndex=%d" % (index + 1), timeout=60))
+
+
 def figures(lab, rounds):
     """Yields what was measured, the seconds that it took, and the target."""
     killed = outages(lab, rounds, lab.leader, Store.kill, Store.start)
@@ -34,6 +67,9 @@ def figures(lab, rounds):
             yield "%s %s, maximum" % (choose.__name__, fault), max(outages(lab, rounds, choose, lose, find)), 1
     for choose in (lab.leader, lab.follower):
         yield "two killed, slowest refusal by the " + choose.__name__, slowest_refusal(lab, choose(), "/two"), 2
+    yield "two killed, refusal of a quorum read", refusal_of_a_read(lab), 2
+    yield "a member joins when its address comes", late_join(lab.follower()), 5
+    yield "a key with a TTL of 2 s expires", expiry(lab.follower(), 2), 4
     yield "from three members to five and back", walk_to_five_and_back(lab).longest, 2.5
 
 

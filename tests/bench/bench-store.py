@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The store beside etcd 3.4: three members of each in network namespaces of this machine, the same
 clients, taken in turn in one run; both sync what they promise, both keep their data on the same
 disk. Prints figures, ratios, and whether each target is met. Nothing here fails for being slow.
@@ -21,6 +20,8 @@ import sys
 import tempfile
 import time
 
+from expect import now, wait_for
+
 MEMBERS = 3
 CONNECTIONS = [1, 16, 64, 256]
 OPERATIONS = ["put", "cas", "qget", "get", "mixed"]
@@ -37,23 +38,8 @@ ETCD_API_PORT, ETCD_PEER_PORT = 2379, 2380
 FORM = {"Content-Type": "application/x-www-form-urlencoded"}
 
 
-def now():
-    return time.clock_gettime(time.CLOCK_MONOTONIC)
-
-
 def run(*command):
     subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
-
-
-def wait_for(what, condition, limit=30.0):
-    end = now() + limit
-    while True:
-        result = condition()
-        if result:
-            return result
-        if now() > end:
-            raise SystemExit("waited %.0f s in vain for %s" % (limit, what))
-        time.sleep(0.02)
 
 
 def namespace(number):

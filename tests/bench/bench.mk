@@ -30,7 +30,7 @@ e2e-takeover:
 .PHONY: bench-store
 bench-store: all $(BENCH_TOOLS)
 	$(Q)tests/lib/deps.sh demo etcd-server
-	$(Q)python3 tests/bench/bench-store.py --build $(BUILD) $(BENCH)
+	$(Q)$(SCRIPT) tests/bench/bench-store.py --build $(BUILD) $(BENCH)
 
 # A million keys: memory, starts, and pauses of the loop while snapshots are taken and sent, and while the keys are
 # listed and deleted.

@@ -28,11 +28,19 @@ def switchover(lab, primary, standby):
     lab.witness.ctl("switchover", SERVICE, "--to", standby.name)
 
 
+def locked_switchover(lab, primary, standby):
+    """A client of MariaDB or MySQL holds a lock on a table. The demotion must not wait for it."""
+    lock = primary.lock_ledger()
+    switchover(lab, primary, standby)
+    lock.stop()
+
+
 def restart(lab, primary, standby):
     primary.ctl("restart", SERVICE)
 
 
 KINDS = {"postmaster": kill_postmaster, "node": kill_node, "switchover": switchover, "restart": restart}
+MYSQL_KINDS = {**KINDS, "locked": locked_switchover}
 
 
 def measure(lab, kind, number):
@@ -40,7 +48,7 @@ def measure(lab, kind, number):
     writer = lab.write_by_address(number * 10 ** 7 + 1)
     wait_for("the client's first writes", lambda: len(writer.acks()) > 50, 20)
     since = now()
-    KINDS[kind](lab, primary, standby)
+    MYSQL_KINDS[kind](lab, primary, standby)
     master = primary if kind == "restart" else standby
     wait_for(master.name + " to be master", lambda: lab.master() == master.name, 30)
     moved = now()
@@ -94,10 +102,10 @@ def main():
     parser.add_argument("--rounds", type=int, default=10)
     parser.add_argument("--profile", default=None)
     parser.add_argument("--database", choices=LABS)
-    parser.add_argument("kinds", nargs="*", choices=[[], "idle", *KINDS])
+    parser.add_argument("kinds", nargs="*", choices=[[], "idle", *MYSQL_KINDS])
     options = parser.parse_args()
-    plans = [("postgres", "lan", ["idle", *KINDS]), ("postgres", "fast", ["node"]), ("mariadb", "lan", [*KINDS]),
-             ("mysql", "lan", [*KINDS])]  # last: where it cannot be had, the run ends
+    plans = [("postgres", "lan", ["idle", *KINDS]), ("postgres", "fast", ["node"]), ("mariadb", "lan", [*MYSQL_KINDS]),
+             ("mysql", "lan", [*MYSQL_KINDS])]  # last: where it cannot be had, the run ends
     if options.profile or options.database:
         plans = [(options.database or "postgres", options.profile or "lan", options.kinds or ["idle", *KINDS])]
     number = 100
