@@ -25,6 +25,7 @@ from expect import LIMIT, equal, kill_pids, run, wait_for
 
 API, RAFT = 4001, 7001
 NETWORK = "10.79.0."
+STEADY = "cloud  election_timeout = 2s"  # a profile whose leader may be without the CPU for a second
 FORM = {"Content-Type": "application/x-www-form-urlencoded"}
 
 

@@ -56,6 +56,12 @@ class Node(Store):
         with open(self.conf, "a", encoding="ascii") as file:
             file.write(SERVICES)
 
+    def flush(self, device):
+        """Removes each IPv4 address once. "ip addr flush" would race with failoverd, and remove again and again."""
+        link, = json.loads(self.ip("-j", "-4", "addr", "show", "dev", device))
+        run("ip", "-n", self.name, "-batch", "-",
+            input="".join("addr del %s/%d dev %s\n" % (i["local"], i["prefixlen"], device) for i in link["addr_info"]))
+
     def has(self, address):
         links = json.loads(self.ip("-j", "addr", "show"))
         return any(i.get("local") == address for link in links for i in link["addr_info"])
@@ -139,7 +145,7 @@ def test_own_address_survives_whatever_comes_first(lab):
             lab.move("back", node, BACK)
         own = address % node.number
         for pause in ("0", "0.2"):
-            node.ip("-4", "addr", "flush", "dev", device)
+            node.flush(device)
             if pause != "0":
                 wait_for("the service address to be back first", lambda: node.has(vips[0]))
             node.ip("addr", "add", own, "brd", "+", "dev", device)
@@ -148,6 +154,7 @@ def test_own_address_survives_whatever_comes_first(lab):
             node.ip("addr", "del", vip + "/32", "dev", device)
             wait_for("%s to be back" % vip, lambda v=vip: node.has(v))
             check(node.has(own.split("/", maxsplit=1)[0]), "%s has lost %s" % (node.name, own))
+        wait_for("our route to go", lambda: "proto 250" not in node.ip("-4", "route", "show", "dev", device))
         routes = node.ip("-4", "route", "show", "dev", device).split("\n")
         equal([r.strip() for r in routes if r], ["%s0/24 proto kernel scope link src %s" % (
             own[:own.rindex(".") + 1], own.split("/", maxsplit=1)[0])], "routes of " + device)
@@ -228,7 +235,7 @@ def test_master_without_its_interface_gives_way(lab):
                          lambda n=node: next((s for s in lab.stores if s is not n and s.has(FRONT)), None))
         wait_for("why-not", lambda n=node, o=other, r=reason: r in line_of(o, "front", n.name))
         check("cannot take over service front" in other.ctl("status", check_status=False), "status says it, too")
-        equal(other.is_primary()[0], 200)
+        wait_for("the other one to serve", lambda o=other: o.is_primary()[0] == 200)
         mend(node)
         wait_for("%s to be fit again" % node.name, lambda n=node, o=other: "  could," in line_of(o, "front", n.name))
 

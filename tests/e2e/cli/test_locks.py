@@ -47,7 +47,7 @@ def test_a_lock_runs_its_command_and_is_given_back(c):
     equal(c.ctl("lock", "job", "--ttl", "0", "true")[0], 2)
     equal(c.ctl("lock", "job", "--ttl", "10", "--grace", "9s", "true")[0], 2)
     equal(c.ctl("lock", "/own/path", "sh", "-c", "echo $FAILOVER_KEY")[1].rpartition("/")[0], "/own/path")
-    status, out, err = c.ctl("lock", "job", "--ttl", "3", "sleep", "4")
+    status, out, err = c.ctl("lock", "job", "--ttl", "6", "sleep", "7")
     equal((status, out, err), (0, "", ""), "longer than the TTL")
 
 

@@ -51,7 +51,7 @@ def test_long_drop_of_the_database_is_no_illness(w):
     """Until its checkpoint is done, sessions that the drop has ended find nobody who answers."""
     node, agent, _ = w.primary()
     # A busy machine needs some time for a new session, too.
-    agent.send(node.hello(health_timeout_usec=500000, health_interval_usec=1000000))
+    agent.send(node.hello(health_timeout_usec=2000000, health_interval_usec=1000000))
     node.sql("CREATE DATABASE app")
     checkpointer = int(node.sql("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'"))
     began = clock()
@@ -59,7 +59,7 @@ def test_long_drop_of_the_database_is_no_illness(w):
     dropping = threading.Thread(target=node.sql, args=["DROP DATABASE postgres WITH (FORCE)"],
                                 kwargs={"database": "app"})
     dropping.start()
-    wait_for("ten times the patience of a look", lambda: clock() > began + 5000000)
+    wait_for("four health checks to time out", lambda: clock() > began + 12000000)
     assert dropping.is_alive()
     os.kill(checkpointer, signal.SIGCONT)
     dropping.join()

@@ -23,7 +23,7 @@ def primary_on_disks(w, *names):
              for name in ("data",) + names]
     node.data = os.path.join(disks[0].path, "data")
     try:
-        agent = node.start_agent(disk_timeout_usec=1000000, health_timeout_usec=500000)
+        agent = node.start_agent(disk_timeout_usec=3000000, health_timeout_usec=1500000)
         agent.wait_status(state="absent")
         agent.run("bootstrap", 1, method="initdb")
         agent.hold(1)

@@ -4,6 +4,8 @@ import signal
 import subprocess
 import time
 
+import pytest
+
 from agents import BIN
 from expect import wait_for
 
@@ -70,6 +72,7 @@ def replay_waits(w, one, two):
         " WHERE backend_type = 'startup'") == "t")
 
 
+@pytest.mark.timing
 def test_promotion_ends_readers_of_old_rows_and_no_others(w):
     one, a1, two, a2 = w.pair()
     set_on(two, max_standby_streaming_delay=-1, max_standby_archive_delay=-1)
@@ -90,6 +93,7 @@ def test_promotion_ends_readers_of_old_rows_and_no_others(w):
     assert a2.logged("is waiting for sessions")
 
 
+@pytest.mark.timing
 def test_promotion_waits_for_a_reader_that_is_slow_to_end(w):
     one, a1, two, a2 = w.pair()
     set_on(two, max_standby_streaming_delay=-1, max_standby_archive_delay=-1)

@@ -24,8 +24,19 @@ def process_called(node, name):
     return None
 
 
+@contextlib.contextmanager
+def real_time():
+    """A recovery is over in a moment, so the thread that stops it must not wait for the CPU."""
+    with contextlib.suppress(PermissionError):  # in some containers
+        os.sched_setscheduler(0, os.SCHED_FIFO | os.SCHED_RESET_ON_FORK, os.sched_param(1))
+    try:
+        yield
+    finally:
+        os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))
+
+
 def stop_recovery(node):
-    """Returns the process. It is over in a moment, and a look at all processes of a busy machine takes as long."""
+    """Returns the process. Call it under real_time(), from before the recovery begins."""
     end = time.monotonic() + LIMIT
     while time.monotonic() < end:
         with contextlib.suppress(OSError), open("/proc/{0}/task/{0}/children".format(node.postmaster()), "rb") as f:
@@ -54,8 +65,9 @@ def test_recovering_primary_says_where_its_wal_ends(w):
         began = clock()
         write_wal(node, 200)  # so that recovery takes a moment
         node.sql("INSERT INTO t VALUES (%d)" % round_number)
-        w.signal([process_called(node, "checkpointer")], signal.SIGKILL)
-        startup = stop_recovery(node)
+        with real_time():
+            w.signal([process_called(node, "checkpointer")], signal.SIGKILL)
+            startup = stop_recovery(node)
         status = agent.wait_status(since=began, state="starting", role="primary", writable=False)
         assert "recovery" in status["reason"], status
         assert status["lsn"] > 0, status
@@ -87,16 +99,17 @@ def test_slow_recovery_is_waited_for_and_one_that_stands_still_is_not(w):
         f.write("restore_command = 'sleep 1000'\n" + text)
     w.signal(one.processes(), signal.SIGKILL)
     a1.wait_status(state="crashed")
-    slow, dead = a1.begin("restart", 1, 300), a2.begin("start", 1, 300)
-    pid = stop_recovery(one)
-    began, first = time.monotonic(), segment_of(pid)
-    while time.monotonic() < began + 65:
-        os.kill(pid, signal.SIGSTOP)
-        time.sleep(PAUSE_SECONDS)
-        # A busy machine makes them longer, and the WAL has to last: it ends in its 26th file.
-        if segment_of(pid) < first + (20 - first) * (time.monotonic() - began) / 65:
-            os.kill(pid, signal.SIGCONT)
-            time.sleep(WORK_SECONDS)
+    with real_time():
+        slow, dead = a1.begin("restart", 1, 300), a2.begin("start", 1, 300)
+        pid = stop_recovery(one)
+        began, first = time.monotonic(), segment_of(pid)
+        while time.monotonic() < began + 65:
+            os.kill(pid, signal.SIGSTOP)
+            time.sleep(PAUSE_SECONDS)
+            # A busy machine makes them longer, and the WAL has to last: it ends in its 26th file.
+            if segment_of(pid) < first + (20 - first) * (time.monotonic() - began) / 65:
+                os.kill(pid, signal.SIGCONT)
+                time.sleep(WORK_SECONDS)
     os.kill(pid, signal.SIGCONT)
     done = a1.done(slow)
     assert done["ok"] and done["took_usec"] > 65e6, done

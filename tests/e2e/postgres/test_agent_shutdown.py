@@ -9,6 +9,8 @@ import subprocess
 import threading
 import time
 
+import pytest
+
 from agents import BIN
 from expect import run, wait_for
 
@@ -80,6 +82,7 @@ def test_slow_agent_waits_no_longer_for_a_receiver(w):
         assert agent.done(number)["ok"]
 
 
+@pytest.mark.timing
 def test_busy_server_gets_time_to_name_its_receivers(w):
     """Without its answer, the shutdown would wait for all of them."""
     node, agent, _ = w.primary()

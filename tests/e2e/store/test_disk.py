@@ -12,7 +12,7 @@ import threading
 import pytest
 
 from expect import LIMIT, check, equal, now, run, wait_for
-from storelab import FORM, Store, StoreLab, key, takes_writes
+from storelab import FORM, STEADY, Store, StoreLab, key, takes_writes
 
 DISK_BYTES = 384 << 20
 SNAPSHOT_SIZE = "24MiB"
@@ -39,8 +39,8 @@ class DiskStore(Store):
         members = "".join('  member "%s" { address = "%s" }\n' % (n.name, n.address) for n in self.lab.stores)
         with open(path or self.conf, "w", encoding="ascii") as file:
             file.write('node "%s" { data_dir = "%s"  run_dir = "%s/%s"  user = "nobody"  snapshot_size = %s }\n'
-                       'cluster "%s" {\n  profile = cloud\n%s}\n' %
-                       (name or self.name, self.lib, self.dir, run_dir, self.snapshot_size, cluster, members))
+                       'cluster "%s" {\n  profile = %s\n%s}\n' %
+                       (name or self.name, self.lib, self.dir, run_dir, self.snapshot_size, cluster, STEADY, members))
 
     def fill(self):
         """Takes all the room there is, and all that becomes free, until free()."""

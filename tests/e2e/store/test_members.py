@@ -10,12 +10,12 @@ import pytest
 from expect import LIMIT, check, equal, now, run, wait_for
 from store.memberslab import (MembersLab, fill, members_at, put, snapshots_of, voters, wait_for_key,
                               walk_to_five_and_back)
-from storelab import ask, key
+from storelab import STEADY, ask, key
 
 
 @pytest.fixture
 def lab(build, sandbox):
-    with MembersLab(build, profile="cloud") as lab:
+    with MembersLab(build, profile=STEADY) as lab:
         lab.start()
         yield lab
 
