@@ -159,6 +159,14 @@ static usec_t timeout_of(const struct message_query *q)
         return timeout < TIMEOUT_MAX ? timeout : TIMEOUT_MAX;
 }
 
+/* Gossip can miss a member, and states carry no queries. A small pool can afford to tell everybody. */
+static void pass_on(struct gossip *g, struct raw query)
+{
+        spread(g, NEWS_OF_QUERIES, NULL, query);
+        if (g->n_listed <= EVERYBODY_MAX + 1)
+                spread_hurry(g);
+}
+
 void query_heard(struct gossip *g, const struct message_query *q, struct raw bytes)
 {
         struct asked a = { .time = q->time,
@@ -179,7 +187,7 @@ void query_heard(struct gossip *g, const struct message_query *q, struct raw byt
         if (!is_new)
                 return;
         if (!(q->flags & QUERY_STAYS_HERE))
-                spread(g, NEWS_OF_QUERIES, NULL, bytes);
+                pass_on(g, bytes);
         if (!message_address(q->address, &a.peer.address) || q->source_node.n >= GOSSIP_NAME_SIZE ||
             !filter_matches(g, q->filters))
                 return;

@@ -584,6 +584,22 @@ static void an_answer_of_the_length_that_is_said_is_sent(void **state)
         assert_non_null(gossip_rig_sent(r, MESSAGE_RESPONSE));
 }
 
+static void a_query_is_passed_on_to_all_of_a_small_pool(void **state)
+{
+        struct gossip_rig *r = *state;
+        unsigned told = 0;
+
+        gossip_rig_hear_alive(r, 5, 5); /* one more than a round of gossip reaches */
+        gossip_rig_hear(r, 2,
+                        &(struct message){ .type = MESSAGE_QUERY,
+                                           .query = { .time = 1, .id = 1, .name = raw_of("load") } });
+        for (size_t i = 0; i < r->n_sent; i++) {
+                if (r->sent[i].type == MESSAGE_QUERY)
+                        told |= 1U << (ntohl(r->sent_to[i].address.v4.s_addr) & 0xff);
+        }
+        assert_int_equal(told, N2 | N3 | N4 | 1 << 5);
+}
+
 /* Behind an address translation nothing that we send to ourselves comes back. */
 static void we_hear_our_own_answer_without_the_network(void **state)
 {
@@ -662,6 +678,7 @@ int main(void)
                                                 teardown),
                 cmocka_unit_test_setup_teardown(we_hear_our_own_answer_without_the_network, setup,
                                                 teardown),
+                cmocka_unit_test_setup_teardown(a_query_is_passed_on_to_all_of_a_small_pool, setup, teardown),
                 cmocka_unit_test_setup_teardown(whoever_will_leave_refutes_its_death, setup,
                                                 teardown),
                 cmocka_unit_test_setup_teardown(all_failed_members_are_looked_for, setup, teardown),
