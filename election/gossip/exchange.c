@@ -10,6 +10,7 @@
 
 #define SEEDS_WHEN_ALONE USEC_PER_SEC
 #define SEEDS_ELSE (10 * USEC_PER_SEC)
+#define RETURNED_INTERVAL USEC_PER_SEC /* a datagram is cheap, and a state is not */
 
 enum { POOL_LARGE = 32 }; /* members above which states are exchanged less often */
 
@@ -481,6 +482,14 @@ void exchange_try(struct gossip *g, const struct endpoint *peer)
                         return; /* it is slow, or silent */
         }
         (void)begin_exchange(g, purpose, peer, 0); /* or the next time */
+}
+
+void exchange_with_returned(struct gossip *g, const struct member *m)
+{
+        if (m == g->self || !instant_reached(g->exchanges.returned_at, g->now))
+                return;
+        g->exchanges.returned_at = instant_after(g->now, RETURNED_INTERVAL);
+        exchange_try(g, &m->endpoint);
 }
 
 static void look_for_seeds(struct gossip *g)

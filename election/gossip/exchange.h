@@ -42,6 +42,7 @@ struct exchanges {
         struct endpoint seeds[GOSSIP_SEEDS_MAX];
         size_t n_seeds;
         struct instant seeds_at;
+        struct instant returned_at; /* no exchange with a returned member before this */
         struct instant at; /* the next one */
 };
 
@@ -53,6 +54,8 @@ void exchange_replied(struct gossip *g, const struct gossip_event *event);
 void exchange_join(struct gossip *g, const struct gossip_event *event);
 /* Tries to find a member again; nobody waits for it. */
 void exchange_try(struct gossip *g, const struct endpoint *peer);
+/* @m counts as gone but has pinged us, so gossip about its return has missed us. */
+void exchange_with_returned(struct gossip *g, const struct member *m);
 /* Over a connection, for whom datagrams do not reach. False if there is no place for it. */
 bool exchange_ping(struct gossip *g, struct member *m, uint32_t sequence);
 void exchange_look(struct gossip *g);

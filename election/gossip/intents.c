@@ -1,4 +1,4 @@
-/* Intents about members that are not known yet. */
+/* Intents about members that are not known yet, or not known to be back. */
 #include "election/gossip/intents.h"
 
 #include <string.h>

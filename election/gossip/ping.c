@@ -120,8 +120,11 @@ void ping_heard(struct gossip *g, const struct endpoint *from, const struct mess
                 m = NULL;
         send_ack(g, &asker,
                  &(struct message_ack){ .sequence = p->sequence, .payload = our_place(g, m) });
-        if (m)
-                watch_heard(g, m);
+        if (!m)
+                return;
+        watch_heard(g, m);
+        if (!member_is_reachable(m))
+                exchange_with_returned(g, m);
 }
 
 /* For others. */

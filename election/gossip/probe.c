@@ -101,6 +101,7 @@ static void begin(struct gossip *g)
                                          .end = g->probing.at };
         g->probing.now.sequence = m->state == NODE_SUSPECT ? ping_suspect(g, m)
                                                            : ping_member(g, m, PING_PROBE);
+        serf_check_leaving(g, m);
 }
 
 static void ask_others(struct gossip *g)

@@ -10,6 +10,7 @@
 #define RECONNECT_INTERVAL (30 * USEC_PER_SEC)
 #define LEAVE_STAGE_MAX (5 * USEC_PER_SEC) /* for the pool to hear of it */
 #define LEAVE_LINGER USEC_PER_SEC /* to answer those who have not */
+#define LEAVE_MAX (2 * LEAVE_STAGE_MAX + LEAVE_LINGER)
 #define PRUNE_DELAY (6 * USEC_PER_SEC) /* of one that is still leaving */
 
 void serf_init(struct gossip *g, uint64_t last)
@@ -47,7 +48,7 @@ static void recall(struct gossip *g, struct member *m)
 {
         struct intent i;
 
-        if (!intents_recall(&g->serf.intents, m->name, g->now, &i))
+        if (!intents_recall(&g->serf.intents, m->name, g->now, &i) || i.time <= m->status_time)
                 return;
         m->status_time = i.time;
         if (i.is_leave)
@@ -58,11 +59,8 @@ static void recall(struct gossip *g, struct member *m)
 
 void serf_joined(struct gossip *g, struct member *m)
 {
-        bool is_new = m->status == GOSSIP_NONE;
-
         set_status(g, m, GOSSIP_ALIVE);
-        if (is_new)
-                recall(g, m);
+        recall(g, m);
         read_tags(m);
         changed(g, m, GOSSIP_MEMBER_JOINED);
 }
@@ -125,6 +123,9 @@ static bool take_intent(struct gossip *g, const struct message_intent *i, bool i
                 spread_hurry(g);
                 return false;
         }
+        /* While it counts as left, our state would pass the time of a join off as that of a leave. */
+        if (!is_leave && m->status == GOSSIP_LEFT)
+                return intents_remember(&g->serf.intents, i, false, g->now);
         m->status_time = i->time;
         if (is_leave)
                 take_leave(g, m, i->prune);
@@ -144,9 +145,21 @@ void serf_announce_join(struct gossip *g)
         struct message m = { .type = MESSAGE_JOIN,
                              .intent = { .time = g->serf.clock, .node = raw_of(g->self->name) } };
 
+        if (g->serf.leaving != NOT_LEAVING)
+                return; /* it would revoke our leave */
         g->self->status_time = g->serf.clock;
         g->serf.clock++; /* what we say next is later: a leave of the same time would be ignored */
         spread(g, NEWS_OF_INTENTS, NULL, gossip_encode(g, &m));
+}
+
+void serf_check_leaving(struct gossip *g, const struct member *m)
+{
+        struct message leave = { .type = MESSAGE_LEAVE,
+                                 .intent = { .time = g->serf.clock, .node = raw_of(m->name) } };
+
+        if (m->status == GOSSIP_LEAVING &&
+            instant_reached(instant_after(m->status_since, LEAVE_MAX), g->now))
+                spread_send(g, &m->endpoint, m, gossip_encode(g, &leave), false);
 }
 
 /* Says that @m leaves, at a time of its own. */
@@ -285,18 +298,19 @@ static void read_statuses(struct gossip *g, const struct message_serf_state *s)
         }
 }
 
-static void merge_statuses(struct gossip *g, const struct message_serf_state *s)
+/*
+ * A leave in a state has an estimated time, and its sender may have missed the member's return. It
+ * therefore only turns "failed" into "left". A state does not show who is leaving, so any time for
+ * ourselves that is later than our own may be that of a leave, and is refuted like one.
+ */
+static void merge_status(struct gossip *g, const struct member *m)
 {
-        read_statuses(g, s);
-        for (size_t i = 0; i < g->n_members; i++) {
-                const struct member *m = g->members[i];
-                struct message_intent intent = { .time = m->merge_time + m->merge_left,
-                                                 .node = raw_of(m->name) };
+        struct message_intent intent = { .time = m->merge_time + m->merge_left,
+                                         .node = raw_of(m->name) };
 
-                if (m->merge_time > 0 || m->merge_left)
-                        (void)take_intent(g, &intent,
-                                          m->merge_left); /* nobody else needs it from us */
-        }
+        if (intent.time == 0 || (m->merge_left && m != g->self && m->status != GOSSIP_FAILED))
+                return;
+        (void)take_intent(g, &intent, m->merge_left || m == g->self); /* not passed on */
 }
 
 /* A clock of the other one, which is at @time: what it has seen is older. */
@@ -311,7 +325,9 @@ void serf_merge_state(struct gossip *g, const struct message_serf_state *s, bool
         witness_clock(g, &g->serf.clock, s->time);
         witness_clock(g, &g->events.now, s->event_time);
         witness_clock(g, &g->queries.clock.now, s->query_time);
-        merge_statuses(g, s);
+        read_statuses(g, s);
+        for (size_t i = 0; i < g->n_members; i++)
+                merge_status(g, g->members[i]);
         /* Who joins does not hear what was said before. */
         if (is_own_join && s->event_time > g->events.since && s->event_time <= g->events.now)
                 g->events.since = s->event_time;

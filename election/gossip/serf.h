@@ -32,6 +32,11 @@ void serf_left(struct gossip *g, struct member *m);
 void serf_updated(struct gossip *g, struct member *m);
 void serf_intent(struct gossip *g, const struct message *m);
 void serf_announce_join(struct gossip *g);
+/*
+ * If @m has been leaving for longer than a leave takes, sends it a leave in its name. A member that
+ * means to stay refutes that with a join, which corrects the whole pool.
+ */
+void serf_check_leaving(struct gossip *g, const struct member *m);
 void serf_force_leave(struct gossip *g, const struct gossip_event *event);
 void serf_leave(struct gossip *g, uint64_t request);
 void serf_put_state(struct gossip *g, struct buffer *b);
