@@ -10,9 +10,16 @@ def pool():
     return "open"
 
 
+@pytest.fixture
+def clustered():
+    """Whether the failoverd nodes form one cluster. Its members declare each other dead after a stall of half a
+    second, so only tests of failures want that."""
+    return False
+
+
 @shared_lab
-def lab(build, pool):
+def lab(build, pool, clustered):
     """Three failoverd nodes and two serf agents."""
-    with PoolLab(build, sealed=pool == "sealed", profile="cloud") as lab:
+    with PoolLab(build, sealed=pool == "sealed", clustered=clustered) as lab:
         lab.start()
         yield lab

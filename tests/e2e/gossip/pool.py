@@ -3,9 +3,11 @@
 import contextlib
 import json
 import os
+import re
 import subprocess
 
 from expect import LIMIT, check, run, wait_for
+from lab import Follower
 from storelab import Machine, Store, StoreLab
 
 RPC = 7373
@@ -26,17 +28,19 @@ class Member(Store):
     kind = "failoverd"
 
     def configure(self):
-        members = "".join('  member "%s" { address = "%s" }\n' % (n.name, n.address)
-                          for n in self.lab.stores)
+        cluster = self.lab.stores if self.lab.clustered else [self]
+        members = "".join('  member "%s" { address = "%s" }\n' % (n.name, n.address) for n in cluster)
+        others = ", ".join('"%s"' % n.address for n in self.lab.stores if n not in cluster)
+        join = "join = { %s }" % others if others else ""
         self.script = write_script(self)
         key = 'key = "%s"' % KEY if self.lab.sealed else ""
         with open(self.conf, "w", encoding="ascii") as file:
             file.write('node "%s" { data_dir = "%s/lib"  run_dir = "%s/run"  user = "nobody" }\n'
                        'cluster "pool" {\n%s}\n'
-                       'gossip {\n  tags = { "role=db", "rack=%s" }\n  %s\n'
+                       'gossip {\n  tags = { "role=db", "rack=%s" }\n  %s\n  %s\n'
                        '  rpc_listen = "127.0.0.1:%d"\n'
                        '  handler "all" { events = { "*" }  command = "%s" }\n}\n' %
-                       (self.name, self.dir, self.dir, members, self.name, key, RPC, self.script))
+                       (self.name, self.dir, self.dir, members, self.name, join, key, RPC, self.script))
 
     def members(self):
         return json.loads(self.ctl("members", "-o", "json"))["members"]
@@ -91,6 +95,28 @@ def serf(machine, *words, timeout=LIMIT, status=0):
     return done.stdout
 
 
+def query(asker, client, names, *words):
+    """Asks once with @client, "failoverctl" or "serf". Returns the responses by member as soon as all of @names have
+    acknowledged and responded. Nobody else may do so."""
+    if client == "serf":
+        command = ["serf", "query", "-timeout", "%ds" % LIMIT]
+    else:
+        command = [os.path.join(asker.lab.build, client), "-c", asker.conf, "query", "--timeout", "%ds" % LIMIT]
+    asking = Follower(["ip", "netns", "exec", asker.name, *command, *words])
+
+    def complete():
+        said = "\n".join(asking.lines)
+        acks, responses = re.findall(r"Ack from '(\w+)'", said), re.findall(r"Response from '(\w+)': (.*)", said)
+        check({*acks, *dict(responses)} <= set(names), said)
+        return sorted(acks) == sorted(name for name, _ in responses) == sorted(names) and dict(responses)
+
+    try:
+        return wait_for("answers of %s to %s" % (names, words), complete)
+    finally:
+        asking.stop()
+        print("\n".join(asking.lines))
+
+
 def pool_of(machine):
     """Name, address, status and tags of each member, as the machine's own program shows them."""
     if machine.kind == "serf":
@@ -115,9 +141,10 @@ class PoolLab(StoreLab):
     script = SCRIPT
     reconnect_interval = "1h"  # of the serf agents: a partition that heals was healed by failoverd
 
-    def __init__(self, build, sealed=False, names=("n1", "n2", "n3"), n_agents=2, profile="lan"):
+    def __init__(self, build, sealed=False, names=("n1", "n2", "n3"), n_agents=2, clustered=True):
         self.sealed = sealed
-        super().__init__(build, names, Member, profile)
+        self.clustered = clustered
+        super().__init__(build, names, Member)
         self.agents = [self.add(Agent, "s%d" % (i + 1), 21 + i) for i in range(n_agents)]
         self.name_hosts()
 

@@ -8,7 +8,7 @@ import time
 import pytest
 
 from expect import check, equal, run, wait_for
-from gossip.pool import agree, handled, serf, statuses
+from gossip.pool import agree, handled, serf
 from lab import Follower
 from storelab import ask
 
@@ -18,6 +18,11 @@ pytestmark = pytest.mark.needs("serf")
 STALL = 2
 BETWEEN_STALLS = 3  # the agent refutes the suspicion in a round of gossip; nothing outside shows that
 WITHOUT_DATAGRAMS = 8  # a round of probes, and the shortest suspicion
+
+
+@pytest.fixture
+def clustered():
+    return True
 
 
 def deaths_of(lab, machine):
@@ -36,8 +41,10 @@ def test_an_agent_may_stall_for_two_seconds(lab):
     equal(deaths_of(lab, agent), before)
 
 
+@pytest.mark.timing
 def test_who_is_reached_by_connections_only_is_alive(lab):
-    """One agent, and one of the cluster: serf asks over a connection before it suspects anybody."""
+    """One agent, and one of the cluster: serf asks over a connection before it suspects anybody. A member
+    of the cluster has a quarter of a second to answer there."""
     for machine in (lab.agents[0], lab.stores[1]):
         before = deaths_of(lab, machine)
         for answer in ("drop", "reject"):
@@ -60,7 +67,7 @@ def memory_of(store):
 
 def listener_of(machine):
     """The process that hears gossip; handlers come and go beside it."""
-    return machine.engine() if machine.kind == "failoverd" else min(machine.pids())
+    return machine.engine() if machine.kind == "failoverd" else machine.children[0].pid
 
 
 def test_hostile_datagrams_harm_nobody(lab):
@@ -111,7 +118,7 @@ def test_leaving_and_failing_are_told_apart(lab):
 
 @pytest.mark.own_lab
 def test_of_a_forgotten_member_the_last_word_is_that(lab):
-    n1, _, _, s1, s2 = lab.everybody()
+    n1, n2, n3, s1, s2 = lab.everybody()
     monitor = Follower(["ip", "netns", "exec", n1.name, os.path.join(lab.build, "failoverctl"), "-c", n1.conf,
                         "monitor"])
     try:
@@ -121,7 +128,8 @@ def test_of_a_forgotten_member_the_last_word_is_that(lab):
 
         wait_for("the monitor to listen", listens, poll=0.2)
         s2.kill()
-        wait_for("the failure", lambda: statuses(n1)["s2"] == "failed", poll=0.05)
+        # A member that still took it for alive would bring it back with its state.
+        agree([n1, n2, n3, s1], {**{m.name: "alive" for m in lab.everybody()}, "s2": "failed"})
         n1.ctl("force-leave", "--prune", "s2")
         wait_for("the monitor to show it: %s" % monitor.lines,
                  lambda: any("member-reap: s2" in line for line in monitor.lines), poll=0.1)

@@ -1,11 +1,10 @@
 """The keys of an encrypted pool."""
 
 import os
-import re
 
 import pytest
 
-from expect import Failure, check, equal, wait_for
+from expect import check, equal, wait_for
 from gossip.pool import KEY, KEY_NEW, Agent, agree, pool_of, serf, statuses
 
 pytestmark = [pytest.mark.needs("serf"), pytest.mark.own_lab]
@@ -16,26 +15,14 @@ def pool():
     return "sealed"
 
 
-def until_all_answer(order, *words):
-    """What is asked of all by gossip misses somebody now and then; whoever asks is told, and asks again."""
-    def answer():
-        try:
-            return order(*words)
-        except Failure as failure:
-            if re.search(r"\d/5 nodes|\d of \d members have answered", str(failure)):
-                return None
-            raise
-    return wait_for("all to answer to " + words[-1], answer, poll=0.1)
-
-
 def test_keys_are_changed_while_all_goes_on(lab):
     node, agent = lab.stores[0], lab.agents[0]
-    check("[5/5]" in until_all_answer(node.ctl, "keys", "list"), "one key everywhere")
-    until_all_answer(node.ctl, "keys", "install", KEY_NEW)
-    check("[5/5]" in until_all_answer(serf, agent, "keys", "-list"), "two keys everywhere")
-    until_all_answer(serf, agent, "keys", "-use", KEY_NEW)
-    until_all_answer(node.ctl, "keys", "remove", KEY)
-    listed = until_all_answer(serf, agent, "keys", "-list")
+    check("[5/5]" in node.ctl("keys", "list"), "one key everywhere")
+    node.ctl("keys", "install", KEY_NEW)
+    check("[5/5]" in serf(agent, "keys", "-list"), "two keys everywhere")
+    serf(agent, "keys", "-use", KEY_NEW)
+    node.ctl("keys", "remove", KEY)
+    listed = serf(agent, "keys", "-list")
     check(KEY_NEW in listed and KEY not in listed.replace(KEY_NEW, ""), listed)
     equal(statuses(node), {m.name: "alive" for m in lab.everybody()})
 
@@ -58,7 +45,7 @@ def test_whoever_missed_a_change_of_keys_is_told_why(lab):
     away.kill()
     agree([node], {**{m.name: "alive" for m in lab.everybody()}, away.name: "failed"})
     for order, key in (("install", KEY_NEW), ("use", KEY_NEW), ("remove", KEY)):
-        check("1 failed members have missed this change" in until_all_answer(node.ctl, "keys", order, key), order)
+        check("1 failed members have missed this change" in node.ctl("keys", order, key), order)
     restart(KEY_NEW)
     for machine in node, away:
         wait_for("%s to say why" % machine.name, lambda m=machine: "cannot decrypt messages from" in m.log(), poll=0.1)

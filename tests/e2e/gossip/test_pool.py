@@ -7,7 +7,7 @@ import re
 import pytest
 
 from expect import check, equal, wait_for
-from gossip.pool import KEY_NEW, handled, pool_of, serf, statuses
+from gossip.pool import KEY_NEW, handled, pool_of, query, serf, statuses
 from lab import Follower
 
 pytestmark = pytest.mark.needs("serf")
@@ -25,27 +25,21 @@ def test_all_know_the_same_members(lab):
     equal(pools[0]["n2"], (lab.stores[1].address + ":7946", "alive", {"role": "db", "rack": "n2"}))
 
 
-def wait_answers(names, order, *words):
-    """Gossip misses a member now and then, and a query is not repeated, so whoever needs all answers asks again.
-    Nobody but @names may answer."""
-    def complete():
-        said = order(*words)
-        answered = re.findall(r"Response from '(\w+)'", said)
-        check(set(answered) <= set(names) and "Total Responses: %d" % len(answered) in said, said)
-        return sorted(answered) == sorted(names) and "Total Acks: %d" % len(names) in said and said
-
-    return wait_for("answers of %s to %s" % (names, words), complete)
+def names_in(lab):
+    return [machine.name for machine in lab.everybody()]
 
 
 @BOTH_POOLS
 def test_queries_are_answered_both_ways(lab):
-    names = [machine.name for machine in lab.everybody()]
-    ours = wait_answers(names, lab.stores[0].ctl, "query", "load", "now", "--timeout", "2s")
-    theirs = wait_answers(names, serf, lab.agents[0], "query", "-timeout", "2s", "load", "now")
-    for name in names:
-        check("Ack from '%s'" % name in ours, "ack of %s in %s" % (name, ours))
-        for answers in ours, theirs:
-            check("Response from '%s': load of %s" % (name, name) in answers, answers)
+    for asker, client in (lab.stores[0], "failoverctl"), (lab.agents[0], "serf"):
+        equal(query(asker, client, names_in(lab), "load", "now"), {name: "load of " + name for name in names_in(lab)})
+
+
+def test_a_query_ends_with_the_totals_of_what_came_in_time(lab):
+    node = lab.stores[0]
+    for said in node.ctl("query", "load", "--timeout", "1s"), serf(node, "query", "-timeout", "1s", "load"):
+        for kind in "Ack", "Response":
+            check("Total %ss: %d" % (kind, said.count(kind + " from")) in said, said)
 
 
 def test_refusals_are_told_in_words(lab):
@@ -92,18 +86,19 @@ def test_events_pass_both_ways(lab):
 
 
 def test_filters_choose_who_answers(lab):
-    agent = lab.agents[0]
-    wait_answers(["s1", "s2"], lab.stores[0].ctl, "query", "who", "--tag", "role=^w.b$", "--timeout", "2s")
-    wait_answers(["n1", "n2"], serf, agent, "query", "-timeout", "2s", "-tag", "rack=n[12]", "-relay-factor", "2",
-                 "who")
-    wait_answers(["n3"], serf, agent, "query", "-timeout", "2s", "-node", "n3", "who")
+    node, agent = lab.stores[0], lab.agents[0]
+    chosen = {"by-role": ["s1", "s2"], "by-rack": ["n1", "n2"], "by-name": ["n3"]}
+    query(node, "failoverctl", chosen["by-role"], "by-role", "--tag", "role=^w.b$")
+    query(agent, "serf", chosen["by-rack"], "-tag", "rack=n[12]", "-relay-factor", "2", "by-rack")
+    query(agent, "serf", chosen["by-name"], "-node", "n3", "by-name")
+    query(agent, "serf", names_in(lab), "last")  # whoever answers this one has dealt with the others
+    for name, members in chosen.items():
+        equal([m.name for m in lab.everybody() if "query=" + name in handled(m)], members, name)
 
 
 def test_everybody_is_reached(lab):
-    """By a query, which may miss somebody."""
-    success = "Successfully contacted all live nodes"
-    wait_for("failoverd to reach all", lambda: success in lab.stores[0].ctl("reachability", check_status=False))
-    wait_for("serf to reach all", lambda: success in serf(lab.agents[0], "reachability", status=None))
+    for said in lab.stores[0].ctl("reachability"), serf(lab.agents[0], "reachability"):
+        check("Successfully contacted all live nodes" in said, said)
 
 
 def test_the_serf_client_works_against_failoverd(lab):
@@ -113,7 +108,7 @@ def test_the_serf_client_works_against_failoverd(lab):
     equal(shown[0], shown[1], "members")
     check(serf(node, "members", "-status=alive", "-tag", "role=w.*").count("\n") == 2, "filtered members")
     check("dispatched" in serf(node, "event", "by-client", "x"), "event")
-    wait_answers([m.name for m in lab.everybody()], serf, node, "query", "-timeout", "2s", "load")
+    query(node, "serf", names_in(lab), "load")
     serf(node, "tags", "-set", "via=client")
     wait_for("the tag", lambda: pool_of(lab.agents[0])["n1"][2].get("via") == "client", poll=0.1)
     serf(node, "tags", "-delete", "via")

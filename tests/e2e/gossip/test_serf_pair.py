@@ -5,9 +5,8 @@ import collections
 import pytest
 
 from expect import equal, run, wait_for
-from gossip.pool import PoolLab, pool_of, serf
+from gossip.pool import PoolLab, pool_of, query, serf
 from harness.labs import shared_lab
-from lab import Follower
 
 pytestmark = [pytest.mark.needs("serf"), pytest.mark.own_lab]
 
@@ -25,7 +24,7 @@ class PairLab(PoolLab):
 
 @shared_lab
 def lab(build):
-    with PairLab(build, names=("m1",), n_agents=1, profile="cloud") as lab:
+    with PairLab(build, names=("m1",), n_agents=1) as lab:
         lab.start()
         yield lab
 
@@ -51,15 +50,14 @@ def members_of(runs):
                                for name, address, role, tags in lines)
 
 
-def wait_responses(lab, asker, response, *command):
-    """Runs a query until both members have given that response."""
-    query = Follower(["ip", "netns", "exec", asker.name, *command])
-    try:
-        wanted = {"Response from '%s': %s" % (machine.name, response) for machine in lab.everybody()}
-        wait_for("the responses to " + asker.name, lambda: wanted <= set(query.lines))
-    finally:
-        query.stop()
-        print("\n".join(query.lines))
+def ask_for_load(asker, client, *payload):
+    equal(query(asker, client, ["m1", "s1"], "load", *payload), {"m1": "load\t0.5", "s1": "load\t0.5"})
+
+
+def wait_told_of_both(lab, event):
+    for machine in lab.everybody():
+        wait_for("%s of both on %s" % (event, machine.name),
+                 lambda m=machine: {line[0] for line in members_of(told(m, event))} == {"m1", "s1"}, poll=0.1)
 
 
 @pytest.mark.quick
@@ -76,13 +74,13 @@ def test_members_events_and_queries_pass_both_ways(lab):
     for machine in ours, theirs:
         wait_for("both events on " + machine.name,
                  lambda m=machine: sorted(text for _, text in told(m, "user")) == ["ours\n", "theirs\n"])
-    wait_responses(lab, ours, "load\t0.5", lab.build + "/failoverctl", "-c", ours.conf, "query", "load",
-                   "--timeout", "90s")
-    wait_responses(lab, theirs, "load\t0.5", "serf", "query", "-timeout", "90s", "load")
+    ask_for_load(ours, "failoverctl")
+    ask_for_load(theirs, "serf")
 
 
 def test_a_script_is_told_the_same_by_serf(lab):
     ours, theirs = lab.stores[0], lab.agents[0]
+    wait_told_of_both(lab, "member-join")  # an update in the same batch would replace the join
     for machine in (ours, theirs):
         serf(machine, "tags", "-set", "role=app", "-set", "data-center.1=a b", "-delete", "rack")
     serf(theirs, "event", "-coalesce=false", "deploy", "v1 \\ \t \"x\" $HOME")
@@ -90,11 +88,16 @@ def test_a_script_is_told_the_same_by_serf(lab):
     serf(ours, "event", "many", "first")
     serf(theirs, "event", "many", "second")
     for asker in (ours, theirs):
-        wait_responses(lab, asker, "load\t0.5", "serf", "query", "-timeout", "90s", "load", "now")
-    wait_for("all events", lambda: all(len(told(m, "user")) == 3 and len(told(m, "query")) == 2 and
-                                       members_of(told(m, "member-update")) for m in (ours, theirs)), poll=0.1)
-    for event in ("user", "query"):
-        equal(without_self(told(ours, event)), without_self(told(theirs, event)), event)
+        ask_for_load(asker, "serf", "now")
+
+    def lasting(machine, event):
+        """The second event of a name replaces the first only if it arrives within a second."""
+        return [(variables, text) for variables, text in told(machine, event) if text != "first\n"]
+
+    for event, count in ("user", 3), ("query", 2):
+        wait_for("each " + event, lambda e=event, n=count: all(len(lasting(m, e)) == n for m in (ours, theirs)))
+        equal(without_self(lasting(ours, event)), without_self(lasting(theirs, event)), event)
+    wait_told_of_both(lab, "member-update")
     for event in ("member-join", "member-update"):
         equal(set(members_of(told(ours, event))), set(members_of(told(theirs, event))), event)
     variables = [{k: v for k, v in told(m, "query")[-1][0].items() if k != "SERF_QUERY_LTIME"}
