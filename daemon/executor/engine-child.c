@@ -4,11 +4,9 @@
 #include <assert.h>
 #include <errno.h>
 #include <signal.h>
-#include <unistd.h>
 
 #include "daemon/base/journal.h"
 #include "daemon/base/systemd.h"
-#include "daemon/executor/child.h"
 #include "daemon/executor/internal.h"
 #include "daemon/executor/summary.h"
 #include "system/clock.h"
@@ -22,21 +20,21 @@
 
 static void engine_kill(struct executor *x, const char *why)
 {
-        if (!child_is_running(&x->engine.child))
+        if (!child_is_running(&x->engine.supervisor.child))
                 return;
         (void)log_error(0, "replacing the engine: %s", why);
-        child_signal(&x->engine.child, SIGKILL);
+        child_signal(&x->engine.supervisor.child, SIGKILL);
 }
 
 void executor_tell_engine(struct executor *x, json_t *message)
 {
         int r;
 
-        if (!x->engine.link) {
+        if (!x->engine.supervisor.link) {
                 json_decref(message);
                 return;
         }
-        r = link_send(x->engine.link, message);
+        r = link_send(x->engine.supervisor.link, message);
         if (r == -EMSGSIZE) {
                 (void)log_error(r, "a message from an agent is too long");
         } else if (r < 0) {
@@ -45,29 +43,19 @@ void executor_tell_engine(struct executor *x, json_t *message)
         }
 }
 
-static void on_message(struct link *l, const char *type, json_t *message, void *userdata)
+static void on_message(void *userdata, const char *type, json_t *message)
 {
         struct executor *x = userdata;
 
-        (void)l;
         x->engine.events->said(x, type, message);
 }
 
-static void on_closed(struct link *l, int r, void *userdata)
+static void on_closed(void *userdata, int r)
 {
-        struct executor *x = userdata;
-
-        link_free(l);
-        x->engine.link = NULL;
+        (void)userdata;
         if (r < 0)
                 (void)log_error(r, "malformed message from the engine");
-        child_signal(&x->engine.child, SIGKILL); /* deaf, it is worth nothing */
 }
-
-static const struct link_events link_events = {
-        .message = on_message,
-        .closed = on_closed,
-};
 
 static int start_child(struct executor *x)
 {
@@ -78,7 +66,6 @@ static int start_child(struct executor *x)
                 .user = &x->engine_user,
                 .is_engine = true,
         };
-        int fds[2], r;
         size_t n = 0;
 
         for (; x->config->engine_argv[n]; n++) {
@@ -87,31 +74,7 @@ static int start_child(struct executor *x)
         }
         argv[n] = x->conf_path;
         x->engine.last_alive = INSTANT_NEVER;
-        r = link_pair(fds);
-        if (r < 0)
-                return r;
-        r = link_new(x->base, fds[0], PRIORITY_ORDINARY, &link_events, x, &x->engine.link);
-        if (r < 0) {
-                (void)close(fds[0]); /* sockets that nobody has used */
-                (void)close(fds[1]);
-                return r;
-        }
-        command.fd = fds[1];
-        r = child_start(x->base, &command, &x->engine.child);
-        (void)close(fds[1]); /* the child has it, or nobody */
-        if (r < 0) {
-                link_free(x->engine.link);
-                x->engine.link = NULL;
-        }
-        return r;
-}
-
-static void restart_later(struct executor *x, usec_t wait)
-{
-        const struct timeval tv = timeval_of(wait);
-
-        if (event_add(x->engine.restart, &tv) < 0)
-                (void)log_error(0, "cannot arm the restart of the engine");
+        return supervisor_start(&x->engine.supervisor, command);
 }
 
 void engine_child_start(struct executor *x)
@@ -123,7 +86,7 @@ void engine_child_start(struct executor *x)
         r = start_child(x);
         if (r < 0) {
                 (void)log_error(r, "cannot start the engine");
-                restart_later(x, USEC_PER_SEC);
+                supervisor_start_later(&x->engine.supervisor, USEC_PER_SEC);
                 return;
         }
         x->engine.events->begun(x);
@@ -139,35 +102,25 @@ static usec_t pause_of(struct executor *x)
                 summary_tell(x);
                 systemd_notify("READY=1"); /* whoever waits for that would wait for ever */
         }
-        return e->n_failed_starts < ENGINE_FAILURES_MAX ? child_backoff(&e->child)
+        return e->n_failed_starts < ENGINE_FAILURES_MAX ? child_backoff(&e->supervisor.child)
                                                         : ENGINE_PATIENCE;
 }
 
-static void on_ended(struct child *c, int status, void *userdata)
+static void on_ended(void *userdata, const char *how)
 {
         struct executor *x = userdata;
-        char words[REASON_SIZE];
         usec_t wait = pause_of(x);
 
-        (void)c;
-        link_free(x->engine.link);
-        x->engine.link = NULL;
         x->engine.is_ready = false;
         x->engine.events->ended(x);
         if (x->is_stopping)
                 return;
-        child_describe_own_end(status, words, sizeof(words));
-        (void)log_warning(0, "the engine has ended (%s)", words);
-        if (wait == 0)
-                engine_child_start(x);
-        else
-                restart_later(x, wait);
+        (void)log_warning(0, "the engine has ended (%s)", how);
+        supervisor_restart(&x->engine.supervisor, wait);
 }
 
-static void on_restart(evutil_socket_t fd, short what, void *userdata)
+static void on_due(void *userdata)
 {
-        (void)fd;
-        (void)what;
         engine_child_start(userdata);
 }
 
@@ -196,18 +149,14 @@ void engine_child_forgive_silence(struct executor *x, usec_t length)
 
 int engine_child_new(struct executor *x, const struct engine_events *events)
 {
+        static const struct supervisor_events life = { on_due, on_message, on_closed, on_ended };
+
         x->engine.events = events;
-        x->engine.child.on_ended = on_ended;
-        x->engine.child.userdata = x;
-        x->engine.restart = event_new(x->base, -1, 0, on_restart, x);
-        return x->engine.restart ? 0 : -ENOMEM;
+        return supervisor_init(&x->engine.supervisor, x->base, &life, x);
 }
 
 void engine_child_done(struct executor *x)
 {
-        child_signal(&x->engine.child, SIGKILL);
-        child_abandon(&x->engine.child);
-        link_free(x->engine.link);
-        if (x->engine.restart)
-                event_free(x->engine.restart);
+        child_signal(&x->engine.supervisor.child, SIGKILL);
+        supervisor_done(&x->engine.supervisor);
 }

@@ -4,11 +4,10 @@
  */
 #pragma once
 
-#include <event2/event.h>
 #include <jansson.h>
 #include <stdbool.h>
 
-#include "daemon/executor/child.h"
+#include "daemon/executor/supervisor.h"
 
 /* One that does not become ready, with a damaged log for example, needs a person, who has to know. */
 #define ENGINE_FAILURES_TOLD 5
@@ -24,9 +23,7 @@ struct engine_events {
 
 struct engine_child {
         const struct engine_events *events;
-        struct child child;
-        struct link *link;
-        struct event *restart;
+        struct supervisor supervisor;
         bool is_ready;
         unsigned n_failed_starts; /* in a row: it has ended before it was ready */
         struct instant last_alive; /* when it said so; NEVER: it is not ready yet */

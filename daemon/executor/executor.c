@@ -94,7 +94,7 @@ static void on_engine_end_time(evutil_socket_t fd, short what, void *userdata)
 
         (void)fd;
         (void)what;
-        child_signal(&x->engine.child, SIGKILL);
+        child_signal(&x->engine.supervisor.child, SIGKILL);
         stop_if_done(x);
 }
 
@@ -114,8 +114,8 @@ static void on_stop(evutil_socket_t signo, short what, void *userdata)
                 log_info("stopping (%s): databases and addresses stay until their deadlines",
                          strsignal((int)signo));
         systemd_notify("STOPPING=1");
-        child_signal(&x->engine.child, SIGTERM);
-        if (!child_is_running(&x->engine.child))
+        child_signal(&x->engine.supervisor.child, SIGTERM);
+        if (!child_is_running(&x->engine.supervisor.child))
                 stop_if_done(x);
         else if (event_add(x->engine_end, &tv) < 0)
                 (void)event_base_loopbreak(x->base); /* fails only without a loop */
@@ -233,7 +233,7 @@ static bool is_engine_listening(void *userdata)
 {
         const struct executor *x = userdata;
 
-        return !x->engine.link || link_is_flushed(x->engine.link);
+        return !x->engine.supervisor.link || link_is_flushed(x->engine.supervisor.link);
 }
 
 static int make_runner(struct executor *x)
@@ -383,7 +383,7 @@ int executor_run(const struct executor_config *config)
                 .conf = config->conf,
                 .run_fd = -1,
                 .lock_fd = -1,
-                .engine = { .child = { .pid_fd = -1 } },
+                .engine.supervisor.child.pid_fd = -1,
         };
         int r;
 

@@ -76,7 +76,7 @@ void grip_tell_closed(struct service *s)
 {
         struct executor *x = s->executor;
 
-        if (!s->closed_untold || !x->engine.link)
+        if (!s->closed_untold || !x->engine.supervisor.link)
                 return;
         s->closed_untold = false;
         executor_tell_engine(x, json_pack("{s:s, s:s, s:I, s:b, s:s}", "type", "closed", "service",

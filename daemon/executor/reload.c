@@ -77,7 +77,7 @@ static int change_addresses(struct executor *x, const struct conf *next, char *w
 /* The engine, and with it the numbers by which it names handlers. */
 static void hand_on(struct executor *x)
 {
-        x->reload.is_told = x->engine.link != NULL;
+        x->reload.is_told = x->engine.supervisor.link != NULL;
         if (x->reload.is_told)
                 executor_tell_engine(
                         x, json_pack("{s:s, s:s}", "type", "reload", "path", x->conf_path));

@@ -81,9 +81,9 @@ static void look_whether_calm(struct agent *a)
 
 static void tell(struct agent *a, json_t *message)
 {
-        if (!a->link)
+        if (!a->supervisor.link)
                 json_decref(message);
-        else if (link_send(a->link, message) < 0)
+        else if (link_send(a->supervisor.link, message) < 0)
                 agent_kill(a, "it does not read its messages");
 }
 
@@ -91,7 +91,7 @@ static void tell_hold(struct agent *a)
 {
         const struct hold *hold = &a->holding.service->hold;
 
-        if (!a->link || a->conf->observed_by)
+        if (!a->supervisor.link || a->conf->observed_by)
                 return;
         if (a->hold_unanswered.usec == INSTANT_NEVER.usec)
                 a->hold_unanswered = clock_now();
@@ -103,7 +103,7 @@ static void tell_hold(struct agent *a)
 
 void agent_kill(struct agent *a, const char *why)
 {
-        if (!child_is_running(&a->child))
+        if (!child_is_running(&a->supervisor.child))
                 return;
         complain(a, 0, "replacing the agent of %s: %s", service_name(a), why);
         (void)snprintf(a->killed_for, sizeof(a->killed_for), "%s", why);
@@ -111,7 +111,7 @@ void agent_kill(struct agent *a, const char *why)
         a->hold_unanswered = INSTANT_NEVER;
         a->started = clock_now(); /* its limits count anew until its end is seen */
         a->last_status = a->started;
-        child_signal(&a->child, SIGKILL);
+        child_signal(&a->supervisor.child, SIGKILL);
 }
 
 /* Steps. */
@@ -314,11 +314,10 @@ static const struct {
         { "done", on_done },   { "log", on_log }, { "lost", on_lost },
 };
 
-static void on_message(struct link *l, const char *type, json_t *message, void *userdata)
+static void on_message(void *userdata, const char *type, json_t *message)
 {
         struct agent *a = userdata;
 
-        (void)l;
         for (size_t i = 0; i < sizeof(messages) / sizeof(messages[0]); i++)
                 if (strcmp(messages[i].type, type) == 0) {
                         messages[i].take(a, message);
@@ -327,30 +326,16 @@ static void on_message(struct link *l, const char *type, json_t *message, void *
         log_debug("the agent of %s sent a message of unknown type \"%s\"", service_name(a), type);
 }
 
-static void on_closed(struct link *l, int r, void *userdata)
+static void on_closed(void *userdata, int r)
 {
         struct agent *a = userdata;
 
-        link_free(l);
-        a->link = NULL;
         a->is_ready = false; /* steps wait for the next one */
         if (r < 0 && !a->killed_for[0]) /* otherwise its own end may be behind this */
                 agent_kill(a, "it sent a line that is no message");
-        else
-                child_signal(&a->child, SIGKILL); /* a deaf agent is worth nothing */
 }
-
-static const struct link_events link_events = { .message = on_message, .closed = on_closed };
 
 /* Its life. */
-
-static void restart_later(struct agent *a, usec_t wait)
-{
-        const struct timeval tv = timeval_of(wait);
-
-        if (event_add(a->restart, &tv) < 0)
-                (void)log_error(0, "cannot arm the restart of the agent of %s", service_name(a));
-}
 
 /* A process that has ended is known without an agent. */
 static void note_crash(const struct agent *a, json_t *status)
@@ -386,44 +371,29 @@ static void tell_failure(struct agent *a, const char *end)
         json_decref(status);
 }
 
-/* How long to wait before the next start. */
-static usec_t pause_of(const struct agent *a)
-{
-        return a->n_failures >= FAILURES_MAX ? PATIENCE : child_backoff(&a->child);
-}
-
-static void on_ended(struct child *c, int status, void *userdata)
+static void on_ended(void *userdata, const char *how)
 {
         struct agent *a = userdata;
         char words[REASON_SIZE];
-        usec_t wait;
 
-        (void)c;
         a->n_failures++;
-        wait = pause_of(a);
-        child_describe_own_end(status, words, sizeof(words));
-        if (a->killed_for[0])
+        if (a->killed_for[0]) {
                 (void)snprintf(words, sizeof(words), "ended by failoverd, as %s", a->killed_for);
-        else
-                complain(a, 0, "the agent of %s has ended (%s)", service_name(a), words);
+                how = words;
+        } else {
+                complain(a, 0, "the agent of %s has ended (%s)", service_name(a), how);
+        }
         a->killed_for[0] = '\0';
-        link_free(a->link);
-        a->link = NULL;
         a->is_ready = false;
         a->is_status_old = a->n_failures < FAILURES_TOLD;
         if (a->n_failures >= FAILURES_TOLD)
-                tell_failure(a, words);
+                tell_failure(a, how);
         steps_agent_ended(&a->steps);
-        if (wait == 0)
-                agent_start(a);
-        else
-                restart_later(a, wait);
+        supervisor_restart(&a->supervisor, a->n_failures >= FAILURES_MAX ? PATIENCE : child_backoff(&a->supervisor.child));
 }
 
-static void on_restart(evutil_socket_t fd, short what, void *userdata)
+static void on_due(void *userdata)
 {
-        (void)fd;
-        (void)what;
         agent_start(userdata);
 }
 
@@ -432,30 +402,14 @@ static int start_child(struct agent *a)
         struct executor *x = a->holding.service->executor;
         struct child_command command = { .user = &a->user, .fd_is_stdio = true };
         struct agent_program program;
-        int fds[2], r;
+        int r;
 
         r = agent_program_find(&x->conf->node, a->conf, &program);
         if (r < 0)
                 return r;
         command.path = program.path;
         command.argv = program.argv;
-        r = link_pair(fds);
-        if (r < 0)
-                return r;
-        r = link_new(x->base, fds[0], PRIORITY_ORDINARY, &link_events, a, &a->link);
-        if (r < 0) {
-                (void)close(fds[0]); /* sockets that nobody has used */
-                (void)close(fds[1]);
-                return r;
-        }
-        command.fd = fds[1];
-        r = child_start(x->base, &command, &a->child);
-        (void)close(fds[1]); /* the child has it, or nobody */
-        if (r < 0) {
-                link_free(a->link);
-                a->link = NULL;
-        }
-        return r;
+        return supervisor_start(&a->supervisor, command);
 }
 
 void agent_start(struct agent *a)
@@ -463,7 +417,7 @@ void agent_start(struct agent *a)
         struct service *s = a->holding.service;
         int r;
 
-        if (s->executor->is_stopping || child_is_running(&a->child))
+        if (s->executor->is_stopping || child_is_running(&a->supervisor.child))
                 return;
         a->is_ready = false;
         a->hold_unanswered = INSTANT_NEVER;
@@ -472,7 +426,7 @@ void agent_start(struct agent *a)
         r = start_child(a);
         if (r < 0) {
                 complain(a, r, "cannot start the agent of %s", service_name(a));
-                restart_later(a, USEC_PER_SEC);
+                supervisor_start_later(&a->supervisor, USEC_PER_SEC);
                 return;
         }
         tell(a, agent_hello(a));
@@ -508,7 +462,7 @@ static usec_t silence_limit(const struct agent *a)
 void agent_check(struct agent *a, struct instant now)
 {
         steps_check(&a->steps, now);
-        if (!child_is_running(&a->child))
+        if (!child_is_running(&a->supervisor.child))
                 return;
         /* Only HELLO_LIMIT applies to an agent that is starting: its replacement would start no faster. */
         if (!a->is_ready) {
@@ -531,6 +485,7 @@ void agent_forgive_silence(struct agent *a, usec_t length)
 
 int agent_new(struct service *s, const struct conf_database *database)
 {
+        static const struct supervisor_events events = { on_due, on_message, on_closed, on_ended };
         struct agent *a = must_alloc(1, sizeof(*a));
         int r;
 
@@ -541,11 +496,8 @@ int agent_new(struct service *s, const struct conf_database *database)
         if (!database->observed_by) /* what is not held is never closed */
                 holding_add(s, &agent_holding, &a->holding);
         a->steps.service = s;
-        a->child.pid_fd = a->killer.pid_fd = -1;
-        a->child.on_ended = on_ended;
-        a->child.userdata = a;
-        a->restart = event_new(s->executor->base, -1, 0, on_restart, a);
-        if (!a->restart)
+        a->killer.pid_fd = -1;
+        if (supervisor_init(&a->supervisor, s->executor->base, &events, a) < 0)
                 return -ENOMEM;
         r = geteuid() == 0 ? user_lookup(database->user, &a->user) : user_self(&a->user);
         return r < 0 ? log_error(r, "cannot look up the user \"%s\" of %s", database->user, s->conf->name)
@@ -556,11 +508,8 @@ void agent_free(struct agent *a)
 {
         steps_clear(&a->steps);
         /* It goes on alone as long as it has a deadline to keep. */
-        child_abandon(&a->child);
+        supervisor_done(&a->supervisor);
         child_abandon(&a->killer);
-        link_free(a->link);
-        if (a->restart)
-                event_free(a->restart);
         json_decref(a->status);
         free(a);
 }

@@ -1,7 +1,6 @@
 /* The agent of a database: a program that knows how to start, promote and close it. */
 #pragma once
 
-#include <event2/event.h>
 #include <jansson.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -9,18 +8,15 @@
 #include "conf/conf.h"
 #include "daemon/executor/agent/database.h"
 #include "daemon/executor/agent/steps.h"
-#include "daemon/executor/child.h"
 #include "daemon/executor/holding.h"
-#include "system/link.h"
+#include "daemon/executor/supervisor.h"
 
 #define AGENT_CHECK (100 * USEC_PER_MSEC) /* how often agent_check() is to be called */
 
 struct agent {
         struct holding holding;
         const struct conf_database *conf;
-        struct child child;
-        struct link *link;
-        struct event *restart;
+        struct supervisor supervisor;
         struct user user;
         bool is_ready; /* it said hello: it has the lock of its state directory */
         struct instant started;

@@ -10,7 +10,6 @@
 #include "daemon/executor/internal.h"
 #include "election/base/charset.h"
 #include "election/base/memory.h"
-#include "system/io.h"
 #include "system/timer.h"
 
 /* The engine waits two seconds for addresses to be removed. */
@@ -55,8 +54,8 @@ static void note(struct elastic_agent *a, const char *state, const char *reason,
 
 static void tell(struct elastic_agent *a, json_t *message)
 {
-        if (link_send(a->link, message) < 0)
-                child_signal(&a->child, SIGKILL);
+        if (link_send(a->supervisor.link, message) < 0)
+                child_signal(&a->supervisor.child, SIGKILL);
 }
 
 static void arm_patience(struct elastic_agent *a)
@@ -72,7 +71,7 @@ void elastic_agent_instruct(struct elastic_agent *a)
 {
         const struct service *s = a->service;
 
-        if (!a->link)
+        if (!a->supervisor.link)
                 return;
         a->n_instructions++;
         if (s->elastic.is_wanted && s->grip == GRIP_HELD) {
@@ -90,14 +89,13 @@ void elastic_agent_instruct(struct elastic_agent *a)
         arm_patience(a);
 }
 
-static void on_message(struct link *l, const char *type, json_t *message, void *userdata)
+static void on_message(void *userdata, const char *type, json_t *message)
 {
         const char *state = message_get_string(message, "state"),
                    *reason = message_get_string(message, "reason");
         struct elastic_agent *a = userdata;
         uint64_t id;
 
-        (void)l;
         a->heard = clock_now();
         if (strcmp(type, "status") == 0 && state && reason) {
                 if (strcmp(state, "unknown") != 0)
@@ -112,118 +110,89 @@ static void on_message(struct link *l, const char *type, json_t *message, void *
         arm_patience(a);
 }
 
-static void on_closed(struct link *l, int r, void *userdata)
+/* Also when it could not be started. */
+static void on_ended(void *userdata, const char *why)
 {
         struct elastic_agent *a = userdata;
-
-        (void)l, (void)r;
-        link_free(TAKE_PTR(a->link));
-        child_signal(&a->child, SIGKILL);
-}
-
-static void fail(struct elastic_agent *a, const char *why)
-{
         bool is_stuck = ++a->n_failures >= FAILURES_MAX;
         char reason[REASON_SIZE];
 
-        link_free(TAKE_PTR(a->link));
         a->may_act = false;
-        timer_arm(a->timer,
-                  instant_after(clock_now(), is_stuck ? RESTART_PAUSE : child_backoff(&a->child)));
+        timer_arm(a->timer, INSTANT_FOREVER);
+        supervisor_start_later(&a->supervisor,
+                               is_stuck ? RESTART_PAUSE : child_backoff(&a->supervisor.child));
         (void)snprintf(reason, sizeof(reason), "failoverd-cloud does not run: %.200s",
                        why); /* fits */
         note(a, "unknown", reason, is_stuck);
         a->events->idle(a->service);
 }
 
-static void on_ended(struct child *c, int status, void *userdata)
+static void start(void *userdata)
 {
-        char words[REASON_SIZE];
-
-        (void)c;
-        child_describe_own_end(status, words, sizeof(words));
-        fail(userdata, words);
-}
-
-static int start(struct elastic_agent *a)
-{
-        static const struct link_events events = { .message = on_message, .closed = on_closed };
+        struct elastic_agent *a = userdata;
         const struct executor *x = a->service->executor;
         struct agent_program program;
-        int fds[2], r;
+        int r;
 
+        if (x->is_stopping)
+                return;
         r = agent_program_find_own(&x->conf->node, "cloud", &program);
         if (r == 0)
-                r = link_pair(fds);
-        if (r != 0)
-                return r;
-        r = link_new(x->base, fds[0], PRIORITY_ORDINARY, &events, a, &a->link);
-        if (r < 0)
-                closep(&fds[0]);
-        else
-                r = child_start(x->base,
-                                &(struct child_command){ .path = program.path,
-                                                         .argv = program.argv,
-                                                         .user = &a->user,
-                                                         .fd = fds[1],
-                                                         .fd_is_stdio = true },
-                                &a->child);
-        closep(&fds[1]);
-        if (r < 0)
-                return r;
+                r = supervisor_start(&a->supervisor, (struct child_command){ .path = program.path,
+                                                                             .argv = program.argv,
+                                                                             .user = &a->user,
+                                                                             .fd_is_stdio = true });
+        if (r < 0) {
+                on_ended(a, strerror(-r));
+                return;
+        }
         a->heard = clock_now();
         tell(a, agent_hello_elastic(x->conf, a->service->conf, a->conf));
         elastic_agent_instruct(a);
-        return 0;
 }
 
-static void on_timer(void *userdata)
+static void on_silence(void *userdata)
 {
         struct elastic_agent *a = userdata;
-        int r = 0;
 
-        if (child_is_running(&a->child)) {
-                log_event(&(struct log_fields){ .priority = LOG_WARNING,
-                                                .service = a->service->conf->name },
-                          "replacing the agent of elastic IP %s: it does not answer",
-                          a->conf->address);
-                child_signal(&a->child, SIGKILL);
-        } else if (!a->service->executor->is_stopping) {
-                r = start(a);
-        }
-        if (r < 0)
-                fail(a, strerror(-r));
+        log_event(
+                &(struct log_fields){ .priority = LOG_WARNING, .service = a->service->conf->name },
+                "replacing the agent of elastic IP %s: it does not answer", a->conf->address);
+        child_signal(&a->supervisor.child, SIGKILL);
 }
 
 int elastic_agent_new(struct service *s, const struct conf_elastic_ip *conf,
                       const struct elastic_events *events, struct elastic_agent **ret)
 {
+        static const struct supervisor_events life = { start, on_message, NULL, on_ended };
         _cleanup_(freep) struct elastic_agent *a = must_alloc(1, sizeof(*a));
         int r;
 
         *a = (struct elastic_agent){ .service = s,
                                      .conf = conf,
                                      .events = events,
-                                     .child = { .pid_fd = -1, .on_ended = on_ended, .userdata = a },
                                      .state = "unknown",
                                      .reason = "the cloud has not answered yet" };
         r = geteuid() == 0 ? user_lookup(conf->user, &a->user) : user_self(&a->user);
         if (r < 0)
                 return log_error(r, "cannot look up the user \"%s\" of elastic IP %s", conf->user,
                                  conf->address);
-        r = timer_new(s->executor->base, on_timer, a, &a->timer);
-        if (r < 0)
+        r = supervisor_init(&a->supervisor, s->executor->base, &life, a);
+        if (r == 0)
+                r = timer_new(s->executor->base, on_silence, a, &a->timer);
+        if (r < 0) {
+                supervisor_done(&a->supervisor);
                 return r;
-        timer_arm(a->timer, clock_now());
+        }
+        supervisor_start_later(&a->supervisor, 0);
         *ret = TAKE_PTR(a);
         return 0;
 }
 
 void elastic_agent_free(struct elastic_agent *a)
 {
-        child_signal(&a->child, SIGKILL);
-        child_abandon(&a->child);
-        link_free(a->link);
+        child_signal(&a->supervisor.child, SIGKILL);
+        supervisor_done(&a->supervisor);
         timer_free(a->timer);
         free(a);
 }

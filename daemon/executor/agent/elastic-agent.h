@@ -1,8 +1,8 @@
 /* The process of failoverd-cloud for one elastic address. */
 #pragma once
 
-#include "daemon/executor/child.h"
 #include "daemon/executor/service.h"
+#include "daemon/executor/supervisor.h"
 
 struct elastic_events {
         void (*changed)(struct service *s); /* state, reason or is_stuck */
@@ -14,9 +14,8 @@ struct elastic_agent {
         const struct conf_elastic_ip *conf;
         const struct elastic_events *events;
         struct user user;
-        struct child child;
-        struct link *link;
-        struct timer *timer; /* for its start; while it runs, for the end of our patience */
+        struct supervisor supervisor;
+        struct timer *timer; /* for the end of our patience, while it runs */
         struct instant heard;
         unsigned n_failures; /* ends since it last knew where the address is */
 

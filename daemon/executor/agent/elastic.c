@@ -102,7 +102,7 @@ static void let_go(struct holding *h, enum let_go how)
         elastic_want(h->service, false);
         for (size_t i = 0; how != LET_GO_SOFTLY && i < e->n; i++)
                 if (e->agents[i]->may_act)
-                        child_signal(&e->agents[i]->child, SIGKILL);
+                        child_signal(&e->agents[i]->supervisor.child, SIGKILL);
 }
 
 static bool may_serve(const struct holding *h)
