@@ -1,4 +1,4 @@
-/* Packets that tell or ask who owns an address: their bytes, as pure functions. */
+/* Packets that tell who owns an address: their bytes, as pure functions. */
 #include "netlink/packet.h"
 
 #include <arpa/inet.h>
@@ -33,14 +33,6 @@ struct ether_arp arp_claim(uint16_t operation, struct in_addr address, const uin
         memcpy(arp.arp_tpa, &address, sizeof(address));
         if (operation == ARPOP_REPLY)
                 memcpy(arp.arp_tha, mac, ETH_ALEN);
-        return arp;
-}
-
-struct ether_arp arp_probe(struct in_addr address, const uint8_t mac[ETH_ALEN])
-{
-        struct ether_arp arp = arp_packet(ARPOP_REQUEST, mac);
-
-        memcpy(arp.arp_tpa, &address, sizeof(address));
         return arp;
 }
 
@@ -110,60 +102,4 @@ struct neighbour_advert neighbour_advert(const struct in6_addr *address,
         memcpy(a.mac, mac, ETH_ALEN);
         a.advert.nd_na_cksum = htons(icmpv6_checksum(&a.ip, &a.advert, n));
         return a;
-}
-
-struct neighbour_probe neighbour_probe(const struct in6_addr *address, uint8_t ret_mac_to[ETH_ALEN])
-{
-        /* Each address listens at a multicast address that ends in its own last three bytes. */
-        const uint32_t low = 0xff000000 | (ntohl(address->s6_addr32[3]) & 0xffffff);
-        struct neighbour_probe p = {
-                .ip = neighbour_header(sizeof(p.solicit), 1, low),
-                .solicit = {
-                        .nd_ns_type = ND_NEIGHBOR_SOLICIT,
-                        .nd_ns_target = *address,
-                },
-        };
-
-        p.solicit.nd_ns_cksum = htons(icmpv6_checksum(&p.ip, &p.solicit, sizeof(p.solicit)));
-        ret_mac_to[0] = ret_mac_to[1] = 0x33; /* RFC 2464, 7 */
-        memcpy(&ret_mac_to[2], &p.ip.ip6_dst.s6_addr[12], 4);
-        return p;
-}
-
-bool arp_is_claim(const void *bytes, size_t n, struct in_addr address, uint8_t ret_mac[ETH_ALEN])
-{
-        static const uint8_t nobody[ETH_ALEN] = { 0 };
-        struct ether_arp arp, like = arp_probe(address, nobody);
-
-        if (n < sizeof(arp))
-                return false;
-        memcpy(&arp, bytes, sizeof(arp));
-        /* Requests claim as well as replies do. */
-        if (memcmp(&arp.ea_hdr, &like.ea_hdr, offsetof(struct arphdr, ar_op)) != 0)
-                return false;
-        if (memcmp(arp.arp_spa, &address, sizeof(address)) != 0)
-                return false;
-        memcpy(ret_mac, arp.arp_sha, ETH_ALEN);
-        return true;
-}
-
-bool advert_is_claim(const void *bytes, size_t n, const struct in6_addr *address,
-                     const uint8_t mac_from[ETH_ALEN], uint8_t ret_mac[ETH_ALEN])
-{
-        const size_t n_least = offsetof(struct neighbour_advert, option);
-        struct neighbour_advert a = { 0 };
-
-        if (n < n_least)
-                return false;
-        memcpy(&a, bytes, n < sizeof(a) ? n : sizeof(a));
-        if (a.ip.ip6_nxt != IPPROTO_ICMPV6 || a.ip.ip6_hlim != HOPS_OF_NEIGHBOURS)
-                return false;
-        if (a.advert.nd_na_type != ND_NEIGHBOR_ADVERT || a.advert.nd_na_code != 0)
-                return false;
-        if (!IN6_ARE_ADDR_EQUAL(&a.advert.nd_na_target, address))
-                return false;
-        if (n >= sizeof(a) && a.option.nd_opt_type == ND_OPT_TARGET_LINKADDR)
-                mac_from = a.mac;
-        memcpy(ret_mac, mac_from, ETH_ALEN);
-        return true;
 }

@@ -337,19 +337,6 @@ static void many_addresses_are_not_announced_at_once(void **state)
         }
 }
 
-static void probe_teaches_nobody_an_address(void **state)
-{
-        static const uint8_t mac[] = { 2, 0, 0, 0, 0, 10 };
-        static const uint8_t want[] = { 0, 1, 8, 0, 6, 4, 0, 1, 2, 0, 0,  0, 0, 10,
-                                        0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 10, 1, 0, 100 };
-        struct vip vip = make_vip("10.1.0.100");
-        struct ether_arp probe = arp_probe(vip.address.v4, mac);
-
-        (void)state;
-        assert_int_equal(sizeof(probe), sizeof(want));
-        assert_memory_equal(&probe, want, sizeof(want));
-}
-
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -365,7 +352,6 @@ int main(void)
                 TEST(nobody_is_told_where_there_are_no_neighbours),
                 cmocka_unit_test(announcements_go_on_as_long_as_the_address_is_held),
                 cmocka_unit_test(many_addresses_are_not_announced_at_once),
-                cmocka_unit_test(probe_teaches_nobody_an_address),
         };
         int r;
 

@@ -123,7 +123,6 @@ static void freeing_nothing_is_harmless(void **state)
         netlink_free(NULL);
         netlink_monitor_free(NULL);
         announcer_free(NULL);
-        prober_free(NULL);
 }
 
 /* The process has not one descriptor left. */
@@ -132,27 +131,22 @@ static void objects_that_cannot_be_made_leave_nothing(void **state)
         struct netlink *nl = (struct netlink *)1;
         struct netlink_monitor *m = (struct netlink_monitor *)1;
         struct announcer *a = (struct announcer *)1;
-        struct prober *p = (struct prober *)1;
-        struct vip vip = { .interface = "lo" };
-        int taken[256], n = 0, r[4];
+        int taken[256], n = 0, r[3];
 
-        assert_int_equal(address_parse("10.1.0.100", &vip.address), 0);
         while (n < 256 && (taken[n] = dup(0)) >= 0)
                 n++;
         assert_int_equal(errno, EMFILE);
         r[0] = netlink_new(&nl);
         r[1] = netlink_monitor_new(&m);
         r[2] = announcer_new(*state, &a);
-        r[3] = prober_new(*state, &vip, &p);
         while (n > 0)
                 (void)close(taken[--n]);
 
-        for (unsigned i = 0; i < 4; i++)
+        for (unsigned i = 0; i < 3; i++)
                 assert_int_equal(r[i], -EMFILE);
         assert_ptr_equal(nl, 1);
         assert_ptr_equal(m, 1);
         assert_ptr_equal(a, 1);
-        assert_ptr_equal(p, 1);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
