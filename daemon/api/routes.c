@@ -12,6 +12,12 @@ static void not_found(struct api *a, struct http_request *r, const struct form *
         api_reply_error(r, HTTP_NOTFOUND, "unknown path");
 }
 
+static void no_such_gossip(struct api *a, struct http_request *r)
+{
+        (void)a;
+        api_reply_error(r, HTTP_NOTFOUND, "there is no %s", r->path);
+}
+
 /* clang-format off */
 #define BIT(method) (1U << HTTP_##method)
 #define ANY         { 0, NULL }
@@ -97,7 +103,7 @@ const struct route routes[] = {
         { "/v1/gossip/leave",       POST,        ASK(READ),    ORDER(ADMIN),   .gossip = api_gossip_leave },
         { "/v1/gossip/force-leave", POST,        ASK(READ),    ORDER(ADMIN),   .gossip = api_gossip_force_leave },
         { "/v1/gossip/keys",        POST,        ASK(READ),    ORDER(ADMIN),   .gossip = api_gossip_keys },
-        { "/v1/gossip+",            ANY,         UNKNOWN,      UNKNOWN,        .plain = NULL },
+        { "/v1/gossip+",            ANY,         UNKNOWN,      UNKNOWN,        .plain = no_such_gossip },
 
         { "/v1/members/",           GET,         ASK(READ),    CLOSED,         .plain = api_members_v1 },
         { "/v1/members/?/token",    GET,         ORDER(ADMIN), ORDER(ADMIN),   .member = api_member_token },
