@@ -41,6 +41,13 @@ static const char *service_name(const struct describe_names *names, size_t servi
         return service < names->n_services ? names->services[service] : "?";
 }
 
+static void say_service(struct text *t, const struct node_note *note,
+                        const struct describe_names *names)
+{
+        if (!names->omits_service)
+                say(t, "service %s: ", service_name(names, note->service));
+}
+
 static void say_raft(struct text *t, const struct node_note *note,
                      const struct describe_names *names)
 {
@@ -92,16 +99,16 @@ static void say_role(struct text *t, const struct node_note *note,
 static void say_lease(struct text *t, const struct node_note *note,
                       const struct describe_names *names, const char *what)
 {
-        say(t, "service %s: lease %" PRIu64 " %s ", service_name(names, note->service), note->epoch,
-            what);
+        say_service(t, note, names);
+        say(t, "lease %" PRIu64 " %s ", note->epoch, what);
         say_member(t, names, note->member);
 }
 
 static void say_step(struct text *t, const struct node_note *note,
                      const struct describe_names *names)
 {
-        say(t, "service %s: %s ", service_name(names, note->service),
-            failover_step_name(note->step));
+        say_service(t, note, names);
+        say(t, "%s ", failover_step_name(note->step));
         if (note->type == NODE_NOTE_STEP_STARTED)
                 say(t, "begins");
         else
@@ -153,19 +160,21 @@ void describe_note(const struct node_note *note, const struct describe_names *na
                 say_step(&t, note, names);
                 break;
         case NODE_NOTE_MOVED:
-                say(&t, "service %s: %s -> %s, %s", service_name(names, note->service),
-                    failover_state_name(note->state_from), failover_state_name(note->state_to),
-                    note->text);
+                say_service(&t, note, names);
+                say(&t, "%s -> %s, %s", failover_state_name(note->state_from),
+                    failover_state_name(note->state_to), note->text);
                 break;
         case NODE_NOTE_FAILOVER:
-                say(&t, "service %s: %s", service_name(names, note->service), note->text);
+                say_service(&t, note, names);
+                say(&t, "%s", note->text);
                 break;
         case NODE_NOTE_RESTARTED:
-                say(&t, "service %s: the restart of this node's database %s: %s", service_name(names, note->service),
+                say_service(&t, note, names);
+                say(&t, "the restart of this node's database %s: %s",
                     note->ok ? "is done" : "failed", note->text);
                 break;
         case NODE_NOTE_INTRUDER:
-                say(&t, "service %s: ", service_name(names, note->service));
+                say_service(&t, note, names);
                 say_member(&t, names, note->member);
                 say(&t, note->ok ? " no longer accepts writes without the lease"
                                  : " accepts writes without the lease: a second writable database");

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "election/base/outcome.h"
 #include "election/node-internal.h"
 #include "election/service-keys.h"
 
@@ -57,6 +58,24 @@ void node_order_read_all(struct node *n)
         }
 }
 
+/* The audit log knows only that the order was accepted, and one that succeeds leaves a change of master. */
+static void record_setback(struct node *n, const struct node_service *s, const char *result)
+{
+        const struct failover_order *order = &s->view.order;
+        const char *command = order->type == FAILOVER_ORDER_FAILOVER ? "failover" : "switchover";
+        bool has_target = order->target != NODE_NOBODY;
+        char text[HISTORY_TEXT_SIZE], details[2 * NAME_SIZE];
+
+        (void)snprintf(text, sizeof(text), "%s%s%s %s", command, has_target ? " to " : "",
+                       has_target ? node_name(n, order->target) : "", result);
+        (void)snprintf(details, sizeof(details), "{\"command\":\"%s\",\"outcome\":\"%s\"}", command,
+                       outcome_name(outcome_parse(result)));
+        node_history_add(n, &(struct history_event){ .service = s->config.name,
+                                                     .kind = "result",
+                                                     .text = text,
+                                                     .details = details });
+}
+
 void node_order_ended(struct node *n, const struct node_service *s, const struct failover_effect *f)
 {
         const struct service_result result = { .epoch = s->view.order.epoch, .ok = f->ok, .text = f->text };
@@ -65,6 +84,8 @@ void node_order_ended(struct node *n, const struct node_service *s, const struct
         write_system(n, s, SERVICE_KEY_ORDER, STORE_DELETE, "", 0);
         service_result_print(&result, value);
         write_system(n, s, SERVICE_KEY_RESULT, STORE_SET, value, HISTORY_TTL);
+        if (!f->ok)
+                record_setback(n, s, f->text);
 }
 
 void node_order_history(struct node *n, const struct node_service *s,

@@ -80,11 +80,11 @@ static enum failover_cause cause_implied_by(const char *text)
                 const char *words;
                 enum failover_cause cause;
         } sentences[] = {
-                { "handed over by ", FAILOVER_CAUSE_HANDOVER },
-                { " released the lease", FAILOVER_CAUSE_RELEASED },
+                { CHANGE_HANDED_OVER_BY, FAILOVER_CAUSE_HANDOVER },
+                { CHANGE_RELEASED, FAILOVER_CAUSE_RELEASED },
                 { " gave the lease back", FAILOVER_CAUSE_RELEASED },
-                { "the lease of ", FAILOVER_CAUSE_EXPIRED },
-                { "completed after a restart", FAILOVER_CAUSE_UNKNOWN },
+                { CHANGE_LEASE_OF, FAILOVER_CAUSE_EXPIRED },
+                { CHANGE_AFTER_RESTART, FAILOVER_CAUSE_UNKNOWN },
                 { "the first master", FAILOVER_CAUSE_FIRST },
                 { "the database was restarted in place", FAILOVER_CAUSE_RESTART },
                 { "the database was started again in place", FAILOVER_CAUSE_RESTART },

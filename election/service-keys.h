@@ -3,7 +3,7 @@
  * of all versions read them, and so does whoever looks at the store: this is a format.
  *
  *      order/SERVICE           TYPE EPOCH TARGET               switchover or failover; a target of 0 is the best node
- *      result/SERVICE          EPOCH ok|failed TEXT            how the last order ended
+ *      result/SERVICE          EPOCH ok|failed TEXT            how the last order ended; see base/outcome.h
  *      paused/SERVICE          1                               only while the service is paused
  *      sync/SERVICE            EPOCH MASTER MEMBERS COPIES FLOOR STANDBYS NUMBER SINCE
  *                                                              struct sync_record; sets have a bit for each node

@@ -6,6 +6,7 @@
 
 #include "daemon/api/handlers.h"
 #include "election/base/memory.h"
+#include "election/base/outcome.h"
 #include "election/service-keys.h"
 #include "system/clock.h"
 
@@ -195,9 +196,10 @@ void api_result(struct api *a, struct http_request *r, const struct api_target *
                 return;
         }
         api_reply_json(r, HTTP_OK,
-                       json_pack("{s:s, s:{s:o, s:o, s:b, s:o}}", "service", t->conf->name,
+                       json_pack("{s:s, s:{s:o, s:o, s:b, s:s, s:o}}", "service", t->conf->name,
                                  "result", "index", api_json_u64(store_node_view(node).modified),
-                                 "epoch", api_json_u64(ended.epoch), "ok", ended.ok, "text",
+                                 "epoch", api_json_u64(ended.epoch), "ok", ended.ok, "outcome",
+                                 outcome_name(outcome_parse(ended.text)), "text",
                                  api_json_string(ended.text)));
 }
 

@@ -154,15 +154,15 @@ static void journal(struct engine *e, const struct node_note *note)
                 .took = note->took,
         };
         char words[FAILOVER_REASON_SIZE * 2];
-        const char *text = words;
+        struct describe_names names = e->names;
 
-        describe_note(note, &e->names, words, sizeof(words));
-        /* The record has the service as a field: it need not say it twice. */
-        if (has_service && strncmp(words, "service ", 8) == 0 && strstr(words, ": "))
-                text = strstr(words, ": ") + 2;
-        log_event(&fields, "%s", text);
-        if (e->gossip)
+        names.omits_service = true; /* the record has it as a field */
+        describe_note(note, &names, words, sizeof(words));
+        log_event(&fields, "%s", words);
+        if (e->gossip) {
+                describe_note(note, &e->names, words, sizeof(words));
                 gossiper_log(e->gossip, words);
+        }
         if (note->type == NODE_NOTE_MOVED)
                 hands_tell_state(e->link, fields.service, fields.role,
                                  failover_state_phrase(note->state_to));

@@ -19,7 +19,7 @@ unsigned conditions_from_texts(const char *reason, const char *checks_problem)
                 conditions |= CONDITION_AHEAD;
         if (starts_with(reason, REASON_BARRED_PREFIX))
                 conditions |= CONDITION_BARRED;
-        if (starts_with(reason, "address "))
+        if (starts_with(reason, REASON_ADDRESS_PREFIX))
                 conditions |= CONDITION_ADDRESS;
         if (starts_with(checks_problem, "hook "))
                 conditions |= CONDITION_HOOK_FAILED;

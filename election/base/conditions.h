@@ -21,6 +21,13 @@ enum condition {
 #define REASON_REJOINING "rejoining"
 #define REASON_AHEAD "it has WAL that the master lacks; was the master restored from a backup?"
 #define REASON_BARRED_PREFIX "before_promote failed: "
+#define REASON_ADDRESS_PREFIX "address "
+
+/* Likewise, they find the cause of a change of master by these words in the history. */
+#define CHANGE_HANDED_OVER_BY "handed over by "
+#define CHANGE_RELEASED " released the lease"
+#define CHANGE_LEASE_OF "the lease of "
+#define CHANGE_AFTER_RESTART "completed after a restart"
 
 /* The conditions of a member that sends only texts: its reason, and the problem of its checks. */
 unsigned conditions_from_texts(const char *reason, const char *checks_problem);

@@ -305,7 +305,7 @@ enum failover_effect_type {
         FAILOVER_REPORT, /* tell the others about us at once */
         /* @record replaces the version that it names; one without members removes it */
         FAILOVER_RECORD,
-        FAILOVER_END_ORDER, /* the operator's order is done or refused: @text says which */
+        FAILOVER_END_ORDER, /* the operator's order has ended: @text begins with its outcome */
         /* the restart that was ordered here has ended: @ok, @took without the database, @text */
         FAILOVER_RESTARTED,
         FAILOVER_HISTORY, /* a change of master is complete: @cause and @text say why, @took how long */

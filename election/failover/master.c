@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "election/base/memory.h"
+#include "election/base/outcome.h"
 #include "election/failover/failover-internal.h"
 #include "election/failover/observed.h"
 #include "election/failover/master.h"
@@ -51,9 +52,9 @@ static void set_cause_of_handover(struct failover *f, const struct failover_view
         enum failover_cause yielded = v->reports[v->holder].yielded;
 
         if (failover_cause_is_fault(yielded))
-                set_cause(f, yielded, "handed over by %s, %s", last, faults[yielded]);
+                set_cause(f, yielded, CHANGE_HANDED_OVER_BY "%s, %s", last, faults[yielded]);
         else
-                set_cause(f, FAILOVER_CAUSE_HANDOVER, "handed over by %s", last);
+                set_cause(f, FAILOVER_CAUSE_HANDOVER, CHANGE_HANDED_OVER_BY "%s", last);
 }
 
 static void campaign(struct failover *f, const struct failover_view *v)
@@ -65,9 +66,9 @@ static void campaign(struct failover *f, const struct failover_view *v)
         else if (v->reserved_for == f->config.self)
                 set_cause_of_handover(f, v);
         else if (v->expired)
-                set_cause(f, FAILOVER_CAUSE_EXPIRED, "the lease of %s expired", last);
+                set_cause(f, FAILOVER_CAUSE_EXPIRED, CHANGE_LEASE_OF "%s expired", last);
         else
-                set_cause(f, FAILOVER_CAUSE_RELEASED, "%s released the lease", last);
+                set_cause(f, FAILOVER_CAUSE_RELEASED, "%s" CHANGE_RELEASED, last);
         f->began = v->freed_at.usec ? v->freed_at : v->now;
         sync_campaign(f, v);
         failover_add(f, FAILOVER_CAMPAIGN);
@@ -81,7 +82,7 @@ static void promote(struct failover *f, const struct failover_view *v)
         /* Without a campaign, the process before this one had the lease: was it through with it? */
         if (!f->cause[0] && own->database != FAILOVER_DATABASE_UNKNOWN &&
             own->role != FAILOVER_ROLE_PRIMARY)
-                set_cause(f, FAILOVER_CAUSE_UNKNOWN, "completed after a restart");
+                set_cause(f, FAILOVER_CAUSE_UNKNOWN, CHANGE_AFTER_RESTART);
         care_drop(f);
         f->apart_since = INSTANT_NEVER;
         f->bootstrapped = false;
@@ -92,32 +93,38 @@ static void promote(struct failover *f, const struct failover_view *v)
 }
 
 /* Each order is answered once, though it stays in sight until its end is committed. */
-static struct failover_effect *end_order(struct failover *f, const struct failover_view *v)
+__attribute__((format(printf, 4, 5))) static void end_order(struct failover *f,
+                                                            const struct failover_view *v,
+                                                            enum outcome outcome,
+                                                            const char *format, ...)
 {
+        struct failover_effect *e = failover_add(f, FAILOVER_END_ORDER);
+        char why[FAILOVER_REASON_SIZE];
+        va_list ap;
+
+        va_start(ap, format);
+        (void)vsnprintf(why, sizeof(why), format, ap);
+        va_end(ap);
         f->order_answered = v->order.id;
-        return failover_add(f, FAILOVER_END_ORDER);
+        e->ok = outcome == OUTCOME_DONE;
+        failover_text(e, "%s%s%s", outcome_name(outcome), why[0] ? ": " : "", why);
 }
 
 /* The order for the mastership before this one; others may have been faster than its target. */
 static void end_earlier_order(struct failover *f, const struct failover_view *v)
 {
+        const char *self = failover_member(&f->config, f->config.self);
         const struct failover_order *order = &v->order;
-        struct failover_effect *e;
 
         if (order->type == FAILOVER_ORDER_NONE || order->epoch >= v->epoch)
                 return;
-        e = end_order(f, v);
-        if (order->epoch == f->handed_epoch && order->type == FAILOVER_ORDER_SWITCHOVER) {
-                failover_text(e, "undone: the target did not take over, and %s is the master again",
-                              failover_member(&f->config, f->config.self));
-                return;
-        }
-        e->ok = order->target == NODE_NOBODY || order->target == f->config.self;
-        if (e->ok)
-                failover_text(e, "done");
+        if (order->epoch == f->handed_epoch && order->type == FAILOVER_ORDER_SWITCHOVER)
+                end_order(f, v, OUTCOME_UNDONE,
+                          "the target did not take over, and %s is the master again", self);
+        else if (order->target == NODE_NOBODY || order->target == f->config.self)
+                end_order(f, v, OUTCOME_DONE, "%s", "");
         else
-                failover_text(e, "overtaken: %s has become the master",
-                              failover_member(&f->config, f->config.self));
+                end_order(f, v, OUTCOME_OVERTAKEN, "%s has become the master", self);
 }
 
 static void rule(struct failover *f, const struct failover_view *v)
@@ -147,12 +154,12 @@ __attribute__((format(printf, 2, 3))) static void set_stays(struct failover *f, 
 }
 
 /* Whoever wanted the hand-over is told that it came to nothing. */
-static void end_in_vain(struct failover *f, const struct failover_view *v, const char *how)
+static void end_in_vain(struct failover *f, const struct failover_view *v, enum outcome outcome)
 {
         if (f->is_ordered)
-                failover_text(end_order(f, v), "%s: %s", how, f->why);
+                end_order(f, v, outcome, "%s", f->why);
         else
-                set_stays(f, "%s: %s", how, f->why);
+                set_stays(f, "%s: %s", outcome_name(outcome), f->why);
 }
 
 /* This master closes whatever becomes of the target. */
@@ -201,7 +208,7 @@ static void renew(struct failover *f, const struct failover_view *v)
 
 static void undo_handover(struct failover *f, const struct failover_view *v)
 {
-        end_in_vain(f, v, "undone");
+        end_in_vain(f, v, OUTCOME_UNDONE);
         set_cause(f, FAILOVER_CAUSE_UNDONE, "a switchover was undone");
         f->began = v->now;
         plan_undo(f, v);
@@ -211,7 +218,7 @@ static void undo_handover(struct failover *f, const struct failover_view *v)
 static void stay(struct failover *f, const struct failover_view *v)
 {
         plan_drop(f);
-        end_in_vain(f, v, "undone");
+        end_in_vain(f, v, OUTCOME_UNDONE);
 }
 
 /*
@@ -228,7 +235,7 @@ static void demote(struct failover *f, const struct failover_view *v)
                 mode = FAILOVER_MODE_KILL;
         f->release_reserved = false;
         if (f->state == FAILOVER_SWITCHING)
-                end_in_vain(f, v, "failed");
+                end_in_vain(f, v, OUTCOME_FAILED);
         plan_demotion(f, v, mode);
         set_deadline(f, v, FAILOVER_STEP_LIMIT);
 }
@@ -645,19 +652,6 @@ static bool look_at_recovery(struct failover *f, const struct failover_view *v)
         return instant_reached(limit, v->now) && happen(f, v, MASTER_RECOVERY_LONG, own_report(f, v)->reason);
 }
 
-__attribute__((format(printf, 3, 4))) static bool refuse_order(struct failover *f,
-                                                               const struct failover_view *v,
-                                                               const char *format, ...)
-{
-        struct failover_effect *e = end_order(f, v);
-        va_list ap;
-
-        va_start(ap, format);
-        (void)vsnprintf(e->text, sizeof(e->text), format, ap);
-        va_end(ap);
-        return false;
-}
-
 static const struct failover_verdict *verdict_of(const struct failover_verdict *verdicts,
                                                  unsigned n, node_id node)
 {
@@ -692,8 +686,11 @@ static bool look_at_order(struct failover *f, const struct failover_view *v)
             v->order.epoch != v->epoch || f->order_answered == v->order.id)
                 return false;
         if (!(target == NODE_NOBODY ? target_find(f, v, &target, why_not)
-                                    : target_is_fit(f, v, target, why_not)))
-                return !order_may_wait(f, v) && refuse_order(f, v, "refused: %s", why_not);
+                                    : target_is_fit(f, v, target, why_not))) {
+                if (!order_may_wait(f, v))
+                        end_order(f, v, OUTCOME_REFUSED, "%s", why_not);
+                return false;
+        }
         f->target = target;
         f->is_ordered = true;
         return happen(f, v, MASTER_ORDERED, "");
@@ -846,9 +843,10 @@ static bool look_at_forced_order(struct failover *f, const struct failover_view 
         if (!own || own->eligible)
                 return false;
         if (instant_reached(limit, v->now))
-                return refuse_order(f, v, "refused: %s cannot take over: %s",
-                                    failover_member(&f->config, f->config.self), own->reason);
-        f->wake = instant_earlier(f->wake, limit);
+                end_order(f, v, OUTCOME_REFUSED, "%s cannot take over: %s",
+                          failover_member(&f->config, f->config.self), own->reason);
+        else
+                f->wake = instant_earlier(f->wake, limit);
         return false;
 }
 

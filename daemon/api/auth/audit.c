@@ -102,6 +102,13 @@ void audit_describe(const struct api *a, const struct http_request *r, bool is_o
                        strcmp(r->path, "/v1/gossip/tags") == 0;
 }
 
+static const char *failure_name(int status)
+{
+        if (status == 409)
+                return "refused";
+        return status < HTTP_INTERNAL ? "not done" : "unknown";
+}
+
 const char *audit_result(int status, const void *body, size_t n, char ret[static AUDIT_TEXT_SIZE])
 {
         json_auto_t *answer = NULL;
@@ -114,8 +121,7 @@ const char *audit_result(int status, const void *body, size_t n, char ret[static
         answer = json_loadb(body, n, 0, NULL);
         (void)json_unpack(answer, "{s?s, s?s}", "message", &why, "error",
                           &why); /* or it gives no reason */
-        (void)snprintf(ret, AUDIT_TEXT_SIZE, "%s (%d) %s",
-                       status < HTTP_INTERNAL ? "not done" : "unknown", status, why);
+        (void)snprintf(ret, AUDIT_TEXT_SIZE, "%s (%d) %s", failure_name(status), status, why);
         return ret;
 }
 

@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "daemon/executor/internal.h"
+#include "election/base/conditions.h"
 
 void slot_object(const struct address_slot *a, char ret[static REASON_SIZE], const char *format,
                  ...)
@@ -17,7 +18,7 @@ void slot_object(const struct address_slot *a, char ret[static REASON_SIZE], con
         va_list ap;
         int n;
 
-        n = snprintf(ret, REASON_SIZE, "address %s: ", slot_print(a, text));
+        n = snprintf(ret, REASON_SIZE, REASON_ADDRESS_PREFIX "%s: ", slot_print(a, text));
         va_start(ap, format);
         (void)vsnprintf(ret + n, REASON_SIZE - (size_t)n, format, ap); /* may be cut */
         va_end(ap);

@@ -5,6 +5,7 @@
 
 #include "daemon/failoverctl/ctl.h"
 #include "daemon/failoverctl/machine/manager.h"
+#include "election/base/outcome.h"
 
 #define MOVE_TIMEOUT (90 * USEC_PER_SEC) /* longer than the order itself lives */
 #define SETUP_TIMEOUT (24 * 3600 * USEC_PER_SEC)
@@ -233,24 +234,17 @@ static int64_t result_number(struct waiting *w)
         return number;
 }
 
-static bool begins_with(const char *s, const char *prefix)
-{
-        return strncmp(s, prefix, strlen(prefix)) == 0;
-}
-
 /* What was begun and had to be undone is a failure; what was not begun was refused. */
 static enum ctl_exit print_result(struct waiting *w, const json_t *result)
 {
         const char *text = ctl_string(result, "text");
+        enum outcome outcome = outcome_parse(text);
+        bool was_begun = outcome == OUTCOME_UNDONE || outcome == OUTCOME_FAILED;
         char done[NAME_SIZE + 64];
         struct ctl_answer a;
 
         if (!ctl_bool(result, "ok"))
-                return print_end(w,
-                                 begins_with(text, "undone") || begins_with(text, "failed")
-                                         ? CTL_NO
-                                         : CTL_REFUSED,
-                                 text);
+                return print_end(w, was_begun ? CTL_NO : CTL_REFUSED, text);
         get_status(w, &a);
         (void)snprintf(done, sizeof(done), "done: %s is the master of %s",
                        ctl_string(service_of(a.body, w->service), "holder"), w->service);

@@ -185,6 +185,25 @@ def test_the_list_is_served_and_scripts_still_get_strings(lab):
     check("%(text)s; %(advice)s" % served in printed["problems"], printed)
 
 
+def test_a_refused_command_is_recorded_as_refused(lab):
+    def events(kind):
+        return [e for e in lab.witness.ctl_json("history", SERVICE).get("events", []) if e["kind"] == kind]
+
+    master, standby = lab.wait_whole()
+    with unplugged(standby):
+        wait_named(master, "address")
+        equal(master.ctl_json("switchover", SERVICE, "--to", standby.name)["exit"], 4)
+    event, = wait_for("the result in the history", lambda: events("result"), poll=POLL)
+    equal(event["details"], {"command": "switchover", "outcome": "refused"})
+    check(standby.name in event["text"] and "carrier" in event["text"], event)
+    equal(json.loads(get(master, "/v1/services/%s/result" % SERVICE))["result"]["outcome"], "refused")
+
+    master.ctl("clone", SERVICE, check=False)  # the member that is asked refuses this itself
+    wait_for("the refusal in the audit log", lambda: any(
+        "/clone" in e["details"]["what"] and e["details"]["result"].startswith("refused") for e in events("order")),
+        poll=POLL)
+
+
 @pytest.mark.own_lab
 def test_a_move_because_of_a_failing_check_is_a_failover(lab):
     master, standby = lab.wait_whole()

@@ -105,6 +105,8 @@ def test_primary_that_stays_unhealthy_gives_way_if_it_may(lab):
     session.end()
     equal(lab.wait_whole()[0].name, standby.name, "the primary")
     check("the service is unhealthy here" in primary.log(), "the journal does not say why it moved")
+    equal(standby.ctl_json("history")["history"][-1]["cause"], "unhealthy")
+    check("WARNING" in standby.ctl("check", "last-failover", check=False), "the move does not count as a failover")
     client.stop()
     equal(lab.missing(client.acks()), [], "writes that are gone")
     print("    missed for %.3f s" % client.outage(since))

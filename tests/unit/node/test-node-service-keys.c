@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "election/base/outcome.h"
 #include "election/service-keys.h"
 
 static void each_key_has_its_path(void **state)
@@ -55,6 +56,16 @@ static void result_is_written_and_read(void **state)
         assert_string_equal(value, "17 failed refused: db2 is 5 bytes behind");
         assert_true(service_result_parse("17 ok done", &result));
         assert_true(result.ok);
+}
+
+static void outcome_does_not_depend_on_the_reason(void **state)
+{
+        (void)state;
+        for (enum outcome outcome = 0; outcome < OUTCOMES; outcome++)
+                assert_int_equal(outcome_parse(outcome_name(outcome)), outcome);
+        assert_int_equal(outcome_parse("undone: failed: refused"), OUTCOME_UNDONE);
+        assert_int_equal(outcome_parse("failed: undone"), OUTCOME_FAILED);
+        assert_int_equal(outcome_parse("postponed: failed"), OUTCOME_REFUSED);
 }
 
 static void change_is_written_and_read(void **state)
@@ -118,6 +129,7 @@ int main(void)
                 cmocka_unit_test(each_key_has_its_path),
                 cmocka_unit_test(order_is_written_and_read),
                 cmocka_unit_test(result_is_written_and_read),
+                cmocka_unit_test(outcome_does_not_depend_on_the_reason),
                 cmocka_unit_test(change_is_written_and_read),
                 cmocka_unit_test(a_cause_survives_any_wording),
                 cmocka_unit_test(what_is_no_such_value_is_refused),
