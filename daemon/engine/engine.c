@@ -515,6 +515,7 @@ static void on_alive(evutil_socket_t fd, short what, void *userdata)
         e->is_preferred = e->is_preferred || session_prefer();
         engine_tls_refresh(e);
         engine_marks_second(e);
+        engine_members_second(e);
         engine_vitals_second(e);
         engine_handlers_second(e);
         e->calls->second(e->api);

@@ -72,6 +72,8 @@ const char *engine_tls_refusal(const struct engine *e, node_id id);
 bool engine_is_connected(const struct engine *e, node_id id, char *ret_reason, size_t size);
 /* Whether it is connected, and not known to stand still. */
 bool engine_is_up(const struct engine *e, node_id id);
+/* Whether the cluster has removed this member. It informs people; no decision uses it. */
+bool engine_is_removed(const struct engine *e);
 /* What the death of its master would do to @service. False if this member cannot know: the reason says why. */
 bool engine_foresee(const struct engine *e, size_t service, struct failover_prospect *ret);
 /* How often hooks without must_succeed have failed at @step, which did not fail for that. */

@@ -90,6 +90,7 @@ struct engine {
         struct snapshot_reader *loaded; /* the snapshot that the log goes on from, or NULL */
         struct snapshot_id loaded_id;
         struct members joined; /* whom a member that joins can talk to; else none */
+        bool has_told_removal;
         uint64_t disk_incarnation;
         struct milestones milestones; /* of our log, as it is now */
 
@@ -175,6 +176,7 @@ void engine_reload(struct engine *e, const char *path);
 int engine_members_found(struct engine *e, struct members *ret);
 /* Takes over the node's list: configuration, words, connections. */
 void engine_members_follow(struct engine *e);
+void engine_members_second(struct engine *e);
 /* Who the members are for the connections; returns how many. */
 unsigned engine_members_peers(const struct engine *e, struct peers_member ret[MEMBERS_MAX]);
 

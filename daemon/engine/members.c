@@ -139,3 +139,37 @@ void engine_members_follow(struct engine *e)
         if (e->gossip)
                 gossiper_members_changed(e->gossip);
 }
+
+/*
+ * A member that was up has its own removal in its log. One that joins also sees lists without
+ * itself while it catches up, but the others talk to it. A member that was down learns it from
+ * their refusals; one refusal alone may come from a member that is behind.
+ */
+bool engine_is_removed(const struct engine *e)
+{
+        const struct members *list = list_of(e);
+        unsigned n_others = 0, n_up = 0, n_refusing = 0;
+
+        for (unsigned i = 0; e->peers && i < list->n; i++) {
+                struct peers_status status;
+
+                if (!peers_status(e->peers, list->list[i].id, &status))
+                        continue;
+                n_others++;
+                n_up += status.is_up;
+                n_refusing += status.lacks_us;
+        }
+        if (2 * n_refusing > n_others)
+                return true;
+        return n_others > 0 && n_up == 0 && !members_by_name(list, e->conf->node.name);
+}
+
+void engine_members_second(struct engine *e)
+{
+        bool is_removed = engine_is_removed(e);
+
+        if (is_removed && !e->has_told_removal)
+                (void)log_warning(0, "%s was removed from cluster %s; stop failoverd here",
+                                  e->conf->node.name, e->conf->cluster.name);
+        e->has_told_removal = is_removed;
+}

@@ -16,14 +16,17 @@ void conn_greet(struct conn *conn, node_id to, const char *refusal)
         struct peers *p = conn->p;
         struct peers_greeting greeting = {
                 .cluster_id = p->config.cluster_id,
-                .incarnation = p->config.incarnation,
                 .from = p->config.self,
                 .to = to,
                 .is_refusal = refusal != NULL,
                 .is_outdated = conn->is_outdated,
+                .is_unlisted = conn->is_unlisted,
         };
 
-        if (p->config.milestones)
+        /* Only members may know our disk, since it identifies us. */
+        if (!conn->is_unlisted)
+                greeting.incarnation = p->config.incarnation;
+        if (!conn->is_unlisted && p->config.milestones)
                 greeting.milestones = *p->config.milestones;
         conn->named = milestones_last(&greeting.milestones).number;
         if (refusal)
@@ -196,6 +199,13 @@ static void hear_greeting(struct conn *conn, const struct peers_greeting *greeti
         }
 }
 
+/* Whether a greeting comes from our cluster, but from no member. That is how a removed one returns. */
+static bool is_unlisted(struct peers *p, const struct peers_greeting *greeting)
+{
+        return greeting->cluster_id == p->config.cluster_id && greeting->from != p->config.self &&
+               !peers_find(p, greeting->from);
+}
+
 /*
  * Whether our log has gone on since we greeted: the other side may have heard of that first, and taken the
  * greeting for that of an older copy. The next one tells.
@@ -230,6 +240,7 @@ static void hear_answer(struct conn *conn, const struct peers_greeting *greeting
         if (reason[0]) {
                 peers_tell_refusal(peer, type, reason);
                 conn_lose(conn, reason);
+                peer->status.lacks_us = greeting->is_unlisted && !peer->status.is_up;
                 return;
         }
         if (conn == peer->successor)
@@ -239,6 +250,7 @@ static void hear_answer(struct conn *conn, const struct peers_greeting *greeting
         peer->backoff = BACKOFF_MIN_USEC;
         peer->refusal[0] = '\0';
         peer->status.reason[0] = '\0';
+        peer->status.lacks_us = false;
         peer->status.is_up = true;
         peer->status.since = clock_now();
         conn_open(conn);
@@ -253,7 +265,8 @@ void conn_greeted(struct conn *conn, const uint8_t *bytes, size_t n)
         int r;
 
         r = peers_greeting_parse(bytes, n, &greeting, &version);
-        if (!conn->is_ours && !peers_is_known_address(conn->p, &conn->from) &&
+        conn->is_unlisted = r == 0 && !conn->is_ours && is_unlisted(conn->p, &greeting);
+        if (!conn->is_ours && !conn->is_unlisted && !peers_is_known_address(conn->p, &conn->from) &&
             (r < 0 || !names_disk(peers_find(conn->p, greeting.from), &greeting))) {
                 conn_lose(conn, "a stranger"); /* who is told nothing */
                 return;

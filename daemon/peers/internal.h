@@ -34,6 +34,7 @@ struct conn {
         enum conn_state state;
         /* what the other side has on its disk is an older copy, so it is refused */
         bool is_outdated;
+        bool is_unlisted;
         uint64_t named; /* the last milestone of our log in our greeting */
         struct address from; /* of one that was accepted */
         struct address own; /* our end of one that we made */

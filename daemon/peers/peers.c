@@ -122,6 +122,7 @@ void peer_lose_out(struct peer *peer, const char *reason)
         peers_arm(peer->retry, half + random_below(&peer->p->random, half + 1));
         peer->backoff = backoff_next(peer->backoff, BACKOFF_MAX_USEC);
         (void)snprintf(peer->status.reason, sizeof(peer->status.reason), "%s", reason);
+        peer->status.lacks_us = false;
         if (!peer->status.is_up)
                 return;
         peer->status.is_up = false;

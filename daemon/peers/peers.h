@@ -127,6 +127,7 @@ const char *peers_succession_problem(const struct peers *p, node_id node);
 struct peers_status {
         bool is_up; /* we can send */
         bool is_heard; /* it can send to us */
+        bool lacks_us; /* it refused our last attempt, because we are not in its member list */
         uint64_t incarnation; /* of its disk, as it said; 0: it has not introduced itself yet */
         struct instant since; /* when is_up changed last */
         uint64_t n_sent; /* messages */

@@ -9,6 +9,9 @@
 
 static const uint64_t greeting_magic = 0x52454550564f4146; /* "FAOVPEER" */
 
+/* To earlier versions, any value but 0 is a refusal. */
+enum { REFUSAL_UNLISTED = 2 };
+
 static void put_milestones(struct buffer *b, const struct milestones *m)
 {
         buffer_put_u8(b, (uint8_t)m->n);
@@ -44,7 +47,7 @@ void peers_greeting_put(struct buffer *b, const struct peers_greeting *greeting)
         buffer_put_u8(b, greeting->from);
         buffer_put_u8(b, greeting->to);
         put_milestones(b, &greeting->milestones);
-        buffer_put_u8(b, greeting->is_refusal);
+        buffer_put_u8(b, greeting->is_unlisted ? REFUSAL_UNLISTED : greeting->is_refusal);
         buffer_put_u8(b, greeting->is_outdated);
         buffer_put_string(b, greeting->reason);
 }
@@ -54,6 +57,7 @@ int peers_greeting_parse(const uint8_t *bytes, size_t n, struct peers_greeting *
 {
         struct reader r = reader_of(bytes, n);
         uint32_t version;
+        uint8_t refusal;
 
         if (reader_get_u64(&r) != greeting_magic)
                 return -EBADMSG;
@@ -69,7 +73,9 @@ int peers_greeting_parse(const uint8_t *bytes, size_t n, struct peers_greeting *
         ret->from = reader_get_u8(&r);
         ret->to = reader_get_u8(&r);
         get_milestones(&r, &ret->milestones);
-        ret->is_refusal = reader_get_u8(&r) != 0;
+        refusal = reader_get_u8(&r);
+        ret->is_refusal = refusal != 0;
+        ret->is_unlisted = refusal == REFUSAL_UNLISTED;
         ret->is_outdated = reader_get_u8(&r) != 0;
         reader_get_string(&r, ret->reason, sizeof(ret->reason));
         if (!reader_done(&r))

@@ -26,6 +26,7 @@ struct peers_greeting {
         struct milestones milestones; /* of the sender's log */
         bool is_refusal; /* only in an answer: @reason says why, the connection ends */
         bool is_outdated; /* and it is because the log of the other side is an older copy */
+        bool is_unlisted; /* or because the other side is not in the sender's member list */
         char reason[PEERS_REASON_SIZE];
 };
 

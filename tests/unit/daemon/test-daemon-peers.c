@@ -732,6 +732,36 @@ static void stranger_is_turned_away_and_told_once(void **state)
                             "127.0.0.98: no member has this address");
 }
 
+static bool is_closed_without_a_word(struct fixture *f, const struct wait *w)
+{
+        uint8_t byte;
+        ssize_t n = recv(w->fd, &byte, 1, MSG_DONTWAIT | MSG_PEEK);
+
+        (void)f;
+        return n == 0 || (n < 0 && errno != EAGAIN);
+}
+
+static void removed_member_is_told_so_and_nothing_else(void **state)
+{
+        struct peers_greeting greeting = greeting_from(9), answer;
+        struct fixture *f = *state;
+        struct wait silence = { .f = f, .condition = is_closed_without_a_word };
+        int fd;
+
+        start(f, 1);
+        fd = raw_visit(f, STRANGER);
+        raw_greet(fd, &greeting);
+        answer = raw_answer(f, fd);
+        assert_true(answer.is_refusal && answer.is_unlisted);
+        assert_int_equal(answer.incarnation, 0);
+        assert_true(wait_until_closed(f, fd));
+
+        greeting.cluster_id++;
+        silence.fd = raw_visit(f, STRANGER);
+        raw_greet(silence.fd, &greeting);
+        assert_true(deadline_wait(turn, &silence, WAIT_MSEC));
+}
+
 /* It may be the member, or a copy of its machine: only one of them can be where the list has it. */
 static void member_from_elsewhere_promises_nothing(void **state)
 {
@@ -1011,6 +1041,7 @@ int main(void)
                 TEST(greetings_that_do_not_fit_are_answered_with_the_reason),
                 TEST(other_version_is_answered_with_the_reason),
                 TEST(stranger_is_turned_away_and_told_once),
+                TEST(removed_member_is_told_so_and_nothing_else),
                 TEST(member_from_elsewhere_promises_nothing),
                 TEST(garbage_harms_nobody),
                 TEST(frame_that_is_too_large_ends_the_connection),
