@@ -72,6 +72,8 @@ env.pgbouncer-switchovers   = SWITCHOVERS=$(or $(SWITCHOVERS),50)
 suite.e2e-monitoring        = tests/e2e/monitoring
 suite.incidents             = $(call e2e,monitoring,incidents*) -s
 env.incidents               = NAMED_WITHIN=15
+suite.false-alarms          = $(call e2e,monitoring,false_alarms) -s
+env.false-alarms            = MINUTES=$(or $(MINUTES),60) SWITCHOVERS=$(or $(SWITCHOVERS),20) RATE=$(or $(RATE),200)
 suite.e2e-journal           = $(call e2e,monitoring,journal)
 
 suite.e2e-tls               = $(call e2e,security,tls tls_company_ca tls_limits)
