@@ -1,16 +1,40 @@
 /* Problems that concern no single service: the quorum, the members, certificates, the log's disk. */
+#include <inttypes.h>
+
 #include "daemon/problems/internal.h"
+
+/* The plugin's default thresholds are the same. */
+enum { CLOCK_OFFSET_MAX_MSEC = 1000, FREE_LOW_PERCENT = 10, FREE_CRITICAL_PERCENT = 5 };
+
+void problems_of_disk_space(const struct subject *s, const json_t *disk, const char *whose)
+{
+        json_int_t size = number_at(disk, "size");
+        double percent = size > 0 ? 100 * (double)number_at(disk, "free") / (double)size : 100;
+        json_t *problem;
+
+        if (percent >= FREE_LOW_PERCENT)
+                return;
+        problem = problem_add(s, PROBLEM_DISK_LOW, "%s disk on %s has only %.1f%% free", whose,
+                              s->node, percent);
+        if (percent < FREE_CRITICAL_PERCENT)
+                problem_escalate(problem);
+}
 
 static void judge_member(json_t *list, const char *here, const json_t *member)
 {
         const struct subject s = { .list = list, .node = text_at(member, "name") };
         const char *reason = text_at(member, "reason");
+        json_int_t offset = number_at(member, "clock_offset_ms");
 
         if (!is_true(member, "connected"))
                 problem_add(&s, PROBLEM_MEMBER_UNREACHABLE, "%s cannot reach member %s%s%s", here,
                             s.node, colon_before(reason), reason);
         else if (is_false(member, "up"))
                 problem_add(&s, PROBLEM_MEMBER_SILENT, "%s does not respond", s.node);
+        if (imaxabs(offset) > CLOCK_OFFSET_MAX_MSEC)
+                problem_add(&s, PROBLEM_CLOCK_OFFSET, "the clock of %s is %.1f s %s that of %s",
+                            s.node, (double)imaxabs(offset) / 1000,
+                            offset > 0 ? "ahead of" : "behind", here);
 }
 
 static void judge_certificates(const struct subject *s, const json_t *status)
@@ -38,6 +62,11 @@ void problems_of_cluster(json_t *list, const json_t *status)
         const json_t *disk = json_object_get(status, "disk");
         size_t i;
 
+        if (is_true(raft, "removed")) {
+                problem_add(&s, PROBLEM_REMOVED, "%s was removed from cluster %s", s.node,
+                            text_at(status, "cluster"));
+                return;
+        }
         judge_certificates(&s, status);
         if (!has_text(raft, "leader"))
                 problem_add(&s, PROBLEM_NO_QUORUM,
@@ -47,6 +76,7 @@ void problems_of_cluster(json_t *list, const json_t *status)
         if (has_text(disk, "state") && !is_word(disk, "state", "well"))
                 problem_add(&s, PROBLEM_LOG_DISK,
                             "failoverd's disk on %s is full or accepts no writes", s.node);
+        problems_of_disk_space(&s, disk, "failoverd's");
         if (!is_true(raft, "current"))
                 problem_add(&s, PROBLEM_NOT_CURRENT,
                             "%s has not caught up with the cluster since its start, so its view of "

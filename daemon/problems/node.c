@@ -1,7 +1,7 @@
 /* Problems of one node of a service, by its last report. */
 #include "daemon/problems/internal.h"
 
-enum { LAG_MAX_MSEC = 30000 };
+enum { LAG_MAX_MSEC = 10000 }; /* also the plugin's default threshold */
 
 bool problems_node_has(const json_t *node, enum condition condition)
 {

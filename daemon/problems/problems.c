@@ -16,6 +16,7 @@ static const struct {
         enum problem_severity severity, severity_on_master;
         const char *advice;
 } codes[PROBLEM_CODES] = {
+        [PROBLEM_REMOVED]             = { "removed",             CRITICAL, "stop failoverd on this machine, or add it again with an empty data directory" },
         [PROBLEM_NO_QUORUM]           = { "no_quorum",           CRITICAL, "start the other members, or repair the network between them" },
         [PROBLEM_NOT_CURRENT]         = { "not_current",         WARNING,  "ask another member" },
         [PROBLEM_NOT_VOTING]          = { "not_voting",          WARNING,  "ask a member that votes" },
@@ -24,6 +25,8 @@ static const struct {
         [PROBLEM_MEMBERS_DIFFER]      = { "members_differ",      WARNING,  "correct the configuration files" },
         [PROBLEM_CERTIFICATE]         = { "certificate",         WARNING,  "run \"failoverctl tls status\", and renew the certificate" },
         [PROBLEM_LOG_DISK]            = { "log_disk",            CRITICAL, "free some space in failoverd's data directory" },
+        [PROBLEM_DISK_LOW]            = { "disk_low",            WARNING,  "free some space, or enlarge the file system" },
+        [PROBLEM_CLOCK_OFFSET]        = { "clock_offset",        WARNING,  "check the time synchronization on both machines" },
 
         [PROBLEM_TWO_MASTERS]         = { "two_masters",         CRITICAL, "if failoverd does not shut that database down, stop it yourself" },
         [PROBLEM_FENCED]              = { "fenced",              CRITICAL, "disconnect that machine from its clients, or power it off" },

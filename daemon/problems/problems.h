@@ -14,6 +14,7 @@
 
 /* The names are an interface, and each has a heading in docs/runbook.md. */
 enum problem_code {
+        PROBLEM_REMOVED,
         PROBLEM_NO_QUORUM,
         PROBLEM_NOT_CURRENT,
         PROBLEM_NOT_VOTING,
@@ -22,6 +23,8 @@ enum problem_code {
         PROBLEM_MEMBERS_DIFFER,
         PROBLEM_CERTIFICATE,
         PROBLEM_LOG_DISK,
+        PROBLEM_DISK_LOW,
+        PROBLEM_CLOCK_OFFSET,
 
         PROBLEM_TWO_MASTERS,
         PROBLEM_FENCED,
@@ -85,6 +88,15 @@ const char *problem_severity_name(enum problem_severity severity);
 bool problem_is(const json_t *problem, enum problem_code code);
 /* A severity of a later version counts as a warning. */
 enum problem_severity problem_severity(const json_t *problem);
+
+/* The first problem in @list that keeps the member from judging @service, or NULL. */
+const json_t *problems_blinding(const json_t *list, const json_t *service);
+
+/*
+ * Returns a new copy of the service's "can_failover" that agrees with @list. Its "code" names the
+ * problem that stands in the way. Manual mode and a single node are a "no" without a code.
+ */
+json_t *problems_can_failover(const json_t *list, const json_t *service);
 
 /* For an entry of a service's "nodes". */
 bool problems_node_has(const json_t *node, enum condition condition);

@@ -43,6 +43,7 @@ static void judge_disk_here(const struct subject *here, const json_t *disk)
                 problem_add(here, PROBLEM_DATABASE_DISK, "the database's disk on %s %s", here->node,
                             is_word(disk, "state", "hangs") ? "hangs"
                                                             : "is full or accepts no writes");
+        problems_of_disk_space(here, disk, "the database's");
 }
 
 static bool has_any_database(const json_t *service)
@@ -164,7 +165,7 @@ void problems_of_service(json_t *list, const json_t *status, const json_t *servi
 
         judge_second_masters(&s, service);
         judge_disk_here(&here, json_object_get(service, "disk_here"));
-        if (!is_true(raft, "current"))
+        if (!is_true(raft, "current") || is_true(raft, "removed"))
                 return; /* all else comes from an old log */
         judge_lease(&s, service);
         if (lacks_vote(raft, service)) {

@@ -1,5 +1,7 @@
 # Alert rules for Prometheus; metrics.md lists them. Scrape every member, witnesses included.
-# A clause that ends in "unless on (cluster) failoverd_problems" is for earlier versions, which lack that metric.
+# The rules select from failoverd_problem, the list that "failoverctl status" prints.
+# A join with failoverd_build_info keeps only what a member says about its own node.
+# A clause that ends in "unless on (...) failoverd_problems" is for earlier versions, which lack that metric.
 groups:
   - name: failoverd
     rules:
@@ -11,7 +13,10 @@ groups:
           summary: "failoverd on {{ $labels.instance }} does not answer"
 
       - alert: FailoverdNoQuorum
-        expr: max by (cluster) (failoverd_raft_has_leader) == 0
+        expr: >-
+          max by (cluster) (failoverd_problem{code="no_quorum"}) unless on (cluster) failoverd_raft_has_leader == 1
+          or max by (cluster) (failoverd_raft_has_leader) == 0
+          unless on (cluster) failoverd_problems
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -19,7 +24,10 @@ groups:
 
       - alert: FailoverdPeerDown
         expr: >-
-          min by (cluster, peer) (failoverd_peer_up and on (instance, cluster) failoverd_raft_has_leader == 1) == 0
+          max by (cluster, peer) (label_replace(failoverd_problem{code=~"member_unreachable|member_silent"},
+          "peer", "$1", "node", "(.+)") and on (instance, cluster) failoverd_raft_has_leader == 1)
+          or min by (cluster, peer) (failoverd_peer_up and on (instance, cluster) failoverd_raft_has_leader == 1) == 0
+          unless on (cluster) failoverd_problems
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -38,14 +46,20 @@ groups:
 
       - alert: FailoverdTwoMasters
         expr: >-
-          max by (cluster, service) (failoverd_split_brain_suspected > 0
-          or increase(failoverd_split_brains_total[1h]) > 0)
+          max by (cluster, service) (failoverd_problem{code="two_masters"}
+          or increase(failoverd_split_brains_total[1h]) > 0
+          or failoverd_split_brain_suspected > 0
+          unless on (instance, cluster) failoverd_problems)
         labels: {severity: critical}
         annotations:
           summary: "Service {{ $labels.service }} may have had two masters within the last hour"
 
       - alert: FailoverdFenced
-        expr: failoverd_fence_result == 0
+        expr: >-
+          max without (code, severity, node) (failoverd_problem{code="fenced"}
+          and on (instance, cluster, node) failoverd_build_info)
+          or failoverd_fence_result == 0
+          unless on (instance, cluster) failoverd_problems
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot verify that it has released {{ $labels.service }}"
@@ -95,6 +109,9 @@ groups:
       - alert: FailoverdLossPossible
         expr: >-
           min by (cluster, service) (failoverd_loss_bound_seconds and on (instance, cluster) failoverd_raft_has_leader == 1) > 30
+          and on (cluster, service) failoverd_problem{severity!="notice"}
+          or min by (cluster, service) (failoverd_loss_bound_seconds and on (instance, cluster) failoverd_raft_has_leader == 1) > 30
+          unless on (cluster) failoverd_problems
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -116,8 +133,9 @@ groups:
           max by (cluster, service, node, code) (failoverd_problem{severity!="notice",
           code!~"no_quorum|not_voting|member_unreachable|member_silent|log_disk|database_disk|two_masters|fenced",
           code!~"no_master|paused|cannot_fail_over|commits_blocked|unprotected|sync_bypassed|standby_lags|diverged",
-          code!~"database_down|database_unhealthy|check_failing|check_ignored"}
-          and on (instance, cluster) failoverd_raft_has_leader == 1)
+          code!~"database_down|database_unhealthy|check_failing|check_ignored|disk_low|clock_offset"}
+          and on (instance, cluster) failoverd_raft_has_leader == 1
+          or failoverd_problem{code="removed"})
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -130,42 +148,69 @@ groups:
           summary: "Service {{ $labels.service }} has failed over; see failoverctl history"
 
       - alert: FailoverdAddressMissing
-        expr: failoverd_vip_present == 0 and failoverd_lease_held == 1
+        expr: >-
+          max without (code, severity, node) (failoverd_problem{code="address", severity="critical"}
+          and on (instance, cluster, node) failoverd_build_info)
+          or failoverd_vip_present == 0 and failoverd_lease_held == 1
+          unless on (instance, cluster) failoverd_problems
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} is the master of {{ $labels.service }} without its addresses"
 
       - alert: FailoverdElasticAddressElsewhere
-        expr: failoverd_eip_owner_match == 0
+        expr: >-
+          max without (code, severity, node) (failoverd_problem{code="elastic_ip", severity="critical"}
+          and on (instance, cluster, node) failoverd_build_info)
+          or failoverd_eip_owner_match == 0
+          unless on (instance, cluster) failoverd_problems
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "The cloud does not confirm the addresses of {{ $labels.service }} at its master"
 
       - alert: FailoverdCloudUnreachable
-        expr: failoverd_eip_unknown == 1
+        expr: >-
+          failoverd_eip_unknown == 1
+          and on (instance, cluster, service) (failoverd_problem{code="elastic_ip"}
+          and on (instance, cluster, node) failoverd_build_info)
+          or failoverd_eip_unknown == 1
+          unless on (instance, cluster) failoverd_problems
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot ask the cloud about {{ $labels.service }}"
 
       - alert: FailoverdCheckRed
-        expr: failoverd_check_state{state="red"} == 1
+        expr: >-
+          failoverd_check_state{state="red"} == 1
+          and on (instance, cluster, service) (failoverd_problem{code="check_failing"}
+          and on (instance, cluster, node) failoverd_build_info)
+          or failoverd_check_state{state="red"} == 1
+          unless on (instance, cluster) failoverd_problems
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "Check {{ $labels.check }} of {{ $labels.service }} is red on {{ $labels.instance }}"
 
       - alert: FailoverdCheckBroken
-        expr: failoverd_check_broken == 1
+        expr: >-
+          failoverd_check_broken == 1
+          and on (instance, cluster, service) (failoverd_problem{code="check_ignored"}
+          and on (instance, cluster, node) failoverd_build_info)
+          or failoverd_check_broken == 1
+          unless on (instance, cluster) failoverd_problems
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "Check {{ $labels.check }} of {{ $labels.service }} gives no result on {{ $labels.instance }}"
 
       - alert: FailoverdDatabaseUnhealthy
-        expr: failoverd_database_healthy == 0
+        expr: >-
+          max without (code, severity, node) (failoverd_problem{code=~"database_absent|database_down|database_unhealthy"}
+          and on (instance, cluster, node) failoverd_build_info)
+          or failoverd_database_healthy == 0
+          unless on (instance, cluster) failoverd_problems
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -173,7 +218,8 @@ groups:
 
       - alert: FailoverdStandbyLags
         expr: >-
-          max by (cluster, service, node) (failoverd_problem{code="standby_lags"})
+          max by (cluster, service, node) (failoverd_replication_lag_seconds > 30
+          and on (instance, cluster, service, node) failoverd_problem{code="standby_lags"})
           or max by (cluster, service, node) (failoverd_replication_lag_seconds) > 30
           unless on (cluster) failoverd_problems
         for: 2m
@@ -192,7 +238,10 @@ groups:
           summary: "{{ $labels.node }} has data that the master of {{ $labels.service }} never had"
 
       - alert: FailoverdDiskFails
-        expr: failoverd_disk_writable == 0 or failoverd_database_disk_writable == 0
+        expr: >-
+          max without (code, severity, node) (failoverd_problem{code=~"log_disk|database_disk"})
+          or (failoverd_disk_writable == 0 or failoverd_database_disk_writable == 0)
+          unless on (instance, cluster) failoverd_problems
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -200,15 +249,21 @@ groups:
 
       - alert: FailoverdDiskFills
         expr: >-
-          failoverd_disk_free_bytes / failoverd_disk_size_bytes < 0.1
-          or failoverd_database_disk_free_bytes / failoverd_database_disk_size_bytes < 0.1
+          max without (code, severity, node) (failoverd_problem{code="disk_low"})
+          or (failoverd_disk_free_bytes / failoverd_disk_size_bytes < 0.1
+          or failoverd_database_disk_free_bytes / failoverd_database_disk_size_bytes < 0.1)
+          unless on (instance, cluster) failoverd_problems
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "A disk of {{ $labels.instance }} has less than 10% free"
 
       - alert: FailoverdClocksDiffer
-        expr: abs(failoverd_clock_offset_seconds) > 1
+        expr: >-
+          max without (code, severity, node) (label_replace(failoverd_problem{code="clock_offset"},
+          "peer", "$1", "node", "(.+)"))
+          or abs(failoverd_clock_offset_seconds) > 1
+          unless on (instance, cluster) failoverd_problems
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -221,7 +276,11 @@ groups:
           summary: "failoverd on {{ $labels.instance }} stood still for more than half a second"
 
       - alert: FailoverdCertificateExpires
-        expr: failoverd_tls_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        expr: >-
+          failoverd_tls_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+          and on (instance, cluster) failoverd_problem{code="certificate"}
+          or failoverd_tls_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+          unless on (instance, cluster) failoverd_problems
         for: 1h
         labels: {severity: warning}
         annotations:

@@ -56,6 +56,27 @@ static void read_history(struct tally *t, struct store *store, const char *servi
         }
 }
 
+static void sample_clock(struct tally_clock *c, const struct failover_report *r)
+{
+        if (r->wall == 0 || r->heard_wall == 0 || r->heard_wall == c->heard_wall)
+                return;
+        c->heard_wall = r->heard_wall;
+        c->offsets_msec[c->n++ % TALLY_CLOCK_SAMPLES] = (int64_t)(r->wall / USEC_PER_MSEC) -
+                                                        (int64_t)(r->heard_wall / USEC_PER_MSEC);
+}
+
+/* A sample is too low by the time that its report was on the way, so the highest is the best. */
+int64_t tally_clock_offset_msec(const struct tally *t, node_id id)
+{
+        const struct tally_clock *c = &t->clocks[id];
+        int64_t highest = c->offsets_msec[0];
+
+        for (size_t i = 1; i < TALLY_CLOCK_SAMPLES && i < c->n; i++)
+                if (c->offsets_msec[i] > highest)
+                        highest = c->offsets_msec[i];
+        return highest;
+}
+
 void tally_look(struct tally *t, const struct node *n, size_t service, struct instant now)
 {
         const struct failover_report *master;
@@ -67,6 +88,8 @@ void tally_look(struct tally *t, const struct node *n, size_t service, struct in
         if (v.epoch > t->epoch_read)
                 read_history(t, node_store(n), v.name);
         t->has_read_history = true;
+        for (node_id id = 1; id <= MEMBERS_MAX; id++)
+                sample_clock(&t->clocks[id], &v.reports[id]);
         master = &v.reports[v.holder];
         if (master->state == FAILOVER_MASTER && position_says_how_far(&master->position))
                 trail_add(&t->trail, master->position.lsn, master->heard);

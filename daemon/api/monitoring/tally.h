@@ -5,6 +5,15 @@
 #include "daemon/api/monitoring/trail.h"
 #include "election/node.h"
 
+enum { TALLY_CLOCK_SAMPLES = 3 };
+
+/* How far a node's wall clock was ahead of ours in its last reports. */
+struct tally_clock {
+        int64_t offsets_msec[TALLY_CLOCK_SAMPLES]; /* a ring */
+        uint64_t n;
+        uint64_t heard_wall; /* of the newest */
+};
+
 /* All zero at first. */
 struct tally {
         bool has_read_history; /* what it held at the start is not counted */
@@ -18,8 +27,11 @@ struct tally {
         uint64_t n_splits; /* times that there were, or may have been, two masters */
         struct instant split_at;
         struct trail trail;
+        struct tally_clock clocks[MEMBERS_MAX + 1];
 };
 
 void tally_note(struct tally *t, const struct node_note *note, struct instant now);
-/* Takes in what no note tells: the history, and the master's position. About once a second. */
+/* Takes in what no note tells: the history, the clocks, the master's position. About once a second. */
 void tally_look(struct tally *t, const struct node *n, size_t service, struct instant now);
+/* Needs at least one sample of @id. */
+int64_t tally_clock_offset_msec(const struct tally *t, node_id id);

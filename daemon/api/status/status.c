@@ -221,6 +221,17 @@ static json_t *raft_json(const struct api *a)
                          api_json_u64(raft_index_committed(raft)), "current", node_is_current(n));
 }
 
+static void add_problems(json_t *status)
+{
+        json_t *problems = problems_find(status), *service;
+        size_t i;
+
+        json_array_foreach(json_object_get(status, "services"), i, service)
+                (void)json_object_set_new(service, "can_failover",
+                                          problems_can_failover(problems, service));
+        (void)json_object_set_new(status, "problems", problems);
+}
+
 json_t *api_status_json(struct api *a)
 {
         struct instant now = clock_now();
@@ -231,7 +242,7 @@ json_t *api_status_json(struct api *a)
 
         (void)json_object_set_new(o, "access", api_access(a));
         api_add_vitals(a, o, now);
-        (void)json_object_set_new(o, "problems", problems_find(o));
+        add_problems(o);
         return o;
 }
 

@@ -88,11 +88,8 @@ static json_t *database_disk_json(const json_t *agent)
                          json_object_get(agent, "disk_free"));
 }
 
-/* Too low by the time that the report was on its way. */
-static void add_clock_offset(json_t *members, node_id id, const struct failover_report *r)
+static void add_clock_offset(json_t *members, node_id id, json_int_t msec)
 {
-        json_int_t msec = (json_int_t)(r->wall / USEC_PER_MSEC) -
-                          (json_int_t)(r->heard_wall / USEC_PER_MSEC);
         json_t *member;
         size_t i;
 
@@ -125,8 +122,9 @@ static void add_to_service(struct api *a, size_t index, json_t *status, struct i
 
                 set(node, "reporting", json_boolean(is_heard));
                 set(node, "conditions", conditions_json(v.reports[id].conditions));
-                if (is_heard && v.reports[id].wall && v.reports[id].heard_wall)
-                        add_clock_offset(json_object_get(status, "members"), id, &v.reports[id]);
+                if (is_heard && tally->clocks[id].n > 0)
+                        add_clock_offset(json_object_get(status, "members"), id,
+                                         tally_clock_offset_msec(tally, id));
                 if (conf->database && is_heard && id != v.holder)
                         add_to_standby(node, tally, &v, id);
         }
@@ -140,6 +138,7 @@ static void add_to_raft(const struct api *a, json_t *o)
 
         for (unsigned i = 0; i < members->n_voters; i++)
                 margin += engine_is_up(a->engine, members->voters[i]);
+        set(o, "removed", json_boolean(engine_is_removed(a->engine)));
         set(o, "quorum_margin", json_integer(margin));
         set(o, "uncommitted", api_json_u64(raft_index_last(raft) - raft_index_committed(raft)));
 }

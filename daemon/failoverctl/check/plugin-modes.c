@@ -23,15 +23,12 @@ static bool is_master(const json_t *service, const json_t *node)
         return is(service, "holder", ctl_string(node, "node"));
 }
 
-/* "db2 is unhealthy", and the node's own reason if it has one. */
-static void blame(struct plugin *p, enum plugin_state state, const json_t *node, const char *what)
-{
-        plugin_find(p, state, "%s %s%s%s", ctl_string(node, "node"), what,
-                    ctl_has(node, "reason") ? ": " : "", ctl_string(node, "reason"));
-}
-
 /* A set of problem codes. */
 #define CODE(code) (UINT64_C(1) << PROBLEM_##code)
+#define ANY_CODE UINT64_MAX
+/* These have modes of their own, where the user's thresholds apply. */
+#define WITH_THRESHOLDS                                                                            \
+        (CODE(CANNOT_FAIL_OVER) | CODE(STANDBY_LAGS) | CODE(DISK_LOW) | CODE(CLOCK_OFFSET))
 _Static_assert(PROBLEM_CODES <= 64, "a set of codes must fit into 64 bits");
 
 static bool is_among(const json_t *problem, uint64_t codes)
@@ -61,7 +58,8 @@ static enum plugin_state state_of(const json_t *problem)
 
 static void report(struct plugin *p, enum plugin_state state, const json_t *problem)
 {
-        plugin_find(p, state, "%s [%s]", ctl_string(problem, "text"), ctl_string(problem, "code"));
+        plugin_find(p, state, "%s", ctl_string(problem, "text"));
+        plugin_add_code(p, state, problem);
 }
 
 static void report_only(struct plugin *p, uint64_t codes)
@@ -85,17 +83,22 @@ static void report_all_but(struct plugin *p, uint64_t codes)
                         report(p, state_of(problem), problem);
 }
 
-/* The first problem of @node, or with NULL of the whole service, that has one of @codes; or NULL. */
-static const json_t *problem_of(const struct plugin *p, const json_t *node, uint64_t codes)
+/* The first problem of the node or member @name that has one of @codes, or NULL. */
+static const json_t *problem_at(const struct plugin *p, const char *name, uint64_t codes)
 {
         const json_t *problem;
         size_t i;
 
         json_array_foreach(p->problems, i, problem)
-                if (is_in_scope(p, problem) && is(problem, "node", ctl_string(node, "node")) &&
+                if (is_in_scope(p, problem) && is(problem, "node", name) &&
                     is_among(problem, codes))
                         return problem;
         return NULL;
+}
+
+static const json_t *problem_of(const struct plugin *p, const json_t *node, uint64_t codes)
+{
+        return problem_at(p, ctl_string(node, "node"), codes);
 }
 
 static unsigned count_nodes_with(const struct plugin *p, const json_t *service, uint64_t codes)
@@ -119,7 +122,7 @@ static void judge_cluster(struct plugin *p)
         if (ctl_has(raft, "leader"))
                 plugin_find(p, state, "%s leads, %" PRId64 " more of the voters may fail",
                             ctl_string(raft, "leader"), margin);
-        report_all_but(p, 0);
+        report_all_but(p, WITH_THRESHOLDS);
 }
 
 static void judge_service(struct plugin *p, const json_t *service)
@@ -130,39 +133,41 @@ static void judge_service(struct plugin *p, const json_t *service)
         if (ctl_has(service, "holder"))
                 plugin_find(p, state, "%s holds the lease for %.1f s more",
                             ctl_string(service, "holder"), seconds(left));
-        /* These two have modes of their own, with the user's thresholds. */
-        report_all_but(p, CODE(CANNOT_FAIL_OVER) | CODE(STANDBY_LAGS));
+        report_all_but(p, WITH_THRESHOLDS);
 }
 
 static void judge_prospect(struct plugin *p, const json_t *service)
 {
-        const json_t *prospect = json_object_get(service, "can_failover");
-        int64_t n = ctl_number(prospect, "candidates");
+        json_auto_t *answer = problems_can_failover(p->problems, service);
+        int64_t n = ctl_number(answer, "candidates");
         enum plugin_state state = plugin_measure(p, "candidates", (double)n);
 
-        /* The answer can be no without being a problem, as in manual mode. */
-        if (ctl_bool(prospect, "possible"))
-                plugin_find(p, state, "%s (%" PRId64 " ready)", ctl_string(prospect, "reason"), n);
-        else if (problem_of(p, NULL, CODE(CANNOT_FAIL_OVER)))
-                plugin_find(p, PLUGIN_CRITICAL, "%s [%s]", ctl_string(prospect, "reason"),
-                            problem_code_name(PROBLEM_CANNOT_FAIL_OVER));
-        else
-                plugin_find(p, PLUGIN_CRITICAL, "%s", ctl_string(prospect, "reason"));
+        if (ctl_bool(answer, "possible")) {
+                plugin_find(p, state, "%s (%" PRId64 " ready)", ctl_string(answer, "reason"), n);
+                return;
+        }
+        plugin_find(p, PLUGIN_CRITICAL, "%s", ctl_string(answer, "reason"));
+        plugin_add_code(p, PLUGIN_CRITICAL, answer);
 }
 
 static void judge_standby_lag(struct plugin *p, const json_t *node)
 {
-        const char *name = ctl_string(node, "node");
+        const char *name = ctl_string(node, "node"), *reason = ctl_string(node, "reason");
         const char *unit = ctl_has(node, "gtid") ? "transactions" : "bytes";
         double behind = seconds(ctl_number(node, "lag_ms"));
         char label[2 * NAME_SIZE];
+        enum plugin_state state;
 
         if (!ctl_has(node, "lag_ms")) {
-                blame(p, PLUGIN_UNKNOWN, node, "reports no position to compare");
+                plugin_find(p, PLUGIN_UNKNOWN, "%s reports no position to compare%s%s", name,
+                            reason[0] ? ": " : "", reason);
+                plugin_add_code(p, PLUGIN_UNKNOWN, problem_of(p, node, ANY_CODE));
                 return;
         }
-        plugin_find(p, plugin_measure(p, name, behind), "%s is %.1f s and %" PRId64 " %s behind",
-                    name, behind, ctl_number(node, "lag"), unit);
+        state = plugin_measure(p, name, behind);
+        plugin_find(p, state, "%s is %.1f s and %" PRId64 " %s behind", name, behind,
+                    ctl_number(node, "lag"), unit);
+        plugin_add_code(p, state, problem_of(p, node, CODE(STANDBY_LAGS)));
         (void)snprintf(label, sizeof(label), "%s_%s", name, unit);
         plugin_record(p, label, (double)ctl_number(node, "lag"), ctl_has(node, "gtid") ? "" : "B");
 }
@@ -186,12 +191,13 @@ static void judge_addresses_of_master(struct plugin *p, const json_t *node, uint
 {
         const json_t *problem = problem_of(p, node, codes | CODE(NODE_SILENT));
 
+        /* A holder that does not serve always has a problem, but often that of its database. */
+        if (!problem && !is(node, "state", "master"))
+                problem = problem_of(p, node, ANY_CODE);
         if (problem)
                 report(p, PLUGIN_CRITICAL, problem);
-        else if (is(node, "state", "master"))
-                plugin_find(p, if_well, "%s has the addresses", ctl_string(node, "node"));
         else
-                blame(p, PLUGIN_CRITICAL, node, "does not confirm the addresses");
+                plugin_find(p, if_well, "%s has the addresses", ctl_string(node, "node"));
 }
 
 static void judge_address(struct plugin *p, const json_t *service)
@@ -265,10 +271,12 @@ static void judge_disk(struct plugin *p, const json_t *disk, const char *whose)
         report_only(p, CODE(LOG_DISK) | CODE(DATABASE_DISK));
         if (size > 0) {
                 int permille = (int)(1000 * (double)left / (double)size);
+                enum plugin_state state = plugin_measure(p, "free", permille / 10.0);
 
-                plugin_find(p, plugin_measure(p, "free", permille / 10.0),
-                            "%s disk has %.1f%% free (%s)", whose, permille / 10.0,
+                plugin_find(p, state, "%s disk has %.1f%% free (%s)", whose, permille / 10.0,
                             ctl_print_bytes((uint64_t)left, bytes));
+                plugin_add_code(p, state,
+                                problem_at(p, ctl_string(p->status, "node"), CODE(DISK_LOW)));
         }
 }
 
@@ -296,10 +304,14 @@ static void judge_clock(struct plugin *p)
                 const char *name = ctl_string(member, "name");
                 int64_t offset = ctl_number(member, "clock_offset_ms");
                 double distance = seconds(imaxabs(offset));
+                enum plugin_state state;
 
-                if (ctl_has(member, "clock_offset_ms"))
-                        plugin_find(p, plugin_measure(p, name, distance), "%s is %.3f s %s %s",
-                                    name, distance, offset > 0 ? "ahead of" : "behind", here);
+                if (!ctl_has(member, "clock_offset_ms"))
+                        continue;
+                state = plugin_measure(p, name, distance);
+                plugin_find(p, state, "%s is %.3f s %s %s", name, distance,
+                            offset > 0 ? "ahead of" : "behind", here);
+                plugin_add_code(p, state, problem_at(p, name, CODE(CLOCK_OFFSET)));
         }
         if (p->perfdata.n == 0)
                 plugin_find(p, PLUGIN_UNKNOWN,
@@ -339,18 +351,17 @@ const struct plugin_mode *plugin_mode_at(size_t i)
         return i < sizeof(modes) / sizeof(modes[0]) ? &modes[i] : NULL;
 }
 
-/* A member that cannot say whether a failover is possible has no present view of the service at all. */
 static void judge_if_informed(struct plugin *p, const json_t *service)
 {
-        const json_t *prospect = json_object_get(service, "can_failover");
-        bool has_quorum = ctl_has(json_object_get(p->status, "raft"), "leader");
+        const json_t *blinding = problems_blinding(p->problems, service);
 
         p->service = ctl_string(service, "name");
-        if (ctl_has(prospect, "possible") || p->mode->without_quorum == PLUGIN_OK)
+        if (!blinding || p->mode->without_quorum == PLUGIN_OK)
                 p->mode->judge_service(p, service);
+        else if (problem_severity(blinding) == PROBLEM_CRITICAL)
+                report(p, p->mode->without_quorum, blinding);
         else
-                plugin_find(p, has_quorum ? PLUGIN_UNKNOWN : p->mode->without_quorum, "%s",
-                            ctl_string(prospect, "reason"));
+                report(p, PLUGIN_UNKNOWN, blinding);
         p->service = NULL;
 }
 

@@ -36,6 +36,17 @@ void plugin_find(struct plugin *p, enum plugin_state state, const char *format, 
                 buffer_put(b, *s == '|' || (unsigned char)*s < ' ' ? " " : s, 1);
 }
 
+void plugin_add_code(struct plugin *p, enum plugin_state state, const json_t *problem)
+{
+        const char *code = json_string_value(json_object_get(problem, "code"));
+
+        if (!code)
+                return;
+        buffer_put_text(&p->findings[state], " [");
+        buffer_put_text(&p->findings[state], code);
+        buffer_put_text(&p->findings[state], "]");
+}
+
 void plugin_record(struct plugin *p, const char *label, double value, const char *unit)
 {
         char text[FINDING_SIZE];

@@ -43,6 +43,8 @@ void plugin_judge(struct plugin *p, const char *only);
 
 void plugin_find(struct plugin *p, enum plugin_state state, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
+/* Ends the last finding in @state with the "code" of @problem, if it has one. It may be NULL. */
+void plugin_add_code(struct plugin *p, enum plugin_state state, const json_t *problem);
 /* Adds @value to the performance data, and returns what the thresholds make of it. */
 enum plugin_state plugin_measure(struct plugin *p, const char *label, double value);
 /* Performance data to which the thresholds do not apply. */

@@ -2,24 +2,22 @@
 #include <string.h>
 
 #include "daemon/failoverctl/ctl.h"
+#include "daemon/problems/problems.h"
 
 /* By the name of each service, or of the one that the command line names. */
 static json_t *prospects_of(const struct ctl *c, const json_t *status)
 {
-        json_t *prospects = json_object(), *service;
+        json_t *prospects = json_object(), *problems = ctl_problems(status), *service;
         size_t i;
 
         json_array_foreach(json_object_get(status, "services"), i, service) {
                 const char *name = ctl_string(service, "name");
-                json_t *prospect = json_object_get(service, "can_failover");
 
-                if (c->options.n_arguments > 0 && strcmp(name, c->options.arguments[0]) != 0)
-                        continue;
-                (void)json_object_set_new(prospects, name,
-                                          prospect ? json_incref(prospect)
-                                                   : json_pack("{s:n, s:s}", "possible", "reason",
-                                                               "the member runs an older version"));
+                if (c->options.n_arguments == 0 || strcmp(name, c->options.arguments[0]) == 0)
+                        (void)json_object_set_new(prospects, name,
+                                                  problems_can_failover(problems, service));
         }
+        json_decref(problems);
         return prospects;
 }
 
@@ -39,8 +37,12 @@ static enum ctl_exit print_prospects(const struct ctl *c, json_t *prospects)
                         answer = CTL_UNKNOWN;
                 if (answer > worst)
                         worst = answer;
-                if (!c->options.json)
-                        printf("%s: %s, %s\n", name, words[answer], ctl_string(p, "reason"));
+                if (c->options.json)
+                        continue;
+                printf("%s: %s, %s", name, words[answer], ctl_string(p, "reason"));
+                if (ctl_has(p, "code"))
+                        printf(" [%s]", ctl_string(p, "code"));
+                putchar('\n');
         }
         if (c->options.json)
                 ctl_print_json(prospects);

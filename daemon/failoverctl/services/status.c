@@ -191,6 +191,8 @@ static void print_service_head(const struct ctl *c, const json_t *service, bool 
                 printf("%s%s", i == 0 ? ", elastic IP " : " ", json_string_value(vip));
         if (strcmp(ctl_string(service, "mode"), "manual") == 0)
                 printf(", manual");
+        if (json_array_size(json_object_get(service, "nodes")) == 1)
+                printf(", no standby");
         if (ctl_bool(service, "paused"))
                 ctl_print_colored(c, stdout, CTL_YELLOW, ", paused");
         if (json_is_object(order))
@@ -250,6 +252,11 @@ static void print_status(const struct ctl *c, const json_t *status, const json_t
         const json_t *service;
         size_t i;
 
+        /* The tables would show the cluster as it was before the removal. */
+        if (has_problem(problems, PROBLEM_REMOVED, ctl_string(status, "node"))) {
+                ctl_print_problems(c, problems);
+                return;
+        }
         printf("Cluster ");
         ctl_print_colored(c, stdout, CTL_BOLD, "%s", ctl_string(status, "cluster"));
         printf(", as %s sees it, term %" PRId64 "\n\n", ctl_string(status, "node"),

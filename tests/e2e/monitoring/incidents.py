@@ -12,7 +12,7 @@ import pytest
 from expect import check, now, run, wait_for
 
 POLL = 0.2
-MODES = ("cluster", "service", "can-failover")
+MODES = ("cluster", "service", "can-failover", "lag", "disk", "clock")  # together they cover all problems
 # Seconds. This is speed and not safety, so only "make incidents" sets a limit.
 NAMED_WITHIN = float(os.environ.get("NAMED_WITHIN", "inf"))
 

@@ -1,5 +1,6 @@
 """Incidents of databases; see incidents.py."""
 
+import os
 import re
 import signal
 
@@ -9,7 +10,7 @@ from expect import check, kill_pids, wait_for
 from harness.labs import shared_lab
 from monitoring.incidents import POLL, live_through, table
 from monitoring.watched import configured, paused
-from scripts.scriptlab import ScriptLab
+from scripts.scriptlab import ScriptLab, write
 
 pytestmark = pytest.mark.needs("postgresql-common", "curl")
 
@@ -49,7 +50,24 @@ def replay_is_paused(lab, primary, standby):
     standby.sql("SELECT pg_wal_replay_resume()")
 
 
+def standby_has_another_replication_mode(lab, primary, standby):
+    write(standby.conf, lab.configuration(standby).replace("  max_loss", "  replication = sync\n  max_loss"))
+    standby.ctl("reload")
+    yield standby
+    write(standby.conf, lab.configuration(standby))
+    standby.ctl("reload")
+
+
+def standbys_agent_is_missing(lab, primary, standby):
+    os.unlink(os.path.join(standby.libexec, standby.agent))
+    kill_pids(standby.processes("agent"))
+    yield
+    standby.install(lab.build)
+
+
 INCIDENTS = [
+    (standby_has_another_replication_mode, "replication_differs"),
+    (standbys_agent_is_missing, "database_unhealthy cannot_fail_over"),
     (standby_is_shut_down, "database_down"),
     (strict_standby_is_shut_down, "commits_blocked"),
     (replay_is_paused, "database_warning"),

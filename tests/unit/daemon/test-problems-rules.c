@@ -34,6 +34,7 @@ static const struct example {
 } examples[] = {
         { "",                        .status = "" },
         { "no_quorum@a!",            .status = "'raft': {'leader': null}", .service = "'can_failover': {'possible': null}" },
+        { "removed@a!",              .status = "'raft': {'leader': null, 'removed': true}", .witness = "'connected': false", .standby = "'known': false" },
         { "not_current@a",           .status = "'raft': {'current': false}", .service = "'holder': null" },
         { "not_current@a fenced@b!", .status = "'raft': {'current': false}", .standby = "'state': 'fenced'" },
         { "not_voting@a",            .service = "'can_failover': {'possible': null}", .standby = "'known': false" },
@@ -42,6 +43,11 @@ static const struct example {
         { "certificate@a",           .status = "'tls': {'problems': ['x']}" },
         { "certificate@a!",          .status = "'tls': {'problems': ['x'], 'expires': 4}" },
         { "log_disk@a!",             .status = "'disk': {'state': 'refuses'}" },
+        { "",                        .status = "'disk': {'size': 1000, 'free': 100}" },
+        { "disk_low@a",              .status = "'disk': {'size': 1000, 'free': 99}" },
+        { "disk_low@a!",             .service = "'disk_here': {'size': 1000, 'free': 49}" },
+        { "",                        .witness = "'clock_offset_ms': 1000" },
+        { "clock_offset@w",          .witness = "'clock_offset_ms': -1001" },
 
         { "two_masters@b!",          .service = "'writable_without_lease': ['b']" },
         { "no_master!",              .service = "'holder': null, 'addresses_here': false, " NO_STANDBY, .master = "'streaming': true" },
@@ -68,8 +74,8 @@ static const struct example {
         { "not_writable@a!",         .service = "'database': false, 'observed': true", .master = "'role': 'standby'" },
         { "rejoining@b?",            .service = NO_STANDBY, .standby = "'conditions': ['rejoining'], 'database': 'down'" },
         { "not_streaming@b",         .standby = "'streaming': false" },
-        { "standby_lags@b",          .standby = "'lag_ms': 30001" },
-        { "",                        .standby = "'lag_ms': 30000" },
+        { "standby_lags@b",          .standby = "'lag_ms': 10001" },
+        { "",                        .standby = "'lag_ms': 10000" },
         { "diverged@b",              .standby = "'divergence': 'x', 'reason': 'x'" },
 
         { "commits_blocked!",        .service = "'replication': {'waits': true}" },
@@ -266,6 +272,53 @@ static void alerts_name_only_codes_that_exist(void **state)
         free(rules);
 }
 
+/* The others tell of the past, or of a member that cannot be asked. */
+static void alerts_about_the_present_select_from_the_list(void **state)
+{
+        static const char others[] = " Down FailedOver Stalls ConnectionsRefused RequestsRefused ";
+        char *rules = read_all("packaging/monitoring/prometheus-alerts.yml");
+        unsigned n_found = 0;
+
+        (void)state;
+        for (const char *s = rules; (s = strstr(s, "alert: Failoverd")); n_found++) {
+                const char *selection = strstr(s, "failoverd_problem{");
+                char name[64];
+
+                s += strlen("alert: Failoverd");
+                (void)snprintf(name, sizeof(name), " %.*s ", (int)strcspn(s, "\n"), s);
+                if (!strstr(others, name) && (!selection || selection > strstr(s, "labels:")))
+                        fail_msg("the alert%shas a rule of its own", name);
+        }
+        assert_true(n_found > 0);
+        free(rules);
+}
+
+/* The list has the last word, whatever the service's own "can_failover" says. */
+static void can_failover_follows_the_list(void **state)
+{
+        static const char *const cases[][2] = {
+                { "", "'possible': true" },
+                { "{'code': 'rejoining', 'service': 's'}", "'possible': true" },
+                { "{'code': 'cannot_fail_over', 'service': 'other'}", "'possible': true" },
+                { "{'code': 'cannot_fail_over', 'service': 's', 'text': 'x'}",
+                  "'possible': false, 'successor': null, 'code': 'cannot_fail_over', 'reason': 'x'" },
+                { "{'code': 'paused', 'service': 's'}, {'code': 'removed', 'text': 'x'}",
+                  "'possible': null, 'successor': null, 'code': 'removed', 'reason': 'x'" },
+        };
+
+        (void)state;
+        for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+                json_auto_t *service = parse("{'name': 's', 'can_failover': {",
+                                             "'possible': true, 'candidates': 1", "}}");
+                json_auto_t *list = parse("[", cases[i][0], "]");
+                json_auto_t *wanted = parse("{'candidates': 1, ", cases[i][1], "}");
+                json_auto_t *answer = problems_can_failover(list, service);
+
+                if (!json_equal(answer, wanted))
+                        fail_msg("wrong answer for [%s]", cases[i][0]);
+        }
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -274,6 +327,8 @@ int main(void)
                 cmocka_unit_test(an_empty_status_is_not_well),
                 cmocka_unit_test(each_code_has_a_heading_in_the_runbook),
                 cmocka_unit_test(alerts_name_only_codes_that_exist),
+                cmocka_unit_test(alerts_about_the_present_select_from_the_list),
+                cmocka_unit_test(can_failover_follows_the_list),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,58 @@
+/* Whether a service can fail over, as selected from the list of problems. */
+#include "daemon/problems/internal.h"
+
+/* The problem of @service or of the cluster with the earliest of @codes, or NULL. */
+static const json_t *first_of(const json_t *list, const json_t *service,
+                              const enum problem_code *codes, size_t n)
+{
+        const json_t *problem;
+        size_t i;
+
+        for (size_t k = 0; k < n; k++)
+                json_array_foreach(list, i, problem)
+                        if (problem_is(problem, codes[k]) &&
+                            (!has_text(problem, "service") ||
+                             is_word(problem, "service", text_at(service, "name"))))
+                                return problem;
+        return NULL;
+}
+
+const json_t *problems_blinding(const json_t *list, const json_t *service)
+{
+        static const enum problem_code codes[] = { PROBLEM_REMOVED, PROBLEM_NO_QUORUM,
+                                                   PROBLEM_NOT_CURRENT, PROBLEM_NOT_VOTING };
+
+        return first_of(list, service, codes, sizeof(codes) / sizeof(codes[0]));
+}
+
+/* A rejoining node is in the way only if no other standby is ready. */
+static const json_t *find_obstacle(const json_t *list, const json_t *service, bool lacks_standby)
+{
+        static const enum problem_code codes[] = { PROBLEM_NO_MASTER, PROBLEM_PAUSED,
+                                                   PROBLEM_CANNOT_FAIL_OVER, PROBLEM_REJOINING };
+
+        return first_of(list, service, codes, sizeof(codes) / sizeof(codes[0]) - !lacks_standby);
+}
+
+json_t *problems_can_failover(const json_t *list, const json_t *service)
+{
+        const json_t *prospect = json_object_get(service, "can_failover");
+        const json_t *problem = problems_blinding(list, service);
+        json_t *possible = problem ? json_null() : json_false(), *answer;
+
+        if (!prospect)
+                return json_pack("{s:n, s:s}", "possible", "reason",
+                                 "the member runs an older version");
+        if (!problem)
+                problem = find_obstacle(list, service, number_at(prospect, "candidates") == 0);
+        answer = json_deep_copy(prospect);
+        if (!problem)
+                return answer;
+        /* If it said no already, its reason has the details of each standby. */
+        if (!is_false(prospect, "possible") || json_is_null(possible))
+                (void)json_object_set(answer, "reason", json_object_get(problem, "text"));
+        (void)json_object_update_new(answer,
+                                     json_pack("{s:o, s:n, s:O}", "possible", possible, "successor",
+                                               "code", json_object_get(problem, "code")));
+        return answer;
+}
