@@ -27,30 +27,36 @@ WITNESS = """node "w" { data_dir = "DIR/lib"  run_dir = "DIR/run"  user = "nobod
 cluster "t" { member "w" { address = "%s" } }
 """ % NODE
 
+
 @shared_lab
 def d(build):
     with running(build, MEMBER) as daemon:
         wait_for_master()
         yield daemon
 
+
 @shared_lab
 def short_lease(build):
     with running(build, MEMBER.replace("ttl = 10s", "ttl = %ds" % SHORT_TTL)) as daemon:
         yield daemon
+
 
 @pytest.fixture
 def cut_off(build, sandbox):
     with running(build, CUT_OFF) as daemon:
         yield daemon
 
+
 @shared_lab
 def witness(build):
     with running(build, WITNESS) as daemon:
         yield daemon
 
+
 def epoch_of_master():
     status, headers, _ = ask("GET", "/primary")
     return status == 200 and headers["X-Failoverd-Epoch"]
+
 
 def test_the_master_is_primary_and_says_its_epoch(d):
     for path in ("/", "/primary", "/master", "/leader", "/read-write", "/read-only", "/health",
@@ -70,6 +76,7 @@ def test_the_master_is_primary_and_says_its_epoch(d):
     equal([(m["name"], m["role"]) for m in body["members"]], [("a", "leader")])
     equal(ask("GET", "/history")[2]["history"][-1]["node"], "a")
 
+
 def test_orders_come_only_from_this_machine(d):
     status, _, body = ask("POST", "/v1/services/x/pause", host=NODE, source=STRANGER)
     equal(status, 403)
@@ -82,6 +89,7 @@ def test_orders_come_only_from_this_machine(d):
     equal(ask("POST", "/v1/services/x/resume")[0], 202)
     equal(ask("GET", "/v1/status", host=NODE, source=STRANGER)[0], 200)
 
+
 def test_wrong_orders_are_refused_with_reasons(d):
     equal(ask("POST", "/v1/services/x/failover")[0], 400)
     equal(ask("POST", "/v1/services/x/switchover?to=nobody")[0], 400)
@@ -89,6 +97,7 @@ def test_wrong_orders_are_refused_with_reasons(d):
     status, _, body = ask("POST", "/v1/services/x/bootstrap?method=initdb")
     equal((status, body["refused"]), (409, True))
     equal(ask("POST", "/v1/services/x/dance")[0], 404)
+
 
 def test_a_lease_that_ran_out_is_no_longer_claimed(short_lease):
     """The engine is stopped for longer than the lease; what it says first afterwards is true."""
@@ -107,6 +116,7 @@ def test_a_lease_that_ran_out_is_no_longer_claimed(short_lease):
     connection.close()
     check(answer.status == 503 or body["epoch"] > epoch, "not master by the old lease: %s" % body)
     wait_for_master()
+
 
 def test_without_a_majority_nothing_is_claimed(cut_off):
     status, headers, body = key("PUT", "/a", {"value": "1"})
@@ -128,6 +138,7 @@ def test_without_a_majority_nothing_is_claimed(cut_off):
     check("no quorum" in out and "leader" not in out, out)
     equal(cut_off.ctl("pause", "x")[0], 3)
 
+
 def test_a_silent_cluster_is_unknown(cut_off):
     cut_off.stop()
     status, out, err = cut_off.ctl("who-is-master", "x")
@@ -138,6 +149,7 @@ def test_a_silent_cluster_is_unknown(cut_off):
     equal([cut_off.ctl("history")[0], cut_off.ctl("history", "x")[0], cut_off.ctl("why-not", "x")[0]], [3, 3, 3])
     status, answer = cut_off.ctl_json("status")
     check(status == 3 and answer["error"], "JSON as well")
+
 
 def test_a_witness_is_healthy_and_never_primary(witness):
     wait_for("a leader", lambda: ask("GET", "/health")[0] == 200)
