@@ -43,9 +43,10 @@ static const struct {
           "/v1/auth/tokens /v1/auth/tokens/a /v1/auth/certificates /v1/auth/certificates/a /v1/auth/other "
           "/v2/auth/users /v2/auth/users/a /v2/auth/roles /v2/auth/roles/keys:/a /v2/auth/other" },
         { "order admin", "order admin", "/v1/members/1f/token" },
+        { "unknown", "order admin", "/v2/members/1f/x" },
         { "unknown", "unknown",
           "* // /other /primaryx /primary/x /v1 /v1/other /v1/status/x /v1/services /v1/gossip/other "
-          "/v1/members/1f /v2/keysx /v2/members/1f/x " WEB "/other " WEB "/pause/x " WEB "//" },
+          "/v1/members/1f /v2/keysx " WEB "/other " WEB "/pause/x " WEB "//" },
 };
 /* clang-format on */
 
