@@ -88,7 +88,7 @@ void tally_look(struct tally *t, const struct node *n, size_t service, struct in
         if (v.epoch > t->epoch_read)
                 read_history(t, node_store(n), v.name);
         t->has_read_history = true;
-        for (node_id id = 1; id <= MEMBERS_MAX; id++)
+        for (unsigned id = 1; id <= MEMBERS_MAX; id++)
                 sample_clock(&t->clocks[id], &v.reports[id]);
         master = &v.reports[v.holder];
         if (master->state == FAILOVER_MASTER && position_says_how_far(&master->position))
