@@ -20,7 +20,6 @@ pytestmark = [pytest.mark.long, pytest.mark.own_lab, pytest.mark.needs("postgres
 SECONDS = 60 * float(os.environ.get("MINUTES", 2))
 SWITCHOVERS = int(os.environ.get("SWITCHOVERS", 2))
 RATE = int(os.environ.get("RATE", 20))  # transactions a second
-REPLICATION = os.environ.get("REPLICATION", "async")
 POLL = 0.25
 DATABASE = "host=%s port=%d user=app dbname=postgres connect_timeout=2" % (VIP, PORT)
 
@@ -33,6 +32,8 @@ ALLOWED = {
     ("master_not_serving", "new"): HEARD,
     ("no_master", None): HEARD,
     ("database_down", "old"): HEARD,
+    ("not_streaming", "new"): HEARD,  # its primary has shut down
+    ("rejoining", "new"): HEARD,  # the same, while it still counts as a passing state
     ("cannot_fail_over", None): HEARD,
     ("rejoining", "old"): REJOINED,
 }
@@ -43,7 +44,7 @@ Sighting = collections.namedtuple("Sighting", "asked answered member problem")
 
 @shared_lab(on_disk=True)
 def lab(build):
-    with ScriptLab(build, extra="  replication = %s\n" % REPLICATION) as lab:
+    with ScriptLab(build) as lab:
         yield lab.start_pair()
 
 
@@ -103,7 +104,7 @@ def judge(sightings, switchovers):
         after = s.asked - last.ended if last else float("inf")
         seen[kind].append(after)
         if after > ALLOWED.get(kind, float("-inf")):
-            false.append("%.1f s after a switchover, on %s: [%s] %s" % (after, s.member, kind[0], s.problem["text"]))
+            false.append("%+.1f s from a switchover, on %s: [%s] %s" % (after, s.member, kind[0], s.problem["text"]))
     for (code, node), afters in sorted(seen.items(), key=str):
         print("    %-22s%-9s%5d times, until %+.1f s from the end of the command" %
               (code, node or "", len(afters), max(afters)))
