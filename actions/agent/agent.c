@@ -109,6 +109,7 @@ static int begin(struct agent *a)
 {
         int r;
 
+        tasks_init(a);
         r = a->database->init(a);
         if (r == 0)
                 r = health_init(a);
@@ -274,6 +275,7 @@ void agent_free(struct agent *a)
         process_cancel(a->disk.writer);
         process_cancel(a->upgrade.trial);
         sync_yield(a);
+        tasks_done(a);
         a->database->done(a);
         event_freep(a->health.tick);
         event_freep(a->watch.ended);

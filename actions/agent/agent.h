@@ -59,6 +59,7 @@ struct agent {
         struct disk disk;
         struct upgrade upgrade;
         struct sync sync;
+        struct task tasks[TASKS_MAX];
         struct step *step;
         struct status sent;
 };

@@ -15,6 +15,7 @@
 #include "actions/agent/settings.h"
 #include "actions/agent/status.h"
 #include "actions/agent/step.h"
+#include "actions/agent/task.h"
 #include "actions/agent/watch.h"
 #include "actions/agent/work.h"
 
@@ -66,6 +67,7 @@ struct database {
         /* every health_interval; health_note() is told, now or later */
         void (*look)(struct agent *a);
         void (*tend)(struct agent *a); /* behind that: what has time; or NULL */
+        const struct task_kind *tasks[TASKS_MAX]; /* run after tend(), in this order */
         enum role (*role)(const struct agent *a);
         /* zero where that is not known */
         void (*position)(const struct agent *a, struct position *ret);
@@ -85,7 +87,7 @@ struct database {
 
         /* --- Jobs (work.h) */
 
-        size_t findings_size;
+        size_t details_size, findings_size;
         /* variables of the programs that they run, NULL at the end; or NULL */
         const char *const *environment;
         /* In the child, before each job; @s is its own copy of the settings; or NULL. */

@@ -53,6 +53,7 @@ static void on_tick(evutil_socket_t fd, short what, void *userdata)
         sync_look(a);
         if (a->database->tend)
                 a->database->tend(a);
+        tasks_look(a);
 }
 
 int health_follow(struct agent *a)

@@ -35,6 +35,7 @@ struct job {
         work_job *function;
         const struct work_order *order; /* for the child only */
         void (*on_done)(struct agent *a, const struct work_result *result);
+        struct task *task;
         struct report *report;
         size_t size; /* of the report; a job that was cancelled may outlive the agent */
 };
@@ -89,6 +90,7 @@ static void on_ended(const struct process_result *process, void *userdata)
                          process->timed_out ? "timed out" : "its child process was killed by signal %d",
                         process->signal);
         }
+        report->result.task = j->task;
         j->on_done(j->agent, &report->result);
 }
 
@@ -122,6 +124,7 @@ int agent_work(struct agent *a, work_job *job, const struct work_order *order, u
                            .function = job,
                            .order = order,
                            .on_done = on_done,
+                           .task = order->task,
                            .size = sizeof(struct report) + a->database->findings_size };
         j->report = mmap(NULL, j->size, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
         if (j->report == MAP_FAILED) {

@@ -19,6 +19,7 @@
 struct agent;
 struct details; /* the database's own part of an order, and of a result */
 struct findings;
+struct task;
 
 /* What a job is to do, fixed when it starts. */
 struct work_order {
@@ -27,6 +28,7 @@ struct work_order {
         bool has_primary;
         struct member primary;
         const struct details *details; /* or NULL */
+        struct task *task; /* that it is a run of, or NULL */
 };
 
 /* What has become of it. */
@@ -36,6 +38,7 @@ struct work_result {
         char error[TEXT_SIZE];
         const struct findings *found; /* all zero if the job was cut off */
         struct sync_found sync;
+        struct task *task; /* as in the order */
 };
 
 /* The child's side. */

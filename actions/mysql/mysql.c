@@ -9,13 +9,11 @@
 #include "actions/mysql/locks.h"
 #include "actions/mysql/stages.h"
 #include "actions/mysql/tasks/copies.h"
+#include "actions/mysql/tasks/settle.h"
 #include "system/proc.h"
 
 static const char *const programs[] = { "mariadbd", "mysqld", NULL };
 const struct cluster_signs mysql_signs = { .programs = programs, .has_open = locks_has_open };
-
-#define SETTLE_LIMIT (60 * USEC_PER_SEC)
-#define SETTLE_INTERVAL (10 * USEC_PER_SEC) /* also behind a failure */
 
 /* --- The agent begins and ends */
 
@@ -29,11 +27,6 @@ static void done(struct agent *a)
 {
         if (!a->server)
                 return;
-        process_cancel(a->server->settling);
-        copies_stop(a);
-        admin_port_forget(a);
-        veto_forget(a);
-        jam_forget(a);
         probe_done(a);
         login_done(a);
         view_done(a);
@@ -49,7 +42,7 @@ static void begin(struct agent *a)
 /* Another member may replicate from here now. */
 static void follow(struct agent *a)
 {
-        a->server->settle_at = INSTANT_NEVER;
+        task_of(a, &settle_task)->again = INSTANT_NEVER;
 }
 
 /* --- The server comes and goes */
@@ -93,10 +86,7 @@ static int find(const struct agent *a, struct sighting *ret)
 
 static void forget(struct agent *a)
 {
-        copies_stop(a);
-        admin_port_forget(a);
-        veto_forget(a);
-        jam_forget(a);
+        tasks_forget(a);
         probe_forget(a);
         login_forget(a);
         view_forget(a);
@@ -136,39 +126,10 @@ static void describe(const struct agent *a, struct status *ret)
         login_describe(a, ret);
 }
 
-static void on_settled(struct agent *a, const struct work_result *result)
-{
-        struct server *s = a->server;
-
-        s->settling = NULL;
-        s->is_settled = s->is_settled || result->ok;
-        s->settle_at = instant_after(clock_now(), SETTLE_INTERVAL);
-        agent_warn(a, s->settle_warning, result->ok ? "" : result->error);
-}
-
-/* Clients are served meanwhile. */
 static void tend(struct agent *a)
 {
-        const struct details details = {
-                .runs_events = a->server->directory.runs_events,
-                .waits_for_standbys = a->server->directory.waits_for_standbys
-        };
-        const struct work_order order = { .epoch = a->epoch.highest, .details = &details };
-        struct server *s = a->server;
-
-        admin_port_tend(a);
         login_tend(a);
         probe_tend(a);
-        jam_tend(a);
-        copies_tend(a);
-        if (server_role(a) != ROLE_PRIMARY || !hold_covers(a, a->epoch.highest, 0)) {
-                s->settle_at = INSTANT_NEVER;
-                s->is_settled = false;
-                return;
-        }
-        if (!s->settling && !a->step && instant_reached(s->settle_at, clock_now()))
-                (void)agent_work(a, s->is_settled ? work_keep_settled : work_settle, &order,
-                                 SETTLE_LIMIT, on_settled, &s->settling);
 }
 
 static void appeared(struct agent *a)
@@ -213,6 +174,7 @@ const struct database mysql = {
 
         .look = look,
         .tend = tend,
+        .tasks = { &admin_port_task, &jam_task, &copies_task, &settle_task, &veto_task },
         .role = server_role,
         .position = server_position,
         .trouble = server_trouble,
@@ -223,6 +185,7 @@ const struct database mysql = {
         .is_rest_needless = leave_server,
         .is_shutdown_unsafe = is_shutdown_unsafe,
 
+        .details_size = sizeof(struct details),
         .findings_size = sizeof(struct findings),
         .inspect = work_inspect,
         .after_close = work_inspect,

@@ -26,11 +26,9 @@ struct last_seen {
 /* What only this agent knows. */
 struct server {
         struct attempts attempts;
-        struct process *sender; /* of a copy to another member */
         struct session *watching; /* of the health check */
         struct view view;
         struct pulse pulse;
-        struct admin_port admin_port;
         struct login login;
         struct probe probe;
         struct veto veto;
@@ -42,9 +40,7 @@ struct server {
         /* for its end, which is as good as a shutdown; until there is another server */
         bool is_flushed;
         struct gtid_set flushed; /* all that it has then */
-        struct process *settling;
         bool is_settled; /* as the master that it is now */
-        struct instant settle_at; /* the next look at accounts and events, on a master */
         char settle_warning[TEXT_SIZE];
         char applier_warning[TEXT_SIZE]; /* why a standby does not apply what comes */
         /* why it could not be promoted; until its applier runs again */

@@ -83,7 +83,7 @@ static enum progress demote_quiet(struct agent *a, struct step *s)
              a->watch.stopped || a->health.hung || server_role(a) != ROLE_PRIMARY))
                 return STEP_NEXT;
         probe_forget(a);
-        copies_stop(a);
+        task_reset(a, &copies_task);
         progress = stage_try(a, s, work_quiet);
         if (progress != STEP_NEXT)
                 return progress;

@@ -13,8 +13,6 @@ enum {
         PIDFILE_SIZE = 4096,
 };
 
-#define STARTERS_LIMIT (30 * USEC_PER_SEC)
-
 /* --- The agent begins and ends */
 
 static int init(struct agent *a)
@@ -29,41 +27,27 @@ static void done(struct agent *a)
 
         if (!s)
                 return;
-        process_cancel(s->crash.worker);
-        process_cancel(s->access.worker);
         unit_leave(a);
-        process_cancel(s->starters);
-        process_cancel(s->archive.keeper);
-        process_cancel(s->archive.worker);
-        process_cancel(s->fitness.worker);
-        process_cancel(s->logical.worker);
         guard_end(a);
         view_done(a);
         free(s);
         a->server = NULL;
 }
 
-static void on_starters(struct agent *a, const struct work_result *result)
-{
-        (void)result; /* it has said what there was to say */
-        a->server->starters = NULL;
-}
-
-/* A service that has had a master is ours to start, also if it was set up by an agent that did not see to that. */
-static void look_at_starters(struct agent *a)
-{
-        const struct work_order order = { .epoch = a->epoch.highest };
-
-        if (a->epoch.highest > 0)
-                (void)agent_work(a, work_starters, &order, STARTERS_LIMIT, on_starters,
-                                 &a->server->starters);
-}
+/* Looks for others that would start the server. */
+static const struct task_kind starters_task = {
+        .job = work_starters,
+        .limit = 30 * USEC_PER_SEC,
+        .outlives_server = true,
+};
 
 static void begin(struct agent *a)
 {
         unit_look(a);
         view_hurry(a);
-        look_at_starters(a);
+        /* A service that has had a master is ours to start, whichever agent has set it up. */
+        if (a->epoch.highest > 0)
+                task_start(a, &starters_task);
         a->server->access.is_wanted = true; /* the agent before us may have wanted less */
 }
 
@@ -110,8 +94,7 @@ static void forget(struct agent *a)
         recovery_forget(a);
         a->server->checkpoint_wanted = false;
         round_forget(a);
-        logical_forget(a);
-        archive_let_go(a);
+        tasks_forget(a);
         health_forget(a);
 }
 
@@ -128,7 +111,6 @@ static void gone(struct agent *a)
         forget(a);
         guard_end(a);
         unit_look(a);
-        fitness_forget(a);
 }
 
 static bool inspected(struct agent *a, const struct findings *found)
@@ -143,15 +125,6 @@ static void look(struct agent *a)
 {
         view_look(a);
         recovery_look(a);
-}
-
-static void tend(struct agent *a)
-{
-        round_keep(a);
-        access_look(a);
-        fitness_look(a);
-        logical_look(a);
-        archive_look(a);
 }
 
 const struct database postgres = {
@@ -171,7 +144,9 @@ const struct database postgres = {
         .gone = gone,
 
         .look = look,
-        .tend = tend,
+        .tend = round_keep,
+        .tasks = { &access_task, &fitness_task, &logical_task, &archive_keep_task, &archive_task,
+                   &crash_task, &unit_task, &starters_task },
         .role = server_role,
         .position = server_position,
         .trouble = server_trouble,
@@ -180,6 +155,7 @@ const struct database postgres = {
         .signals = { [CLOSE_FAST] = SIGINT, [CLOSE_IMMEDIATE] = SIGQUIT },
         .is_rest_needless = shutdown_is_rest_needless,
 
+        .details_size = sizeof(struct details),
         .findings_size = sizeof(struct findings),
         .environment = jobs_environment,
         .prepare = jobs_prepare,

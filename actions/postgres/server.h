@@ -44,7 +44,6 @@ struct server {
         char slots_warning[TEXT_SIZE]; /* what an operator should know of slots, or empty */
         char archive_warning[TEXT_SIZE]; /* likewise, of WAL that waits for the archive */
         struct archive archive;
-        struct process *starters; /* looks for others that would start the server */
         struct session *watching; /* of the health check */
         struct session *acting; /* of the steps */
         struct session *background; /* of checkpoints, which take their time */

@@ -58,7 +58,7 @@ enum progress stage_open(struct agent *a, struct step *s)
                 }
                 if (promotion_begin(a, s) == STEP_FAILED)
                         return STEP_FAILED;
-                archive_let_go(a);
+                task_reset(a, &archive_keep_task);
                 recovery_begin_promotion(a);
                 readers_begin_promotion(a);
         }

@@ -302,7 +302,7 @@ static void on_refused(void *userdata)
 {
         struct agent *a = userdata;
 
-        access_look(a);
+        task_look(a, &access_task);
         status_send(a, false);
 }
 

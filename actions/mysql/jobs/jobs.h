@@ -17,9 +17,10 @@ struct details {
         bool copy; /* a copy is asked for, needed or not */
         bool may_clone; /* a server that has diverged may be replaced by one */
         bool is_for_promotion;
+        bool is_settled; /* work_settle() has succeeded on this master */
         unsigned long watching_id; /* the connection of the health check, or 0 */
         unsigned long max_connections; /* see jam.h */
-        bool is_overdue; /* see jam.c */
+        bool is_jammed, is_overdue; /* see jam.c */
         bool has_target;
         struct member target; /* of a switchover: who must have all before the server is closed */
 };

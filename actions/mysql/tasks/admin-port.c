@@ -8,9 +8,6 @@
 #include "election/base/cleanup.h"
 #include "election/base/endpoint.h"
 
-#define FIND_LIMIT (30 * USEC_PER_SEC)
-#define FIND_INTERVAL (10 * USEC_PER_SEC)
-
 /* As the session will do it. */
 static int try_login(struct work *w, const struct member *where, struct admin_login *ret)
 {
@@ -47,11 +44,11 @@ static int find(struct work *w)
         return r < 0 || o.admin.port == 0 ? r : try_login(w, &o.admin, &w->found->admin);
 }
 
-static void on_found(struct agent *a, const struct work_result *result)
+static void on_found(struct agent *a, struct task *t, const struct work_result *result)
 {
         struct server *s = a->server;
 
-        s->admin_port = (struct admin_port){ .again = instant_after(clock_now(), FIND_INTERVAL) };
+        (void)t;
         if (!result->ok) {
                 agent_log(a, "warning", "%s", result->error);
         } else if (result->found->admin.where.port != 0 && !session_is_connected(s->watching)) {
@@ -63,22 +60,18 @@ static void on_found(struct agent *a, const struct work_result *result)
         }
 }
 
-void admin_port_tend(struct agent *a)
+static bool is_due(const struct agent *a)
 {
-        const struct work_order order = { .epoch = a->epoch.highest };
-        struct admin_port *p = &a->server->admin_port;
-
-        if (session_is_crowded_out(a->server->watching) && !p->finder &&
-            instant_reached(p->again, clock_now()))
-                (void)agent_work(a, find, &order, FIND_LIMIT, on_found,
-                                 &p->finder); /* or next time */
+        return session_is_crowded_out(a->server->watching);
 }
 
-void admin_port_forget(struct agent *a)
-{
-        process_cancel(a->server->admin_port.finder);
-        a->server->admin_port = (struct admin_port){ 0 };
-}
+const struct task_kind admin_port_task = {
+        .job = find,
+        .interval = 10 * USEC_PER_SEC,
+        .limit = 30 * USEC_PER_SEC,
+        .is_due = is_due,
+        .on_done = on_found,
+};
 
 void admin_port_preflight(struct work *w, const struct options *o, bool runs)
 {

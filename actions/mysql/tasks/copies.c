@@ -3,30 +3,28 @@
 
 #include "actions/mysql/server.h"
 
-#define SEND_LIMIT (USEC_PER_SEC * 3600 * 24) /* the one who waits for it gives up earlier */
-
-static void on_sent(struct agent *a, const struct work_result *result)
+static void on_sent(struct agent *a, struct task *t, const struct work_result *result)
 {
-        a->server->sender = NULL;
+        (void)t;
         if (!result->ok)
                 agent_log(a, "warning", "%s", result->error);
 }
 
-void copies_tend(struct agent *a)
+static void watch(struct agent *a, struct task *t)
 {
-        struct work_order order = { .epoch = a->epoch.highest,
-                                    .deadline = instant_after(clock_now(), SEND_LIMIT) };
-        struct server *s = a->server;
-
         if (server_role(a) != ROLE_PRIMARY || a->closing.active)
-                copies_stop(a);
-        else if (s->view.wants_copy && !s->sender)
-                /* on failure, the next look tries again */
-                (void)agent_work(a, work_send, &order, SEND_LIMIT, on_sent, &s->sender);
+                task_reset(a, t->kind);
 }
 
-void copies_stop(struct agent *a)
+static bool is_due(const struct agent *a)
 {
-        process_cancel(a->server->sender);
-        a->server->sender = NULL;
+        return server_role(a) == ROLE_PRIMARY && !a->closing.active && a->server->view.wants_copy;
 }
+
+const struct task_kind copies_task = {
+        .job = work_send,
+        .limit = USEC_PER_SEC * 3600 * 24, /* the member that waits for it gives up earlier */
+        .watch = watch,
+        .is_due = is_due,
+        .on_done = on_sent,
+};

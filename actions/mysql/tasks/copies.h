@@ -3,8 +3,5 @@
 
 #include "actions/agent/agent.h"
 
-/* Begins the next one, if this is the primary and somebody has asked. */
-void copies_tend(struct agent *a);
-
-/* Ends the one under way: the server is about to be closed, or gone. */
-void copies_stop(struct agent *a);
+/* Sends the next one, if this is the primary and somebody has asked. */
+extern const struct task_kind copies_task;

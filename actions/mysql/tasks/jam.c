@@ -22,7 +22,6 @@ enum {
 };
 
 #define INTERVAL USEC_PER_SEC
-#define LIMIT (30 * USEC_PER_SEC)
 #define PROCESSES "information_schema.processlist"
 
 static int get_number(struct work *w, MYSQL *m, const char *sql, unsigned long *ret)
@@ -181,6 +180,8 @@ static int relieve(struct work *w)
         _cleanup_(sql_closep) MYSQL *m = NULL;
         int r;
 
+        if (!w->order.details->is_jammed)
+                return restore(w);
         w->found->max_connections = w->order.details->max_connections;
         r = sql_connect_here(w, &m);
         if (r == 0)
@@ -190,35 +191,45 @@ static int relieve(struct work *w)
 
 /* --- The agent's side */
 
-static void on_done(struct agent *a, const struct work_result *result)
+static void on_done(struct agent *a, struct task *t, const struct work_result *result)
 {
         struct jam *j = &a->server->jam;
 
-        j->worker = NULL;
+        (void)t;
         j->n_rounds++;
-        j->again = instant_after(clock_now(), INTERVAL);
         if (result->ok || result->found->max_connections > 0)
                 j->max_connections = result->found->max_connections;
 }
 
-void jam_tend(struct agent *a)
+static bool is_jammed(const struct agent *a)
 {
-        struct jam *j = &a->server->jam;
-        const struct details details = { .max_connections = j->max_connections,
-                                         .is_overdue = (j->n_rounds + 1) % BLIND_ROUNDS == 0 };
-        const struct work_order order = { .epoch = a->epoch.highest,
-                                          .deadline = instant_after(clock_now(), LIMIT),
-                                          .details = &details };
-        bool is_jammed = a->server->view.waits_for_standby && a->sync.wanted.number > 0;
-
-        if (!j->worker && !a->step && instant_reached(j->again, clock_now()) &&
-            (is_jammed || j->max_connections > 0))
-                (void)agent_work(a, is_jammed ? relieve : restore, &order, LIMIT, on_done,
-                                 &j->worker); /* or next time */
+        return a->server->view.waits_for_standby && a->sync.wanted.number > 0;
 }
 
-void jam_forget(struct agent *a)
+static bool is_due(const struct agent *a)
 {
-        process_cancel(a->server->jam.worker);
+        return !a->step && (is_jammed(a) || a->server->jam.max_connections > 0);
+}
+
+static void prepare(struct agent *a, struct work_order *order, struct details *details)
+{
+        (void)order;
+        details->is_jammed = is_jammed(a);
+        details->max_connections = a->server->jam.max_connections;
+        details->is_overdue = (a->server->jam.n_rounds + 1) % BLIND_ROUNDS == 0;
+}
+
+static void forget(struct agent *a)
+{
         a->server->jam = (struct jam){ 0 };
 }
+
+const struct task_kind jam_task = {
+        .job = relieve,
+        .interval = INTERVAL,
+        .limit = 30 * USEC_PER_SEC,
+        .is_due = is_due,
+        .prepare = prepare,
+        .on_done = on_done,
+        .forget = forget,
+};

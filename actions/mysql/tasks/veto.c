@@ -27,13 +27,13 @@ static int ask_standbys(struct work *w)
 }
 
 /* It lasts until the next answer is due. */
-static void on_answer(struct agent *a, const struct work_result *result)
+static void on_answer(struct agent *a, struct task *t, const struct work_result *result)
 {
         const struct settings *s = &a->settings;
         struct veto *v = &a->server->veto;
         uint64_t before;
 
-        v->asker = NULL;
+        (void)t;
         add_all(&v->known, &a->server->view.gtids);
         before = gtid_count(&v->known);
         add_all(&v->known, &result->found->gtids);
@@ -41,19 +41,20 @@ static void on_answer(struct agent *a, const struct work_result *result)
                 v->until = instant_after(clock_now(), s->health_timeout + 2 * s->health_interval);
 }
 
-bool veto_holds(struct agent *a)
+static void forget(struct agent *a)
 {
-        const struct work_order order = { .epoch = a->epoch.highest };
-        struct veto *v = &a->server->veto;
-
-        if (!v->asker) /* who cannot ask gets no veto */
-                (void)agent_work(a, ask_standbys, &order, 2 * a->settings.health_timeout, on_answer,
-                                 &v->asker);
-        return !instant_reached(v->until, clock_now());
+        a->server->veto = (struct veto){ 0 };
 }
 
-void veto_forget(struct agent *a)
+const struct task_kind veto_task = {
+        .job = ask_standbys,
+        .limit = USEC_INFINITY, /* the survey ends by itself */
+        .on_done = on_answer,
+        .forget = forget,
+};
+
+bool veto_holds(struct agent *a)
 {
-        process_cancel(a->server->veto.asker);
-        a->server->veto = (struct veto){ 0 };
+        task_start(a, &veto_task);
+        return !instant_reached(a->server->veto.until, clock_now());
 }

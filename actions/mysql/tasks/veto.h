@@ -7,11 +7,10 @@
 #include "actions/agent/agent.h"
 
 struct veto {
-        struct process *asker;
         struct gtid_set known; /* the master had these when a standby was last heard */
         struct instant until;
 };
 
 /* For each look at a master that has failed: whether it is overruled. Asks the standbys anew. */
 bool veto_holds(struct agent *a);
-void veto_forget(struct agent *a);
+extern const struct task_kind veto_task;

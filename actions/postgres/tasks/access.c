@@ -10,7 +10,6 @@
 #include "actions/postgres/jobs/work-access.h"
 #include "actions/postgres/server.h"
 
-#define ACCESS_LIMIT (10 * USEC_PER_SEC)
 #define ACCESS_PAUSE (500 * USEC_PER_MSEC)
 #define ACCESS_PAUSE_FAILED (10 * USEC_PER_SEC)
 
@@ -33,12 +32,11 @@ const char *access_trouble(const struct agent *a)
         return refused ? session_trouble(refused) : "";
 }
 
-static void on_done(struct agent *a, const struct work_result *result)
+static void on_done(struct agent *a, struct task *t, const struct work_result *result)
 {
         const char *before = a->settings.own->dbname;
         bool has_failed = a->server->access.error[0] != '\0';
 
-        a->server->access.worker = NULL;
         if (!result->ok && strcmp(a->server->access.error, result->error) != 0)
                 agent_log(a, "warning", "cannot check who may connect to the server: %s",
                           result->error);
@@ -52,8 +50,8 @@ static void on_done(struct agent *a, const struct work_result *result)
         }
         if (!result->ok) {
                 /* Once is what a drop of the database does to a check that is under way. */
-                a->server->access.again = instant_after(
-                        clock_now(), has_failed ? ACCESS_PAUSE_FAILED : ACCESS_PAUSE);
+                if (has_failed)
+                        t->again = instant_after(clock_now(), ACCESS_PAUSE_FAILED);
                 return;
         }
         session_keep(a->server->acting);
@@ -72,24 +70,28 @@ static bool is_due(const struct agent *a)
 {
         const struct session *refused = find_refused(a);
 
+        if (a->closing.active || a->watch.state != WATCH_ALIVE || a->watch.foreign)
+                return false;
         return (refused && session_refusal(refused) != REFUSAL_OTHER) ||
                (a->server->access.is_wanted && !a->step && a->server->view.known);
 }
 
-void access_look(struct agent *a)
+static void prepare(struct agent *a, struct work_order *order, struct details *details)
 {
-        struct instant now = clock_now();
-        const struct work_order order = { .epoch = a->epoch.highest,
-                                          .deadline = instant_after(now, ACCESS_LIMIT) };
-
-        if (!is_due(a) || a->server->access.worker || a->closing.active ||
-            a->watch.state != WATCH_ALIVE || a->watch.foreign ||
-            !instant_reached(a->server->access.again, now))
-                return;
-        a->server->access.again = instant_after(now, ACCESS_PAUSE);
-        a->server->access.is_wanted = agent_work(a, work_access, &order, ACCESS_LIMIT, on_done,
-                                                 &a->server->access.worker) < 0;
+        (void)order;
+        (void)details;
+        a->server->access.is_wanted = false;
 }
+
+const struct task_kind access_task = {
+        .job = work_access,
+        .interval = ACCESS_PAUSE,
+        .limit = 10 * USEC_PER_SEC,
+        .outlives_server = true,
+        .is_due = is_due,
+        .prepare = prepare,
+        .on_done = on_done,
+};
 
 const struct question access_rights = {
         .before = "",

@@ -7,13 +7,11 @@
 struct access {
         /* members, rights or the database for our sessions may be others than they should */
         bool is_wanted;
-        struct process *worker;
-        struct instant again; /* not looked after before */
         char error[TEXT_SIZE]; /* of the last time */
 };
 
 /* Brings it up to date if that is wanted and the server runs. */
-void access_look(struct agent *a);
+extern const struct task_kind access_task;
 /* Whether replication_user may do what it has to, and where. */
 extern const struct question access_rights;
 /* Why the server refuses our sessions, also while others go on that were there before; or empty. */

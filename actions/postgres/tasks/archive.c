@@ -20,33 +20,30 @@ enum {
 #define LOOK_AGAIN USEC_PER_SEC
 #define LOOK_INTERVAL (60 * USEC_PER_SEC)
 
-static void on_kept(struct agent *a, const struct work_result *result)
+static void on_kept(struct agent *a, struct task *t, const struct work_result *result)
 {
         struct archive *x = &a->server->archive;
-        struct instant now = clock_now();
 
-        x->keeper = NULL;
         x->is_kept = result->ok && !result->found->wal_waits;
         x->lacks_room = !result->ok;
         x->n_looks++;
-        x->keep_at = instant_after(now, result->ok && x->n_looks < QUICK_LOOKS ? LOOK_AGAIN
-                                                                               : LOOK_INTERVAL);
-        x->again = now;
+        if (result->ok && x->n_looks < QUICK_LOOKS)
+                t->again = instant_after(clock_now(), LOOK_AGAIN);
+        task_of(a, &archive_task)->again = INSTANT_NEVER;
         if (!result->ok)
                 agent_warn(a, x->warning, result->error);
         status_send(a, false);
 }
 
-static void on_archived(struct agent *a, const struct work_result *result)
+static void on_archived(struct agent *a, struct task *t, const struct work_result *result)
 {
         struct archive *x = &a->server->archive;
         usec_t pause = result->found->wal_waits ? 0 : LOOK_INTERVAL;
 
-        x->worker = NULL;
         x->n_failed = result->ok ? 0 : x->n_failed + 1;
         if (x->n_failed > 0 && x->n_failed < QUICK_TRIES)
                 pause = LOOK_AGAIN;
-        x->again = instant_after(clock_now(), pause);
+        t->again = instant_after(clock_now(), pause);
         if (!result->ok || !x->lacks_room)
                 agent_warn(a, x->warning, result->ok ? "" : result->error);
         status_send(a, false);
@@ -57,50 +54,56 @@ static bool may_keep(const struct agent *a)
 {
         return a->watch.state == WATCH_ALIVE && !a->watch.foreign && a->server->view.known &&
                a->server->view.in_recovery && a->server->view.streaming && !a->promoting &&
-               !a->step;
+               !a->step && !a->server->archive.is_kept;
 }
 
-static void look_at_server(struct agent *a, const struct work_order *order, struct instant now)
+static bool may_archive(const struct agent *a)
 {
-        struct archive *x = &a->server->archive;
-
-        if (!x->keeper && !x->is_kept && may_keep(a) && instant_reached(x->keep_at, now))
-                /* on failure, the next look tries again */
-                (void)agent_work(a, work_keep_unarchived, order, USEC_INFINITY, on_kept,
-                                 &x->keeper);
+        return !a->closing.active;
 }
 
-void archive_look(struct agent *a)
+static void prepare(struct agent *a, struct work_order *order, struct details *details)
 {
-        struct instant now = clock_now();
-        const struct details details = { .timeline = a->server->view.timeline };
-        const struct work_order order = { .epoch = a->epoch.highest,
-                                          .deadline = instant_after(now, ROUND),
-                                          .details = &details };
-        struct archive *x = &a->server->archive;
+        order->deadline = instant_after(clock_now(), ROUND);
+        details->timeline = a->server->view.timeline;
+}
 
-        look_at_server(a, &order, now);
-        if (x->worker && instant_reached(instant_after(x->begun, SILENCE_MAX), now))
+static void watch_command(struct agent *a, struct task *t)
+{
+        if (t->worker && instant_reached(instant_after(t->begun, SILENCE_MAX), clock_now()))
                 agent_warn(
-                        a, x->warning,
+                        a, a->server->archive.warning,
                         "archive_command hangs: WAL that this server wrote as the primary is waiting for it");
-        if (x->worker || a->closing.active || !instant_reached(x->again, now))
-                return;
-        x->begun = now;
-        /* likewise */
-        (void)agent_work(a, work_archive, &order, USEC_INFINITY, on_archived, &x->worker);
 }
 
-void archive_let_go(struct agent *a)
+static void let_go(struct agent *a)
 {
         struct archive *x = &a->server->archive;
 
-        process_cancel(x->keeper);
-        x->keeper = NULL;
         x->is_kept = x->lacks_room = false;
         x->n_looks = 0;
-        x->keep_at = x->again = clock_now();
+        task_of(a, &archive_task)->again = INSTANT_NEVER;
 }
+
+const struct task_kind archive_keep_task = {
+        .job = work_keep_unarchived,
+        .interval = LOOK_INTERVAL,
+        .limit = USEC_INFINITY,
+        .is_due = may_keep,
+        .prepare = prepare,
+        .on_done = on_kept,
+        .forget = let_go,
+};
+
+const struct task_kind archive_task = {
+        .job = work_archive,
+        .limit = USEC_INFINITY,
+        .outlives_server = true,
+        .watch = watch_command,
+        .is_due = may_archive,
+        .prepare = prepare,
+        .on_done = on_archived,
+};
 
 /* --- What this server archives by itself, as the primary */
 

@@ -9,49 +9,51 @@
 
 #include "actions/postgres/server.h"
 
-#define READ_LIMIT (60 * USEC_PER_SEC)
-
 void crash_note_primary(struct agent *a)
 {
         struct crash *c = &a->server->crash;
 
-        process_cancel(c->worker); /* it reads for an earlier crash */
-        c->worker = NULL;
+        crash_forget(a); /* a job may be reading for an earlier crash */
         snprintf(c->system_id, sizeof(c->system_id), "%s", a->server->view.system_id);
         c->timeline = a->server->view.timeline;
         c->lsn = a->server->view.lsn;
-        c->end = 0;
-        c->is_read = false;
 }
 
 void crash_forget(struct agent *a)
 {
-        process_cancel(a->server->crash.worker);
+        task_reset(a, &crash_task);
         a->server->crash = (struct crash){ 0 };
 }
 
-static void on_read(struct agent *a, const struct work_result *result)
+static void on_read(struct agent *a, struct task *t, const struct work_result *result)
 {
-        struct crash *c = &a->server->crash;
-
-        c->worker = NULL;
+        (void)t;
         if (!result->ok)
                 agent_log(a, "warning", "cannot find the end of the crashed primary's WAL: %s",
                           result->error);
         else
-                c->end = result->found->control.recovery_end;
+                a->server->crash.end = result->found->control.recovery_end;
         status_send(a, false);
 }
 
+static void prepare(struct agent *a, struct work_order *order, struct details *details)
+{
+        (void)order;
+        details->timeline = a->server->crash.timeline;
+        details->lsn = a->server->crash.lsn;
+        a->server->crash.is_read = true;
+}
+
+const struct task_kind crash_task = {
+        .job = work_find_end,
+        .limit = 60 * USEC_PER_SEC,
+        .outlives_server = true,
+        .prepare = prepare,
+        .on_done = on_read,
+};
+
 void crash_look(struct agent *a)
 {
-        struct crash *c = &a->server->crash;
-        const struct details details = { .timeline = c->timeline, .lsn = c->lsn };
-        const struct work_order order = { .epoch = a->epoch.highest, .details = &details };
-
-        if (c->timeline == 0 || c->is_read || a->server->view.known)
-                return;
-        c->is_read = true;
-        /* without it, all may be lost */
-        (void)agent_work(a, work_find_end, &order, READ_LIMIT, on_read, &c->worker);
+        if (a->server->crash.timeline != 0 && !a->server->crash.is_read && !a->server->view.known)
+                task_start(a, &crash_task);
 }

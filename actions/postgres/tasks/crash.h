@@ -9,8 +9,9 @@ struct crash {
         uint64_t lsn; /* that it was at, by its last answer */
         uint64_t end; /* 0: not known */
         bool is_read;
-        struct process *worker;
 };
+
+extern const struct task_kind crash_task;
 
 /* The server has said that it is the primary. */
 void crash_note_primary(struct agent *a);

@@ -11,9 +11,7 @@
 
 enum { RESTARTS_MAX = 2 }; /* in a row without success: something overrules our file */
 
-#define LOOK_INTERVAL (600 * USEC_PER_SEC)
 #define LOOK_AGAIN (5 * USEC_PER_SEC) /* while replay is paused */
-#define LOOK_LIMIT (30 * USEC_PER_SEC)
 
 static void note(struct agent *a, const char *text)
 {
@@ -35,16 +33,17 @@ static const struct member *find_member(const struct agent *a, const char *name)
         return NULL;
 }
 
-static void on_done(struct agent *a, const struct work_result *result)
+static void on_done(struct agent *a, struct task *t, const struct work_result *result)
 {
         struct fitness *f = &a->server->fitness;
         bool renews;
 
-        f->worker = NULL;
+        if (f->was_paused)
+                t->again = instant_after(clock_now(), LOOK_AGAIN);
         if (a->watch.state != WATCH_ALIVE || !a->server->view.in_recovery || a->promoting)
                 return;
         if (!result->ok) {
-                f->again = instant_after(clock_now(), LOOK_AGAIN * 2);
+                t->again = instant_after(clock_now(), LOOK_AGAIN * 2);
                 return;
         }
         f->is_short = result->found->limits_low;
@@ -76,37 +75,48 @@ bool fitness_find_upstream(const struct agent *a, struct member *ret)
         return false;
 }
 
-void fitness_look(struct agent *a)
+static void watch(struct agent *a, struct task *t)
 {
-        struct instant now = clock_now();
+        const struct fitness *f = &a->server->fitness;
+        const struct view *v = &a->server->view;
+        struct member upstream;
+
+        if (v->known && !v->in_recovery)
+                task_reset(a, &fitness_task);
+        else if (v->paused != f->was_paused ||
+                 (fitness_find_upstream(a, &upstream) && strcmp(f->upstream, upstream.name) != 0))
+                t->again = INSTANT_NEVER;
+}
+
+static bool is_due(const struct agent *a)
+{
+        return a->watch.state == WATCH_ALIVE && !a->watch.foreign &&
+               server_role(a) == ROLE_STANDBY && !a->promoting && !a->closing.active && !a->step;
+}
+
+static void prepare(struct agent *a, struct work_order *order, struct details *details)
+{
         struct fitness *f = &a->server->fitness;
-        struct work_order order = { .epoch = a->epoch.highest,
-                                    .deadline = instant_after(now, LOOK_LIMIT) };
 
-        if (a->server->view.known && !a->server->view.in_recovery)
-                fitness_forget(a);
-        if (a->watch.state != WATCH_ALIVE || a->watch.foreign || !a->server->view.known ||
-            !a->server->view.in_recovery || a->promoting || a->closing.active || a->step ||
-            f->worker)
-                return;
-        order.has_primary = fitness_find_upstream(a, &order.primary);
-        if (a->server->view.paused != f->was_paused ||
-            (order.has_primary && strcmp(f->upstream, order.primary.name) != 0))
-                f->again = now;
-        if (!instant_reached(f->again, now))
-                return;
+        (void)details;
         f->was_paused = a->server->view.paused;
-        if (order.has_primary)
-                snprintf(f->upstream, sizeof(f->upstream), "%s", order.primary.name);
-        f->again = instant_after(now, a->server->view.paused ? LOOK_AGAIN : LOOK_INTERVAL);
-        /* else next time */
-        (void)agent_work(a, work_fitness, &order, LOOK_LIMIT, on_done, &f->worker);
+        order->has_primary = fitness_find_upstream(a, &order->primary);
+        if (order->has_primary)
+                snprintf(f->upstream, sizeof(f->upstream), "%s", order->primary.name);
 }
 
-void fitness_forget(struct agent *a)
+static void forget(struct agent *a)
 {
-        unsigned restarts = a->server->fitness.restarts;
-
-        process_cancel(a->server->fitness.worker);
-        a->server->fitness = (struct fitness){ .restarts = restarts };
+        a->server->fitness = (struct fitness){ .restarts = a->server->fitness.restarts };
 }
+
+const struct task_kind fitness_task = {
+        .job = work_fitness,
+        .interval = 600 * USEC_PER_SEC,
+        .limit = 30 * USEC_PER_SEC,
+        .watch = watch,
+        .is_due = is_due,
+        .prepare = prepare,
+        .on_done = on_done,
+        .forget = forget,
+};

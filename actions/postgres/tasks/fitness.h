@@ -4,8 +4,6 @@
 #include "actions/agent/agent.h"
 
 struct fitness {
-        struct process *worker;
-        struct instant again; /* not before */
         bool was_paused;
         bool is_short; /* of something that replay needs: it cannot become the primary */
         unsigned restarts; /* with raised settings, without success */
@@ -13,9 +11,6 @@ struct fitness {
         char text[TEXT_SIZE]; /* what speaks against it, or empty */
 };
 
-/* Looks if it is time, on a standby that has nothing else to do. */
-void fitness_look(struct agent *a);
+extern const struct task_kind fitness_task;
 /* The member that the standby receives from, if it is one. */
 bool fitness_find_upstream(const struct agent *a, struct member *ret);
-/* The server is gone, or the primary now. */
-void fitness_forget(struct agent *a);

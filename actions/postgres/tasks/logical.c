@@ -8,15 +8,13 @@
 
 #define LOOK_INTERVAL (5 * USEC_PER_SEC)
 #define LOOK_RARELY (600 * USEC_PER_SEC) /* another wal_level needs a restart, which is noticed */
-#define LOOK_LIMIT (10 * USEC_PER_SEC)
 
-static void on_done(struct agent *a, const struct work_result *result)
+static void on_done(struct agent *a, struct task *t, const struct work_result *result)
 {
         const struct logical_findings *found = &result->found->logical;
         struct logical *l = &a->server->logical;
         struct instant now = clock_now();
 
-        l->worker = NULL;
         if (found->needs_reload)
                 watch_signal(a, SIGHUP);
         if (!result->ok) {
@@ -25,52 +23,73 @@ static void on_done(struct agent *a, const struct work_result *result)
                 return;
         }
         if (!found->is_possible)
-                l->again = instant_after(now, LOOK_RARELY);
+                t->again = instant_after(now, LOOK_RARELY);
         l->known_until = instant_after(now, LOGICAL_PATIENCE_SEC * USEC_PER_SEC);
         l->n_ready = found->n_ready;
         agent_warn(a, l->warning, result->found->doubt);
         status_send(a, false);
 }
 
-void logical_look(struct agent *a)
+/* Before the service has had a master, the server is not ours. */
+static bool applies(const struct agent *a)
+{
+        return a->settings.own->facts->conninfo_dbname && a->watch.state == WATCH_ALIVE &&
+               !a->watch.foreign && a->server->view.known && a->epoch.highest > 0;
+}
+
+static bool lacks_upstream(const struct agent *a)
+{
+        struct member upstream;
+
+        return a->server->view.in_recovery && !fitness_find_upstream(a, &upstream);
+}
+
+static void watch(struct agent *a, struct task *t)
 {
         const struct view *v = &a->server->view;
         struct logical *l = &a->server->logical;
         struct instant now = clock_now();
-        struct work_order order = { .epoch = a->epoch.highest,
-                                    .deadline = instant_after(now, LOOK_LIMIT) };
 
-        if (!a->settings.own->facts->conninfo_dbname || a->watch.state != WATCH_ALIVE ||
-            a->watch.foreign || !v->known)
+        if (!applies(a))
                 return;
-        if (a->epoch.highest == 0)
-                return; /* the service has had no master: the server is not ours yet */
         if (l->was_standby != v->in_recovery)
-                logical_forget(a);
+                task_reset(a, &logical_task);
         l->was_standby = v->in_recovery;
         if (l->streamer != v->streamer) /* the primary may have been restarted between two looks */
-                l->again = instant_earlier(l->again, instant_after(now, LOOK_INTERVAL));
+                t->again = instant_earlier(t->again, instant_after(now, LOOK_INTERVAL));
         l->streamer = v->streamer;
         if (l->n_ready > 0 && instant_reached(l->known_until, now)) {
                 l->n_ready = 0;
                 agent_warn(a, l->warning,
                            "failover slots are not ready: no contact with the primary");
         }
-        if (v->in_recovery && !fitness_find_upstream(a, &order.primary)) {
-                l->again = now;
-                return;
-        }
-        if (a->promoting || a->closing.active || a->step || l->worker ||
-            !instant_reached(l->again, now))
-                return;
-        order.has_primary = v->in_recovery;
-        l->again = instant_after(now, LOOK_INTERVAL);
-        (void)agent_work(a, work_logical, &order, LOOK_LIMIT, on_done,
-                         &l->worker); /* else next time */
+        if (lacks_upstream(a))
+                t->again = now;
 }
 
-void logical_forget(struct agent *a)
+static bool is_due(const struct agent *a)
 {
-        process_cancel(a->server->logical.worker);
+        return applies(a) && !lacks_upstream(a) && !a->promoting && !a->closing.active && !a->step;
+}
+
+static void prepare(struct agent *a, struct work_order *order, struct details *details)
+{
+        (void)details;
+        order->has_primary = fitness_find_upstream(a, &order->primary);
+}
+
+static void forget(struct agent *a)
+{
         a->server->logical = (struct logical){ 0 };
 }
+
+const struct task_kind logical_task = {
+        .job = work_logical,
+        .interval = LOOK_INTERVAL,
+        .limit = 10 * USEC_PER_SEC,
+        .watch = watch,
+        .is_due = is_due,
+        .prepare = prepare,
+        .on_done = on_done,
+        .forget = forget,
+};

@@ -12,8 +12,6 @@
 
 #include "actions/postgres/server.h"
 
-#define FIND_LIMIT (30 * USEC_PER_SEC)
-
 /* In a file system in memory, so that the loop may write there. */
 static void mark(const struct agent *a, bool runs)
 {
@@ -33,28 +31,31 @@ static void mark(const struct agent *a, bool runs)
                 close(fd); /* without it all is as it would be without us */
 }
 
-static void on_found(struct agent *a, const struct work_result *result)
+static void on_found(struct agent *a, struct task *t, const struct work_result *result)
 {
-        a->server->unit.worker = NULL;
+        (void)t;
         snprintf(a->server->unit.name, sizeof(a->server->unit.name), "%s", result->found->unit);
         mark(a, a->watch.state != WATCH_NONE);
 }
 
+const struct task_kind unit_task = {
+        .job = work_find_unit,
+        .limit = 30 * USEC_PER_SEC,
+        .outlives_server = true,
+        .on_done = on_found,
+};
+
 void unit_look(struct agent *a)
 {
-        const struct work_order order = { .epoch = a->epoch.highest };
-
         if (!a->locked)
                 return;
         mark(a, a->watch.state != WATCH_NONE);
-        if (a->server->unit.name[0] == '\0' && !a->server->unit.worker)
-                (void)agent_work(a, work_find_unit, &order, FIND_LIMIT, on_found,
-                                 &a->server->unit.worker); /* else next time */
+        if (a->server->unit.name[0] == '\0')
+                task_start(a, &unit_task);
 }
 
 void unit_leave(struct agent *a)
 {
-        process_cancel(a->server->unit.worker);
         if (a->locked)
                 mark(a, false);
 }

@@ -5,8 +5,9 @@
 
 struct unit {
         char name[NAME_SIZE]; /* VERSION-NAME, or empty */
-        struct process *worker; /* looks for it */
 };
+
+extern const struct task_kind unit_task; /* finds the name */
 
 /* The server was found, or is gone. */
 void unit_look(struct agent *a);

@@ -1,0 +1,88 @@
+/* Runs the table of background tasks. */
+#include "actions/agent/task.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "actions/agent/agent.h"
+
+void tasks_init(struct agent *a)
+{
+        for (size_t i = 0; i < TASKS_MAX; i++)
+                a->tasks[i].kind = a->database->tasks[i];
+}
+
+void tasks_done(struct agent *a)
+{
+        for (size_t i = 0; i < TASKS_MAX; i++)
+                process_cancel(a->tasks[i].worker);
+}
+
+struct task *task_of(struct agent *a, const struct task_kind *kind)
+{
+        size_t i = 0;
+
+        while (i < TASKS_MAX && a->tasks[i].kind != kind)
+                i++;
+        assert(i < TASKS_MAX);
+        return &a->tasks[i];
+}
+
+static void on_done(struct agent *a, const struct work_result *result)
+{
+        struct task *t = result->task;
+
+        t->worker = NULL;
+        t->again = instant_after(clock_now(), t->kind->interval);
+        if (t->kind->on_done)
+                t->kind->on_done(a, t, result);
+}
+
+void task_start(struct agent *a, const struct task_kind *kind)
+{
+        _cleanup_(freep) void *details = calloc(1, a->database->details_size);
+        struct task *t = task_of(a, kind);
+        struct work_order order = { .epoch = a->epoch.highest, .details = details, .task = t };
+
+        if (t->worker || !details)
+                return;
+        t->begun = clock_now();
+        order.deadline = instant_after(t->begun, kind->limit);
+        if (kind->prepare)
+                kind->prepare(a, &order, details);
+        /* If there is no child, the next tick tries again. */
+        (void)agent_work(a, kind->job, &order, kind->limit, on_done, &t->worker);
+}
+
+void task_look(struct agent *a, const struct task_kind *kind)
+{
+        struct task *t = task_of(a, kind);
+
+        if (kind->watch)
+                kind->watch(a, t);
+        if (kind->is_due && instant_reached(t->again, clock_now()) && kind->is_due(a))
+                task_start(a, kind);
+}
+
+void task_reset(struct agent *a, const struct task_kind *kind)
+{
+        struct task *t = task_of(a, kind);
+
+        process_cancel(t->worker);
+        *t = (struct task){ .kind = kind };
+        if (kind->forget)
+                kind->forget(a);
+}
+
+void tasks_look(struct agent *a)
+{
+        for (size_t i = 0; i < TASKS_MAX && a->tasks[i].kind; i++)
+                task_look(a, a->tasks[i].kind);
+}
+
+void tasks_forget(struct agent *a)
+{
+        for (size_t i = 0; i < TASKS_MAX && a->tasks[i].kind; i++)
+                if (!a->tasks[i].kind->outlives_server)
+                        task_reset(a, a->tasks[i].kind);
+}

@@ -1,0 +1,49 @@
+/*
+ * Background tasks: jobs that the agent runs by itself, outside of any step. Each database has a
+ * table of them. At most one child runs for each row.
+ */
+#pragma once
+
+#include <stdbool.h>
+
+#include "actions/agent/work.h"
+
+enum { TASKS_MAX = 16 };
+
+struct task {
+        const struct task_kind *kind;
+        struct process *worker; /* NULL between two runs */
+        struct instant begun; /* the last run */
+        struct instant again; /* the next run, at the earliest; the callbacks may change it */
+};
+
+struct task_kind {
+        work_job *job;
+        usec_t interval; /* from the end of one run to the start of the next */
+        usec_t limit; /* then the child is killed */
+        bool outlives_server; /* otherwise it is reset when a server appears or ends */
+
+        /* All of these may be NULL. */
+        void (*watch)(struct agent *a, struct task *t); /* at each tick, even during a run */
+        /* Whether to run, now that it is time. NULL: only task_start() runs it. */
+        bool (*is_due)(const struct agent *a);
+        /* Completes the order of a run. @details is zeroed. */
+        void (*prepare)(struct agent *a, struct work_order *order, struct details *details);
+        void (*on_done)(struct agent *a, struct task *t, const struct work_result *result);
+        void (*forget)(struct agent *a); /* clears the findings at a reset */
+};
+
+void tasks_init(struct agent *a);
+void tasks_done(struct agent *a);
+void tasks_look(struct agent *a);
+/* A server has appeared or ended. */
+void tasks_forget(struct agent *a);
+
+/* @kind must be in the database's table. */
+struct task *task_of(struct agent *a, const struct task_kind *kind);
+/* Starts it if it is due, without waiting for the next tick. */
+void task_look(struct agent *a, const struct task_kind *kind);
+/* Starts it now, unless it is running. */
+void task_start(struct agent *a, const struct task_kind *kind);
+/* Kills its child and clears its findings. The next run does not wait for the interval. */
+void task_reset(struct agent *a, const struct task_kind *kind);

@@ -1,0 +1,53 @@
+/* When work_settle() and work_keep_settled() run. */
+#include "actions/mysql/tasks/settle.h"
+
+#include "actions/mysql/server.h"
+
+static int settle(struct work *w)
+{
+        return w->order.details->is_settled ? work_keep_settled(w) : work_settle(w);
+}
+
+static bool is_master(const struct agent *a)
+{
+        return server_role(a) == ROLE_PRIMARY && hold_covers(a, a->epoch.highest, 0);
+}
+
+static void watch(struct agent *a, struct task *t)
+{
+        if (is_master(a))
+                return;
+        t->again = INSTANT_NEVER;
+        a->server->is_settled = false;
+}
+
+static bool is_due(const struct agent *a)
+{
+        return is_master(a) && !a->step;
+}
+
+static void prepare(struct agent *a, struct work_order *order, struct details *details)
+{
+        (void)order;
+        details->is_settled = a->server->is_settled;
+        details->runs_events = a->server->directory.runs_events;
+        details->waits_for_standbys = a->server->directory.waits_for_standbys;
+}
+
+static void on_done(struct agent *a, struct task *t, const struct work_result *result)
+{
+        (void)t;
+        a->server->is_settled = a->server->is_settled || result->ok;
+        agent_warn(a, a->server->settle_warning, result->ok ? "" : result->error);
+}
+
+const struct task_kind settle_task = {
+        .job = settle,
+        .interval = 10 * USEC_PER_SEC,
+        .limit = 60 * USEC_PER_SEC,
+        .outlives_server = true,
+        .watch = watch,
+        .is_due = is_due,
+        .prepare = prepare,
+        .on_done = on_done,
+};
