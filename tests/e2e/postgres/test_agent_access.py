@@ -86,8 +86,10 @@ def test_rights_for_a_rewind_come_back(w):
     """They went with the database postgres, or were revoked."""
     one, a1, two, a2 = w.pair()
     one.sql("DROP DATABASE postgres WITH (FORCE)", database="template1")
-    one.sql("CREATE DATABASE postgres", database="template1")
-    one.sql("REVOKE CONNECT ON DATABASE postgres FROM PUBLIC")
+    # Closed at first: the agent's GRANT would collide with the REVOKE.
+    one.sql("CREATE DATABASE postgres ALLOW_CONNECTIONS false", database="template1")
+    one.sql("REVOKE CONNECT ON DATABASE postgres FROM PUBLIC", database="template1")
+    one.sql("ALTER DATABASE postgres ALLOW_CONNECTIONS true", database="template1")
     wait_for("rights", lambda: one.sql(
         "SELECT has_function_privilege('replicator', 'pg_read_binary_file(text)', 'EXECUTE')"
         " AND has_database_privilege('replicator', 'postgres', 'CONNECT')"
