@@ -1,7 +1,7 @@
 /* MariaDB's extra_port and MySQL's admin_port: a server whose connections are all in use is asked there. */
 #pragma once
 
-#include "actions/agent/task.h"
+#include "actions/agent/agent.h"
 #include "actions/mysql/jobs/options.h"
 #include "actions/mysql/session.h"
 
