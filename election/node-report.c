@@ -20,6 +20,7 @@ enum extension {
         EXTENSION_WALL = 7,
         EXTENSION_CONDITIONS = 8,
         EXTENSION_YIELDED = 9,
+        EXTENSION_PROOF = 16, /* once for each */
 };
 
 static void put_text(struct buffer *b, enum extension tag, const char *text)
@@ -53,6 +54,45 @@ static void get_elastic(struct reader *r, struct failover_elastic *ret)
         ret->is_stuck = reader_get_u8(&blob);
         reader_get_string(&blob, ret->reason, sizeof(ret->reason));
         r->failed |= blob.failed || ret->state > FAILOVER_ELASTIC_UNKNOWN;
+}
+
+static void put_proof(struct buffer *b, enum proof_kind kind, const struct proof *p)
+{
+        struct buffer blob = { 0 };
+
+        if (p->state == PROOF_NOT_OFFERED)
+                return;
+        buffer_put_u8(&blob, (uint8_t)kind);
+        buffer_put_u8(&blob, (uint8_t)p->state);
+        buffer_put_u8(&blob, (uint8_t)p->wait);
+        buffer_put_u64(&blob, p->age);
+        buffer_put_u64(&blob, p->ttl);
+        buffer_put_string(&blob, p->text);
+        buffer_put_u8(b, EXTENSION_PROOF);
+        buffer_put_blob(b, blob.bytes, blob.n);
+        buffer_done(&blob);
+}
+
+/* Later versions may have more kinds, states and causes. */
+static void get_proof(struct reader *r, struct proof ret[static PROOF_KINDS])
+{
+        struct reader blob = { 0 };
+        struct proof p = { 0 };
+        uint8_t kind, state, wait;
+
+        blob.bytes = reader_get_blob(r, &blob.n);
+        kind = reader_get_u8(&blob);
+        state = reader_get_u8(&blob);
+        wait = reader_get_u8(&blob);
+        p.age = reader_get_u64(&blob);
+        p.ttl = reader_get_u64(&blob);
+        reader_get_string(&blob, p.text, sizeof(p.text));
+        r->failed |= blob.failed;
+        if (kind >= PROOF_KINDS || state >= PROOF_STATES)
+                return;
+        p.state = state;
+        p.wait = wait < COMMIT_WAITS ? wait : COMMIT_WAIT_UNKNOWN;
+        ret[kind] = p;
 }
 
 static void put_any_number(struct buffer *b, enum extension tag, uint64_t number)
@@ -106,6 +146,8 @@ static void put_extensions(struct buffer *b, const struct failover_report *r)
         put_text(b, EXTENSION_ESCAPE, r->escape);
         put_number(b, EXTENSION_FAILOVER_SLOTS, r->failover_slots);
         put_conditions(b, r);
+        for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++)
+                put_proof(b, kind, &r->proofs[kind]);
         put_number(b, EXTENSION_YIELDED, r->yielded);
 }
 
@@ -116,6 +158,9 @@ static void get_extension(struct reader *r, struct failover_report *ret)
         switch (reader_get_u8(r)) {
         case EXTENSION_ELASTIC:
                 get_elastic(r, &ret->elastic);
+                break;
+        case EXTENSION_PROOF:
+                get_proof(r, ret->proofs);
                 break;
         case EXTENSION_SITE:
                 reader_get_string(r, ret->site, sizeof(ret->site));

@@ -102,6 +102,10 @@ static void own_report(struct node *n, struct node_service *s)
         r->frozen = r->round != 0 && r->round == s->view.freed && !(d->has_more && sync_exists(&s->view.sync));
         memcpy(r->site, s->config.failover.site, sizeof(r->site));
         memcpy(r->escape, d->escape, sizeof(r->escape));
+        for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++) {
+                r->proofs[kind] = d->proofs[kind];
+                r->proofs[kind].age += instant_until(n->now, s->status_at);
+        }
         /* Whoever is no master has closed it, or does so now: an old answer is no reason for an alarm elsewhere. */
         if ((r->state == FAILOVER_STANDBY || r->state == FAILOVER_CANDIDATE) && is_outdated(n, s))
                 r->writable = false;
@@ -430,10 +434,18 @@ static bool differs(const struct node_database_status *a, const struct node_data
                a->has_more != b->has_more || !position_is_on_line(&a->position, &b->position);
 }
 
+static bool proofs_differ(const struct node_database_status *a, const struct node_database_status *b)
+{
+        for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++)
+                if (a->proofs[kind].state != b->proofs[kind].state)
+                        return true;
+        return false;
+}
+
 static void got_status(struct node *n, size_t service, const struct node_database_status *status)
 {
         struct node_service *s = &n->services[service];
-        bool changed = differs(&s->status, status);
+        bool changed = differs(&s->status, status) || proofs_differ(&s->status, status);
 
         s->status = *status;
         s->status_at = n->now;

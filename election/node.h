@@ -113,6 +113,7 @@ struct node_database_status {
         /* on its disk than the position says, perhaps: it has not read all since its start */
         bool has_more;
         struct sync_answer sync;
+        struct proof proofs[PROOF_KINDS];
         char escape[FAILOVER_REASON_SIZE];
         char reason[FAILOVER_REASON_SIZE];
 };

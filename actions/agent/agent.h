@@ -16,6 +16,7 @@
 #include "actions/agent/hold.h"
 #include "actions/agent/lock.h"
 #include "actions/agent/promotion.h"
+#include "actions/agent/proofs.h"
 #include "actions/agent/settings.h"
 #include "actions/agent/status.h"
 #include "actions/agent/step.h"
@@ -59,6 +60,7 @@ struct agent {
         struct disk disk;
         struct upgrade upgrade;
         struct sync sync;
+        struct proofs proofs;
         struct task tasks[TASKS_MAX];
         struct step *step;
         struct status sent;

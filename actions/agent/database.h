@@ -71,6 +71,8 @@ struct database {
         enum role (*role)(const struct agent *a);
         /* zero where that is not known */
         void (*position)(const struct agent *a, struct position *ret);
+        /* the member from which a standby is receiving; false if there is none */
+        bool (*find_upstream)(const struct agent *a, struct member *ret);
         /* what a step that takes too long waits for; or empty */
         const char *(*trouble)(const struct agent *a);
         /* Fills in what only the database knows. It may correct the rest. */

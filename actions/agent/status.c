@@ -117,11 +117,12 @@ static json_t *with_space(json_t *status, const struct disk_space *space)
         return status;
 }
 
-static json_t *with_sync(json_t *status, const struct agent *a)
+static json_t *with_sync(json_t *status, struct agent *a)
 {
         if (a->sent.has_more)
                 (void)json_object_set_new(status, "has_more", json_true());
         (void)json_object_set_new(status, "sync", sync_json(a)); /* takes no NULL */
+        (void)json_object_set_new(status, "proofs", proofs_json(a));
         return status;
 }
 

@@ -45,7 +45,9 @@ static int run_job(void *arg)
         const struct job *j = arg;
         const struct agent *a = j->agent;
         struct settings settings = a->settings;
+        struct proof proofs[PROOF_KINDS] = { 0 };
         struct work w = { .settings = &settings,
+                          .proofs = proofs,
                           .environment = a->database->environment,
                           .order = *j->order,
                           .sync = &a->sync.wanted,
@@ -59,6 +61,7 @@ static int run_job(void *arg)
         r = j->function(&w);
         *result = (struct work_result){ .ok = r >= 0, .diverged = w.diverged, .found = w.found, .sync = w.sync_found };
         snprintf(result->error, sizeof(result->error), "%s", r < 0 && w.error[0] == '\0' ? strerror(-r) : w.error);
+        memcpy(result->proofs, proofs, sizeof(proofs));
         j->report->is_whole = true;
         return 0;
 }
@@ -161,6 +164,15 @@ int work_fail_errno(struct work *w, int error, const char *format, ...)
         va_end(args);
         (void)work_fail(w, "%s: %s", text, strerror(-error));
         return error;
+}
+
+void work_prove(struct work *w, enum proof_kind kind, int r, const char *text)
+{
+        struct proof *p = &w->proofs[kind];
+
+        p->state = r < 0 ? PROOF_FAILED : PROOF_PASSED;
+        snprintf(p->text, sizeof(p->text), "%.*s", PROOF_TEXT_SIZE - 1, r < 0 ? w->error : text);
+        p->text[strcspn(p->text, "\n")] = '\0';
 }
 
 static void print_json(json_t *object)

@@ -13,6 +13,7 @@
 
 #include "actions/agent/settings.h"
 #include "actions/agent/sync.h"
+#include "election/base/proofs.h"
 #include "election/base/time.h"
 #include "system/process.h"
 
@@ -38,6 +39,7 @@ struct work_result {
         char error[TEXT_SIZE];
         const struct findings *found; /* all zero if the job was cut off */
         struct sync_found sync;
+        struct proof proofs[PROOF_KINDS]; /* of a probe */
         struct task *task; /* as in the order */
 };
 
@@ -52,6 +54,7 @@ struct work {
         bool diverged;
         char error[TEXT_SIZE];
         struct findings *found;
+        struct proof *proofs; /* PROOF_KINDS of them */
         void (*on_output)(const char *bytes); /* what a program says, as it comes; or NULL */
 };
 
@@ -74,6 +77,9 @@ int work_fail(struct work *w, const char *format, ...) __attribute__((format(pri
 /* The same with the words of a negative errno behind it; returns @error. */
 int work_fail_errno(struct work *w, int error, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
+
+/* The result of a probe: with a negative @r it has failed for the noted reason, otherwise @text is shown. */
+void work_prove(struct work *w, enum proof_kind kind, int r, const char *text);
 
 /* Tells the operator. @level is info, warning, error, or progress for what is true for a moment only. */
 void work_log(const char *level, const char *format, ...) __attribute__((format(printf, 2, 3)));

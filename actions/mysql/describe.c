@@ -6,16 +6,33 @@
 
 #define PATIENCE (5 * USEC_PER_SEC) /* with an applier that stands still */
 
-/* The member's name, or the address of a stranger. */
-static const char *upstream_name(const struct agent *a)
+static const struct member *find_source(const struct agent *a)
 {
         const struct view *v = &a->server->view;
 
         for (size_t i = 0; i < a->settings.n_members; i++)
                 if (strcmp(a->settings.members[i].address, v->upstream) == 0 &&
                     a->settings.members[i].port == v->upstream_port)
-                        return a->settings.members[i].name;
-        return v->upstream;
+                        return &a->settings.members[i];
+        return NULL;
+}
+
+/* The member's name, or the address of a stranger. */
+static const char *upstream_name(const struct agent *a)
+{
+        const struct member *source = find_source(a);
+
+        return source ? source->name : a->server->view.upstream;
+}
+
+bool server_find_upstream(const struct agent *a, struct member *ret)
+{
+        const struct member *source = find_source(a);
+
+        if (!source || !a->server->view.is_read_only || !a->server->view.receives)
+                return false;
+        *ret = *source;
+        return true;
 }
 
 /* Whose data these are is known from when the server ran. */
@@ -39,7 +56,7 @@ static void describe_stopped(const struct agent *a, struct status *s)
 }
 
 /* Something that is received and waits is no fault of the server; but who looks should know it. */
-static const char *applier_trouble(const struct agent *a)
+const char *server_applier_trouble(const struct agent *a)
 {
         const struct view *v = &a->server->view;
 
@@ -62,7 +79,7 @@ static void describe_reason(const struct agent *a, struct status *s)
                 a->disk.reason,
                 v->applier_error,
                 a->server->apply_error,
-                applier_trouble(a),
+                server_applier_trouble(a),
                 v->receiver_error,
                 a->server->pulse.excuse,
                 server_role(a) == ROLE_PRIMARY ? a->server->settle_warning : ""

@@ -152,6 +152,7 @@ static const struct dialect dialects[] = {
                 .start_args = { "--super-read-only=ON", "--skip-replica-start=ON", "--event-scheduler=OFF",
                                 "--relay-log-recovery=OFF",
                                 "--loose-rpl-semi-sync-source-enabled=OFF" },
+                .validate = "--validate-config",
                 .needed = { { "super-read-only", "super_read_only = ON" },
                             { "log-bin", "log_bin" },
                             { "log-replica-updates", "log_replica_updates = ON" },

@@ -102,6 +102,7 @@ struct dialect {
 
         /* The program, and its option files. */
         const char *start_args[START_ARGS_MAX]; /* closed, and following nobody */
+        const char *validate; /* makes it check its options; NULL: --help does */
         struct needed_option needed[NEEDED_OPTIONS_MAX];
         struct advised_option advised[ADVISED_OPTIONS_MAX];
         /* of bin_dir, that send and receive copies on copy_port */

@@ -174,9 +174,10 @@ const struct database mysql = {
 
         .look = look,
         .tend = tend,
-        .tasks = { &admin_port_task, &jam_task, &copies_task, &settle_task, &veto_task },
+        .tasks = { &admin_port_task, &jam_task, &copies_task, &settle_task, &veto_task, &server_probe, &credentials_probe },
         .role = server_role,
         .position = server_position,
+        .find_upstream = server_find_upstream,
         .trouble = server_trouble,
         .describe = describe,
 

@@ -11,6 +11,7 @@
 #include "actions/mysql/tasks/jam.h"
 #include "actions/mysql/tasks/login.h"
 #include "actions/mysql/tasks/probe.h"
+#include "actions/mysql/tasks/proofs.h"
 #include "actions/mysql/tasks/veto.h"
 #include "actions/mysql/view.h"
 
@@ -33,6 +34,7 @@ struct server {
         struct probe probe;
         struct veto veto;
         struct jam jam;
+        uint32_t good_files; /* see struct findings */
         bool is_quiet; /* it has ended all writing in good order */
         struct last_seen last;
         char log_index[PATH_SIZE]; /* the files of its binary log, as last heard of */
@@ -53,6 +55,8 @@ struct server {
 enum role server_role(const struct agent *a);
 void server_position(const struct agent *a, struct position *ret);
 const char *server_trouble(const struct agent *a);
+bool server_find_upstream(const struct agent *a, struct member *ret);
+const char *server_applier_trouble(const struct agent *a); /* or empty */
 void server_describe(const struct agent *a, struct status *ret);
 
 extern const struct database mysql;

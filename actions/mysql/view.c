@@ -105,6 +105,8 @@ static void finish(struct agent *a, int error, const char *why)
                         a->needs_rewind = false;
                 remember(a, v);
                 look_at_applier(a, v);
+                replay_look(a);
+                probe_prove(a);
         }
         if (a->watch.stopped)
                 judge(a, false, "the server was stopped by a signal");
@@ -125,8 +127,14 @@ static void ask(struct agent *a, const char *sql, session_answer *on_answer)
 static void on_waiting(MYSQL_RES *result, int error, const char *why, void *userdata)
 {
         struct agent *a = userdata;
+        struct view *v = &a->server->pulse.next;
+        MYSQL_ROW row;
 
-        a->server->pulse.next.waits_for_standby = result && mysql_num_rows(result) > 0;
+        while (result && (row = mysql_fetch_row(result)) && row[0] && row[1])
+                if (strstr(row[0], "_clients"))
+                        v->lacks_standby = strtoul(row[1], NULL, 10) < a->sync.found.number;
+                else
+                        v->waits_for_standby |= strtoul(row[1], NULL, 10) > 0;
         finish(a, error == -EPROTO ? 0 : error, why);
 }
 
@@ -145,7 +153,8 @@ static void on_identity(MYSQL_RES *result, int error, const char *why, void *use
         if (row && !v->is_read_only && v->lsn == a->server->view.lsn)
                 ask(a,
                     "SHOW GLOBAL STATUS WHERE variable_name IN ('Rpl_semi_sync_master_wait_sessions',"
-                    " 'Rpl_semi_sync_source_wait_sessions') AND value > 0",
+                    " 'Rpl_semi_sync_source_wait_sessions', 'Rpl_semi_sync_master_clients',"
+                    " 'Rpl_semi_sync_source_clients')",
                     on_waiting);
         else
                 finish(a, error == -EPROTO ? 0 : error, why);

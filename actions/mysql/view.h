@@ -30,6 +30,7 @@ struct view {
         char log_index[PATH_SIZE];
         /* a commit does, to be confirmed; asked only while nothing is committed */
         bool waits_for_standby;
+        bool lacks_standby; /* the next commit would wait; asked only then, too */
         bool wants_copy; /* another member, of this server */
         const char *filter; /* by which it does not apply all that comes; or NULL */
         unsigned version;

@@ -94,6 +94,7 @@ static void forget(struct agent *a)
         recovery_forget(a);
         a->server->checkpoint_wanted = false;
         round_forget(a);
+        a->server->replay = (struct replay){ 0 };
         tasks_forget(a);
         health_forget(a);
 }
@@ -146,9 +147,11 @@ const struct database postgres = {
         .look = look,
         .tend = round_keep,
         .tasks = { &access_task, &fitness_task, &logical_task, &archive_keep_task, &archive_task,
-                   &crash_task, &unit_task, &starters_task },
+                   &crash_task, &unit_task, &starters_task, &commit_probe, &server_probe,
+ &credentials_probe },
         .role = server_role,
         .position = server_position,
+        .find_upstream = fitness_find_upstream,
         .trouble = server_trouble,
         .describe = server_describe,
 

@@ -22,6 +22,7 @@
 #include "actions/postgres/tasks/fitness.h"
 #include "actions/postgres/tasks/guard.h"
 #include "actions/postgres/tasks/logical.h"
+#include "actions/postgres/tasks/proofs.h"
 #include "actions/postgres/tasks/recovery.h"
 #include "actions/postgres/tasks/round.h"
 #include "actions/postgres/tasks/slots.h"
@@ -37,6 +38,8 @@ struct server {
         struct crash crash;
         struct fitness fitness;
         struct logical logical;
+        struct replay replay;
+        struct idle_mark idle;
         struct guard guard;
         struct unit unit;
         struct access access;

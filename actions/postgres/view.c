@@ -40,6 +40,7 @@ enum column {
         COLUMN_HAS_ARCHIVE,
         COLUMN_PAUSED,
         COLUMN_HAS_MORE,
+        COLUMN_IS_DELAYED,
         COLUMN_VERSION,
         COLUMN_COUNT,
 };
@@ -70,6 +71,7 @@ const char view_sql[] =
         "  (SELECT FROM pg_stat_get_activity(NULL)"
         "   WHERE wait_event IN ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream'))"
         " END,"
+        " current_setting('recovery_min_apply_delay') <> '0',"
         " current_setting('server_version_num') FROM pg_stat_get_wal_receiver() w";
 
 static const char *text_of(const PGresult *result, enum column column)
@@ -137,6 +139,7 @@ static void take_standby(struct agent *a, const PGresult *result)
         v->streaming = does_stream(v, result);
         v->has_archive = is_true(result, COLUMN_HAS_ARCHIVE);
         v->paused = is_true(result, COLUMN_PAUSED);
+        v->is_delayed = is_true(result, COLUMN_IS_DELAYED);
         v->has_more = is_true(result, COLUMN_HAS_MORE);
         v->frozen = is_true(result, COLUMN_FROZEN) && !v->receiver;
         snprintf(v->upstream, sizeof(v->upstream), "%s", text_of(result, COLUMN_SENDER_HOST));
@@ -215,6 +218,8 @@ static void on_answer(const PGresult *result, int error, const char *why, void *
                 judge(a, false, "new connections get no answer");
         else
                 judge(a, true, "");
+        if (ok)
+                replay_look(a);
         status_send(a, false);
         step_poll(a);
         if (ok && a->server->pulse.hurry)

@@ -17,6 +17,7 @@ struct view {
         bool has_archive; /* WAL may come from there, too */
         bool frozen;
         bool paused; /* replay is, by hand or because a setting is too low */
+        bool is_delayed; /* replay is, on purpose */
         /* WAL on its disk, perhaps: replay has not come to the end of that since the start */
         bool has_more;
         char system_id[24];

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "daemon/base/journal.h"
+#include "system/clock.h"
 
 static json_int_t integer(uint64_t value)
 {
@@ -273,6 +274,32 @@ static void read_sync(const json_t *sync, struct node_database_status *ret)
         (void)snprintf(ret->escape, sizeof(ret->escape), "%s", escape ? escape : "");
 }
 
+/* Returns @n if @name is not among the @n @names. */
+static unsigned index_of(const char *name, const char *const *names, unsigned n)
+{
+        unsigned i = 0;
+
+        while (i < n && (!name || strcmp(name, names[i]) != 0))
+                i++;
+        return i;
+}
+
+/* One that cannot be read is not offered. */
+static void read_proof(const json_t *proof, struct proof *ret)
+{
+        const char *text = message_get_string(proof, "text"), *waits_for = message_get_string(proof, "waits_for");
+        unsigned state = index_of(message_get_string(proof, "state"), proof_state_names, PROOF_STATES);
+        struct instant at, until;
+
+        if (state == PROOF_STATES || !get_instant(proof, "at", &at) || !get_instant(proof, "until", &until))
+                return;
+        ret->state = state;
+        ret->wait = waits_for ? index_of(waits_for, commit_wait_names, COMMIT_WAIT_UNKNOWN) : COMMIT_WAIT_NONE;
+        ret->age = instant_until(clock_now(), at);
+        ret->ttl = instant_until(until, at);
+        (void)snprintf(ret->text, sizeof(ret->text), "%s", text ? text : ""); /* may be cut */
+}
+
 static void read_status(const struct conf *conf, const json_t *message,
                         struct node_database_status *ret)
 {
@@ -297,6 +324,8 @@ static void read_status(const struct conf *conf, const json_t *message,
         (void)message_get_u64(message, "failover_slots", &ret->failover_slots); /* 0 if it is not told */
         read_position(message, &ret->position, gtid_error);
         read_sync(json_object_get(message, "sync"), ret);
+        for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++)
+                read_proof(json_object_get(json_object_get(message, "proofs"), proof_kind_names[kind]), &ret->proofs[kind]);
         if (reason && reason[0] != '\0')
                 (void)strncpy(ret->reason, reason, sizeof(ret->reason) - 1);
         else if (gtid_error[0] != '\0')

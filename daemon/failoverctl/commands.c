@@ -24,7 +24,7 @@ static const struct ctl_command commands[] = {
           "A majority of the members confirms the answer. Exit status: 0 there is a master,\n"
           "1 there is none, 3 unknown, because no majority answers." },
         { "status", "", "show members, services and problems",
-          0, 0, 0, false, true, ctl_status,
+          0, 0, CTL_OPTION_VERBOSE, false, true, ctl_status,
           "Shows the view of one member: the local one, or else the first one that answers.\n"
           "Exit status: 0 all is well, 1 there are problems, 3 no majority or no answer." },
         { "switchover", "SERVICE [--to NODE]", "move the master without losing data",
@@ -55,7 +55,7 @@ static const struct ctl_command commands[] = {
           "Considers the standbys, the quorum without the master, and whether the service is paused or manual.\n"
           "Exit status: 0 yes, 1 no for at least one service, 3 the member cannot tell." },
         { "check", "MODE [SERVICE]", "check one member, as a plugin for Nagios or Icinga",
-          1, 2, CTL_OPTION_PLUGIN, false, false, ctl_plugin,
+          1, 2, CTL_OPTION_PLUGIN | CTL_OPTION_VERBOSE, false, false, ctl_plugin,
           "check_failoverd is the same program. The modes, and what their thresholds apply to:\n"
           "cluster (voters that may still fail), service (seconds left of the lease),\n"
           "can-failover (standbys that are ready), lag (seconds), address (nodes unable to take the VIP),\n"

@@ -77,6 +77,7 @@ enum ctl_option {
         CTL_OPTION_PLUGIN = 1 << 29,
         CTL_OPTION_COALESCE = 1 << 22,
         CTL_OPTION_FOR_STOP = 1 << 23,
+        CTL_OPTION_VERBOSE = 1 << 28,
 };
 
 /* What an option said that may be given several times. */

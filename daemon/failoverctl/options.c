@@ -239,7 +239,7 @@ static const struct ctl_option_row rows[] = {
         { "hostname",        0,   CTL_OPTION_PLUGIN,    TAKE(take_host),     "HOST",           "or -H: the member to check; default: this machine" },
         { "port",            0,   CTL_OPTION_PLUGIN,    TAKE(take_port),     "PORT",           "or -p: the member's port for clients" },
         { "timeout-result",  0,   CTL_OPTION_PLUGIN,    TAKE(take_timeout_result), "STATE",          "the state after a timeout: ok, warning, critical or unknown (the default)" },
-        { "verbose",         0,   CTL_OPTION_PLUGIN,    FLAG(verbose),       NULL,             "or -v: also print the member that was asked, and the thresholds" },
+        { "verbose",         0,   CTL_OPTION_VERBOSE,   FLAG(verbose),       NULL,             "status: also print the evidence; check, or -v: the member and the thresholds" },
         { "ttl",             0,   CTL_OPTION_TTL,       TAKE(take_ttl),      "SECONDS",        "expire after this time unless renewed" },
         { "recursive",       'r', CTL_OPTION_RECURSIVE, FLAG(recursive),     NULL,             "include everything below" },
         { "dir",             0,   CTL_OPTION_DIR,       FLAG(dir),           NULL,             "also remove an empty directory" },

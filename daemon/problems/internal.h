@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "daemon/problems/problems.h"
+#include "election/base/proofs.h"
 
 /* What is being judged. */
 struct subject {
@@ -25,7 +26,16 @@ void problems_of_service(json_t *list, const json_t *status, const json_t *servi
 void problems_of_node(const struct subject *s, const json_t *service, const json_t *node);
 /* @whose is a phrase such as "failoverd's". */
 void problems_of_disk_space(const struct subject *s, const json_t *disk, const char *whose);
+/* Returns whether one of the node's failed proofs says the same as @reason. */
+bool problems_of_failed_proofs(const struct subject *s, const json_t *service, const json_t *node,
+                               const char *reason);
+void problems_of_missing_proofs(const struct subject *s, const json_t *node);
 void problems_of_replication(const struct subject *s, const json_t *replication);
+
+/* Whether a node in that role has to give the proof, if its agent offers it. */
+bool proof_applies(enum proof_kind kind, bool is_master);
+/* For an entry of a node's "proofs". */
+bool proof_is_old(const json_t *proof);
 
 static inline const char *text_at(const json_t *o, const char *key)
 {

@@ -1,7 +1,12 @@
 /* Problems of one node of a service, by its last report. */
+#include <sys/param.h>
+
 #include "daemon/problems/internal.h"
 
-enum { LAG_MAX_MSEC = 10000 }; /* also the plugin's default threshold */
+enum {
+        LAG_MAX_MSEC = 10000, /* also the plugin's default threshold */
+        STALL_MAX_MSEC = 8000,
+};
 
 bool problems_node_has(const json_t *node, enum condition condition)
 {
@@ -63,8 +68,13 @@ static void judge_checks(const struct subject *s, const json_t *node)
         const json_t *checks = json_object_get(node, "checks");
         enum problem_code code = PROBLEM_CHECK_IGNORED;
 
-        if (!has_text(checks, "problem"))
+        if (!has_text(checks, "problem")) {
+                if (is_word(checks, "state", "undecided"))
+                        problem_add(s, PROBLEM_EVIDENCE_PENDING,
+                                    "the checks of service %s on %s have not decided yet",
+                                    s->service, s->node);
                 return;
+        }
         if (is_word(checks, "state", "red"))
                 code = PROBLEM_CHECK_FAILING;
         else if (problems_node_has(node, CONDITION_HOOK_FAILED))
@@ -80,6 +90,13 @@ static void judge_standby(const struct subject *s, const json_t *node)
         if (has_text(node, "divergence"))
                 problem_add(s, PROBLEM_DIVERGED, "%s has diverged from the master: %s", s->node,
                             text_at(node, "divergence"));
+        if (is_true(node, "streaming") && number_at(node, "lag_ms") > STALL_MAX_MSEC &&
+            number_at(node, "still_ms") > STALL_MAX_MSEC)
+                problem_add(
+                        s, PROBLEM_STANDBY_STALLED,
+                        "%s is connected to the master, but has received none of its data for %.0f s",
+                        s->node,
+                        (double)MIN(number_at(node, "lag_ms"), number_at(node, "still_ms")) / 1000);
         if (number_at(node, "lag_ms") > LAG_MAX_MSEC)
                 problem_add(s, PROBLEM_STANDBY_LAGS, "%s is %.0f s behind the master", s->node,
                             (double)number_at(node, "lag_ms") / 1000);
@@ -102,8 +119,11 @@ static bool holds_without_serving(const struct subject *s, const json_t *node)
 }
 
 /* Only the first fault: the later ones follow from it. */
-static void judge_database(const struct subject *s, const json_t *node, const char *reason)
+static void judge_database(const struct subject *s, const json_t *service, const json_t *node,
+                           const char *reason)
 {
+        bool is_reason_said = problems_of_failed_proofs(s, service, node, reason);
+        bool commits_wait = has_text(node, "commits_wait_for");
         const char *colon = colon_before(reason);
 
         if (is_word(node, "database", "absent"))
@@ -118,14 +138,16 @@ static void judge_database(const struct subject *s, const json_t *node, const ch
                             s->node, colon, reason);
         else if (holds_without_serving(s, node))
                 add_not_serving(s, node, reason);
-        else if (s->is_master && !is_true(node, "writable"))
+        else if (s->is_master && !is_true(node, "writable") && !commits_wait)
                 problem_add(s, PROBLEM_NOT_WRITABLE, "the database on %s is not writable%s%s",
                             s->node, colon, reason);
         else if (!s->is_master && !is_true(node, "streaming"))
                 problem_add(s, PROBLEM_NOT_STREAMING, "%s does not stream from the master%s%s",
                             s->node, colon, reason);
-        else if (reason[0])
+        else if (reason[0] && !is_reason_said)
                 problem_add(s, PROBLEM_DATABASE_WARNING, "the database on %s: %s", s->node, reason);
+        else
+                problems_of_missing_proofs(s, node);
         if (is_true(node, "outdated"))
                 problem_advise(
                         problem_add(s, PROBLEM_DATABASE_OUTDATED,
@@ -189,5 +211,5 @@ void problems_of_node(const struct subject *s, const json_t *service, const json
         if (!is_true(service, "database"))
                 judge_unmanaged(s, node, reason);
         else if (!needs_no_database_yet(service, node))
-                judge_database(s, node, reason);
+                judge_database(s, service, node, reason);
 }

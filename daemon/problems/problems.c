@@ -62,6 +62,15 @@ static const struct {
         [PROBLEM_CHECK_WARNING]       = { "check_warning",       WARNING,  "repair what the check tests; set warning_is_bad if this should cause a failover" },
         [PROBLEM_CHECK_IGNORED]       = { "check_ignored",       WARNING,  "repair the check, which protects nothing meanwhile" },
         [PROBLEM_HOOK_FAILED]         = { "hook_failed",         WARNING,  "repair the hook; if it is not being retried, do its work by hand and reload failoverd there" },
+
+        [PROBLEM_COMMIT_FAILS]        = { "commit_fails",        CRITICAL, "read the database's log on that node" },
+        [PROBLEM_SETTINGS_INVALID]    = { "settings_invalid",    WARNING,  "correct the database's configuration there before its next restart or promotion" },
+        [PROBLEM_CREDENTIALS_FAIL]    = { "credentials_fail",    WARNING,  "correct the account on the master, or the password file on that node" },
+        [PROBLEM_REPLAY_STALLED]      = { "replay_stalled",      WARNING,  "resume it, or end the session that is in its way" },
+        [PROBLEM_CANNOT_PROMOTE]      = { "cannot_promote",      WARNING,  "run \"failoverctl preflight\" there" },
+        [PROBLEM_STANDBY_STALLED]     = { "standby_stalled",     WARNING,  "check the network, and read the database's log on that node" },
+        [PROBLEM_EVIDENCE_PENDING]    = { "evidence_pending",    NOTICE,   "wait a few seconds" },
+        [PROBLEM_EVIDENCE_MISSING]    = { "evidence_missing",    WARNING,  "check whether that database still answers new connections" },
 };
 /* clang-format on */
 

@@ -60,6 +60,14 @@ enum problem_code {
         PROBLEM_CHECK_WARNING,
         PROBLEM_CHECK_IGNORED,
         PROBLEM_HOOK_FAILED,
+        PROBLEM_COMMIT_FAILS,
+        PROBLEM_SETTINGS_INVALID,
+        PROBLEM_CREDENTIALS_FAIL,
+        PROBLEM_REPLAY_STALLED,
+        PROBLEM_CANNOT_PROMOTE,
+        PROBLEM_STANDBY_STALLED,
+        PROBLEM_EVIDENCE_PENDING,
+        PROBLEM_EVIDENCE_MISSING,
         PROBLEM_CODES,
 };
 
@@ -75,6 +83,12 @@ enum problem_severity {
  * null.
  */
 json_t *problems_find(const json_t *status);
+
+/*
+ * What the verdict rests on, as a new array of { kind, service, node, state, age_ms, text }. It
+ * judges nothing by itself: @problems are those of @status.
+ */
+json_t *problems_evidence(const json_t *status, const json_t *problems);
 
 /* Only those of synchronous replication, from any object with the key "replication". */
 json_t *problems_find_in_replication(const json_t *object, const char *service);

@@ -14,6 +14,7 @@
 
 #include "election/base/conditions.h"
 #include "election/base/names.h"
+#include "election/base/proofs.h"
 #include "election/base/time.h"
 #include "election/failover/position.h"
 #include "election/failover/sync.h"
@@ -218,6 +219,7 @@ struct failover_report {
         char escape[FAILOVER_REASON_SIZE];
         char reason[FAILOVER_REASON_SIZE]; /* why it is not healthy, or cannot have the addresses */
         unsigned conditions; /* enum condition; includes those of @checks */
+        struct proof proofs[PROOF_KINDS]; /* with their age at @heard. For people only */
         enum failover_cause yielded; /* see failover_yielded() */
 };
 

@@ -21,6 +21,7 @@ struct details {
         unsigned long watching_id; /* the connection of the health check, or 0 */
         unsigned long max_connections; /* see jam.h */
         bool is_jammed, is_overdue; /* see jam.c */
+        uint32_t good_files; /* see struct findings */
         bool has_target;
         struct member target; /* of a switchover: who must have all before the server is closed */
 };
@@ -39,6 +40,7 @@ struct findings {
         bool is_flushed; /* it writes no more, and loses nothing if it is killed */
         struct gtid_set gtids; /* of a clean or flushed one: all transactions of its binary log */
         unsigned long max_connections; /* see jam.h */
+        uint32_t good_files; /* the checksum of option files that were found to load, or 0 */
         struct admin_login admin;
         char log_index[PATH_SIZE];
 };
@@ -57,6 +59,8 @@ work_job work_freeze; /* receives nothing more */
 work_job work_follow; /* replicates from order.primary, if that has all that is here */
 work_job work_unfreeze; /* receives again, from the same one */
 work_job work_synchronize; /* keeps it to the order of synchronous replication */
+work_job work_probe_server; /* PROOF_SETTINGS, and on a standby PROOF_PROMOTION */
+work_job work_probe_credentials; /* PROOF_CREDENTIALS, at order.primary */
 work_job work_settle; /* what a new master has time for: accounts of the members, events */
 work_job work_keep_settled; /* the same later: what an administrator has changed since counts */
 work_job work_evidence; /* saves the transactions that order.primary does not have */

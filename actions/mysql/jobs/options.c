@@ -152,19 +152,18 @@ static const char *find_elsewhere(const struct work *w, const char *output)
         return NULL;
 }
 
-static int run(struct work *w, const char *const *args, char **ret_output,
-               const struct dialect **ret)
+static int run(struct work *w, const char *const *args, char **ret_output)
 {
-        int r;
-
         if (w->settings->own->server[0] == '\0')
                 return work_fail(
                         w,
                         "there is no database server here: install mariadb-server or mysql-server, or set bin_dir");
-        r = work_run_path(w, w->settings->own->server, args, NULL, ret_output);
-        if (r < 0)
-                return r;
-        *ret = dialect_of_program(*ret_output);
+        return work_run_path(w, w->settings->own->server, args, NULL, ret_output);
+}
+
+static int find_dialect(struct work *w, const char *output, const struct dialect **ret)
+{
+        *ret = output ? dialect_of_program(output) : NULL;
         return *ret ? 0
                     : work_fail(w, "%s is too old, or unknown: " DIALECTS,
                                 w->settings->own->server);
@@ -174,32 +173,52 @@ int options_find_dialect(struct work *w, const struct dialect **ret)
 {
         const char *const args[] = { "--version", NULL };
         _cleanup_(freep) char *output = NULL;
+        int r = run(w, args, &output);
 
-        return run(w, args, &output, ret);
+        return r < 0 ? r : find_dialect(w, output, ret);
+}
+
+/* With the server's option files, and @first and @second behind them; @second may be NULL. */
+static int run_with_files(struct work *w, const char *first, const char *second, char **ret_output)
+{
+        const struct own_settings *own = w->settings->own;
+        char file[PATH_SIZE + 20];
+        /* The file is read only in the first place. Whoever enters our data directory is taken for the server. */
+        const char *const args[] = { file, "--datadir=/", first, second, NULL };
+
+        snprintf(file, sizeof(file), "--defaults-file=%s", own->config_file);
+        return run(w, args + (own->config_file[0] != '\0' ? 0 : 1), ret_output);
+}
+
+/* Other errors come from the missing data directory. */
+static void take_flaw(const char *output, struct options *o)
+{
+        const char *at = strstr(output, "Can't open shared library");
+
+        if (!at)
+                at = strstr(output, "Error while setting value");
+        if (at)
+                snprintf(o->flaw, sizeof(o->flaw), "%.*s", (int)strcspn(at, "\n"), at);
+}
+
+int options_validate(struct work *w, const struct dialect *d)
+{
+        return d->validate ? run_with_files(w, d->validate, NULL, NULL) : 0;
 }
 
 int options_read(struct work *w, struct options *ret)
 {
-        const struct settings *s = w->settings;
-        char file[PATH_SIZE + 20];
-        const char *args[5];
         _cleanup_(freep) char *output = NULL;
         char id[VALUE_SIZE];
-        size_t n = 0;
         int r;
 
         *ret = (struct options){ 0 };
-        snprintf(file, sizeof(file), "--defaults-file=%s", s->own->config_file);
-        if (s->own->config_file[0] != '\0')
-                args[n++] = file; /* is read only in the first place */
-        /* it enters that directory, and whoever is in ours is taken for the server */
-        args[n++] = "--datadir=/";
-        args[n++] = "--verbose";
-        args[n++] = "--help";
-        args[n] = NULL;
-        r = run(w, args, &output, &ret->dialect);
+        r = run_with_files(w, "--verbose", "--help", &output);
+        if (r == 0)
+                r = find_dialect(w, output, &ret->dialect);
         if (r < 0 || !output || !ret->dialect)
-                return r < 0 ? r : work_fail(w, "%s does not say what it is", s->own->server);
+                return r < 0 ? r
+                             : work_fail(w, "%s does not say what it is", w->settings->own->server);
         take_log_index(w, output, ret);
         find_value(output, "server-id", id);
         ret->runs_events = is_on(output, "event-scheduler");
@@ -207,6 +226,7 @@ int options_read(struct work *w, struct options *ret)
                                   is_on(output, "rpl-semi-sync-source-enabled");
         ret->has_server_id = strtoul(id, NULL, 10) > 1;
         take_advised(output, ret);
+        take_flaw(output, ret);
         take_layout(output, ret);
         take_listen(output, ret);
         take_admin(w, output, ret);

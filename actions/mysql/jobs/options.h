@@ -12,6 +12,7 @@ struct options {
         bool runs_events;
         bool waits_for_standbys; /* with each commit */
         const char *missing; /* a line that the option files need; or NULL */
+        char flaw[TEXT_SIZE]; /* an error that the program prints and goes on; or empty */
         /* that are not so; NULL at the end */
         const struct advised_option *advised[ADVISED_OPTIONS_MAX + 1];
         char listen[TEXT_SIZE]; /* addresses, separated by commas; empty: all */
@@ -38,6 +39,9 @@ int options_check(struct work *w);
  * the job.
  */
 int options_find_filter(struct work *w, const char **ret);
+
+/* Fails the job if dialect.validate finds a mistake. It knows no plugin that a statement has installed. */
+int options_validate(struct work *w, const struct dialect *d);
 
 /* What the program here is, which a server that does not run cannot be asked. Returns 0, or fails the job. */
 int options_find_dialect(struct work *w, const struct dialect **ret);

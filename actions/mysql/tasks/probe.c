@@ -11,6 +11,7 @@
 #include "actions/mysql/tables.h"
 
 #define INTERVAL USEC_PER_SEC
+#define LATE (2 * USEC_PER_SEC) /* longer than the wait for a lock */
 /* A late write keeps its connection: in the server it would wait on, and the next one beside it. */
 #define GIVE_UP (3600 * USEC_PER_SEC)
 
@@ -67,6 +68,9 @@ static void on_answer(MYSQL_RES *result, int error, const char *why, void *userd
                 ask(a, p->statement + 1);
                 return;
         }
+        p->has_committed = error == 0;
+        p->refusal = refusal;
+        snprintf(p->refusal_text, sizeof(p->refusal_text), "%s", why);
         snprintf(p->error, sizeof(p->error), "%s", refusal == 0 || is_no_fault(refusal) ? "" : why);
         if (p->error[0] == '\0')
                 p->excused = clock_now();
@@ -114,15 +118,59 @@ void probe_tend(struct agent *a)
         ask(a, 0);
 }
 
+static bool is_under_way(const struct probe *p)
+{
+        return session_is_connected(p->session) && !session_is_free(p->session);
+}
+
+static bool is_late(struct instant begun)
+{
+        return instant_reached(instant_after(begun, LATE), clock_now());
+}
+
+/*
+ * Our write does not pass through semi-synchronous replication, since it is not in the binary log.
+ * The commits of clients do. Without any, the standbys that would acknowledge one are counted.
+ */
+void probe_prove(struct agent *a)
+{
+        const struct view *v = &a->server->view;
+        struct probe *p = &a->server->probe;
+        bool disk_is_late = a->disk.writer && is_late(a->disk.begun);
+
+        if (v->waits_for_standby)
+                proof_commit_waits(a, COMMIT_WAIT_STANDBY,
+                                   "no semi-synchronous standby acknowledges them");
+        else if (v->lacks_standby)
+                proof_commit_waits(a, COMMIT_WAIT_STANDBY,
+                                   "too few semi-synchronous standbys are connected");
+        else if (p->lsn != 0 && v->lsn != p->lsn)
+                proof_pass(a, PROOF_COMMIT, "clients commit");
+        else if (is_under_way(p) && is_late(p->begun))
+                proof_commit_waits(a, disk_is_late ? COMMIT_WAIT_DISK : COMMIT_WAIT_UNKNOWN,
+                                   "a test write does not return");
+        else if (p->refusal == ER_LOCK_WAIT_TIMEOUT)
+                proof_commit_waits(a, COMMIT_WAIT_LOCK,
+                                   "a session holds a global read lock or a backup lock");
+        else if (p->refusal != 0)
+                proof_fail(a, PROOF_COMMIT, p->refusal_text);
+        else if (p->has_committed)
+                proof_pass(
+                        a, PROOF_COMMIT,
+                        a->sync.found.number > 0
+                                ? "a test write committed locally, and semi-synchronous standbys are connected"
+                                : "a test write committed, outside of the binary log");
+        p->has_committed = false;
+}
+
 bool probe_has_failed(struct agent *a, char ret_why[static TEXT_SIZE])
 {
         const struct view *v = &a->server->view;
         struct probe *p = &a->server->probe;
-        bool is_under_way = session_is_connected(p->session) && !session_is_free(p->session);
         /* A lock shows only when the second is over that the write waits for it. */
         usec_t limit = a->settings.disk_timeout + USEC_PER_SEC;
 
-        if (v->lsn != p->lsn || v->waits_for_standby || (!is_under_way && p->error[0] == '\0'))
+        if (v->lsn != p->lsn || v->waits_for_standby || (!is_under_way(p) && p->error[0] == '\0'))
                 p->excused = clock_now();
         p->lsn = v->lsn;
         snprintf(ret_why, TEXT_SIZE, "it commits nothing: %.200s",

@@ -12,6 +12,9 @@ struct probe {
                 excused; /* the master was last known to commit, or to wait for a good reason */
         uint64_t lsn; /* how far it was then */
         char error[TEXT_SIZE]; /* why the last write has failed */
+        bool has_committed; /* since probe_prove() last looked */
+        unsigned refusal; /* of the last write, even for a good reason; or 0 */
+        char refusal_text[TEXT_SIZE];
 };
 
 int probe_init(struct agent *a);
@@ -22,6 +25,9 @@ void probe_tend(struct agent *a);
 
 /* Closes its connection, and forgets what was found. */
 void probe_forget(struct agent *a);
+
+/* Gives PROOF_COMMIT. Call it after each look at the server, before probe_has_failed(). */
+void probe_prove(struct agent *a);
 
 /*
  * Behind each look at the server: whether neither our write nor that of any client has been

@@ -63,6 +63,16 @@ static struct commit *find(struct commits *c, uint32_t xid)
         return found ? &c->list[found->commit] : NULL;
 }
 
+void commits_mark_test(struct commits *c, const struct wal_record *record)
+{
+        struct commit *commit = find(c, record->xid);
+
+        if (!commit || commit->is_test)
+                return;
+        commit->is_test = true;
+        c->n_tests++;
+}
+
 bool commits_add_change(struct commits *c, const struct wal_record *record)
 {
         struct commit *commit = find(c, record->xid);

@@ -17,6 +17,7 @@ struct commit {
         uint64_t wall;
         struct commit_change *changes; /* one for each relation */
         size_t n_changes;
+        bool is_test; /* see WAL_TEST_COMMIT */
 };
 
 struct commits {
@@ -25,6 +26,7 @@ struct commits {
         struct commit_xid *xids; /* which commit a transaction or subtransaction belongs to */
         size_t n_xids, n_xids_max;
         bool is_sorted; /* @xids */
+        size_t n_tests;
         uint32_t oldest_xid;
 };
 
@@ -35,6 +37,9 @@ bool commits_add(struct commits *c, const struct wal_record *record);
 
 /* Of a WAL_CHANGE. False if it belongs to none of them. */
 bool commits_add_change(struct commits *c, const struct wal_record *record);
+
+/* Of a WAL_TEST_COMMIT. */
+void commits_mark_test(struct commits *c, const struct wal_record *record);
 
 /* Whether none of them is older than @xid. */
 bool commits_begin_from(const struct commits *c, uint32_t xid);

@@ -92,6 +92,16 @@ static bool read_rows(const char *text, struct wal_record *r)
                (read_number(text, &r->n_rows) || read_number(behind(text, "ntuples:"), &r->n_rows));
 }
 
+static bool read_row_lock(const char *text, struct wal_record *r)
+{
+        enum { PG_AM = 2601 }; /* the file of the catalog in which a test commit locks a row */
+        struct wal_record row = { 0 };
+
+        if (!read_row(text, &row) || row.relation.number != PG_AM)
+                r->type = WAL_OTHER;
+        return true;
+}
+
 static bool read_lock(const char *text, struct wal_record *r)
 {
         return read_number(behind(text, " db "), &r->relation.database) &&
@@ -119,6 +129,7 @@ static const struct {
         { "Heap ",        "UPDATE",          WAL_CHANGE,   read_row },
         { "Heap ",        "HOT_UPDATE",      WAL_CHANGE,   read_row },
         { "Heap ",        "DELETE",          WAL_CHANGE,   read_row },
+        { "Heap ",        "LOCK",            WAL_TEST_COMMIT, read_row_lock },
         { "Heap2 ",       "MULTI_INSERT",    WAL_CHANGE,   read_rows },
         { "Transaction ", "COMMIT",          WAL_COMMIT,   read_commit },
         { "Transaction ", "COMMIT_PREPARED", WAL_COMMIT,   read_commit_prepared },
@@ -144,9 +155,9 @@ int waldump_parse(const char *line, struct wal_record *ret)
                     !take_word(&text, records[i].name) ||
                     !(take_word(&text, " ") || take_word(&text, "+INIT ")))
                         continue;
+                r.type = records[i].type;
                 if (!records[i].read(text, &r))
                         return -EBADMSG;
-                r.type = records[i].type;
         }
         *ret = r;
         return 0;

@@ -10,6 +10,7 @@ enum wal_record_type {
         /* by @xid, of @n_rows in @relation; of none if it is locked to be altered, emptied or
          * dropped */
         WAL_CHANGE,
+        WAL_TEST_COMMIT, /* @xid is the agent's own, and changes nothing */
         WAL_NEXT_XID, /* no transaction from @next on has written yet */
         WAL_NEXT_OID, /* the WAL_OIDS_AT_ONCE numbers below @next are given out from here on */
 };

@@ -9,6 +9,14 @@
 #include "actions/postgres/jobs/work-logical.h"
 #include "actions/postgres/own-settings.h"
 
+/* The primary at the last test commit. As long as this stays the same, it is idle. */
+struct idle_mark {
+        char next_xid[24];
+        char conditions[40]; /* a hash of its settings and standbys; empty: there was no commit */
+};
+
+#define WORK_REPLAY_PAUSED "replay is paused: SELECT pg_wal_replay_resume()"
+
 /* Why a job has failed, where that tells what can help. */
 enum work_cause {
         CAUSE_ANY,
@@ -33,6 +41,7 @@ struct details {
         bool running; /* the server runs */
         bool promoting; /* and becomes the primary now */
         bool without_archive; /* a standby is started that asks no archive for WAL */
+        struct idle_mark idle;
 };
 
 struct findings {
@@ -46,6 +55,7 @@ struct findings {
         bool limits_hidden;
         char doubt[TEXT_SIZE]; /* what speaks against a takeover by this standby */
         struct logical_findings logical;
+        struct idle_mark idle;
         char unit[NAME_SIZE]; /* of Debian's service for it: VERSION-NAME, or empty */
         char dbname[DBNAME_SIZE]; /* that our connections are to use here, or empty */
         bool absent; /* there is no data directory */
@@ -79,6 +89,9 @@ work_job work_follow; /* points a running standby to order.primary */
 work_job work_freeze; /* points it to nobody */
 work_job work_synchronize; /* sets whom commits wait for */
 work_job work_fitness; /* whether a running standby could take over */
+work_job work_probe_commit; /* PROOF_COMMIT */
+work_job work_probe_server; /* PROOF_SETTINGS, and on a standby PROOF_PROMOTION */
+work_job work_probe_credentials; /* PROOF_CREDENTIALS, at order.primary */
 work_job work_limits; /* only whether its settings are enough */
 work_job work_hidden_limits; /* whether a primary that others have started has what the files say */
 work_job work_lost; /* tells which transactions the running standby has and order.primary has not */

@@ -201,7 +201,7 @@ static int look_whether_paused(struct work *w, PGconn *conn)
 
         r = ask(w, conn, "SELECT pg_is_wal_replay_paused()", &result);
         if (r == 0 && strcmp(PQgetvalue(result, 0, 0), "t") == 0)
-                add_doubt(w, "replay is paused: SELECT pg_wal_replay_resume()");
+                add_doubt(w, WORK_REPLAY_PAUSED);
         return r;
 }
 

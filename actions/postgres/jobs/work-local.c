@@ -8,17 +8,18 @@
 #include "actions/postgres/formats/text.h"
 #include "election/base/cleanup.h"
 
+struct login {
+        const char *name, *options, *dbname;
+};
+
 static void clearp(PGresult **r)
 {
         PQclear(*r);
 }
 
-int work_connect_locally(struct work *w, const char *dbname, enum refusal *ret_refusal,
-                         PGconn **ret)
+static int connect_as(struct work *w, const struct login *login, enum refusal *ret_refusal,
+                      PGconn **ret)
 {
-        static const char options[] =
-                "-c search_path=pg_catalog -c synchronous_commit=local -c lc_messages=C"
-                " -c default_transaction_read_only=off";
         const struct settings *s = w->settings;
         _cleanup_(buffer_done) struct buffer b = { 0 };
         char port[8];
@@ -27,14 +28,38 @@ int work_connect_locally(struct work *w, const char *dbname, enum refusal *ret_r
         text_conninfo_put(&b, "host", s->own->socket_dir);
         text_conninfo_put(&b, "port", port);
         text_conninfo_put(&b, "user", s->user);
-        text_conninfo_put(&b, "options", options);
-        text_conninfo_put(&b, "application_name", "failoverd");
+        text_conninfo_put(&b, "options", login->options);
+        text_conninfo_put(&b, "application_name", login->name);
         buffer_put_u8(&b, '\0');
-        if (dbname)
-                return work_connect(w, "the server", (const char *)b.bytes, dbname, ret_refusal,
-                                    ret);
+        if (login->dbname)
+                return work_connect(w, "the server", (const char *)b.bytes, login->dbname,
+                                    ret_refusal, ret);
         return work_connect_any(w, "the server", (const char *)b.bytes, w->settings->own->dbname,
                                 ret_refusal, ret);
+}
+
+int work_connect_locally(struct work *w, const char *dbname, enum refusal *ret_refusal,
+                         PGconn **ret)
+{
+        const struct login login = {
+                .name = "failoverd",
+                .options = "-c search_path=pg_catalog -c synchronous_commit=local -c lc_messages=C"
+                           " -c default_transaction_read_only=off",
+                .dbname = dbname,
+        };
+
+        return connect_as(w, &login, ret_refusal, ret);
+}
+
+int work_connect_as_probe(struct work *w, PGconn **ret)
+{
+        const struct login login = {
+                .name = WORK_PROBE_NAME,
+                .options = "-c search_path=pg_catalog -c lc_messages=C -c statement_timeout=0"
+                           " -c lock_timeout=0",
+        };
+
+        return connect_as(w, &login, NULL, ret);
 }
 
 /* Before the value the server may log, as that a file of include_if_exists is missing. */

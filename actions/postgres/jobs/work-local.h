@@ -12,6 +12,11 @@
 int work_connect_locally(struct work *w, const char *dbname, enum refusal *ret_refusal,
                          PGconn **ret);
 
+#define WORK_PROBE_NAME "failoverd probe" /* its application_name */
+
+/* The same for the test commit, with the synchronous_commit that clients get. */
+int work_connect_as_probe(struct work *w, PGconn **ret);
+
 /* The first value of what @sql gives, cut if it is long; empty if there is none. Returns 0, or fails the job. */
 int work_ask(struct work *w, PGconn *conn, const char *sql, char ret[static TEXT_SIZE]);
 

@@ -26,6 +26,8 @@ int source_check_identity(struct work *w, const struct source *s);
 /* Both. */
 int source_open(struct work *w, struct source *ret);
 
+/* Only logs in to order.primary for replication. Returns 0, or fails the job. */
+int source_try_replication(struct work *w);
 /* Asks the primary, in the database w->primary_dbname, for rows of @n_fields. Returns 0, or fails the job. */
 int source_ask(struct work *w, const char *sql, int n_fields, PGresult **ret);
 

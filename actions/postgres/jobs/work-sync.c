@@ -152,7 +152,8 @@ static int find_delay(struct work *w, PGconn *conn)
                 " FROM pg_stat_replication WHERE sync_priority > 0"
                 " AND flush_lsn >= CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() END"
                 " HAVING count(*) >= %u AND EXISTS (SELECT FROM pg_stat_activity"
-                "  WHERE wait_event = 'SyncRep' AND query_start < now() - interval '2 s')",
+                "  WHERE wait_event = 'SyncRep' AND query_start < now() - interval '2 s'"
+                "  AND application_name <> '" WORK_PROBE_NAME "')",
                 w->sync->number);
         return work_ask(w, conn, sql, w->sync_found.delay);
 }

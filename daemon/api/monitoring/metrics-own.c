@@ -87,6 +87,15 @@ static void put_lag_transactions(const struct series *s)
                 series_put(s, series_read(s->object, "lag"));
 }
 
+static void put_commits_waiting(const struct series *s)
+{
+        if (!json_object_get(json_object_get(s->object, "proofs"), proof_kind_names[PROOF_COMMIT]))
+                return;
+        for (enum commit_wait wait = COMMIT_WAIT_NONE + 1; wait < COMMIT_WAITS; wait++)
+                series_put_for(s, "cause", commit_wait_names[wait],
+                               has_word(s->object, "commits_wait_for", commit_wait_names[wait]));
+}
+
 static void put_sync_wanted(const struct series *s)
 {
         series_put(s, 1 - series_read(s->service, "replication.mode=async"));
@@ -376,7 +385,7 @@ const struct metric metrics_own[] = {
         { "failoverd_database_healthy", OF_SELF, "healthy", NULL,
           "1 if this node's database runs and is healthy." },
         { "failoverd_database_writable", OF_SELF, "writable", NULL,
-          "1 if this node's database accepts writes." },
+          "1 if this node's database accepts writes, and its commits do not hang." },
         { "failoverd_database_streaming", OF_SELF, "streaming", NULL,
           "1 if this node's database streams from another one." },
         { "failoverd_database_outdated", OF_SELF, "outdated", NULL,
@@ -392,6 +401,8 @@ const struct metric metrics_own[] = {
           "Transactions that the standby has not received, for databases with GTIDs." },
         { "failoverd_replication_lag_seconds", OF_NODE, "lag_ms", NULL,
           "The age of the oldest data on the master that the standby has not received." },
+        { "failoverd_commits_waiting", OF_NODE, NULL, put_commits_waiting,
+          "1 while all commits on the node wait, by cause: standby, disk, lock, unknown." },
         { "failoverd_diverged", OF_NODE, "divergence?", NULL,
           "1 if the standby has data that are not in the master's history." },
         { 0 },

@@ -19,7 +19,8 @@ static bool is_running(const struct series *s)
 
 static bool is_primary(const struct series *s)
 {
-        return series_read(s->service, "held_here") == 1 && series_read(s->object, "writable") == 1;
+        return series_read(s->service, "held_here") == 1 &&
+               series_read(s->object, "may_write") == 1;
 }
 
 static bool is_replica(const struct series *s)

@@ -77,6 +77,13 @@ int64_t tally_clock_offset_msec(const struct tally *t, node_id id)
         return highest;
 }
 
+static void note_position(struct standstill *s, const struct failover_report *r)
+{
+        if (s->position != r->position.lsn || r->database != FAILOVER_DATABASE_RUNNING ||
+            (r->conditions & CONDITION_REJOINING))
+                *s = (struct standstill){ r->position.lsn, r->heard };
+}
+
 void tally_look(struct tally *t, const struct node *n, size_t service, struct instant now)
 {
         const struct failover_report *master;
@@ -88,8 +95,10 @@ void tally_look(struct tally *t, const struct node *n, size_t service, struct in
         if (v.epoch > t->epoch_read)
                 read_history(t, node_store(n), v.name);
         t->has_read_history = true;
-        for (unsigned id = 1; id <= MEMBERS_MAX; id++)
+        for (unsigned id = 1; id <= MEMBERS_MAX; id++) {
                 sample_clock(&t->clocks[id], &v.reports[id]);
+                note_position(&t->standstills[id], &v.reports[id]);
+        }
         master = &v.reports[v.holder];
         if (master->state == FAILOVER_MASTER && position_says_how_far(&master->position))
                 trail_add(&t->trail, master->position.lsn, master->heard);

@@ -28,6 +28,10 @@ struct tally {
         struct instant split_at;
         struct trail trail;
         struct tally_clock clocks[MEMBERS_MAX + 1];
+        struct standstill {
+                uint64_t position;
+                struct instant since;
+        } standstills[MEMBERS_MAX + 1]; /* where each node's database is, and since when */
 };
 
 void tally_note(struct tally *t, const struct node_note *note, struct instant now);

@@ -243,6 +243,7 @@ json_t *api_status_json(struct api *a)
         (void)json_object_set_new(o, "access", api_access(a));
         api_add_vitals(a, o, now);
         add_problems(o);
+        (void)json_object_set_new(o, "evidence", problems_evidence(o, json_object_get(o, "problems")));
         return o;
 }
 

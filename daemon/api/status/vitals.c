@@ -49,9 +49,44 @@ static void add_to_standby(json_t *node, const struct tally *tally,
         uint64_t lag;
 
         set(node, "divergence", divergence_json(r, master));
+        set(node, "still_ms", api_json_msec(instant_until(r->heard, tally->standstills[id].since)));
         if (api_lag(v, id, &lag) && lag <= master->position.lsn)
                 set(node, "lag_ms",
                     api_json_msec(trail_lag(&tally->trail, master->position.lsn - lag, r->heard)));
+}
+
+static json_t *proofs_json(const struct failover_report *r, struct instant now)
+{
+        json_t *all = json_object();
+
+        for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++) {
+                const struct proof *p = &r->proofs[kind];
+
+                if (p->state != PROOF_NOT_OFFERED)
+                        set(all, proof_kind_names[kind],
+                            json_pack("{s:s, s:o, s:o, s:o}", "state", proof_state_names[p->state],
+                                      "age_ms",
+                                      api_json_msec(p->age + instant_until(now, r->heard)),
+                                      "ttl_ms", api_json_msec(p->ttl), "text",
+                                      api_json_string(p->text)));
+        }
+        return all;
+}
+
+/*
+ * A server whose commits wait is not writable for its clients. But those commits may complete at
+ * any moment, so "may_write" stays true, like the report that guards against two masters.
+ */
+static void add_proofs(json_t *node, const struct failover_report *r, struct instant now)
+{
+        const struct proof *commit = &r->proofs[PROOF_COMMIT];
+
+        set(node, "proofs", proofs_json(r, now));
+        set(node, "may_write", json_boolean(r->writable));
+        if (!r->writable || commit->state != PROOF_FAILED || commit->wait == COMMIT_WAIT_NONE)
+                return;
+        set(node, "writable", json_false());
+        set(node, "commits_wait_for", json_string(commit_wait_names[commit->wait]));
 }
 
 static json_t *prospect_json(const struct api *a, size_t service)
@@ -125,6 +160,8 @@ static void add_to_service(struct api *a, size_t index, json_t *status, struct i
                 if (is_heard && tally->clocks[id].n > 0)
                         add_clock_offset(json_object_get(status, "members"), id,
                                          tally_clock_offset_msec(tally, id));
+                if (conf->database && v.reports[id].known)
+                        add_proofs(node, &v.reports[id], now);
                 if (conf->database && is_heard && id != v.holder)
                         add_to_standby(node, tally, &v, id);
         }

@@ -132,6 +132,8 @@ static void put_database(struct ctl_cell *row, const json_t *service, const json
         if (ctl_bool(node, "streaming"))
                 ctl_cell(&row[7], CTL_PLAIN, "streams from %s",
                          ctl_has(node, "upstream") ? ctl_string(node, "upstream") : "somewhere");
+        else if (ctl_has(node, "commits_wait_for"))
+                ctl_cell(&row[7], CTL_RED, "commits wait");
         else if (is_holder(service, node) && ctl_bool(node, "writable") &&
                  ctl_bool(json_object_get(service, "replication"), "waits"))
                 ctl_cell(&row[7], CTL_RED, "commits wait");
@@ -247,6 +249,41 @@ static void print_service(const struct ctl *c, const json_t *service, bool is_kn
         print_checks(c, json_object_get(service, "checks_here"));
 }
 
+static enum ctl_color color_of_evidence(const char *state)
+{
+        if (strcmp(state, "passed") == 0)
+                return CTL_GREEN;
+        return strcmp(state, "failed") == 0 || strcmp(state, "missing") == 0 ? CTL_RED : CTL_YELLOW;
+}
+
+/* Computed here, because a daemon of an earlier version does not serve it. */
+static void print_evidence(const struct ctl *c, const json_t *status, const json_t *problems)
+{
+        static const char *const headings[] = { "SERVICE", "NODE", "EVIDENCE", "STATE", "AGE", "" };
+        json_t *evidence = problems_evidence(status, problems);
+        struct ctl_table t = { 0 };
+        const json_t *piece;
+        size_t i;
+
+        put_headings(&t, headings, 6);
+        json_array_foreach(evidence, i, piece) {
+                const char *state = ctl_string(piece, "state");
+                struct ctl_cell *row = ctl_table_row(&t);
+
+                ctl_cell(&row[0], CTL_PLAIN, "%s", ctl_string(piece, "service"));
+                ctl_cell(&row[1], CTL_PLAIN, "%s", ctl_string(piece, "node"));
+                ctl_cell(&row[2], CTL_PLAIN, "%s", ctl_string(piece, "kind"));
+                ctl_cell(&row[3], color_of_evidence(state), "%s", state);
+                if (ctl_has(piece, "age_ms"))
+                        ctl_cell(&row[4], CTL_PLAIN, "%.1f s", (double)ctl_number(piece, "age_ms") / 1000);
+                ctl_cell(&row[5], CTL_PLAIN, "%s", ctl_string(piece, "text"));
+        }
+        putchar('\n');
+        ctl_table_print(c, &t, 2, stdout);
+        ctl_table_done(&t);
+        json_decref(evidence);
+}
+
 static void print_status(const struct ctl *c, const json_t *status, const json_t *problems)
 {
         const json_t *service;
@@ -264,6 +301,8 @@ static void print_status(const struct ctl *c, const json_t *status, const json_t
         print_members(c, status, problems);
         json_array_foreach(json_object_get(status, "services"), i, service)
                 print_service(c, service, is_current(status));
+        if (c->options.verbose)
+                print_evidence(c, status, problems);
         putchar('\n');
         ctl_print_problems(c, problems);
         if (json_array_size(problems) == 0) {

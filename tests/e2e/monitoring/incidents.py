@@ -4,12 +4,14 @@ The table has one file for each kind of lab, test_incidents*.py, so that workers
 generator: it causes the fault, yields, and repairs it. It yields the member to ask, unless that is the master."""
 
 import contextlib
+import json
 import os
 import re
+from pathlib import Path
 
 import pytest
 
-from expect import check, now, run, wait_for
+from expect import check, equal, now, run, wait_for
 
 POLL = 0.2
 MODES = ("cluster", "service", "can-failover", "lag", "disk", "clock")  # together they cover all problems
@@ -47,6 +49,30 @@ def wait_quiet(node):
         wait_for(mode + " to be OK", lambda m=mode: node.ctl("check", m, check=False).startswith("FAILOVERD OK"),
                  poll=POLL)
     wait_for("the metrics to be quiet", metrics_are_quiet, poll=POLL)
+
+
+@contextlib.contextmanager
+def added(path, before="", after=""):
+    """With more lines in a file."""
+    original = Path(path).read_text()
+    Path(path).write_text(before + original + after)
+    yield
+    Path(path).write_text(original)
+
+
+def wait_commits_wait(master, cause):
+    """The master is not writable for clients, but still counts as a server that may write."""
+    def entry():
+        nodes = json.loads(get(master, "/v1/status"))["services"][0]["nodes"]
+        return next(node for node in nodes if node["node"] == master.name)
+
+    found = wait_for("the cause", lambda: (e := entry()).get("commits_wait_for") == cause and e, poll=POLL)
+    equal((found["writable"], found["may_write"]), (False, True))
+    metrics = get(master, "/metrics")
+    check(re.search(r'^failoverd_commits_waiting\{.*cause="%s"\} 1$' % cause, metrics, re.M), metrics)
+    check(re.search(r"^failoverd_database_writable\{.*\} 0$", metrics, re.M), metrics)
+    check(re.search(r" master .* commits wait$", master.ctl("status", check=False), re.M), "the table")
+    run(*master.inside("curl", "-sf", "--noproxy", "*", "http://127.0.0.1:4001/primary"))
 
 
 def table(incidents):

@@ -1,15 +1,17 @@
 """Incidents of databases; see incidents.py."""
 
+import contextlib
+import json
 import os
 import re
 import signal
 
 import pytest
 
-from expect import check, kill_pids, wait_for
+from expect import check, equal, kill_pids, wait_for
 from harness.labs import shared_lab
-from monitoring.incidents import POLL, live_through, table
-from monitoring.watched import configured, paused
+from monitoring.incidents import POLL, added, get, live_through, table, wait_commits_wait, wait_quiet
+from monitoring.watched import configured, paused, stopped
 from scripts.scriptlab import ScriptLab, write
 
 pytestmark = pytest.mark.needs("postgresql-common", "curl")
@@ -65,16 +67,112 @@ def standbys_agent_is_missing(lab, primary, standby):
     standby.install(lab.build)
 
 
+@contextlib.contextmanager
+def set_by_hand(node, name, value):
+    node.sql("ALTER SYSTEM SET %s = '%s'" % (name, value))
+    node.sql("SELECT pg_reload_conf()")
+    yield
+    node.sql("ALTER SYSTEM RESET " + name)
+    node.sql("SELECT pg_reload_conf()")
+
+
+@contextlib.contextmanager
+def hba_begins_with(node, line):
+    with added(node.sql("SHOW hba_file"), before=line + "\n"):
+        node.sql("SELECT pg_reload_conf()")
+        yield
+    node.sql("SELECT pg_reload_conf()")
+
+
+def standbys_settings_have_a_typo(lab, primary, standby):
+    with added(standby.sql("SHOW config_file"), after="work_men = 8MB\n"):
+        yield
+
+
+def masters_library_is_missing(lab, primary, standby):
+    with added(primary.sql("SHOW config_file"), after="shared_preload_libraries = 'plpgsql, not_installed'\n"):
+        yield
+
+
+def standbys_hba_is_broken(lab, primary, standby):
+    with added(standby.sql("SHOW hba_file"), after="host all all 10.0.0.0/8 scram\n"):
+        yield
+
+
+def master_rejects_replication(lab, primary, standby):
+    with hba_begins_with(primary, "host replication all all reject"):
+        yield
+
+
+def standby_would_reject_replication(lab, primary, standby):
+    with hba_begins_with(standby, "host replication all 10.0.0.0/8 reject"):
+        yield
+
+
+def replication_role_may_not_log_in(lab, primary, standby):
+    primary.sql("ALTER ROLE failoverd NOLOGIN")
+    yield
+    primary.sql("ALTER ROLE failoverd LOGIN")
+
+
+def synchronous_standby_does_not_exist(lab, primary, standby):
+    with set_by_hand(primary, "synchronous_standby_names", "nobody"):
+        yield
+        wait_commits_wait(primary, "standby")
+        equal(primary.sql("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"), "1")
+
+
+def master_is_made_read_only(lab, primary, standby):
+    with set_by_hand(primary, "default_transaction_read_only", "on"):
+        yield
+
+
+def receiver_hangs(lab, primary, standby):
+    with stopped([int(standby.sql("SELECT pid FROM pg_stat_wal_receiver"))]):
+        yield
+
+
+def replay_hangs(lab, primary, standby):
+    with stopped([int(standby.sql("SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'"))]):
+        yield
+
+
+def long(incident, codes):
+    return pytest.param(incident, codes, marks=pytest.mark.long)
+
+
 INCIDENTS = [
     (standby_has_another_replication_mode, "replication_differs"),
     (standbys_agent_is_missing, "database_unhealthy cannot_fail_over"),
     (standby_is_shut_down, "database_down"),
     (strict_standby_is_shut_down, "commits_blocked"),
-    (replay_is_paused, "database_warning"),
-    pytest.param(role_commits_asynchronously, "sync_bypassed", marks=pytest.mark.long),
+    (replay_is_paused, "replay_stalled"),
+    (standbys_settings_have_a_typo, "settings_invalid"),
+    (master_rejects_replication, "credentials_fail"),
+    (synchronous_standby_does_not_exist, "commits_blocked"),
+    long(masters_library_is_missing, "settings_invalid"),
+    long(standbys_hba_is_broken, "settings_invalid"),
+    long(standby_would_reject_replication, "cannot_promote"),
+    long(replication_role_may_not_log_in, "credentials_fail"),
+    long(master_is_made_read_only, "commit_fails"),
+    long(receiver_hangs, "standby_stalled"),
+    long(replay_hangs, "replay_stalled"),
+    long(role_commits_asynchronously, "sync_bypassed"),
 ]
 
 
 @table(INCIDENTS)
 def test_all_name_the_problem_until_it_is_repaired(lab, incident, codes, record_property):
     live_through(lab, incident, codes, record_property)
+
+
+def test_each_piece_of_evidence_is_shown_with_its_age(lab):
+    primary, standby = lab.wait_whole()
+    wait_quiet(lab.witness)
+    text = lab.witness.ctl("status", "--verbose")
+    served = {(e["node"], e["kind"]): e["state"] for e in json.loads(get(lab.witness, "/v1/status"))["evidence"]}
+    for node, kinds in ((lab.witness, "member"), (primary, "commit settings addresses"),
+                        (standby, "settings credentials replay promotion position")):
+        for kind in kinds.split():
+            check(re.search(r" %s +%s +passed +[\d.]+ s " % (node.name, kind), text), text)
+            equal(served[node.name, kind], "passed")

@@ -54,6 +54,34 @@ static void records_are_understood_or_refused(void **state)
         assert_int_equal(waldump_parse("first record is after 0/3000000", &r), -ENOMSG);
 }
 
+static void test_commits_are_recognized_by_their_lock(void **state)
+{
+        struct commits c = { 0 };
+        struct wal_record r;
+
+        (void)state;
+        assert_true(commits_add(&c, &(struct wal_record){ .xid = 7, .subxids = "" }));
+        assert_int_equal(
+                waldump_parse(
+                        LINE("Heap", 7,
+                             "LOCK off 1: xid 7: flags 0x00, blkref #0: rel 1663/5/16384 blk 0"),
+                        &r),
+                0);
+        assert_int_equal(r.type, WAL_OTHER);
+        assert_int_equal(
+                waldump_parse(
+                        LINE("Heap", 7,
+                             "LOCK off 1: xid 7: flags 0x00, blkref #0: rel 1663/5/2601 blk 0"),
+                        &r),
+                0);
+        assert_int_equal(r.type, WAL_TEST_COMMIT);
+        commits_mark_test(&c, &r);
+        commits_mark_test(&c, &r);
+        assert_true(c.list[0].is_test);
+        assert_int_equal(c.n_tests, 1);
+        commits_done(&c);
+}
+
 static void changes_find_their_commits_across_a_wraparound(void **state)
 {
         struct commits c = { 0 };
@@ -95,6 +123,7 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(records_are_understood_or_refused),
+                cmocka_unit_test(test_commits_are_recognized_by_their_lock),
                 cmocka_unit_test(changes_find_their_commits_across_a_wraparound),
                 cmocka_unit_test(damage_never_makes_a_record_of_another_type),
         };

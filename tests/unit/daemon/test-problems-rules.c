@@ -27,6 +27,9 @@ static const char healthy[] =
 
 #define NO_STANDBY "'can_failover': {'possible': false, 'candidates': 0}"
 
+#define PROOF(kind, state, age_ms) "'proofs': {'" kind "': {'state': '" state "', 'age_ms': " #age_ms ", 'ttl_ms': 15000, 'text': 'x'}}"
+#define WAITS(cause) PROOF("commit", "failed", 0) ", 'writable': false, 'commits_wait_for': '" cause "'"
+
 /* The keys to replace in each part. A problem is written CODE@NODE, with "!" if critical and "?" for a notice. */
 static const struct example {
         const char *wanted;
@@ -100,6 +103,28 @@ static const struct example {
         { "hook_failed@a",           .master = "'checks': {'problem': 'x'}, 'conditions': ['hook_failed']" },
         { "hook_failed@b",           .standby = "'conditions': ['barred'], 'reason': 'x'" },
 
+        { "commits_blocked@a!",      .master = WAITS("lock") },
+        { "commits_blocked@a!",      .master = WAITS("of a later version") },
+        { "commits_blocked!",        .master = WAITS("standby"), .service = "'replication': {'waits': true}" },
+        { "commits_blocked@a! database_unhealthy@a!", .master = WAITS("disk") ", 'healthy': false" },
+        { "commit_fails@a!",         .master = PROOF("commit", "failed", 0) },
+        { "settings_invalid@a",      .master = PROOF("settings", "failed", 0) },
+        { "settings_invalid@b",      .standby = PROOF("settings", "failed", 15001) },
+        { "credentials_fail@b",      .standby = PROOF("credentials", "failed", 0) },
+        { "cannot_promote@b",        .standby = PROOF("promotion", "failed", 0) },
+        { "replay_stalled@b",        .standby = PROOF("replay", "failed", 0) ", 'reason': 'x'" },
+        { "replay_stalled@b database_warning@b", .standby = PROOF("replay", "failed", 0) ", 'reason': 'y'" },
+        { "standby_stalled@b",       .standby = "'lag_ms': 8001, 'still_ms': 8001" },
+        { "",                        .standby = "'lag_ms': 10000, 'still_ms': 8000" },
+        { "",                        .standby = "'lag_ms': 0, 'still_ms': 600000" },
+        { "",                        .master = PROOF("commit", "passed", 15000) },
+        { "evidence_missing@a",      .master = PROOF("commit", "passed", 15001) },
+        { "evidence_pending@a?",     .master = PROOF("commit", "pending", 15000) },
+        { "evidence_missing@b",      .standby = PROOF("credentials", "pending", 15001) },
+        { "evidence_pending@b?",     .standby = "'checks': {'state': 'undecided'}" },
+        { "not_streaming@b",         .standby = PROOF("credentials", "pending", 15001) ", 'streaming': false" },
+        { "",                        .master = PROOF("replay", "failed", 0), .standby = PROOF("commit", "pending", 15001) },
+
         /* The wording decides nothing, unless the daemon is too old to list conditions. */
         { "database_warning@b",      .standby = "'reason': 'address already in use'" },
         { "address@b",               .standby = "'reason': 'address 192.0.2.1: x', 'conditions': null" },
@@ -135,9 +160,9 @@ static void replace(json_t *object, const char *keys)
         json_decref(changes);
 }
 
-static json_t *problems_in(const struct example *e)
+static json_t *status_in(const struct example *e)
 {
-        json_t *status = parse("", healthy, ""), *problems;
+        json_t *status = parse("", healthy, "");
         json_t *service = json_array_get(json_object_get(status, "services"), 0);
 
         replace(json_array_get(json_object_get(service, "nodes"), 0), e->master);
@@ -145,7 +170,13 @@ static json_t *problems_in(const struct example *e)
         replace(json_array_get(json_object_get(status, "members"), 1), e->witness);
         replace(service, e->service);
         replace(status, e->status);
-        problems = problems_find(status);
+        return status;
+}
+
+static json_t *problems_in(const struct example *e)
+{
+        json_t *status = status_in(e), *problems = problems_find(status);
+
         json_decref(status);
         return problems;
 }
@@ -204,6 +235,51 @@ static void each_code_has_an_example(void **state)
                         fail_msg("no example has %s", problem_code_name(code));
         }
         json_decref(all);
+}
+
+/* @wanted is "KIND@NODE STATE". */
+static void expect_evidence(const struct example *e, const char *wanted)
+{
+        json_t *status = status_in(e), *problems = problems_find(status);
+        json_t *evidence = problems_evidence(status, problems), *piece;
+        unsigned n_found = 0;
+        size_t i;
+
+        json_array_foreach(evidence, i, piece) {
+                const char *kind, *node, *state;
+                char text[TEXT_SIZE];
+
+                assert_int_equal(json_unpack(piece, "{s:s, s:s, s:s}", "kind", &kind, "node", &node,
+                                             "state", &state),
+                                 0);
+                (void)snprintf(text, sizeof(text), "%s@%s %s", kind, node, state);
+                n_found += strcmp(text, wanted) == 0;
+        }
+        if (n_found != 1)
+                fail_msg("%u times: %s", n_found, wanted);
+        json_decref(evidence);
+        json_decref(problems);
+        json_decref(status);
+}
+
+static void evidence_tells_what_is_shown_and_what_is_not(void **state)
+{
+        (void)state;
+        expect_evidence(&(struct example){ 0 }, "commit@a unproved");
+        expect_evidence(&(struct example){ 0 }, "position@b unproved");
+        expect_evidence(&(struct example){ 0 }, "member@w passed");
+        expect_evidence(&(struct example){ .witness = "'up': false" }, "member@w failed");
+        expect_evidence(&(struct example){ .master = PROOF("commit", "passed", 15000) },
+                        "commit@a passed");
+        expect_evidence(&(struct example){ .master = PROOF("commit", "passed", 15001) },
+                        "commit@a missing");
+        expect_evidence(&(struct example){ .standby = "'lag_ms': 30001" }, "position@b failed");
+        expect_evidence(&(struct example){ .standby = "'age_ms': 3001" }, "report@b missing");
+        expect_evidence(&(struct example){ .service = "'addresses_here': false" },
+                        "addresses@a failed");
+        expect_evidence(&(struct example){ .service = "'database': false" }, "checks@a unproved");
+        expect_evidence(&(struct example){ .service = "'database': false, 'observed': true" },
+                        "commit@a unproved");
 }
 
 static void an_empty_status_is_not_well(void **state)
@@ -324,6 +400,7 @@ int main(void)
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(each_fault_gives_its_problems_and_no_others),
                 cmocka_unit_test(each_code_has_an_example),
+                cmocka_unit_test(evidence_tells_what_is_shown_and_what_is_not),
                 cmocka_unit_test(an_empty_status_is_not_well),
                 cmocka_unit_test(each_code_has_a_heading_in_the_runbook),
                 cmocka_unit_test(alerts_name_only_codes_that_exist),

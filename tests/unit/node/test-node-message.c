@@ -165,6 +165,30 @@ static void report_survives_the_wire(void **state)
         expect_to_survive(&report);
 }
 
+static void proofs_survive_the_wire(void **state)
+{
+        const struct proof sent = { PROOF_FAILED, COMMIT_WAIT_LOCK, 3, 15, "a backup" };
+        struct failover_report report = { .proofs[PROOF_COMMIT] = sent }, back;
+        const struct proof *got = &back.proofs[PROOF_COMMIT];
+        struct buffer b = { 0 };
+        struct reader r;
+
+        (void)state;
+        /* As a later version might send them. */
+        report.proofs[PROOF_SETTINGS].state = PROOF_STATES;
+        report.proofs[PROOF_REPLAY] = (struct proof){ .state = PROOF_FAILED, .wait = COMMIT_WAITS };
+        node_message_put_report(&b, &report);
+        r = reader_of(b.bytes, b.n);
+        node_message_get_report(&r, &back);
+        assert_true(reader_done(&r));
+        assert_true(got->state == sent.state && got->wait == sent.wait);
+        assert_true(got->age == sent.age && got->ttl == sent.ttl);
+        assert_string_equal(got->text, sent.text);
+        assert_int_equal(back.proofs[PROOF_SETTINGS].state, PROOF_NOT_OFFERED);
+        assert_int_equal(back.proofs[PROOF_REPLAY].wait, COMMIT_WAIT_UNKNOWN);
+        buffer_done(&b);
+}
+
 /* Members of earlier versions read what they know, and leave the rest. */
 static void names_of_transactions_stand_behind_what_all_members_know(void **state)
 {
@@ -238,6 +262,7 @@ int main(void)
                 cmocka_unit_test(proposal_without_a_command_is_refused),
                 cmocka_unit_test(messages_of_strangers_are_not_read),
                 cmocka_unit_test(report_survives_the_wire),
+                cmocka_unit_test(proofs_survive_the_wire),
                 cmocka_unit_test(conditions_do_not_depend_on_the_wording),
                 cmocka_unit_test(earlier_members_are_understood_by_their_texts),
                 cmocka_unit_test(names_of_transactions_stand_behind_what_all_members_know),

@@ -179,6 +179,8 @@ static void take_change(const struct wal_record *record, void *userdata)
 
         if (record->type == WAL_CHANGE && commits_add_change(&s->commits, record))
                 s->first_change = MIN(s->first_change, record->lsn);
+        if (record->type == WAL_TEST_COMMIT)
+                commits_mark_test(&s->commits, record);
         if (record->type != WAL_NEXT_OID || record->lsn < s->fork)
                 return;
         if (s->tables.n_own_oids == 0)
@@ -245,7 +247,7 @@ static void wait_for_replay(const struct search *s)
 /* The server's own commits, as of ANALYZE and VACUUM, change nobody's rows, and are left out. */
 static void add_commit(struct search *s, const struct commit *commit, struct loss *loss)
 {
-        bool counts = s->incomplete && commit->n_changes == 0;
+        bool counts = s->incomplete && commit->n_changes == 0 && !commit->is_test;
         char id[16];
 
         for (size_t i = 0; i < commit->n_changes; i++) {
@@ -295,6 +297,7 @@ static bool tell(struct work *w, const struct source *source, enum naming naming
         };
         _cleanup_(loss_done) struct loss loss = { 0 };
         char name[NAME_SIZE];
+        bool has_all_commits;
 
         if (!has_own_wal(w, source) || !read_history(&s))
                 return true;
@@ -303,9 +306,12 @@ static bool tell(struct work *w, const struct source *source, enum naming naming
         if (ends_before_fork(&s) || loss_is_told(w, name))
                 return true;
         read_from(&s, s.fork, &(struct wal_reader){ "Transaction", take_commit, &s, s.deadline });
+        has_all_commits = !s.incomplete;
         if (s.commits.n > 0)
                 read_from(&s, find_beginning(&s),
                           &(struct wal_reader){ NULL, take_change, &s, s.deadline });
+        if (has_all_commits && s.commits.n_tests == s.commits.n)
+                return true;
         if (s.commits.n > 0 && s.tables.runs_here)
                 wait_for_replay(&s);
         loss_init(&loss, w, name);

@@ -1,0 +1,151 @@
+/* Keeps the last result of each probe, and decides when a failure has lasted long enough. */
+#include "actions/agent/proofs.h"
+
+#include <stdio.h>
+
+#include "actions/agent/agent.h"
+#include "election/base/charset.h"
+
+#define PATIENCE (3 * USEC_PER_SEC) /* covers a switchover, or a machine that is busy */
+#define RETRY (500 * USEC_PER_MSEC)
+#define SLACK (10 * USEC_PER_SEC) /* by which a result may be late */
+
+static bool applies(const struct agent *a, enum proof_kind kind)
+{
+        enum role role = a->database->role(a);
+
+        if (a->watch.state != WATCH_ALIVE || a->watch.foreign || role == ROLE_UNKNOWN)
+                return false;
+        return kind == PROOF_SETTINGS || (kind == PROOF_COMMIT) == (role == ROLE_PRIMARY);
+}
+
+void proof_forget(struct agent *a, enum proof_kind kind)
+{
+        a->proofs.list[kind] = (struct proof){ .state = PROOF_PENDING };
+        a->proofs.at[kind] = clock_now();
+        a->proofs.failing_since[kind] = INSTANT_NEVER;
+}
+
+static void note(struct agent *a, enum proof_kind kind, const struct proof *result)
+{
+        struct instant now = clock_now(), *since = &a->proofs.failing_since[kind];
+        struct proof *p = &a->proofs.list[kind];
+        bool is_news = p->state != result->state;
+
+        if (!applies(a, kind))
+                return;
+        if (result->state == PROOF_PASSED)
+                *since = INSTANT_NEVER;
+        else if (since->usec == INSTANT_NEVER.usec)
+                *since = now;
+        if (result->state == PROOF_FAILED && !instant_reached(instant_after(*since, PATIENCE), now))
+                return;
+
+        if (is_news && result->state == PROOF_FAILED)
+                agent_log(a, "warning", "the %s probe fails: %s", proof_kind_names[kind],
+                          result->text);
+        else if (is_news && p->state == PROOF_FAILED)
+                agent_log(a, "info", "the %s probe passes again", proof_kind_names[kind]);
+        *p = *result;
+        charset_make_plain(p->text);
+        a->proofs.at[kind] = now;
+        if (is_news)
+                status_send(a, true);
+}
+
+static void note_text(struct agent *a, enum proof_kind kind, struct proof result, const char *text)
+{
+        snprintf(result.text, sizeof(result.text), "%s", text);
+        note(a, kind, &result);
+}
+
+void proof_pass(struct agent *a, enum proof_kind kind, const char *text)
+{
+        note_text(a, kind, (struct proof){ .state = PROOF_PASSED }, text);
+}
+
+void proof_fail(struct agent *a, enum proof_kind kind, const char *text)
+{
+        note_text(a, kind, (struct proof){ .state = PROOF_FAILED }, text);
+}
+
+void proof_commit_waits(struct agent *a, enum commit_wait wait, const char *text)
+{
+        note_text(a, PROOF_COMMIT, (struct proof){ .state = PROOF_FAILED, .wait = wait }, text);
+}
+
+/* A checkpoint may take minutes, and clients are served meanwhile. */
+bool proofs_may_probe(const struct agent *a)
+{
+        return applies(a, PROOF_SETTINGS) && !a->closing.active && !a->promoting &&
+               (!a->step || a->step->type == TYPE_CHECKPOINT);
+}
+
+/* A job that was cut off has no results, so the old ones age. */
+void proofs_take(struct agent *a, struct task *t, const struct work_result *result)
+{
+        for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++) {
+                bool is_known;
+
+                if (result->proofs[kind].state == PROOF_NOT_OFFERED || !applies(a, kind))
+                        continue;
+                note(a, kind, &result->proofs[kind]);
+                /* Refused logins fill the server's log, so a known failure is tried less often. */
+                is_known = a->proofs.list[kind].state == PROOF_FAILED && kind != PROOF_COMMIT;
+                if (result->proofs[kind].state == PROOF_FAILED)
+                        t->again = instant_after(clock_now(), is_known ? PATIENCE : RETRY);
+        }
+}
+
+static bool has_upstream(const struct agent *a)
+{
+        struct member upstream;
+
+        return a->database->find_upstream(a, &upstream);
+}
+
+/* The next upstream may be another server. */
+void proofs_watch_upstream(struct agent *a, struct task *t)
+{
+        if (has_upstream(a))
+                return;
+        task_reset(a, t->kind);
+        proof_forget(a, PROOF_CREDENTIALS);
+}
+
+bool proofs_may_log_in(const struct agent *a)
+{
+        return proofs_may_probe(a) && has_upstream(a);
+}
+
+void proofs_prepare_login(struct agent *a, struct work_order *order, struct details *details)
+{
+        (void)details;
+        order->has_primary = a->database->find_upstream(a, &order->primary);
+}
+
+static json_t *proof_json(const struct agent *a, enum proof_kind kind)
+{
+        const struct proof *p = &a->proofs.list[kind];
+        usec_t interval = kind == PROOF_COMMIT ? PROOF_COMMIT_INTERVAL : PROOF_INTERVAL;
+        usec_t ttl = interval + SLACK + 2 * a->settings.health_interval;
+
+        return json_pack("{s:s, s:I, s:I, s:s, s:s*}", "state", proof_state_names[p->state], "at",
+                         (json_int_t)a->proofs.at[kind].usec, "until",
+                         (json_int_t)instant_after(a->proofs.at[kind], ttl).usec, "text", p->text,
+                         "waits_for",
+                         p->wait != COMMIT_WAIT_NONE ? commit_wait_names[p->wait] : NULL);
+}
+
+json_t *proofs_json(struct agent *a)
+{
+        json_t *all = json_object();
+
+        for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++) {
+                if (!applies(a, kind) || a->proofs.list[kind].state == PROOF_NOT_OFFERED)
+                        proof_forget(a, kind);
+                (void)json_object_set_new(all, proof_kind_names[kind],
+                                          proof_json(a, kind)); /* or it is not offered */
+        }
+        return all;
+}

@@ -1,0 +1,130 @@
+/* Probes for what a running server needs only later: at its next start, promotion or copy. */
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "actions/mysql/jobs/jobs.h"
+#include "actions/mysql/jobs/option-files.h"
+#include "actions/mysql/jobs/options.h"
+#include "actions/mysql/jobs/setup/preflight-rights.h"
+#include "election/base/cleanup.h"
+#include "election/base/crc32c.h"
+#include "system/clock.h"
+
+#define RECHECK (3600 * USEC_PER_SEC) /* of files that seem unchanged */
+
+/* --- Settings */
+
+/* Whether the noted error is about an option of a plugin that the running server has loaded. */
+static bool is_option_of_plugin(struct work *w, MYSQL *m)
+{
+        const char *at = strstr(w->error, "unknown variable '");
+        char name[NAME_SIZE], sql[TEXT_SIZE], found[8];
+
+        if (!at || sscanf(at, "unknown variable '%63[a-zA-Z0-9_.-]", name) != 1)
+                return false;
+        for (char *dash = name; (dash = strchr(dash, '-'));)
+                *dash = '_';
+        snprintf(sql, sizeof(sql), "SHOW GLOBAL VARIABLES WHERE variable_name = '%s'", name);
+        if (sql_get(w, m, sql, found, sizeof(found)) == 0 && found[0] != '\0')
+                return true;
+        snprintf(sql, sizeof(sql),
+                 "SELECT 1 FROM information_schema.plugins WHERE plugin_name = '%s'", name);
+        return sql_get(w, m, sql, found, sizeof(found)) == 0 && found[0] != '\0';
+}
+
+static int load_options(struct work *w, MYSQL *m)
+{
+        struct options o;
+        int r = options_read(w, &o);
+
+        if (r < 0)
+                return r;
+        if (o.flaw[0] != '\0')
+                return work_fail(w, "%s", o.flaw);
+        if (o.missing)
+                return work_fail(w, "%s is missing in the option files", o.missing);
+        r = options_validate(w, o.dialect);
+        return r < 0 && is_option_of_plugin(w, m) ? 0 : r;
+}
+
+/*
+ * The server's program takes some 50 ms to read its options, and looks like a second server to
+ * whoever counts processes. So it runs only when the files or the installed plugins have changed.
+ */
+static int check_settings(struct work *w, MYSQL *m)
+{
+        uint64_t stamps[2] = { clock_now().usec / RECHECK };
+        char plugins[PATH_SIZE];
+        struct stat st;
+        uint32_t checksum;
+        int r;
+
+        r = sql_get(w, m, "SELECT @@global.plugin_dir", plugins, sizeof(plugins));
+        if (r < 0)
+                return r;
+        if (stat(plugins, &st) == 0)
+                stamps[1] = (uint64_t)st.st_mtime;
+        checksum = option_files_checksum(w->settings, crc32c(0, stamps, sizeof(stamps)));
+        if (checksum != w->order.details->good_files)
+                r = load_options(w, m);
+        if (r == 0)
+                w->found->good_files = checksum;
+        return r;
+}
+
+/* --- Accounts */
+
+/* The server does not list the privileges of a role among those of the account. */
+static int check_rights(struct work *w, MYSQL *m, const struct right *rights, const char *user)
+{
+        char role[8], missing[TEXT_SIZE];
+        int r = sql_get(w, m, "SELECT nullif(current_role(), 'NONE')", role, sizeof(role));
+
+        if (r < 0 || role[0] != '\0')
+                return r;
+        r = preflight_find_missing(w, m, rights, missing);
+        if (r < 0 || missing[0] == '\0')
+                return r;
+        return work_fail(w, "%s lacks privileges: %s", user, missing);
+}
+
+static int check_promotion(struct work *w, MYSQL *m)
+{
+        char is_fit[8];
+        int r = sql_get(w, m, sql_dialect(m)->is_fit_sql, is_fit, sizeof(is_fit));
+
+        if (r < 0)
+                return r;
+        if (strcmp(is_fit, "1") != 0)
+                return work_fail(
+                        w, "the server runs without the binary log or GTID settings of a master");
+        return check_rights(w, m, sql_dialect(m)->rights->agent, w->settings->user);
+}
+
+int work_probe_server(struct work *w)
+{
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+        int r = sql_connect_here(w, &m);
+
+        if (r == 0)
+                work_prove(w, PROOF_SETTINGS, check_settings(w, m),
+                           "the option files load, and their plugins exist");
+        if (r == 0 && w->order.details->is_for_promotion)
+                r = check_promotion(w, m);
+        work_prove(w, PROOF_PROMOTION, r,
+                   "failoverd can log in, and has the privileges to promote it");
+        return 0;
+}
+
+int work_probe_credentials(struct work *w)
+{
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+        int r = sql_connect_member(w, &w->order.primary, &m);
+
+        if (r == 0)
+                r = check_rights(w, m, sql_dialect(m)->rights->members,
+                                 w->settings->replication_user);
+        work_prove(w, PROOF_CREDENTIALS, r, "logged in to the master, and may replicate and copy");
+        return 0;
+}

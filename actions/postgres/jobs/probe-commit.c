@@ -1,0 +1,197 @@
+/*
+ * The test commit. A commit waits for the disk and for standbys only if its transaction has
+ * written WAL, so this one locks a catalog row that nobody changes. That leaves no data, and unlike
+ * a logical message it does not reach subscribers.
+ *
+ * Commits of clients prove nothing here: the server does not tell which of them have waited for a
+ * standby.
+ */
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "actions/postgres/jobs/work-local.h"
+#include "election/base/cleanup.h"
+#include "system/clock.h"
+
+#define COMMIT_LIMIT (3 * USEC_PER_SEC) /* until then it is only slow */
+#define NEXT_XID "txid_snapshot_xmax(txid_current_snapshot())"
+
+/* formats/waldump.c recognizes the transaction by this lock. */
+static const char commit_sql[] = "BEGIN ISOLATION LEVEL READ COMMITTED, READ WRITE;"
+                                 " SELECT FROM pg_am WHERE amname = 'heap' FOR KEY SHARE; COMMIT";
+
+static const char waiting_sql[] =
+        "SELECT wait_event_type, wait_event, current_setting('synchronous_standby_names'),"
+        " (SELECT count(*) FROM pg_stat_replication WHERE sync_priority > 0 AND state = 'streaming')"
+        " FROM pg_stat_activity WHERE application_name = '" WORK_PROBE_NAME "'"
+        " AND usename = current_user AND pid <> pg_backend_pid()"
+        " AND wait_event_type IS DISTINCT FROM 'Client'";
+
+enum column {
+        COLUMN_NEXT_XID,
+        COLUMN_CONDITIONS,
+        /*
+         * With archive_timeout, any write costs a whole WAL file. And WAL that an absent standby
+         * lacks counts against max_loss.
+         */
+        COLUMN_WRITES_ARE_COSTLY,
+        COLUMN_IS_READ_ONLY,
+};
+
+/* An idle standby replies every 10 s. */
+static const char state_sql[] =
+        "SELECT " NEXT_XID ", md5(concat_ws(' ', n, n_sync, current_setting('synchronous_commit'),"
+        "  current_setting('synchronous_standby_names'))),"
+        " n + 1 < %zu OR (current_setting('archive_mode') <> 'off'"
+        "  AND current_setting('archive_timeout') <> '0'),"
+        " (SELECT setting = 'on' AND source = 'configuration file' FROM pg_settings"
+        "  WHERE name = 'default_transaction_read_only')"
+        " FROM (SELECT count(*) AS n, count(*) FILTER (WHERE sync_priority > 0) AS n_sync"
+        "  FROM pg_stat_replication WHERE state = 'streaming'"
+        "  AND reply_time > now() - interval '12 s') standbys";
+
+static void clearp(PGresult **r)
+{
+        PQclear(*r);
+}
+
+static void finishp(PGconn **c)
+{
+        PQfinish(*c);
+}
+
+/* Fails the job if a test commit is under way, and notes what it waits for. */
+static int find_waiting(struct work *w, PGconn *conn)
+{
+        _cleanup_(clearp) PGresult *result = PQexec(conn, waiting_sql);
+        enum commit_wait *wait = &w->proofs[PROOF_COMMIT].wait;
+        const char *type, *event;
+
+        if (PQresultStatus(result) != PGRES_TUPLES_OK)
+                return work_fail(w, "%s", PQerrorMessage(conn));
+        if (PQntuples(result) == 0)
+                return 0;
+        type = PQgetvalue(result, 0, 0);
+        event = PQgetvalue(result, 0, 1);
+        if (strcmp(event, "SyncRep") == 0) {
+                *wait = COMMIT_WAIT_STANDBY;
+                return work_fail(
+                        w, "synchronous_standby_names is '%.90s'; matching standbys connected: %s",
+                        PQgetvalue(result, 0, 2), PQgetvalue(result, 0, 3));
+        }
+        if (strcmp(type, "IO") == 0 || strncmp(event, "WAL", strlen("WAL")) == 0)
+                *wait = COMMIT_WAIT_DISK;
+        else
+                *wait = strcmp(type, "Lock") == 0 ? COMMIT_WAIT_LOCK : COMMIT_WAIT_UNKNOWN;
+        return work_fail(w, "a test commit does not return (wait event: %s)",
+                         *event ? event : "none");
+}
+
+static bool await_result(PGconn *conn, struct instant late)
+{
+        struct pollfd fd = { .fd = PQsocket(conn), .events = POLLIN };
+
+        while (PQconsumeInput(conn) && PQisBusy(conn)) {
+                usec_t left = instant_until(late, clock_now());
+
+                if (left == 0)
+                        return false;
+                (void)poll(&fd, 1, (int)(left / USEC_PER_MSEC) + 1); /* the loop looks again */
+        }
+        return true;
+}
+
+/*
+ * A commit that hangs is left to the server: to cancel it would only write another one next time.
+ * Later runs find it there, so there is never a second one.
+ */
+static int commit(struct work *w, PGconn *conn)
+{
+        struct instant late = instant_after(clock_now(), COMMIT_LIMIT);
+
+        if (!PQsendQuery(conn, commit_sql))
+                return work_fail(w, "%s", PQerrorMessage(conn));
+        for (;;) {
+                _cleanup_(clearp) PGresult *result = NULL;
+
+                if (!await_result(conn, late)) {
+                        _cleanup_(finishp) PGconn *other = NULL;
+                        int r = work_connect_locally(w, NULL, NULL, &other);
+
+                        if (r == 0)
+                                r = find_waiting(w, other);
+                        if (r < 0)
+                                return r;
+                }
+                result = PQgetResult(conn);
+                if (!result)
+                        return 0;
+                if (PQresultStatus(result) == PGRES_FATAL_ERROR)
+                        return work_fail(w, "%s", PQresultErrorMessage(result));
+        }
+}
+
+static bool is_true(const PGresult *state, enum column column)
+{
+        return strcmp(PQgetvalue(state, 0, (int)column), "t") == 0;
+}
+
+static bool is_idle(const PGresult *state, const struct idle_mark *mark)
+{
+        return strcmp(PQgetvalue(state, 0, COLUMN_NEXT_XID), mark->next_xid) == 0 &&
+               strcmp(PQgetvalue(state, 0, COLUMN_CONDITIONS), mark->conditions) == 0;
+}
+
+/* The conditions are those from before the commit: only they are known to let one through. */
+static int mark_idle(struct work *w, PGconn *conn, const PGresult *state)
+{
+        struct idle_mark *mark = &w->found->idle;
+        char next_xid[TEXT_SIZE];
+        int r = work_ask(w, conn, "SELECT " NEXT_XID, next_xid);
+
+        if (r < 0)
+                return r;
+        snprintf(mark->next_xid, sizeof(mark->next_xid), "%.20s", next_xid);
+        snprintf(mark->conditions, sizeof(mark->conditions), "%s",
+                 PQgetvalue(state, 0, COLUMN_CONDITIONS));
+        return 0;
+}
+
+static int probe(struct work *w, const char **ret_text)
+{
+        _cleanup_(finishp) PGconn *conn = NULL;
+        _cleanup_(clearp) PGresult *state = NULL;
+        char sql[sizeof(state_sql) + 24];
+        int r;
+
+        r = work_connect_as_probe(w, &conn);
+        if (r == 0)
+                r = find_waiting(w, conn);
+        if (r < 0)
+                return r;
+        snprintf(sql, sizeof(sql), state_sql, w->settings->n_members);
+        state = PQexec(conn, sql);
+        if (PQresultStatus(state) != PGRES_TUPLES_OK)
+                return work_fail(w, "%s", PQerrorMessage(conn));
+        if (is_true(state, COLUMN_IS_READ_ONLY))
+                return work_fail(w, "default_transaction_read_only is on in its configuration");
+
+        if (is_true(state, COLUMN_WRITES_ARE_COSTLY) && is_idle(state, &w->order.details->idle)) {
+                w->found->idle = w->order.details->idle;
+                *ret_text = "idle, with the same settings and standbys as at the last test commit";
+                return 0;
+        }
+        r = commit(w, conn);
+        *ret_text = "a test commit completed";
+        return r < 0 ? r : mark_idle(w, conn, state);
+}
+
+int work_probe_commit(struct work *w)
+{
+        const char *text = "";
+        int r = probe(w, &text);
+
+        work_prove(w, PROOF_COMMIT, r, text);
+        return 0;
+}

@@ -1,0 +1,139 @@
+/* Probes for what a running server needs only later: at its next start, promotion or rewind. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "actions/postgres/formats/text.h"
+#include "actions/postgres/jobs/work-access.h"
+#include "actions/postgres/jobs/work-local.h"
+#include "actions/postgres/jobs/work-source.h"
+#include "election/base/cleanup.h"
+
+enum { SQL_SIZE = 2048 };
+
+/* What "postgres -C" does not look at. A line of pg_hba.conf that has a type is only warned about. */
+static const char flaws_sql[] =
+        "WITH files AS (SELECT DISTINCT ON (lower(name)) lower(name) AS name, setting"
+        "  FROM pg_file_settings ORDER BY lower(name), seqno DESC),"
+        " libraries AS (SELECT l, CASE WHEN l ~ '/' THEN replace(l, '$libdir', c.setting)"
+        "   WHEN current_setting('dynamic_library_path') = '$libdir' THEN c.setting || '/' || l END AS path"
+        "  FROM files f, pg_config() c, unnest(string_to_array(f.setting, ',')) word, btrim(word, ' \"') l"
+        "  WHERE f.name = 'shared_preload_libraries' AND c.name = 'PKGLIBDIR' AND l <> '')"
+        " SELECT format('library %s of shared_preload_libraries is not installed', l) FROM libraries"
+        "  WHERE path IS NOT NULL AND (pg_stat_file(path || '.so', true)).size IS NULL"
+        "  AND (pg_stat_file(path, true)).size IS NULL"
+        " UNION ALL SELECT format('%s %s does not exist', name, path) FROM"
+        "  (SELECT name, nullif(coalesce(setting, current_setting(name)), '') AS path"
+        "   FROM unnest('{ssl_cert_file,ssl_key_file,ssl_ca_file}'::text[]) name LEFT JOIN files USING (name)"
+        "   WHERE EXISTS (SELECT FROM files WHERE name = 'ssl' AND setting ~* '^(on|t|y|1)') OFFSET 0) ssl"
+        "  WHERE path IS NOT NULL AND (pg_stat_file(path, true)).size IS NULL"
+        " UNION ALL SELECT format('pg_hba.conf, line %s: %s', line_number, error)"
+        "  FROM pg_hba_file_rules WHERE type IS NULL";
+
+/*
+ * The method of the first line of pg_hba.conf for a member's replication. Host names, groups and
+ * TLS cannot be judged from here, so such a line counts if it lets in, and not if it rejects.
+ */
+static const char admission_sql[] =
+        "SELECT auth_method FROM pg_hba_file_rules, inet('%s') member, text(%s) who"
+        " WHERE type LIKE 'host%%' AND 'replication' = ANY (database)"
+        " AND CASE WHEN netmask IS NULL THEN true WHEN family(address::inet) = family(member)"
+        "  THEN member & netmask::inet = address::inet & netmask::inet END"
+        " AND CASE WHEN auth_method = 'reject' THEN type = 'host' AND user_name && ARRAY['all', who]"
+        "   AND (netmask IS NOT NULL OR address = 'all')"
+        "  ELSE EXISTS (SELECT FROM unnest(user_name) u WHERE u IN ('all', who) OR u ~ '^[+/]') END"
+        " LIMIT 1";
+
+static void clearp(PGresult **r)
+{
+        PQclear(*r);
+}
+
+static void finishp(PGconn **c)
+{
+        PQfinish(*c);
+}
+
+/* The view also has an error for a change that merely needs a restart, so the program decides. */
+static int check_settings(struct work *w, PGconn *conn)
+{
+        char text[TEXT_SIZE];
+        int r;
+
+        r = work_ask(w, conn, "SELECT 1 FROM pg_file_settings WHERE error IS NOT NULL", text);
+        if (r == 0 && text[0] != '\0')
+                r = work_check_conf(w);
+        if (r == 0)
+                r = work_ask(w, conn, flaws_sql, text);
+        return r < 0 || text[0] == '\0' ? r : work_fail(w, "%s", text);
+}
+
+static int check_admission(struct work *w, PGconn *conn, const struct member *m)
+{
+        _cleanup_(freep) char *user = text_sql_quote(w->settings->replication_user);
+        char sql[SQL_SIZE], address[ADDRESS_SIZE], method[TEXT_SIZE];
+        int r;
+
+        /* Without the zone of a link-local address. */
+        snprintf(address, sizeof(address), "%.*s", (int)strcspn(m->address, "%"), m->address);
+        snprintf(sql, sizeof(sql), admission_sql, address, user);
+        r = work_ask(w, conn, sql, method);
+        if (r < 0 || (method[0] != '\0' && strcmp(method, "reject") != 0))
+                return r;
+        return work_fail(w, "its pg_hba.conf would not let %s replicate from it", m->name);
+}
+
+static int check_promotion(struct work *w, PGconn *conn)
+{
+        const struct settings *s = w->settings;
+        int r = 0;
+
+        for (size_t i = 0; r == 0 && i < s->n_members; i++)
+                if (&s->members[i] != settings_self(s))
+                        r = check_admission(w, conn, &s->members[i]);
+        return r;
+}
+
+int work_probe_server(struct work *w)
+{
+        _cleanup_(finishp) PGconn *conn = NULL;
+        int r = work_connect_locally(w, NULL, NULL, &conn);
+
+        if (r == 0) {
+                work_prove(w, PROOF_SETTINGS, check_settings(w, conn),
+                           "the configuration files load, and their libraries exist");
+                r = check_promotion(w, conn);
+        }
+        work_prove(w, PROOF_PROMOTION, r,
+                   "failoverd can log in, and the members could replicate from here");
+        return 0;
+}
+
+static int check_rewind_rights(struct work *w)
+{
+        _cleanup_(buffer_done) struct buffer sql = { 0 };
+        _cleanup_(clearp) PGresult *result = NULL;
+        struct own_settings *own = w->settings->own;
+        int r;
+
+        /* A standby has the same databases, so this spares the primary a refused login. */
+        snprintf(own->primary_dbname, sizeof(own->primary_dbname), "%s", own->dbname);
+        work_put_access_question(&sql, w->settings);
+        buffer_put_u8(&sql, '\0');
+        r = source_ask(w, (const char *)sql.bytes, 2, &result);
+        if (r < 0 || strcmp(PQgetvalue(result, 0, 1), "t") != 0)
+                return r;
+        return work_fail(w, "%s lacks privileges for pg_rewind on %s",
+                         w->settings->replication_user, w->order.primary.name);
+}
+
+int work_probe_credentials(struct work *w)
+{
+        int r = source_try_replication(w);
+
+        if (r == 0)
+                r = check_rewind_rights(w);
+        work_prove(w, PROOF_CREDENTIALS, r,
+                   "logged in to the master for replication and for pg_rewind");
+        return 0;
+}

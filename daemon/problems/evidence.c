@@ -1,0 +1,187 @@
+/*
+ * The list of what is known and how old it is. A piece has failed if the list of problems has one
+ * of its codes, so the two lists cannot disagree.
+ */
+#include "daemon/problems/internal.h"
+
+enum { CODES_MAX = 6 };
+
+struct piece {
+        const char *kind;
+        const char *text; /* if it holds */
+        enum problem_code codes[CODES_MAX]; /* up to PROBLEM_CODES */
+};
+
+/* clang-format off */
+static const struct piece
+        member       = { "member",       "it is connected, and not known to be silent",
+                         { PROBLEM_MEMBER_UNREACHABLE, PROBLEM_MEMBER_SILENT, PROBLEM_CODES } },
+        certificates = { "certificates", "its own and those of its peers are valid",
+                         { PROBLEM_CERTIFICATE, PROBLEM_CODES } },
+        report       = { "report",       "it reports on the service",
+                         { PROBLEM_NODE_SILENT, PROBLEM_CODES } },
+        position     = { "position",     "it has received what the master had then",
+                         { PROBLEM_STANDBY_STALLED, PROBLEM_STANDBY_LAGS, PROBLEM_DIVERGED, PROBLEM_NOT_STREAMING, PROBLEM_DATABASE_DOWN, PROBLEM_CODES } },
+        held         = { "addresses",    "they are in place",
+                         { PROBLEM_ADDRESS, PROBLEM_ELASTIC_IP, PROBLEM_MASTER_NOT_SERVING, PROBLEM_CODES } },
+        holdable     = { "addresses",    "it could take them",
+                         { PROBLEM_ADDRESS, PROBLEM_ELASTIC_IP, PROBLEM_ADDRESS_STRAY, PROBLEM_CODES } },
+        checks       = { "checks",       "they pass",
+                         { PROBLEM_CHECK_FAILING, PROBLEM_CHECK_WARNING, PROBLEM_CHECK_IGNORED, PROBLEM_CODES } },
+        hooks        = { "hooks",        "none has failed",
+                         { PROBLEM_HOOK_FAILED, PROBLEM_CODES } };
+/* clang-format on */
+
+struct entry {
+        const char *kind, *state, *text;
+        json_int_t age_ms; /* negative: there is none */
+};
+
+static void add(const struct subject *s, const struct entry *e)
+{
+        (void)json_array_append_new(
+                s->list,
+                json_pack("{s:s, s:s?, s:s, s:s, s:o?, s:s}", "kind", e->kind, "service",
+                          s->service, "node", s->node, "state", e->state, "age_ms",
+                          e->age_ms < 0 ? NULL : json_integer(e->age_ms), "text", e->text));
+}
+
+static void add_unproved(const struct subject *s, const char *kind, const char *why)
+{
+        add(s, &(struct entry){ kind, "unproved", why, -1 });
+}
+
+static const json_t *find_problem(const struct subject *s, const json_t *problems,
+                                  const struct piece *p)
+{
+        const json_t *problem;
+        size_t i;
+
+        json_array_foreach(problems, i, problem) {
+                if (!is_word(problem, "node", s->node) ||
+                    !is_word(problem, "service", s->service ? s->service : ""))
+                        continue;
+                for (const enum problem_code *code = p->codes; *code != PROBLEM_CODES; code++)
+                        if (problem_is(problem, *code))
+                                return problem;
+        }
+        return NULL;
+}
+
+static void add_piece(const struct subject *s, const json_t *problems, const struct piece *p,
+                      json_int_t age_ms)
+{
+        const json_t *problem = find_problem(s, problems, p);
+
+        add(s, &(struct entry){ p->kind, problem ? "failed" : "passed",
+                                problem ? text_at(problem, "text") : p->text, age_ms });
+}
+
+static const char *why_not_probed(const json_t *service)
+{
+        return is_true(service, "database")
+                       ? "its agent or its version of failoverd has no such probe"
+                       : "failoverd only observes this database";
+}
+
+static void add_proofs(const struct subject *s, const json_t *service, const json_t *node)
+{
+        for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++) {
+                const char *name = proof_kind_names[kind];
+                const json_t *proof = json_object_get(json_object_get(node, "proofs"), name);
+                bool is_missing = proof_is_old(proof) && !is_word(proof, "state", "failed");
+
+                if (!proof_applies(kind, s->is_master))
+                        continue;
+                if (proof)
+                        add(s,
+                            &(struct entry){ name, is_missing ? "missing" : text_at(proof, "state"),
+                                             text_at(proof, "text"), number_at(proof, "age_ms") });
+                else
+                        add_unproved(s, name, why_not_probed(service));
+        }
+}
+
+static void add_database(const struct subject *s, const json_t *problems, const json_t *service,
+                         const json_t *node)
+{
+        if (!is_true(service, "database") && !is_true(service, "observed")) {
+                if (s->is_master && !json_object_get(node, "checks"))
+                        add_unproved(s, checks.kind,
+                                     "no check tests what answers at the addresses");
+                return;
+        }
+        add_proofs(s, service, node);
+        if (s->is_master)
+                return;
+        if (json_object_get(node, "lag_ms"))
+                add_piece(s, problems, &position,
+                          number_at(node, "lag_ms") + number_at(node, "age_ms"));
+        else
+                add_unproved(s, position.kind,
+                             "it has no position that compares with the master's");
+}
+
+static bool has_addresses(const json_t *service)
+{
+        return json_array_size(json_object_get(service, "vips")) > 0 ||
+               json_array_size(json_object_get(service, "elastic_ips")) > 0;
+}
+
+static void add_node(const struct subject *s, const json_t *problems, const json_t *service,
+                     const json_t *node)
+{
+        const json_t *its_checks = json_object_get(node, "checks");
+        json_int_t age_ms = is_true(node, "known") ? number_at(node, "age_ms") : -1;
+
+        if (problems_node_is_silent(service, node)) {
+                add(s, &(struct entry){ report.kind, "missing",
+                                        "nothing recent is known of this node", age_ms });
+                return;
+        }
+        add_piece(s, problems, &report, age_ms);
+        add_database(s, problems, service, node);
+        if (has_addresses(service))
+                add_piece(s, problems, s->is_master ? &held : &holdable, age_ms);
+        if (is_word(its_checks, "state", "undecided") && !has_text(its_checks, "problem"))
+                add(s, &(struct entry){ checks.kind, "pending", "", age_ms });
+        else if (its_checks && !is_word(its_checks, "state", "unchecked"))
+                add_piece(s, problems, &checks, age_ms);
+        add_piece(s, problems, &hooks, age_ms);
+}
+
+static void add_service(json_t *list, const json_t *problems, const json_t *service)
+{
+        const json_t *node;
+        size_t i;
+
+        json_array_foreach(json_object_get(service, "nodes"), i, node) {
+                const struct subject s = { .list = list,
+                                           .service = text_at(service, "name"),
+                                           .node = text_at(node, "node"),
+                                           .is_master = is_word(service, "holder",
+                                                                text_at(node, "node")) };
+
+                add_node(&s, problems, service, node);
+        }
+}
+
+json_t *problems_evidence(const json_t *status, const json_t *problems)
+{
+        struct subject s = { .list = json_array(), .node = text_at(status, "node") };
+        const json_t *entry;
+        size_t i;
+
+        if (number_at(json_object_get(status, "tls"), "expires") > 0 ||
+            find_problem(&s, problems, &certificates))
+                add_piece(&s, problems, &certificates, 0);
+        json_array_foreach(json_object_get(status, "members"), i, entry) {
+                s.node = text_at(entry, "name");
+                add_piece(&s, problems, &member, 0);
+        }
+        if (!is_true(json_object_get(status, "raft"), "current"))
+                return s.list;
+        json_array_foreach(json_object_get(status, "services"), i, entry)
+                add_service(s.list, problems, entry);
+        return s.list;
+}

@@ -1,0 +1,103 @@
+/* Problems that the agents' probes show: a proof has failed, or there is no recent one. */
+#include "daemon/problems/internal.h"
+
+/* clang-format off */
+static const struct {
+        enum problem_code code;
+        const char *failure, *claim; /* both follow "the database on NODE" */
+} kinds[PROOF_KINDS] = {
+        [PROOF_COMMIT]      = { PROBLEM_COMMIT_FAILS,     "fails a test commit",          "completes commits" },
+        [PROOF_SETTINGS]    = { PROBLEM_SETTINGS_INVALID, "has settings that do not load", "has settings that load" },
+        [PROOF_CREDENTIALS] = { PROBLEM_CREDENTIALS_FAIL, "could not rejoin the master",  "can log in to the master" },
+        [PROOF_REPLAY]      = { PROBLEM_REPLAY_STALLED,   "does not apply what it receives", "applies what it receives" },
+        [PROOF_PROMOTION]   = { PROBLEM_CANNOT_PROMOTE,   "is not ready for a promotion", "could be promoted" },
+};
+
+static const struct {
+        const char *what, *advice;
+} waits[COMMIT_WAITS] = {
+        [COMMIT_WAIT_STANDBY] = { " for a synchronous standby", "bring a standby back, or correct the database's list of synchronous standbys" },
+        [COMMIT_WAIT_DISK]    = { " for the disk",              "check the disk of that database" },
+        [COMMIT_WAIT_LOCK]    = { " for a lock",                "end the session that holds it" },
+        [COMMIT_WAIT_UNKNOWN] = { "",                           "look at the sessions and the log of that database" },
+};
+/* clang-format on */
+
+bool proof_applies(enum proof_kind kind, bool is_master)
+{
+        return kind == PROOF_SETTINGS || (kind == PROOF_COMMIT) == is_master;
+}
+
+bool proof_is_old(const json_t *proof)
+{
+        return number_at(proof, "age_ms") > number_at(proof, "ttl_ms");
+}
+
+/* NULL if it does not apply, or if the member or its agent knows nothing of it. */
+static const json_t *proof_of(const struct subject *s, const json_t *node, enum proof_kind kind)
+{
+        return proof_applies(kind, s->is_master)
+                       ? json_object_get(json_object_get(node, "proofs"), proof_kind_names[kind])
+                       : NULL;
+}
+
+static void add_waiting(const struct subject *s, const json_t *service, const json_t *node,
+                        const char *text)
+{
+        enum commit_wait wait = COMMIT_WAIT_STANDBY;
+
+        while (wait < COMMIT_WAIT_UNKNOWN &&
+               !is_word(node, "commits_wait_for", commit_wait_names[wait]))
+                wait++;
+        if (wait == COMMIT_WAIT_STANDBY &&
+            is_true(json_object_get(service, "replication"), "waits"))
+                return; /* replication.c reports that */
+        problem_advise(problem_add(s, PROBLEM_COMMITS_BLOCKED,
+                                   "commits of service %s wait%s on %s%s%s", s->service,
+                                   waits[wait].what, s->node, colon_before(text), text),
+                       "%s", waits[wait].advice);
+}
+
+bool problems_of_failed_proofs(const struct subject *s, const json_t *service, const json_t *node,
+                               const char *reason)
+{
+        bool has_said_reason = false;
+
+        for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++) {
+                const json_t *proof = proof_of(s, node, kind);
+                const char *text = text_at(proof, "text");
+
+                if (!is_word(proof, "state", "failed"))
+                        continue;
+                if (kind == PROOF_COMMIT && has_text(node, "commits_wait_for"))
+                        add_waiting(s, service, node, text);
+                else
+                        problem_add(s, kinds[kind].code, "the database on %s %s%s%s", s->node,
+                                    kinds[kind].failure, colon_before(text), text);
+                has_said_reason |= strcmp(text, reason) == 0;
+        }
+        return has_said_reason;
+}
+
+/* One problem for the node: its probes mostly lack a result for the same reason. */
+void problems_of_missing_proofs(const struct subject *s, const json_t *node)
+{
+        const char *pending = NULL;
+
+        for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++) {
+                const json_t *proof = proof_of(s, node, kind);
+
+                if (proof_is_old(proof) && !is_word(proof, "state", "failed")) {
+                        problem_add(s, PROBLEM_EVIDENCE_MISSING,
+                                    "for %.0f s nothing has shown that the database on %s %s",
+                                    (double)number_at(proof, "age_ms") / 1000, s->node,
+                                    kinds[kind].claim);
+                        return;
+                }
+                if (!pending && is_word(proof, "state", "pending"))
+                        pending = kinds[kind].claim;
+        }
+        if (pending)
+                problem_add(s, PROBLEM_EVIDENCE_PENDING, "checking that the database on %s %s",
+                            s->node, pending);
+}
