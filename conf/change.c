@@ -22,7 +22,7 @@ static const char *const advices[EFFECTS] = {
         [BY_RESTART] = "systemctl restart failoverd",
         [BY_STANDBY] = ("systemctl restart failoverd, while another member is the master "
                         "(failoverctl switchover)"),
-        [BY_ALL] = "systemctl restart failoverd on all members, one after the other",
+        [BY_ALL] = "systemctl restart failoverd on all members, one at a time",
         [BY_MEMBER] = "failoverctl member update",
 };
 
@@ -227,7 +227,7 @@ static void compare_titled(const struct pair *outer, const char *kind)
                             outer->where);
         }
         if (has_moved && p.changes->n == n_before)
-                add(p.changes, BY_RELOAD, "the %ss of %s have a new order", kind, outer->where);
+                add(p.changes, BY_RELOAD, "the %ss of %s were reordered", kind, outer->where);
 }
 
 static void compare_service(const struct conf *now, const struct conf *next,
@@ -311,7 +311,7 @@ static void compare_handlers(const struct conf *now, const struct conf *next,
                             next->gossip.handlers[i]->name);
         }
         if (ret->n == n_before && !same_order(&now->gossip, &next->gossip))
-                add(ret, BY_RELOAD, "the handlers have a new order");
+                add(ret, BY_RELOAD, "the handlers were reordered");
 }
 
 /*
@@ -472,7 +472,7 @@ static void compare_role(const struct conf_member *m, const struct conf_place *p
                                "failoverctl member promote %s", m->name); /* fits */
         else
                 (void)snprintf(change->advice, sizeof(change->advice),
-                               "failoverctl member remove %s, then join it as a new machine",
+                               "failoverctl member remove %s, then add it as a new member",
                                m->name); /* fits */
 }
 

@@ -149,13 +149,13 @@ static int add_holder(const struct loading *l, struct conf_service *s, const str
 
         if (!m)
                 return complain(l->complaint, place->file, place->line,
-                                "members: %s is not a member of cluster \"%s\"; write some of %s",
+                                "members: %s is not a member of cluster \"%s\"; choose from %s",
                                 quoted(place->value, found), l->conf->cluster.name,
                                 list_members(&l->conf->cluster, true, members));
         if (m->role != CONF_MEMBER)
                 return complain(l->complaint, place->file, place->line,
-                                "members: \"%s\" is %s, which holds no service; write some "
-                                "of %s",
+                                "members: \"%s\" is %s, which cannot hold a service; choose from "
+                                "%s",
                                 m->name, m->role == CONF_WITNESS ? "a witness" : "an observer",
                                 list_members(&l->conf->cluster, true, members));
         if (conf_service_has_member(s, m->id))
@@ -237,7 +237,7 @@ int complete_handler(const struct loading *l, void *block)
             type_events.parse(conf_option_find("handler", "events"), h->name, &h->events) == 0)
                 return 0;
         return complain(l->complaint, place->file, place->line,
-                        "this handler block does not say what it is for: write events = { … } with some of %s",
+                        "this handler block has no events; write events = { … } with one or more of %s",
                         type_events.accepted);
 }
 

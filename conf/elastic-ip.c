@@ -131,21 +131,21 @@ static int check_options(const struct loading *l, const struct conf_elastic_ip *
                 if (!is_listed(ALWAYS, o->key) && !is_listed(p->options, o->key) &&
                     is_changed(o, e))
                         return REFUSE(l, e, o->key,
-                                      "%s: provider %s has no use for it; leave it out", o->key,
-                                      p->name);
+                                      "%s: provider %s does not use this option; leave it out",
+                                      o->key, p->name);
         if (p->required && !is_changed(conf_option_find("elastic_ip", p->required), e))
                 return REFUSE(l, e, p->required, "%s: provider %s needs it; write %s", p->required,
                               p->name, conf_option_find("elastic_ip", p->required)->type->accepted);
         if (!is_empty_or_like(e->instance, p->instance))
                 return REFUSE(l, e, "instance",
-                              "instance: \"%s\" means nothing to provider %s; write %s",
+                              "instance: \"%s\" is not valid for provider %s; write %s",
                               e->instance, p->name, p->instance_words);
         if (!p->has_v6 && strchr(e->address, ':'))
                 return REFUSE(l, e, "address", "address: provider %s moves IPv4 addresses only",
                               p->name);
         if (e->timeout > e->budget)
                 return REFUSE(l, e, "timeout",
-                              "timeout: %s is longer than budget = %s; raise that, too",
+                              "timeout: %s is longer than budget = %s; raise budget too",
                               duration(e->timeout).s, duration(e->budget).s);
         return 0;
 }
@@ -168,7 +168,8 @@ static int check_differ(const struct loading *l, const struct conf_elastic_ip *e
                 } else if (other->port == e->port) {
                         return REFUSE(
                                 l, e, "probe_port",
-                                "probe_port: %u is also that of a probe of service \"%s\"; give each its own",
+                                "probe_port: %u is already a probe port of service \"%s\"; write "
+                                "another port",
                                 e->port, s->name);
                 }
         }
@@ -184,6 +185,6 @@ int check_elastic_ip(const struct loading *l, const void *block)
                 r = check_differ(l, e, l->conf->services[i]);
         if (r == 0 && strncmp(e->endpoint, "http:", 5) == 0)
                 WARN(l, e, "endpoint",
-                     "endpoint: without https, tokens cross the network in the clear");
+                     "endpoint: without https, tokens cross the network in plaintext");
         return r;
 }

@@ -202,12 +202,12 @@ static int refuse_block(struct file_reader *reader, const cfg_t *cfg, unsigned l
                 if (section->size == 0 && !places_find(reader->places, block, NULL))
                         return 0;
                 if (section->size == 0) {
-                        (void)snprintf(rule, sizeof(rule), "there is one %s block",
+                        (void)snprintf(rule, sizeof(rule), "only one %s block is allowed",
                                        section->name); /* fits */
                         return refuse_second(reader, cfg, line, block, rule);
                 }
                 if (section->is_titled && strcmp(*(char *const *)block, cfg->title) == 0)
-                        return refuse_second(reader, cfg, line, block, "a name is used once");
+                        return refuse_second(reader, cfg, line, block, "names must be unique");
         }
         if (n < section->max)
                 return 0;
@@ -238,7 +238,7 @@ static int open_block(struct file_reader *reader, const cfg_t *cfg, unsigned lin
 
         if (outer && !is_inside(reader->parsed[outer - conf_sections], cfg))
                 return complain(reader->complaint, reader->file, line,
-                                "%s: a block is written inside its own %s block", cfg->name,
+                                "%s: this block must be inside a %s block", cfg->name,
                                 outer->name);
         if (cfg->title && !name_is_valid(cfg->title))
                 return complain(reader->complaint, reader->file, line, "%s: %s is not %s; write %s",
@@ -336,7 +336,7 @@ static int on_option(cfg_t *cfg, cfg_opt_t *opt, const char *value, void *ret)
 
         if (!is_option_of(cfg, opt))
                 r = complain(reader->complaint, reader->file, (unsigned)cfg->line,
-                             "%s: an option is written inside its own block", opt->name);
+                             "%s: this option must be inside its block", opt->name);
         else if (!is_ours(opt->name))
                 r = set_option(reader, cfg, opt, value);
         else

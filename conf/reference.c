@@ -24,7 +24,7 @@ void reference_default(const struct conf_option *o, char ret[static REFERENCE_SI
         if (o->computed)
                 (void)snprintf(ret, REFERENCE_SIZE, "%s", o->computed);
         else if (!o->defaults[0])
-                (void)snprintf(ret, REFERENCE_SIZE, "must be given");
+                (void)snprintf(ret, REFERENCE_SIZE, "required");
         else if (o->defaults[CONF_LAN])
                 (void)snprintf(ret, REFERENCE_SIZE, "by profile: %s, %s, %s",
                                o->defaults[CONF_FAST], o->defaults[CONF_LAN],

@@ -31,11 +31,12 @@ static const char *flaw_of_head(const char *head, size_t n)
         size_t line = strcspn(head, "\n");
 
         if (n >= 4 && (memcmp(head, "\xff\xfe#\0", 4) == 0 || memcmp(head, "\xfe\xff\0#", 4) == 0))
-                return "is in UTF-16: iconv -f UTF-16 -t UTF-8";
+                return "is in UTF-16; convert it with iconv -f UTF-16 -t UTF-8";
         if (n >= 5 && memcmp(head, "\xef\xbb\xbf#!", 5) == 0)
-                return "begins with a byte-order mark: sed -i '1s/^\\xef\\xbb\\xbf//; s/\\r$//'";
+                return "begins with a byte-order mark; run: sed -i '1s/^\\xef\\xbb\\xbf//; "
+                       "s/\\r$//'";
         if (memcmp(head, "#!", 2) == 0 && line > 0 && head[line - 1] == '\r')
-                return "has line ends of Windows: sed -i 's/\\r$//'";
+                return "has Windows line endings; run: sed -i 's/\\r$//'";
         return NULL;
 }
 

@@ -89,8 +89,8 @@ static int skip_comment(struct scanner *s)
 static int refuse_environment(struct scanner *s)
 {
         return complain(s->complaint, s->path, s->line,
-                        "variables of the environment differ between processes, so \"${\" is refused; write the "
-                        "value itself, or \"\\${\" for these characters");
+                        "environment variables (\"${\") are not supported; write the value "
+                        "itself, or \"\\${\" for these characters");
 }
 
 /* A title, which can only be a name: as it was meant. A value keeps all that is in its quotes. */
@@ -195,7 +195,7 @@ static int open_brace(struct scanner *s)
 
         if (s->depth == DEPTH_MAX)
                 return complain(s->complaint, s->path, s->line,
-                                "blocks are nested deeper than any block can be");
+                                "blocks are nested too deeply");
         s->open[s->depth++] = (struct brace){ s->line, is_list, is_square };
         buffer_put_u8(s->text, '{');
         s->at++;

@@ -116,7 +116,7 @@ static int parse_endpoint(const struct conf_option *o, const char *value, void *
 
 /* clang-format off */
 const struct conf_type type_contacts = {
-        .noun = "an address or name of a machine",
+        .noun = "an address or host name",
         .accepted = "for example \"10.0.0.1\", \"10.0.0.1:7946\", \"[fd00::1]:7946\" or \"db4.example.com\"",
         .size = sizeof(char **), .parse = parse_contact, .print = text_print, .release = release_texts, .list_max = CONF_TEXTS_MAX,
 };
@@ -131,7 +131,7 @@ const struct conf_type type_events = {
         .size = sizeof(char **), .parse = parse_event, .print = text_print, .release = release_texts, .list_max = CONF_TEXTS_MAX,
 };
 const struct conf_type type_key = {
-        .noun = "a key", .accepted = "16, 24 or 32 bytes in base64, as \"openssl rand -base64 32\" makes them",
+        .noun = "a key", .accepted = "16, 24 or 32 bytes in base64, as \"openssl rand -base64 32\" prints",
         .size = sizeof(char *), .parse = parse_key, .print = text_print, .release = text_release,
 };
 const struct conf_type type_pool_label = {

@@ -396,11 +396,11 @@ const struct conf_type type_port = {
         .size = sizeof(uint16_t), .parse = parse_port, .print = show_port, .is_bare = true,
 };
 const struct conf_type type_bool = {
-        .noun = "a truth value", .accepted = "true or false",
+        .noun = "a boolean", .accepted = "true or false",
         .size = sizeof(bool), .parse = parse_bool, .print = show_bool, .is_bare = true,
 };
 const struct conf_type type_text = {
-        .noun = "a text", .accepted = "a text in quotes",
+        .noun = "a text", .accepted = "a string in quotes",
         .size = sizeof(char *), .parse = parse_text, .print = text_print, .release = text_release,
 };
 const struct conf_type type_path = {
@@ -463,7 +463,7 @@ const struct conf_type type_mode = {
         .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = modes, .is_bare = true,
 };
 const struct conf_type type_replication = {
-        .noun = "a kind of replication", .accepted = "async, sync or strict",
+        .noun = "a replication mode", .accepted = "async, sync or strict",
         .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = replications, .is_bare = true,
 };
 const struct conf_type type_sync_site = {
@@ -479,15 +479,15 @@ const struct conf_type type_site = {
         .size = NAME_SIZE, .parse = parse_site, .print = show_site,
 };
 const struct conf_type type_on_crash = {
-        .noun = "an answer to a crash", .accepted = "failover or restart",
+        .noun = "a crash policy", .accepted = "failover or restart",
         .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = on_crash, .is_bare = true,
 };
 const struct conf_type type_rejoin = {
-        .noun = "a way to rejoin", .accepted = "manual, rewind, clone or \"rewind,clone\"",
+        .noun = "a rejoin method", .accepted = "manual, rewind, clone or \"rewind,clone\"",
         .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = rejoins,
 };
 const struct conf_type type_mysql_rejoin = {
-        .noun = "a way to rejoin", .accepted = "manual, clone, flashback or \"flashback,clone\"",
+        .noun = "a rejoin method", .accepted = "manual, clone, flashback or \"flashback,clone\"",
         .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = mysql_rejoins,
 };
 const struct conf_type type_gossip_profile = {

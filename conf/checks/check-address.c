@@ -9,21 +9,20 @@ int check_member_address(const struct loading *l, const struct conf_member *m)
         address_print(&m->address, address, sizeof(address));
         if (flaw && l->conf->cluster.n_members == 1) {
                 WARN(l, m, "address",
-                     "address: %s is %s; that is enough only while \"%s\" is the only member",
-                     address, flaw, m->name);
+                     "address: %s is %s; this works only while \"%s\" is the only member", address,
+                     flaw, m->name);
                 return 0;
         }
         if (flaw)
                 return REFUSE(l, m, "address",
-                              "address: %s is %s; write the address under which the others reach "
+                              "address: %s is %s; write the address at which the others reach "
                               "\"%s\"",
                               address, flaw, m->name);
         if (m->address.family == AF_INET6 && IN6_IS_ADDR_LINKLOCAL(&m->address.v6))
-                return REFUSE(
-                        l, m, "address",
-                        "address: %s means a different machine on each network; write an address "
-                        "that does not begin with fe80",
-                        address);
+                return REFUSE(l, m, "address",
+                              "address: %s is a link-local address; write an address "
+                              "that does not begin with fe80",
+                              address);
         return 0;
 }
 
@@ -37,10 +36,8 @@ int check_vip_address(const struct loading *l, const struct conf_vip *vip)
         if (!flaw)
                 return 0;
         address_print(&vip->address, address, sizeof(address));
-        return REFUSE(
-                l, vip, "address",
-                "address: %s/%u is %s; write an address that a machine can have, and that no machine has yet",
-                address, vip->prefix, flaw);
+        return REFUSE(l, vip, "address", "address: %s/%u is %s; write an unused host address",
+                      address, vip->prefix, flaw);
 }
 
 int check_advertised_address(const struct loading *l)
@@ -54,7 +51,7 @@ int check_advertised_address(const struct loading *l)
                 return 0;
         address_print(&gossip->advertise, address, sizeof(address));
         return REFUSE(l, gossip, "advertise",
-                      "advertise: %s is %s; write the address under which the pool reaches this "
+                      "advertise: %s is %s; write the address at which the pool reaches this "
                       "machine",
                       address, flaw);
 }

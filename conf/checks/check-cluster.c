@@ -79,10 +79,9 @@ static int check_pair(const struct loading *l)
 
                 if (s->mode == CONF_AUTOMATIC)
                         return REFUSE(l, s, "mode",
-                                      "service \"%s\": two members cannot decide a failover: a "
-                                      "decision needs both, so the loss of either stops "
-                                      "everything; add a third member with role = witness, or "
-                                      "write mode = manual",
+                                      "service \"%s\": two members cannot decide a failover, "
+                                      "because the quorum is lost when either fails; add a third "
+                                      "member with role = witness, or write mode = manual",
                                       s->name);
         }
         return 0;
@@ -102,7 +101,8 @@ static int check_voters(const struct loading *l)
                      cluster->name);
         if (n % 2 == 0)
                 WARN(l, cluster, NULL,
-                     "cluster \"%s\" has %zu voters, which survive the loss of %zu, as %zu would; use an odd number",
+                     "cluster \"%s\" has %zu voters and tolerates the loss of %zu, no more than "
+                     "with %zu voters; use an odd number",
                      cluster->name, n, (n - 1) / 2, n - 1);
         return r;
 }

@@ -49,15 +49,16 @@ int check_agent(const struct loading *l, const void *block)
         if (d->data_dir[0] && d->data_dir[strspn(d->data_dir, "/.")] == '\0')
                 return REFUSE(
                         l, d, "data_dir",
-                        "data_dir: many programs work in \"/\", and all that work there are killed if the agent "
-                        "fails; write the directory of the server alone, or none");
+                        "data_dir: \"/\" is not allowed, because a failure of the agent kills "
+                        "every process in this working directory; write a directory that only the "
+                        "server uses, or leave the option out");
         if (is_for_us(l->conf, d) && conf_command_has_flaw(d->command, d->user, flaw, sizeof(flaw)))
                 WARN(l, d, "command",
                      "command: %s; write the path of a program that speaks the agent protocol",
                      flaw);
         if (is_for_us(l->conf, d) && !getpwnam(d->user))
                 WARN(l, d, "user",
-                     "user: this machine has no user \"%s\", without whom failoverd does not start here",
+                     "user: this machine has no user \"%s\", so failoverd cannot start here",
                      d->user);
         return check_database(l, d);
 }

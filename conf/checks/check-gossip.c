@@ -33,7 +33,7 @@ static int check_tags(const struct loading *l)
         if (size <= CONF_TAGS_BYTES_MAX)
                 return 0;
         return REFUSE(l, gossip, "tags",
-                      "tags: all of them take %zu bytes with their lengths; write at most %d", size,
+                      "tags: the tags take %zu bytes when encoded; write at most %d", size,
                       CONF_TAGS_BYTES_MAX);
 }
 
@@ -45,8 +45,8 @@ static void warn_of_open_rpc(const struct loading *l)
         if (gossip->rpc_key[0] == '\0' && endpoint_parse(gossip->rpc_listen, 0, &e) == 0 &&
             !address_is_loopback(&e.address))
                 WARN(l, gossip, "rpc_listen",
-                     "rpc_listen: whoever can reach %s can give orders to the pool; set an rpc_key, or listen on "
-                     "this machine only, as in 127.0.0.1:7373",
+                     "rpc_listen: anyone who can reach %s can send commands to the pool; set an "
+                     "rpc_key, or listen on this machine only, as in 127.0.0.1:7373",
                      gossip->rpc_listen);
 }
 

@@ -21,7 +21,8 @@ static int check_sites(const struct loading *l, const struct conf_service *s)
         }
         if (!differ)
                 WARN(l, s, "sync_site",
-                     "sync_site: all members of service \"%s\" are at one site, so no commit reaches another",
+                     "sync_site: all members of service \"%s\" are at one site, so no commit can "
+                     "reach a second site",
                      s->name);
         return 0;
 }
@@ -32,7 +33,8 @@ int check_replication(const struct loading *l, const struct conf_service *s)
                 if (s->sync_standbys.number > 1 || s->sync_standbys.any ||
                     s->sync_site == CONF_OTHER_SITE)
                         WARN(l, s, NULL,
-                             "service \"%s\": sync_standbys and sync_site count only with replication = sync or strict",
+                             "service \"%s\": sync_standbys and sync_site apply only with "
+                             "replication = sync or strict",
                              s->name);
                 return 0;
         }
@@ -44,9 +46,10 @@ int check_replication(const struct loading *l, const struct conf_service *s)
         /* Members may have been added that the files do not name. */
         if (s->sync_standbys.number >= s->n_members)
                 WARN(l, s, "sync_standbys",
-                     "sync_standbys: %u and a master are more than the %zu members of service \"%s\": %s",
+                     "sync_standbys: %u plus the master exceeds the %zu members of service "
+                     "\"%s\": %s",
                      s->sync_standbys.number, s->n_members, s->name,
                      s->replication == CONF_STRICT ? "no commit is ever acknowledged"
-                                                   : "commits wait for fewer");
+                                                   : "commits wait for fewer standbys");
         return s->sync_site == CONF_OTHER_SITE ? check_sites(l, s) : 0;
 }

@@ -77,9 +77,9 @@ static int check_subject(const struct loading *l, const struct conf_check *c)
                               "\"haproxy.service\"",
                               c->unit);
         if (c->max_age > 0 && !c->file[0])
-                return REFUSE(
-                        l, c, "max_age",
-                        "max_age: only a file has an age; write file = \"PATH\", or remove it");
+                return REFUSE(l, c, "max_age",
+                              "max_age: this option applies only to a file check; write file = "
+                              "\"PATH\", or remove max_age");
         return 0;
 }
 
@@ -91,7 +91,7 @@ int check_check(const struct loading *l, const void *block)
         if (n != 1)
                 return REFUSE(
                         l, c, NULL,
-                        "check \"%s\" looks at %s; write one of plugin, tcp, http, file and unit",
+                        "check \"%s\" tests %s; write one of plugin, tcp, http, file and unit",
                         c->name, n == 0 ? "nothing" : "several things");
         if (c->plugin[0])
                 warn_of_user(l, c, c->user);

@@ -70,9 +70,9 @@ static int refuse_chain(const struct loading *l, const struct conf_service *s)
                                demotion[0] ? ", or " : "", duration(ttl).s);
         return REFUSE(
                 l, s, "ttl",
-                "ttl: %s is too short for service \"%s\": its release must end %s after a renewal (guard %s); with "
-                "demote_soft = %s and demote_hard = %s it begins after %s, which leaves no room for an answer "
-                "(%s) and two attempts of renew = %s; %s%s",
+                "ttl: %s is too short for service \"%s\": its release must end %s after a renewal "
+                "(safety margin %s); with demote_soft = %s and demote_hard = %s it begins after "
+                "%s, which leaves no time for an answer (%s) and two attempts at renew = %s; %s%s",
                 duration(s->ttl).s, s->name, duration(chain.end).s, duration(chain.guard).s,
                 duration(s->demote_soft).s, duration(s->demote_hard).s, duration(chain.demote).s,
                 duration(allowance).s, duration(s->renew).s, demotion, longer);
@@ -99,15 +99,15 @@ static int check_chain(const struct loading *l, const struct conf_service *s)
                 return refuse_chain(l, s);
         if (attempts < ATTEMPTS_ADVISED)
                 WARN(l, s, "ttl",
-                     "ttl: %s leaves room for %u attempts to renew before service \"%s\" is "
+                     "ttl: %s allows only %u renewal attempts before service \"%s\" is "
                      "released after %s; %u are advised, so that two may fail",
                      duration(s->ttl).s, (unsigned)attempts, s->name, duration(chain.demote).s,
                      ATTEMPTS_ADVISED);
         if (3 * election_timeout > chain.demote)
                 WARN(l, s, "ttl",
-                     "ttl: service \"%s\" is released %s after its last renewal, which is less than "
-                     "three times election_timeout = %s: a new leader of the cluster may be found "
-                     "too late to keep the master",
+                     "ttl: service \"%s\" is released %s after its last renewal, which is less "
+                     "than three times election_timeout = %s; the master may lose its lease "
+                     "during the election of a new cluster leader",
                      s->name, duration(chain.demote).s, duration(election_timeout).s);
         return 0;
 }
@@ -116,9 +116,9 @@ static void warn_of_kernel_lifetime(const struct loading *l, const struct conf_s
 {
         if (s->n_vips > 0 && s->ttl < VIP_TTL_ADVISED)
                 WARN(l, s->vips[0], NULL,
-                     "vip: lifetimes of addresses in the kernel are whole seconds: if every process "
-                     "of failoverd is killed, the address may stay for up to 1100ms, which is "
-                     "longer than ttl = %s allows; ttl = 2s is the least that is safe",
+                     "vip: if every process of failoverd is killed, the kernel may keep the "
+                     "address for up to 1100ms, which is longer than ttl = %s allows; set ttl to "
+                     "at least 2s",
                      duration(s->ttl).s);
 }
 
@@ -137,7 +137,7 @@ int check_service(const struct loading *l, const void *block)
         warn_of_kernel_lifetime(l, s);
         if (!s->database && !s->observer && s->n_vips == 0 && s->n_elastic_ips == 0)
                 WARN(l, s, NULL,
-                     "service \"%s\" has neither postgres nor vip, nor another agent: it does nothing",
+                     "service \"%s\" has no database, agent or virtual IP, so it does nothing",
                      s->name);
         return 0;
 }

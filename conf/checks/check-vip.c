@@ -18,15 +18,15 @@ static int check_alone(const struct loading *l, const struct conf_vip *vip)
         if (vip->interface[0] == '\0' && vip->address.family == AF_INET6 &&
             IN6_IS_ADDR_LINKLOCAL(&vip->address.v6))
                 return REFUSE(l, vip, "interface",
-                              "interface: each interface has a network of its own for %s; write "
-                              "the name of one, for example \"eth0\"",
+                              "interface: %s is link-local, so it needs an interface; write its "
+                              "name, for example \"eth0\"",
                               address);
         for (size_t i = 0; i < cluster->n_members; i++) {
                 if (address_equal(&vip->address, &cluster->members[i]->address))
                         return REFUSE(
                                 l, vip, "address",
-                                "address: %s is the address of member \"%s\"; write an address that no machine "
-                                "has yet",
+                                "address: %s is the address of member \"%s\"; write an unused "
+                                "address",
                                 address, cluster->members[i]->name);
         }
         return 0;

@@ -188,10 +188,11 @@ def test_units_are_judged(lab):
 
 def test_mistakes_are_named(lab):
     path = lab.dir + "/wrong.conf"
-    for options, words in (("", "looks at nothing"), ('tcp = "a:1" file = "/a"', "several things"),
+    for options, words in (("", "tests nothing"), ('tcp = "a:1" file = "/a"', "several things"),
                            ('tcp = "localhost"', "not a host with a port"), ('http = "https://a/"', "check_http"),
                            ('http = "http://a/b c"', "not a plain HTTP"), ('unit = "nginx"', "full name"),
-                           ('tcp = "a:1" max_age = 1s', "only a file"), ("when = never", "always, master or standby")):
+                           ('tcp = "a:1" max_age = 1s', "only to a file check"),
+                           ("when = never", "always, master or standby")):
         write(path, 'service "x" {\ncheck "c" { %s }\n}\n' % options + lab.configuration(lab.db1))
         said = lab.db1.ctl("config", "check", path, check=False)
         check("wrong.conf:2" in said and words in said, "%s: %s" % (options, said))

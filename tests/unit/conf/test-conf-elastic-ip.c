@@ -36,7 +36,7 @@ static void mistakes_are_named_with_their_line(void **state)
                 { SERVICE("provider = aws address = \"203.0.113.10/32\""), "without a prefix" },
                 { SERVICE("provider = aws address = \"fd00::1\""), "IPv4 addresses only" },
                 { SERVICE(ADDRESS "provider = aws instance = i-0abc"), "eni-" },
-                { SERVICE(ADDRESS "provider = aws route_tables = { rtb-1 }"), "no use for it" },
+                { SERVICE(ADDRESS "provider = aws route_tables = { rtb-1 }"), "does not use this option" },
                 { SERVICE(ADDRESS "provider = aws-route"),
                   "route_tables: provider aws-route needs it" },
                 { SERVICE(ADDRESS "provider = aws-route route_tables = { main }"), "rtb-" },

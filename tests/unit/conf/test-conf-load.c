@@ -423,7 +423,7 @@ static void files_of_conf_d_are_read_in_order_and_others_are_not(void **state)
         assert_string_equal(complaint.file, tempdir_path(*state, "conf.d/30-again.conf", path));
         assert_int_equal(complaint.line, 3);
         (void)snprintf(expected, sizeof(expected),
-                       "service \"a\" is already given in %s:1; a name is used once",
+                       "service \"a\" is already given in %s:1; names must be unique",
                        tempdir_path(*state, "conf.d/10-a.conf", path));
         assert_string_equal(complaint.text, expected);
 }
@@ -514,7 +514,7 @@ static void what_is_doubtful_is_warned_of(void **state)
         "{ address = ::2 } member \"c\" { address = ::3 } "
         assert_warning(state, CLUSTER("") "} service \"s\" {\n" POSTGRES "}", 0, NULL);
         assert_warning(state, CLUSTER("") "} service \"s\" {\n}", 1,
-                       "service \"s\" has neither postgres nor vip");
+                       "service \"s\" has no database, agent or virtual IP");
         assert_warning(
                 state,
                 CLUSTER("") "} service \"s\" {\n agent { user = root\n command = \"/none --x\" } }",
@@ -533,7 +533,7 @@ static void what_is_doubtful_is_warned_of(void **state)
                 CLUSTER("election_timeout = 90ms heartbeat = 30ms") "}\n service \"s\" {\n ttl = 1s " POSTGRES
                                                                     "}",
                 3,
-                "ttl: 1s leaves room for 2 attempts to renew before service \"s\" is "
+                "ttl: 1s allows only 2 renewal attempts before service \"s\" is "
                 "released after 293ms; 3 are advised");
         assert_warning(state,
                        CLUSTER("election_timeout = 1s") "}\n service \"s\" {\n ttl = 3s\n" POSTGRES
@@ -542,7 +542,7 @@ static void what_is_doubtful_is_warned_of(void **state)
         assert_warning(state,
                        CLUSTER("profile = fast") "} service \"s\" {\n\n vip { address = ::9 "
                                                  "interface = lo } }",
-                       3, "vip: lifetimes of addresses in the kernel are whole seconds");
+                       3, "vip: if every process of failoverd is killed, the kernel may keep");
         assert_warning(state,
                        CLUSTER("profile = fast") "} service \"s\" { ttl = 2s\n vip { address = ::9 "
                                                  "interface = lo } }",
@@ -550,20 +550,20 @@ static void what_is_doubtful_is_warned_of(void **state)
         assert_warning(
                 state,
                 CLUSTER("") " member \"d\" { address = ::4 } } service \"s\" { " POSTGRES "}", 1,
-                "cluster \"c\" has 4 voters, which survive the loss of 1");
+                "cluster \"c\" has 4 voters and tolerates the loss of 1");
         assert_warning(state, "node \"a\" { } cluster \"c\" { member \"a\" { address = ::1 } }", 1,
                        "cluster \"c\" has only one voter");
         assert_warning(state,
                        "node \"a\" { } cluster \"c\" { member \"a\" { address = ::1 } member \"b\" "
                        "{ address = ::2 } } service \"s\" { mode = manual " POSTGRES "}",
-                       1, "cluster \"c\" has 2 voters, which survive the loss of 0");
+                       1, "cluster \"c\" has 2 voters and tolerates the loss of 0");
 #undef CLUSTER
 }
 
 static void serf_commands_for_everybody_are_warned_of(void **state)
 {
         assert_warning(state, HEAD "gossip {\n rpc_listen = 10.0.0.1:7373 }", 4,
-                       "rpc_listen: whoever can reach 10.0.0.1:7373 can give orders to the pool");
+                       "rpc_listen: anyone who can reach 10.0.0.1:7373 can send commands to the pool");
         assert_warning(state, HEAD "gossip { rpc_listen = 10.0.0.1:7373 rpc_key = x }", 0, NULL);
         assert_warning(state, HEAD "gossip { rpc_listen = \"[::1]:7373\" }", 0, NULL);
 }
@@ -582,7 +582,7 @@ static void member_that_is_alone_needs_no_address(void **state)
         bool is_warned = false;
 
         for (size_t i = 0; i < conf->n_warnings; i++)
-                is_warned |= strstr(conf->warnings[i].text, "that is enough only while \"a\" is the only member") != NULL;
+                is_warned |= strstr(conf->warnings[i].text, "this works only while \"a\" is the only member") != NULL;
         assert_true(is_warned);
         conf_free(conf);
 }

@@ -22,11 +22,11 @@ static const struct {
 } cases[] = {
         { "#!/bin/sh\ntrue\n", 15, 0755, "%s now", NULL },
         { "#!/bin/sh\r\ntrue\r\n", 17, 0755, "%s now",
-          "has line ends of Windows: sed -i 's/\\r$//' /" },
-        { "#!/bin/sh\r\ntrue\r\n", 17, 0755, "PATH=/x exec \"%s\"", "has line ends of Windows" },
-        { "#!/bin/sh\r\ntrue\r\n", 17, 0644, "bash %s", "has line ends of Windows" },
-        { "\xef\xbb\xbf#!/bin/sh\n", 13, 0755, "%s", "begins with a byte-order mark: sed -i" },
-        { "\xff\xfe#\0!\0", 6, 0755, "%s", "is in UTF-16: iconv" },
+          "has Windows line endings; run: sed -i 's/\\r$//' /" },
+        { "#!/bin/sh\r\ntrue\r\n", 17, 0755, "PATH=/x exec \"%s\"", "has Windows line endings" },
+        { "#!/bin/sh\r\ntrue\r\n", 17, 0644, "bash %s", "has Windows line endings" },
+        { "\xef\xbb\xbf#!/bin/sh\n", 13, 0755, "%s", "begins with a byte-order mark; run: sed -i" },
+        { "\xff\xfe#\0!\0", 6, 0755, "%s", "is in UTF-16; convert it with iconv" },
         { "#!/bin/sh\ntrue\n", 15, 0644, "%s", "is not executable; run: chmod +x /" },
         { "#!/bin/sh\ntrue\n", 15, 0644, "/bin/sh %s", NULL },
         { "\x7f"
