@@ -46,5 +46,5 @@ void api_backup(struct api *a, struct http_request *r, const struct form *form)
         if (engine_backup(a->engine, on_backed_up, b) == 0)
                 return;
         free(b);
-        api_reply_error(r, HTTP_SERVUNAVAIL, "another backup is being made");
+        api_reply_error(r, HTTP_SERVUNAVAIL, "another backup is in progress");
 }

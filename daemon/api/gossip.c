@@ -117,7 +117,7 @@ void api_gossip_members(struct gossiper *g, struct http_request *r, const struct
 
         if (bad) {
                 api_reply_error(r, HTTP_BADREQUEST,
-                                "\"%.64s\" is not a regular expression, or too long", bad);
+                                "\"%.64s\" is not a valid regular expression, or is too long", bad);
                 return;
         }
         list = json_array();
@@ -588,7 +588,7 @@ void api_gossip(struct api *a, struct http_request *r, gossip_handler *handler)
         if (!g)
                 api_reply_error(
                         r, HTTP_SERVUNAVAIL,
-                        "gossip is off on this node: see enabled in its gossip block, or its log");
+                        "gossip is off on this node; check the option enabled in its gossip block, and its log");
         else if (form_parse(r->form, r->n_form, r->query, &form, cause) < 0)
                 api_reply_error(r, HTTP_BADREQUEST, "%s", cause);
         else

@@ -221,8 +221,8 @@ static void reply_store_error(struct call *c, enum store_error error)
         if (error == STORE_NODE_EXIST)
                 api_reply_json(c->request, 409,
                                json_pack("{s:s, s:b}", "error",
-                                         "another order is being carried out; see \"failoverctl status\" and "
-                                         "\"failoverctl cancel\"",
+                                         "another operation is in progress; see \"failoverctl "
+                                         "status\" and \"failoverctl cancel\"",
                                          "refused", 1));
         else if (error == STORE_KEY_NOT_FOUND)
                 api_reply_json(

@@ -45,7 +45,7 @@ static const struct member *find_applicant(struct api *a, struct http_request *r
         if (!m)
                 api_reply_error(r, HTTP_NOTFOUND, "there is no member \"%.64s\"", name);
         else if (!conf_tls_uses_cluster_ca(a->conf))
-                api_reply_error(r, 409, "TLS is off here, or uses a CA of your own");
+                api_reply_error(r, 409, "TLS is off on this member, or uses your own CA");
         else if (!tls_authority_is_here(a->conf))
                 api_reply_error(
                         r, 409,
@@ -92,7 +92,7 @@ static void certify(struct api *a, struct http_request *r, const struct member *
                 return;
         }
         address_print(&from, address, sizeof(address));
-        log_info("TLS: gave a certificate for member %s to %s", m->name, address);
+        log_info("TLS: issued a certificate for member %s to %s", m->name, address);
         api_reply_json(r, HTTP_OK,
                        json_pack("{s:s, s:s, s:s*}", "ca", b.ca, "certificate", b.certificate,
                                  "ca_key", b.ca_key));
@@ -151,8 +151,8 @@ void api_tls_revoke(struct api *a, struct http_request *r, const struct form *fo
 
         if (!text || !tls_serial_parse(text, serial)) {
                 api_reply_error(r, HTTP_BADREQUEST,
-                                "a serial number has hexadecimal digits, as \"openssl x509 -noout "
-                                "-serial -in FILE\" prints them");
+                                "the serial number must be hexadecimal, as printed by \"openssl "
+                                "x509 -noout -serial -in FILE\"");
                 return;
         }
         (void)snprintf(path, sizeof(path), ENGINE_REVOKED_DIRECTORY "/%s", serial); /* fits */

@@ -109,7 +109,7 @@ static json_t *read_body(const struct http_request *r, struct edit *e)
         body = json_loadb(r->body, r->n_body, JSON_REJECT_DUPLICATES, &error);
         password = json_object_get(body, "password");
         if (!body)
-                (void)edit_refuse(e, 400, "the body is no valid JSON: line %d, column %d",
+                (void)edit_refuse(e, 400, "the body is not valid JSON: line %d, column %d",
                                   error.line, error.column);
         else if (!json_is_object(body))
                 (void)edit_refuse(e, 400, "the body must be a JSON object");

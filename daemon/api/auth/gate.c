@@ -25,7 +25,7 @@ static const char *objection(const struct visit *v)
         if (doubt)
                 return doubt;
         if (v->request->is_from_page && v->demand.right > RIGHT_READ)
-                return "web pages may not give orders";
+                return "web pages may not send commands";
         if (policy_right(policy, &v->entry.who) < v->demand.right)
                 return needs[v->demand.right];
         if (v->key.path && !policy_allows_key(policy, &v->entry.who, &v->key))
@@ -66,7 +66,7 @@ static void refuse(struct visit *v, const char *why)
         api_put_cluster_id(v->gate->api, r);
         if (kind == CALLER_ANONYMOUS || kind == CALLER_LOCAL)
                 advice =
-                        "; show a token, or use failoverctl on a member as root or in the group " LOGINS_GROUP;
+                        "; pass a token, or run failoverctl on a member as root or in the group " LOGINS_GROUP;
         api_reply_json(r, status,
                        json_pack("{s:s+, s:s+}", "error", why, advice, "message",
                                  status == 401 ? "Insufficient credentials" : why,
@@ -125,7 +125,7 @@ bool gate_judge(struct visit *v)
 bool gate_admits_key(struct http_request *r, const struct key_use *use)
 {
         struct visit *v = r->visit;
-        const char *why = "the policy is no key for clients";
+        const char *why = "the access policy cannot be accessed as a key";
 
         free((char *)v->key.path);
         v->key = *use;

@@ -259,7 +259,7 @@ static bool parse_urls(const json_t *urls, struct endpoint *ret,
                 return false;
         }
         if (json_array_size(urls) > 1) {
-                (void)snprintf(message, API_MESSAGE_SIZE, "a member has one URL of each kind");
+                (void)snprintf(message, API_MESSAGE_SIZE, "a member can have only one URL of each kind");
                 return false;
         }
         return parse_url(url, ret, message);

@@ -119,7 +119,7 @@ bool health_is_replica(const struct health_question *q, char reason[static HEALT
                 return no(reason, "the standby is not streaming");
         if (q->limits_size && position_counts_transactions(&own->position))
                 return no(reason,
-                          "this database counts transactions, so lag is a number without a unit");
+                          "lag is counted in transactions for this database; give a number without a unit");
         return !q->limits_lag || is_within_lag(q, q->lag_max, reason);
 }
 
@@ -207,7 +207,7 @@ bool health_parse(const struct form *f, struct health_question *q,
         const char *lag = form_value(f, "lag"), *state = form_value(f, "replication_state");
 
         if (lag && size_parse(lag, true, &q->lag_max) < 0)
-                return no(reason, "lag is a number of bytes, or with kB, MB, GB, KiB, MiB or GiB");
+                return no(reason, "lag must be a number of bytes, optionally with kB, MB, GB, KiB, MiB or GiB");
         q->limits_lag = lag != NULL;
         q->limits_size = lag && lag[strspn(lag, "0123456789")] != '\0';
         if (state && strcmp(state, "streaming") != 0)

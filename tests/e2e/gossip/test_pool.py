@@ -47,7 +47,7 @@ def test_refusals_are_told_in_words(lab):
     node, agent = lab.stores[0], lab.agents[0]
     check("are reserved" in node.ctl("query", "_serf_install-key", check_status=False), "a name of the pool")
     for words in ("query", "load", "--tag"), ("members", "--tag"):
-        check("not a regular expression" in node.ctl(*words, "role=[", check_status=False), words)
+        check("not a valid regular expression" in node.ctl(*words, "role=[", check_status=False), words)
     for words in ("-list",), ("-install", KEY_NEW):
         check("not encrypted" in serf(node, "keys", *words, status=1), words)
     equal(statuses(agent)["s1"], "alive", "the agent")

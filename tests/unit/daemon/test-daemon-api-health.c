@@ -234,7 +234,7 @@ static void a_lag_of_transactions_has_its_own_limits(void **state)
         assert_true(health_parse(&form, &f->q, f->reason));
         assert_false(health_is_replica(&f->q, f->reason));
         assert_string_equal(f->reason,
-                            "this database counts transactions, so lag is a number without a unit");
+                            "lag is counted in transactions for this database; give a number without a unit");
 }
 
 static void a_witness_is_up_with_a_leader_and_never_a_role(void **state)
