@@ -151,7 +151,7 @@ static void judge_database(const struct subject *s, const json_t *service, const
         if (is_true(node, "outdated"))
                 problem_advise(
                         problem_add(s, PROBLEM_DATABASE_OUTDATED,
-                                    "the database on %s runs outdated programs and needs a restart",
+                                    "the database on %s runs outdated binaries and needs a restart",
                                     s->node),
                         "run \"failoverctl restart %s\" on %s", s->service, s->node);
 }

@@ -8,8 +8,8 @@ static void judge_standbys(const struct subject *s, const json_t *replication)
 
         if (is_true(replication, "waits"))
                 problem_add(s, PROBLEM_COMMITS_BLOCKED,
-                            "commits of service %s wait: too few synchronous standbys stream "
-                            "(%" JSON_INTEGER_FORMAT " needed)",
+                            "commits of service %s are blocked: too few synchronous standbys are "
+                            "streaming (%" JSON_INTEGER_FORMAT " needed)",
                             s->service, number_at(replication, "awaited"));
         else if (is_true(replication, "one_site"))
                 problem_add(s, PROBLEM_ONE_SITE,
@@ -21,7 +21,7 @@ static void judge_standbys(const struct subject *s, const json_t *replication)
         else if (copies > 0)
                 problem_add(s, PROBLEM_TOO_FEW_STANDBYS,
                             "commits of service %s wait for %" JSON_INTEGER_FORMAT
-                            " of the %" JSON_INTEGER_FORMAT " standbys that are wanted",
+                            " of the %" JSON_INTEGER_FORMAT " configured standbys",
                             s->service, copies, wanted);
         else if (has_text(replication, "since"))
                 problem_add(s, PROBLEM_UNPROTECTED,
@@ -50,7 +50,7 @@ void problems_of_replication(const struct subject *s, const json_t *replication)
                                            .node = text_at(escape, "node") };
 
                 problem_add(&n, PROBLEM_SYNC_BYPASSED,
-                            "commits of service %s can escape synchronous replication on %s: %s",
+                            "commits of service %s can bypass synchronous replication on %s: %s",
                             s->service, n.node, text_at(escape, "text"));
         }
 }

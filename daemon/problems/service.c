@@ -21,9 +21,10 @@ static void judge_second_masters(const struct subject *s, const json_t *service)
                 const struct subject n = on_node(s, service, name);
 
                 problem_add(&n, PROBLEM_TWO_MASTERS,
-                            "ALARM: %s accepts writes of service %s %s%s, and they will be lost",
+                            "ALARM: %s accepts writes for service %s %s%s; these writes will be "
+                            "lost",
                             name, s->service,
-                            holder[0] ? "beside the master " : "without the lease", holder);
+                            holder[0] ? "although the master is " : "without the lease", holder);
         }
         json_array_foreach(json_object_get(service, "nodes"), i, entry) {
                 const struct subject n = on_node(s, service, text_at(entry, "node"));
@@ -88,12 +89,12 @@ static void judge_addresses_here(const struct subject *here, const json_t *servi
                 return;
         if (!here->is_master && is_true(service, "addresses_here"))
                 problem_add(here, PROBLEM_ADDRESS_STRAY,
-                            "%s has the addresses of service %s without the lease", here->node,
+                            "%s has the virtual IPs of service %s without the lease", here->node,
                             here->service);
         if (here->is_master && is_false(service, "addresses_here") &&
             is_word(node, "state", "master") && !problems_node_has(node, CONDITION_ADDRESS))
                 problem_add(here, PROBLEM_ADDRESS,
-                            "%s is the master of service %s, but lacks its addresses", here->node,
+                            "%s is the master of service %s, but lacks its virtual IPs", here->node,
                             here->service);
 }
 
@@ -170,8 +171,8 @@ void problems_of_service(json_t *list, const json_t *status, const json_t *servi
         judge_lease(&s, service);
         if (lacks_vote(raft, service)) {
                 problem_add(&here, PROBLEM_NOT_VOTING,
-                            "%s has no vote, and gets no reports on service %s", here.node,
-                            s.service);
+                            "%s is a non-voting member, and gets no reports on service %s",
+                            here.node, s.service);
                 return;
         }
         judge_nodes(&s, service, here.node);
