@@ -104,7 +104,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "A setting lets commits of {{ $labels.service }} escape synchronous replication"
+          summary: "A setting lets commits of {{ $labels.service }} bypass synchronous replication"
 
       - alert: FailoverdLossPossible
         expr: >-
@@ -156,7 +156,7 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} is the master of {{ $labels.service }} without its addresses"
+          summary: "{{ $labels.instance }} is the master of {{ $labels.service }} without its virtual IPs"
 
       - alert: FailoverdElasticAddressElsewhere
         expr: >-
@@ -167,7 +167,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "The cloud does not confirm the addresses of {{ $labels.service }} at its master"
+          summary: "The cloud does not confirm the elastic IPs of {{ $labels.service }} at its master"
 
       - alert: FailoverdCloudUnreachable
         expr: >-
@@ -191,7 +191,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "Check {{ $labels.check }} of {{ $labels.service }} is red on {{ $labels.instance }}"
+          summary: "Check {{ $labels.check }} of {{ $labels.service }} is failing on {{ $labels.instance }}"
 
       - alert: FailoverdCheckBroken
         expr: >-
@@ -273,7 +273,7 @@ groups:
         expr: failoverd_loop_stall_seconds_max > 0.5
         labels: {severity: warning}
         annotations:
-          summary: "failoverd on {{ $labels.instance }} stood still for more than half a second"
+          summary: "failoverd on {{ $labels.instance }} stalled for more than half a second"
 
       - alert: FailoverdCertificateExpires
         expr: >-
