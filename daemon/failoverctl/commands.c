@@ -72,7 +72,7 @@ static const struct ctl_command commands[] = {
           1, 1, CTL_OPTION_BOOTSTRAP | CTL_OPTION_YES, false, true, ctl_bootstrap,
           "--initdb creates a new database, --adopt uses the one in the data directory. If new settings\n"
           "require a restart of its server, --restart allows that; without it, the command reports what is\n"
-          "missing. If another node's database was used more, it asks first; --yes skips the question.\n"
+          "missing. If another node's database has seen more writes, it asks first; --yes skips the question.\n"
           "Waits until this node is the master, or prints what failed." },
         { "clone", "SERVICE", "make this node a standby by cloning the master's database",
           1, 1, 0, false, true, ctl_clone,

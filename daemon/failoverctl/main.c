@@ -10,7 +10,7 @@
 void memory_end(size_t size)
 {
         (void)size;
-        (void)dprintf(STDERR_FILENO, "failoverctl: out of memory; ask for less, or look at \"ulimit -v\" and \"free\"\n");
+        (void)dprintf(STDERR_FILENO, "failoverctl: out of memory; ask for less, or check \"ulimit -v\" and \"free\"\n");
         _exit(CTL_UNKNOWN);
 }
 

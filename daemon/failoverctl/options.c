@@ -348,7 +348,7 @@ static int check_options(const struct ctl_options *o, const struct ctl_command *
         if (o->timeout_result && !(command->options & CTL_OPTION_PLUGIN))
                 return complain("--timeout of this command takes only a duration, without \":%s\"", o->timeout_result);
         if (o->quorum && o->local)
-                return complain("--quorum and --local exclude each other%s", "");
+                return complain("--quorum and --local cannot be combined%s", "");
         return 0;
 }
 

@@ -163,7 +163,7 @@ class Pair(Network):
         if receiver != "streaming" or have != [True, False] or primary.name not in said.split():
             return None
         self.seen = self.witness.run("failoverctl", "why-not", SERVICE, standby.name, check=False)
-        return (primary, standby) if "could, " in self.seen else None
+        return (primary, standby) if "  eligible, " in self.seen else None
 
     def wait_whole(self):
         try:

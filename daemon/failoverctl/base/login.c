@@ -12,7 +12,8 @@
 static bool take_password(const char *text, size_t n, char ret[static CTL_SECRET_SIZE])
 {
         if (n == 0 || n >= CTL_SECRET_SIZE) {
-                fprintf(stderr, "failoverctl: a password has 1 to %d bytes\n", CTL_SECRET_SIZE - 1);
+                fprintf(stderr, "failoverctl: a password must have 1 to %d bytes\n",
+                        CTL_SECRET_SIZE - 1);
                 return false;
         }
         (void)snprintf(ret, CTL_SECRET_SIZE, "%.*s", (int)n, text);
@@ -38,7 +39,7 @@ static bool take_user(const char *text, struct ctl_login *ret)
         size_t n = strcspn(text, ":");
 
         if (n == 0 || n >= sizeof(ret->user)) {
-                fputs("failoverctl: a user is given as NAME or NAME:PASSWORD\n", stderr);
+                fputs("failoverctl: the user must have the form NAME or NAME:PASSWORD\n", stderr);
                 return false;
         }
         (void)snprintf(ret->user, sizeof(ret->user), "%.*s", (int)n, text);
@@ -89,7 +90,7 @@ bool ctl_login_find(struct ctl *c)
         const char *token = getenv("FAILOVERCTL_TOKEN"), *user = getenv("FAILOVERCTL_USER");
 
         if (c->options.user && c->options.token_file) {
-                fputs("failoverctl: --user and --token-file exclude each other\n", stderr);
+                fputs("failoverctl: --user and --token-file cannot be combined\n", stderr);
                 return false;
         }
         if (c->options.user)
@@ -123,7 +124,8 @@ void ctl_login_pass_over(struct ctl *c, struct ctl_answer *a)
                 return;
         if (!c->login.was_missed)
                 fprintf(stderr,
-                        "failoverctl: %s asks for credentials; put a token into failoverctl.token beside %s\n",
+                        "failoverctl: %s asks for credentials; put a token into the file "
+                        "failoverctl.token, in the same directory as %s\n",
                         c->endpoints[i].name, c->options.config);
         c->login.was_missed = true;
         ctl_answer_done(a);

@@ -120,7 +120,7 @@ static void judge_cluster(struct plugin *p)
 
         plugin_record(p, "term", (double)ctl_number(raft, "term"), "c");
         if (ctl_has(raft, "leader"))
-                plugin_find(p, state, "%s leads, %" PRId64 " more of the voters may fail",
+                plugin_find(p, state, "%s leads, %" PRId64 " more of the voters can fail",
                             ctl_string(raft, "leader"), margin);
         report_all_but(p, WITH_THRESHOLDS);
 }
@@ -131,7 +131,7 @@ static void judge_service(struct plugin *p, const json_t *service)
         enum plugin_state state = plugin_measure(p, "lease_left", seconds(left));
 
         if (ctl_has(service, "holder"))
-                plugin_find(p, state, "%s holds the lease for %.1f s more",
+                plugin_find(p, state, "%s holds the lease for another %.1f s",
                             ctl_string(service, "holder"), seconds(left));
         report_all_but(p, WITH_THRESHOLDS);
 }
@@ -212,7 +212,7 @@ static void judge_address(struct plugin *p, const json_t *service)
         size_t i;
 
         if (json_array_size(json_object_get(service, "vips")) == 0 && !has_elastic_ips) {
-                plugin_find(p, PLUGIN_OK, "no floating address");
+                plugin_find(p, PLUGIN_OK, "no virtual or elastic IP is configured");
                 return;
         }
         report_only(p, CODE(NO_MASTER) | CODE(ADDRESS_STRAY));

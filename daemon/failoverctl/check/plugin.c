@@ -51,7 +51,8 @@ static bool take_state(struct plugin *p, const char *text, enum plugin_state *re
                         return true;
         plugin_find(
                 p, PLUGIN_UNKNOWN,
-                "the result of a time-out is ok, warning, critical, unknown or 0 to 3, not \"%s\"",
+                "the state after a timeout must be ok, warning, critical, unknown or 0 to 3, not "
+                "\"%s\"",
                 text);
         return false;
 }
@@ -120,8 +121,8 @@ static void ask_and_judge(struct ctl *c, struct plugin *p, enum plugin_state whe
                 plugin_find(p, PLUGIN_UNKNOWN, "%s answers with HTTP status %d %s", p->member,
                             a.status, ctl_string(a.body, "error"));
         else if (!ctl_has(a.body, "time_ms"))
-                plugin_find(p, PLUGIN_UNKNOWN, "%s is not a failoverd that supports these checks",
-                            p->member);
+                plugin_find(p, PLUGIN_UNKNOWN,
+                            "%s is not failoverd, or is too old for these checks", p->member);
         else
                 plugin_judge(p, o->n_arguments > 1 ? o->arguments[1] : NULL);
         p->status = NULL;

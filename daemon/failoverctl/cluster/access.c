@@ -133,7 +133,7 @@ static void print_state(const struct ctl *c, const struct subject *s, const json
                 print_words("roles", json_object_get(state, "roles"));
         putchar('\n');
         if (ctl_has(state, "refused"))
-                printf("since this member's start: orders %" PRId64 ", refused requests %" PRId64
+                printf("since this member started: commands %" PRId64 ", refused requests %" PRId64
                        "\n",
                        ctl_number(state, "orders"), ctl_number(state, "refused"));
 }

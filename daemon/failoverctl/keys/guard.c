@@ -120,6 +120,6 @@ void guard_done(struct guard *g, int status)
         terminal_take_back(&g->terminal, status);
         terminal_close(&g->terminal);
         if (g->pid > 0 && waitpid(g->pid, NULL, 0) < 0 && errno != ECHILD)
-                fprintf(stderr, "failoverctl: cannot wait for the guard: %s\n", strerror(errno));
+                fprintf(stderr, "failoverctl: cannot wait for the process that supervises the command: %s\n", strerror(errno));
         (void)close(g->socket); /* has nothing that could be lost */
 }

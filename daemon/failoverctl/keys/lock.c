@@ -297,7 +297,7 @@ static void kill_rest(struct lock *l)
 
         while (!guard_kill(&l->guard)) {
                 if (!is_told && instant_reached(end_at(l), clock_now())) {
-                        fputs("failoverctl: ALARM: the command cannot be killed, and its turn has expired\n",
+                        fputs("failoverctl: ALARM: the command cannot be killed, and its lock has expired\n",
                               stderr);
                         is_told = true;
                 }
@@ -314,7 +314,7 @@ static enum end hear_guard(struct lock *l)
                 l->is_guarded = false;
                 return COMMAND_ENDED;
         case GUARD_DIED:
-                fputs("failoverctl: the guard has died\n", stderr);
+                fputs("failoverctl: the process that supervises the command has died\n", stderr);
                 kill_rest(l);
                 return COMMAND_ENDED;
         case GUARD_NOTHING:

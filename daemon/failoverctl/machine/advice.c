@@ -235,7 +235,8 @@ static enum ctl_exit begin(struct ctl *c, const char *word, struct question *ret
         *ret = (struct question){ .c = c, .word = word };
         if (!c->conf) {
                 fprintf(stderr,
-                        "failoverctl: %s looks at this machine, so it needs its configuration, and no --endpoint\n",
+                        "failoverctl: %s examines this machine, so it needs the local "
+                        "configuration and does not take --endpoint\n",
                         word);
                 return CTL_USAGE;
         }
@@ -281,7 +282,8 @@ enum ctl_exit ctl_grants(struct ctl *c)
                 exit_status = complain(&q, CTL_NO, "failoverd has no accounts in this database");
         else if (!is_here(&q))
                 exit_status = complain(&q, CTL_REFUSED,
-                                       "this machine has no database of it; run this where one is");
+                                       "this machine has no database for the service; run this on "
+                                       "a node that has one");
         else
                 exit_status = ask(&q);
         if (exit_status == CTL_YES)
@@ -338,15 +340,17 @@ enum ctl_exit ctl_preflight(struct ctl *c)
                 return exit_status;
         if (q.service->observer)
                 find(&q, "warn",
-                     "this database is only observed: \"failoverctl status\" says what is in the way");
+                     "failoverd only monitors this database; run \"failoverctl status\" to see "
+                     "its problems");
         else if (!q.service->database || !is_here(&q))
                 find(&q, "ok",
                      q.service->n_elastic_ips > 0 && is_here(&q)
                              ? "this service has no database"
-                             : "this machine has no database of this service: there is nothing to check");
+                             : "this machine has no database for this service, so there is "
+                               "nothing to check");
         else if (!conf_database_is_ours(q.service->database))
                 find(&q, "warn",
-                     "the agent of this service is not one of failoverd's own, and cannot check anything");
+                     "this service has a custom agent, which does not support preflight checks");
         else
                 exit_status = ask(&q);
         for (size_t i = 0; exit_status == CTL_YES && is_here(&q) && i < q.service->n_elastic_ips;

@@ -129,8 +129,8 @@ static void print_service(const struct draining *d, const json_t *answer, const 
                 return;
         }
         ctl_print_colored(d->c, stdout, CTL_YELLOW, "%s", name);
-        printf(" %s%s%s\n", is_closed(service) ? "is closed" : "stays here", stays[0] ? ": " : "",
-               stays);
+        printf(" %s%s%s\n", is_closed(service) ? "is shut down" : "stays here",
+               stays[0] ? ": " : "", stays);
 }
 
 static enum ctl_exit print_end(const struct draining *d, const json_t *answer)
@@ -150,7 +150,7 @@ static enum ctl_exit print_end(const struct draining *d, const json_t *answer)
         if (d->c->options.json)
                 ctl_print_json(answer);
         else if (json_array_size(d->held) == 0)
-                puts("nothing to hand over: this machine is not the master of any service");
+                puts("nothing to switch over: this machine is not the master of any service");
         return exit_status;
 }
 
@@ -245,7 +245,8 @@ enum ctl_exit ctl_drain(struct ctl *c)
                 return CTL_YES;
         }
         if (intent.is_restart)
-                puts("failoverd would refuse to start with this configuration, so its services are handed over first");
+                puts("failoverd would refuse to start with this configuration, so its services "
+                     "are switched over first");
         d.timeout = timeout_of(c, &intent);
         d.is_shutdown = intent.is_shutdown;
         d.held = json_array();

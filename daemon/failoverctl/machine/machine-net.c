@@ -86,7 +86,8 @@ static void look_at_vip(struct machine *m, const struct ifaddrs *list, const cha
                         "%s: interface %s for %s does not exist; omit \"interface\" to have it found automatically",
                         service, interface, text);
         else
-                machine_find(m, MACHINE_GOOD, "%s: %s fits interface %s", service, text, interface);
+                machine_find(m, MACHINE_GOOD, "%s: %s will use interface %s", service, text,
+                             interface);
 }
 
 void machine_look_at_addresses(struct machine *m)

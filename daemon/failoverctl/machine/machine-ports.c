@@ -102,9 +102,10 @@ static bool look_at_port(struct machine *m, const struct port *p)
                 machine_find(m, MACHINE_WRONG, "port %u (%s) is in use by %s", p->number, p->use,
                              holder);
         else
-                machine_find(m, MACHINE_UNKNOWN,
-                             "port %u (%s) is in use; only root can see by whom", p->number,
-                             p->use);
+                machine_find(
+                        m, MACHINE_UNKNOWN,
+                        "port %u (%s) is in use; run this as root to see which program uses it",
+                        p->number, p->use);
         return false;
 }
 
@@ -131,5 +132,5 @@ void machine_look_at_ports(struct machine *m)
                         all &= look_at_port(m, &port);
         }
         if (all)
-                machine_find(m, MACHINE_GOOD, "no port is in use by others");
+                machine_find(m, MACHINE_GOOD, "no port is in use by another program");
 }

@@ -162,13 +162,13 @@ static void look_at_passfile(struct machine *m, const struct database *d)
         else if (!reads_passfile(d->user, &st))
                 machine_find(
                         m, MACHINE_WRONG,
-                        "%s: passfile %s is ignored unless %s may read it and others may not; run: chown %s %s; "
+                        "%s: passfile %s is ignored unless only %s can read it; run: chown %s %s; "
                         "chmod 600 %s",
                         d->service, path, d->conf->database.user, d->conf->database.user, path,
                         path);
         else if (find_blank_at_end(path) > 0)
                 machine_find(m, MACHINE_UNKNOWN,
-                             "%s: passfile %s:%u: the password ends with a blank; remove it "
+                             "%s: passfile %s:%u: the password ends with white space; remove it "
                              "unless it is intended",
                              d->service, path, find_blank_at_end(path));
         else

@@ -17,8 +17,8 @@ static void look_at_file(struct machine *m, const char *path, bool is_secret)
                              path, strerror(errno));
         else if (conf_file_is_closed(path, S_IROTH, user, closed))
                 machine_find(m, MACHINE_WRONG,
-                             "TLS: user %s cannot read %s; see owner and mode of %s", user, path,
-                             closed);
+                             "TLS: user %s cannot read %s; check the owner and mode of %s", user,
+                             path, closed);
         else if (is_secret && (st.st_mode & S_IROTH))
                 machine_find(m, MACHINE_WRONG, "TLS: everybody can read the key; run: chmod o-r %s",
                              path);
@@ -32,8 +32,8 @@ void machine_look_at_tls(struct machine *m)
                 return;
         if (conf_tls_uses_cluster_ca(conf) && !file_exists(conf_tls_path(conf, CONF_TLS_CERT).s)) {
                 machine_find(m, MACHINE_UNKNOWN,
-                             "TLS: no certificate yet; run failoverd --init-ca on one member, and "
-                             "what it prints on the others");
+                             "TLS: no certificate yet; run failoverd --init-ca on one member, "
+                             "then run the commands that it prints on the others");
                 return;
         }
         look_at_file(m, conf_tls_path(conf, CONF_TLS_CA).s, false);

@@ -49,7 +49,7 @@ bool ctl_may_be_first(const struct ctl *c, const json_t *service, const char *he
         if (!other || c->options.yes)
                 return true;
         fprintf(stderr,
-                "failoverctl: the database on %s was used more than the one here, and would be shut down. To keep "
+                "failoverctl: the database on %s has seen more writes than the one here, and would be shut down. To keep "
                 "it, run\nthis command there instead.\n",
                 ctl_string(other, "node"));
         if (!isatty(STDIN_FILENO)) {

@@ -124,10 +124,10 @@ static void print_verdict(struct ctl_table *t, const json_t *v)
 
         ctl_cell(&row[0], CTL_BOLD, "%s", ctl_string(v, "node"));
         if (eligible)
-                ctl_cell(&row[1], CTL_GREEN, "could, %s",
-                         ctl_number(v, "rank") == 0 ? "first choice" : "further choice");
+                ctl_cell(&row[1], CTL_GREEN, "eligible, %s",
+                         ctl_number(v, "rank") == 0 ? "first choice" : "lower rank");
         else
-                ctl_cell(&row[1], CTL_RED, "could not");
+                ctl_cell(&row[1], CTL_RED, "not eligible");
         ctl_cell(&row[2], CTL_PLAIN, "%s", ctl_string(v, "reason"));
 }
 

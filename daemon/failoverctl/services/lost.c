@@ -139,7 +139,8 @@ static void show_losses(const struct ctl *c, const json_t *body)
         if (c->options.json)
                 ctl_print_json(answer);
         else if (json_array_size(losses) == 0)
-                puts("no lost transactions on record; those of a master that is still away are not known yet");
+                puts("no lost transactions on record; those of a former master are not known "
+                     "until it returns");
         json_decref(answer);
 }
 

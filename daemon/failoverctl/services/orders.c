@@ -70,7 +70,7 @@ static enum ctl_exit send_order(struct ctl *c, const char *verb, const char *don
 
 enum ctl_exit ctl_cancel(struct ctl *c)
 {
-        return send_order(c, "cancel", "has no pending order any more");
+        return send_order(c, "cancel", "no longer has a pending operation");
 }
 
 enum ctl_exit ctl_pause_service(struct ctl *c)
@@ -300,7 +300,7 @@ static enum ctl_exit follow_move(struct waiting *w)
                 else if (gone_since == 0)
                         gone_since = ctl_now();
                 else if (ctl_now() - gone_since > RESULT_GRACE)
-                        return print_end(w, CTL_TIMED_OUT, "no node carried out the order: see \"failoverctl status\"");
+                        return print_end(w, CTL_TIMED_OUT, "no node carried out the command; see \"failoverctl status\"");
                 ctl_pause(POLL_INTERVAL);
         }
         return end_late(w);

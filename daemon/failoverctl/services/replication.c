@@ -49,7 +49,7 @@ static void print_loss(const json_t *loss, const char *indent)
                 printf("%" PRId64 " transaction%s", amount, amount == 1 ? "" : "s");
         if (ctl_has(loss, "ms"))
                 printf(", %s of writes", ctl_print_msec(ctl_number(loss, "ms"), text));
-        printf(", by the last reports.\n");
+        printf(", according to the last reports.\n");
 }
 
 void ctl_print_replication(const json_t *service, const char *indent)

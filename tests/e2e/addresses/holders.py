@@ -63,7 +63,7 @@ class HolderLab(StoreLab):
         """Returns the master, once it knows that both others could take over."""
         def whole():
             master = holder_of(self)
-            return master.ctl("why-not", "web", check_status=False).count("  could,") == 2 and master
+            return master.ctl("why-not", "web", check_status=False).count("  eligible,") == 2 and master
 
         return wait_for("a master and two candidates", whole, poll=0.1)
 

@@ -86,7 +86,7 @@ class AddressLab(StoreLab):
             master = self.holder(address)
             wait_for("%s to be served" % service, lambda: master.is_primary(service)[0] == 200, poll=0.1)
             wait_for("two candidates",
-                     lambda: master.ctl("why-not", service, check_status=False).count("  could,") == 2, poll=0.1)
+                     lambda: master.ctl("why-not", service, check_status=False).count("  eligible,") == 2, poll=0.1)
 
     def holder(self, address=FRONT):
         """The one machine that has the address."""
@@ -99,7 +99,7 @@ class AddressLab(StoreLab):
         """The service goes to @target, whoever has it."""
         if not target.has(address):
             master = self.holder(address)
-            wait_for("%s to be fit" % target.name, lambda: "  could," in line_of(master, service, target.name))
+            wait_for("%s to be fit" % target.name, lambda: "  eligible," in line_of(master, service, target.name))
             master.ctl("switchover", service, "--to", target.name)
         wait_for("%s to have it" % target.name, lambda: target.has(address))
 
@@ -199,7 +199,7 @@ def test_nothing_is_left_when_all_of_failoverd_is_dead(lab):
     lab.holder()
     node.own("add")
     node.start()
-    wait_for("it to be back", lambda: "  could," in line_of(node, "front", node.name), poll=0.1)
+    wait_for("it to be back", lambda: "  eligible," in line_of(node, "front", node.name), poll=0.1)
 
 
 def test_master_without_its_interface_gives_way(lab):
@@ -237,7 +237,7 @@ def test_master_without_its_interface_gives_way(lab):
         check("cannot take over service front" in other.ctl("status", check_status=False), "status says it, too")
         wait_for("the other one to serve", lambda o=other: o.is_primary()[0] == 200)
         mend(node)
-        wait_for("%s to be fit again" % node.name, lambda n=node, o=other: "  could," in line_of(o, "front", n.name))
+        wait_for("%s to be fit again" % node.name, lambda n=node, o=other: "  eligible," in line_of(o, "front", n.name))
 
 
 def test_address_that_nobody_can_have_stays_with_its_master(lab):
@@ -279,7 +279,7 @@ def test_end_of_a_lease_is_nobodys_removal(lab):
     node.isolate()
     wait_for("another one", lambda: any(s.has(FRONT) for s in lab.stores if s is not node))
     node.heal()
-    wait_for("it to be fit again", lambda: "  could," in line_of(node, "front", node.name), poll=0.1)
+    wait_for("it to be fit again", lambda: "  eligible," in line_of(node, "front", node.name), poll=0.1)
     check("somebody removed" not in node.log()[since:], node.log()[since:])
 
 
@@ -288,7 +288,7 @@ def test_address_of_somebody_else_makes_no_candidate(lab):
     node.ip("addr", "add", FRONT + "/32", "dev", "lo")
     wait_for("why-not to say so", lambda: "somebody else" in line_of(node, "front", node.name))
     node.ip("addr", "del", FRONT + "/32", "dev", "lo")
-    wait_for("it to be fit again", lambda: "  could," in line_of(node, "front", node.name))
+    wait_for("it to be fit again", lambda: "  eligible," in line_of(node, "front", node.name))
 
 
 def test_address_that_somebody_adopts_on_the_master_moves_with_the_lease(lab):
@@ -305,7 +305,7 @@ def test_address_that_somebody_adopts_on_the_master_moves_with_the_lease(lab):
         wait_for("%s to have it" % target.name, moved)
         for vip in FRONT, SIX:
             equal([n.name for n in lab.stores if n.has(vip)], [target.name], "after " + way)
-        wait_for("%s to be fit" % node.name, lambda n=node, t=target: "  could," in line_of(t, "front", n.name))
+        wait_for("%s to be fit" % node.name, lambda n=node, t=target: "  eligible," in line_of(t, "front", n.name))
 
 
 def test_member_without_its_own_address_gives_no_advice_on_services(lab):

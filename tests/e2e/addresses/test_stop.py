@@ -105,7 +105,7 @@ def test_database_is_closed_if_nobody_can_take_over(pair):
     primary, standby = pair.wait_whole()
     standby.crash()
     said = stop_node(primary)
-    check("%s is closed: %s " % (SERVICE, standby.name) in said, said)
+    check("%s is shut down: %s " % (SERVICE, standby.name) in said, said)
     state = run(pair.bin + "/pg_controldata", primary.data_dir)
     check("shut down" in state, state)
     primary.start()

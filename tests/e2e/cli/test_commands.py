@@ -100,7 +100,7 @@ def test_the_configuration_is_checked_without_a_daemon(d):
     status, out, err = d.ctl("config", "check")
     equal(status, 0)
     check("is valid" in out and "warning" in err, "a lone member is warned of")
-    check("ok  no port is in use by others" in out, out)
+    check("ok  no port is in use by another program" in out, out)
     other = os.path.join(d.dir, "other.conf")
     pathlib.Path(other).write_text('node "a" { }\ncluster "t" { member "a" { address = "%s"  api_port = 7555 } }\n'
                                    'service "y" { vip { address = "10.9.8.7"  interface = "eth77" } }\n'

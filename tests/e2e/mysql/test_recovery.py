@@ -45,7 +45,7 @@ def test_standby_that_somebody_has_written_to_does_not_take_over(lab):
 
     def verdict():
         lines = primary.ctl("why-not", SERVICE, check=False).split("\n")
-        return next((line for line in lines if line.startswith(standby.name) and "could not" in line), None)
+        return next((line for line in lines if line.startswith(standby.name) and "not eligible" in line), None)
 
     reason = wait_for("the reason", verdict, poll=POLL)
     check("GTID" in reason or "transaction" in reason, reason)

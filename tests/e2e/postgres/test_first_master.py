@@ -63,7 +63,7 @@ def test_first_master_is_made_where_the_data_is(sandbox, build):
         look_before(lab)
         status, said = ctl(lab.db2, "bootstrap", "--initdb")
         equal(status, 4, "the status of the wrong bootstrap:\n" + said)
-        check("the database on db1 was used more" in said, said)
+        check("the database on db1 has seen more writes" in said, said)
         equal(lab.db1.sql("SELECT count(*) FROM years"), "500000", "rows on db1")
         make_database(lab, lab.db2)
         wait_for("both to run", lambda: lab.db2.ctl("status", check=False).count("running") > 1, poll=0.2)

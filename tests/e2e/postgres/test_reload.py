@@ -292,7 +292,7 @@ def test_changed_port_is_found_and_mended_by_the_command_that_is_told(lab):
 @pytest.mark.own_lab
 def test_reload_during_a_switchover_disturbs_nothing(lab):
     before = read(lab.db1)
-    wait_for("db2 to be fit", lambda: "db2  could," in lab.db1.ctl("why-not", SERVICE, check=False), poll=0.1)
+    wait_for("db2 to be fit", lambda: "db2  eligible," in lab.db1.ctl("why-not", SERVICE, check=False), poll=0.1)
     moving = subprocess.Popen(lab.db1.inside(os.path.join(lab.build, "failoverctl"), "-c", lab.db1.conf,
                                              "switchover", SERVICE, "--to", "db2"),
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)

@@ -39,7 +39,7 @@ def test_haproxy_finds_the_master(lab):
     master, = (member for member in lab.stores if member.name == name)
     if name != "n1":
         wait_for("the master to find n1 fit",
-                 lambda: "  could," in master.ctl("why-not", SERVICE, "n1", check_status=False), poll=0.1)
+                 lambda: "  eligible," in master.ctl("why-not", SERVICE, "n1", check_status=False), poll=0.1)
         master.ctl("switchover", SERVICE, "--to", "n1")
     proxy = lab.add(Machine, "proxy", 20)
     replace(proxy.dir + "/conf", "global\n log stdout format raw daemon\n"
