@@ -158,7 +158,7 @@ static void count(struct check *c, struct result result)
         if (c->tally.is_red != (before == FAILOVER_RED))
                 record_turn(c);
         if (result.status == RESULT_UNKNOWN && instant_reached(c->quiet_until, c->began)) {
-                tell(c, LOG_WARNING, "does not vote");
+                tell(c, LOG_WARNING, "gave no usable result");
                 c->quiet_until = instant_after(c->began, UNKNOWN_TOLD_EVERY);
         }
         event_active(c->all->sum, EV_TIMEOUT, 0);

@@ -52,7 +52,7 @@ struct failover_checks tally_sum(const struct tally *const *list, size_t n)
                         return sum;
                 }
                 if (t->last.status == RESULT_UNKNOWN && !sum.problem[0])
-                        explain(t, "does not vote", &sum);
+                        explain(t, "gave no usable result", &sum);
                 if (t->n_warnings >= t->conf->fall && !sum.problem[0]) {
                         explain(t, "keeps returning WARNING", &sum);
                         sum.conditions = CONDITION_CHECK_WARNS;
