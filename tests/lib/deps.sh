@@ -5,6 +5,11 @@
 #
 # Each tier includes the ones before it. Without apt, it installs nothing and lists what is missing.
 set -eu
+umask 022
+PATH=$PATH:/usr/sbin:/sbin
+
+# Debian's createcluster.conf includes this folder.
+NO_CLUSTER=/etc/postgresql-common/createcluster.d/failoverd-tests.conf
 
 # Tier, Debian package, and how to find the same thing on another system.
 REQUIRED='
@@ -59,7 +64,7 @@ rows()
 is_present()
 {
         case $1 in
-        program) PATH=$PATH:/usr/sbin:/sbin${PG_BIN:+:$PG_BIN} command -v "$2" ;;
+        program) PATH=$PATH${PG_BIN:+:$PG_BIN} command -v "$2" ;;
         header) echo "#include <$2>" | ${CC:-cc} -E - ;;
         library) pkg-config --exists "$2" ;;
         module) python3 -c "import $2" ;;
@@ -79,10 +84,15 @@ report_without_apt()
         return 1
 }
 
+installed_packages()
+{
+        dpkg-query -W -f '${db:Status-Status} ${Package}\n' | sed -n 's/^installed //p'
+}
+
 # Prints those of the packages that are not installed, each behind a space.
 not_installed()
 {
-        installed=" $(dpkg-query -W -f '${db:Status-Status} ${Package}\n' | sed -n 's/^installed //p' | tr '\n' ' ')"
+        installed=" $(installed_packages | tr '\n' ' ')"
         for package; do
                 case $installed in
                 *" $package "*) ;;
@@ -91,23 +101,40 @@ not_installed()
         done
 }
 
-# The tests start servers of their own, so no package is to start one or to create a database.
+# The tests start servers of their own, so no package is to start one, now or at the next boot, or to create a database.
 hold_back_servers()
 {
-        case "$* " in
-        *" postgresql "*)
-                if [ ! -e /etc/postgresql-common/createcluster.conf ]; then
-                        mkdir -p /etc/postgresql-common
-                        echo 'create_main_cluster = false' >/etc/postgresql-common/createcluster.conf
-                fi
-                ;;
-        esac
+        before=$(installed_packages) policy=
+        trap 'release_servers' EXIT
+        trap 'exit 1' HUP INT TERM
+        mkdir -p "${NO_CLUSTER%/*}"
+        echo 'create_main_cluster = false' >"$NO_CLUSTER"
         if [ ! -e /usr/sbin/policy-rc.d ]; then
-                trap 'rm -f /usr/sbin/policy-rc.d' EXIT
-                trap 'exit 1' HUP INT TERM
-                printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d
-                chmod 755 /usr/sbin/policy-rc.d
+                policy=/usr/sbin/policy-rc.d
+                printf '#!/bin/sh\nexit 101\n' >"$policy"
+                chmod 755 "$policy"
         fi
+}
+
+# Runs even if apt fails or is interrupted.
+release_servers()
+{
+        trap '' HUP INT TERM
+        rm -f "$NO_CLUSTER" ${policy:+"$policy"}
+        rmdir "${NO_CLUSTER%/*}" "${NO_CLUSTER%/*/*}" 2>/dev/null || true
+        for unit in $(new_services); do
+                link=/etc/systemd/system/multi-user.target.wants/$unit
+                [ -L "$link" ] || continue
+                echo "disabling $unit, which the tests do not need at boot"
+                systemctl -q disable "$unit" 2>/dev/null || rm -f "$link" # a container may have no systemctl
+        done
+}
+
+# The services of the packages that were not there before, except for those of the base system.
+new_services()
+{
+        installed_packages | grep -vxF "$before" | grep -vE '^(systemd|dbus|e2fsprogs)' | xargs -r dpkg-query -L |
+                sed -nE 's|^(/usr)?/lib/systemd/system/([^/]+\.service)$|\2|p'
 }
 
 case ${1:-} in
@@ -152,6 +179,6 @@ done
 [ -n "$wanted" ] || exit 0
 
 echo "installing:$wanted"
-hold_back_servers "$wanted"
+hold_back_servers
 # shellcheck disable=SC2086 # a list of words
 DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends -o DPkg::Lock::Timeout=300 $wanted
