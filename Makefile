@@ -29,7 +29,7 @@ CFLAGS   ?= -O2 -g
 override CFLAGS += -std=c17 -D_GNU_SOURCE -I. $(WARNINGS) $(if $(WERROR),-Werror) $(SANITIZE)
 
 .DEFAULT_GOAL := all
-include packaging/make/libraries.mk packaging/make/jobs.mk
+include packaging/make/paths.mk packaging/make/libraries.mk packaging/make/jobs.mk
 
 # A room is a folder, with those of its subfolders that are not rooms themselves; it becomes an archive.
 # Programs are made of archives, innermost last.
@@ -121,11 +121,12 @@ endef
 $(foreach room,$(ROOMS),$(eval $(call room_rules,$(room))))
 
 # Tests may start a program at the moment at which another one builds a package.
+# Engine and agents run as other users, so the mode must not depend on the umask.
 define program_rules
 $(BUILD)/$(1): $(BUILD)/$(ROOM_$(MAIN_$(1)))/main.o $(call archives,$(NEEDS_$(MAIN_$(1))))
 	@echo "  LD   $$@"
 	$$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $$@.new $$^ $$(call pkg_libs,$(LINK_$(1))) -lm
-	$$(Q)mv $$@.new $$@
+	$$(Q)chmod 755 $$@.new && mv $$@.new $$@
 endef
 $(foreach program,$(PROGRAMS),$(eval $(call program_rules,$(program))))
 
@@ -152,13 +153,17 @@ SCRIPT = PYTHONPATH=tests:tests/e2e $(PYTHON)
 deps:
 	$(Q)tests/lib/deps.sh $(or $(TIER),all)
 
+NEED_ROOT = [ "$$(id -u)" -eq 0 ] || { echo '"make $@" creates network namespaces. Run it as root.' >&2; exit 1; }
+
 # Installs what the demonstration needs and is missing, and shows the main job live.
 demo:
+	$(Q)$(NEED_ROOT)
 	$(Q)tests/lib/deps.sh demo
 	$(Q)$(MAKE) --no-print-directory all $(BUILD)/e2e/writer
-	$(Q)python3 tests/e2e/demo.py --build $(BUILD)
+	$(Q)python3 tests/harness/init.py python3 tests/e2e/demo.py --build $(BUILD)
 
 demo-cloud:
+	$(Q)$(NEED_ROOT)
 	$(Q)tests/lib/deps.sh demo python3-venv
 	$(Q)$(MAKE) --no-print-directory all
 	$(Q)tests/cloud/fetch.sh $(PYTHON) >/dev/null
@@ -212,7 +217,7 @@ help:
 	@echo 'make             build the programs into build/'
 	@echo 'make deb         build the package for this release of Debian'
 	@echo 'make install     install; DESTDIR= PREFIX=/usr/local'
-	@echo 'make deps        install what all tests need (root); TIER=build for less'
+	@echo 'make deps        install what all tests need (root); TIER=build, demo or check for less'
 	@echo
 	@echo 'make check       the quick tests, in under ten minutes (root)'
 	@echo 'make check-all   the tests that CI runs (root)'

@@ -2,12 +2,22 @@
 # deb.sh VERSION BUILD [JOBS]: makes BUILD/failoverd_VERSION_ARCH.deb of the sources around this file. What
 # building needs and this machine lacks is installed, or named if that takes root.
 set -eu
+umask 022
 
 version=$1
 build=$2
 jobs=${3:-auto}
 tree=$build/deb/failoverd
 cd "$(dirname "$0")/.."
+
+if ! command -v apt-get >/dev/null; then
+        echo 'This system has no apt, and the package can only be built on Debian. Use "make install" here.' >&2
+        exit 1
+fi
+if [ "$(id -u)" -ne 0 ] && ! command -v dpkg-checkbuilddeps >/dev/null; then
+        echo 'dpkg-dev and other build tools are missing. As root, "make deb" installs them.' >&2
+        exit 1
+fi
 
 # The package has objects and flags of its own: the variables of a make that runs this must not reach it.
 unset MAKEFLAGS MFLAGS MAKELEVEL

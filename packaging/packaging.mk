@@ -25,4 +25,4 @@ $(BUILD)/write-manual: $(BUILD)/$(ROOM_manual)/main.o $(call archives,$(NEEDS_ma
 
 .PHONY: deb FORCE
 deb:
-	$(Q)packaging/deb.sh $(VERSION) $(abspath $(BUILD)) $(patsubst -j%,%,$(filter -j%,$(MAKEFLAGS)))
+	$(Q)packaging/deb.sh $(VERSION) $(ABSOLUTE_BUILD) $(patsubst -j%,%,$(filter -j%,$(MAKEFLAGS)))

@@ -9,7 +9,7 @@ PKG_CONFIG ?= pkg-config
 pkg_cflags = $(patsubst -I%,-isystem %,$(call pkg_config,--cflags,$(1)))
 pkg_libs   = $(call pkg_config,--libs,$(1))
 
-INCLUDES = $(call pkg_cflags,$(PKG_CONFIG_LIBS))
+INCLUDES = $(call pkg_cflags,$(PKG_CONFIG_LIBS))$(uthash_check)
 $(BUILD)/tests/unit/%.o $(BUILD)/tests/lib/%.o: INCLUDES += $(call pkg_cflags,cmocka)
 
 # For tools that parse the sources, such as clang-tidy.
@@ -22,4 +22,10 @@ pkg_key     = pkg$(subst $() ,+,$(1) $(sort $(2)))
 pkg_config  = $(if $(filter undefined,$(origin $(pkg_key))),$(eval $(pkg_key) := $$(pkg_ask)))$($(pkg_key))
 pkg_ask     = $(shell $(PKG_CONFIG) $(1) $(2) 2>/dev/null)$(if $(filter 0,$(.SHELLSTATUS)),,$(pkg_fail))
 pkg_missing = $(shell for name in $(2); do $(PKG_CONFIG) --exists $$name 2>/dev/null || echo $$name; done)
-pkg_fail    = $(error $(PKG_CONFIG) does not find: $(pkg_missing). Run "make deps TIER=build")
+pkg_fail    = $(error $(PKG_CONFIG) does not find: $(pkg_missing). Run "make deps TIER=$(pkg_tier)")
+pkg_tier    = $(if $(filter cmocka,$(pkg_missing)),check,build)
+
+# uthash is only a header, and pkg-config does not know it. The compiler is asked once.
+uthash_found = $(shell $(CC) $(CPPFLAGS) $(CFLAGS) -w -E -include uthash.h -x c /dev/null >/dev/null 2>&1 && echo yes)
+uthash_check = $(if $(uthash_known),,$(if $(uthash_found),$(eval uthash_known := yes),$(uthash_fail)))
+uthash_fail  = $(error $(CC) does not find: uthash.h. Run "make deps TIER=build")

@@ -39,3 +39,31 @@ def test_without_apt_missing_libraries_are_listed(path_without_apt):
 def test_without_apt_a_complete_system_is_accepted(path_without_apt):
     done = attempt("tests/lib/deps.sh", "build", PATH=path_without_apt)
     assert (done.returncode, done.stdout) == (0, "")
+
+
+def test_missing_cmocka_is_in_the_tier_that_is_advised(tmp_path):
+    (tmp_path / "pkg-config").write_text('#!/bin/sh\ncase "$*" in *cmocka*) exit 1 ;; esac\n')
+    done = attempt("make", "print-includes", "PKG_CONFIG=sh %s/pkg-config" % tmp_path)
+    assert 'does not find: cmocka. Run "make deps TIER=check"' in done.stdout
+
+
+def test_missing_uthash_is_named(tmp_path):
+    done = attempt("make", "BUILD=%s" % tmp_path, "CPPFLAGS=-nostdinc")
+    assert 'does not find: uthash.h. Run "make deps TIER=build"' in done.stdout
+
+
+@pytest.mark.parametrize("variable", ["BUILD", "DESTDIR", "PREFIX"])
+@pytest.mark.parametrize("name", ["a b", "a ", "a;b", "a*"])
+def test_path_that_the_shell_would_split_is_refused(tmp_path, variable, name):
+    done = attempt("make", "-n", "clean", "%s=%s/%s" % (variable, tmp_path, name))
+    assert done.returncode != 0 and "Set %s to a path without one" % variable in done.stdout
+
+
+@pytest.mark.parametrize("target", ["deb", "mutants"])
+def test_checkout_with_a_space_is_refused_where_its_path_is_used(tmp_path, target):
+    checkout = tmp_path / "a b"
+    checkout.mkdir()
+    for name in ("Makefile", "packaging", "tests"):
+        (checkout / name).symlink_to("%s/%s" % (ROOT, name))
+    done = attempt("make", "-n", "-C", str(checkout), target)
+    assert done.returncode != 0 and "Set BUILD to an absolute path without one" in done.stdout

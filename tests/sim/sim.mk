@@ -27,4 +27,4 @@ sim-self-test: $(BUILD)/sim
 
 # Deliberate bugs, each in a copy of the tree, that the simulator must find. MUTANT=04 tries one.
 mutants:
-	$(Q)sh tests/mutants/run.sh $(abspath $(BUILD))/mutants $(MUTANT)
+	$(Q)sh tests/mutants/run.sh $(ABSOLUTE_BUILD)/mutants $(MUTANT)
