@@ -199,6 +199,10 @@ int child_start(struct event_base *base, const struct child_command *command, st
         if (pid == 0) {
                 r = child_execute(command, parent);
                 (void)dprintf(STDERR_FILENO, "cannot run %s: %s\n", command->path, strerror(-r));
+                if (command->is_engine && r == -EACCES)
+                        (void)dprintf(STDERR_FILENO,
+                                      "the engine's user must be able to execute failoverd: "
+                                      "give the program mode 755\n");
                 _exit(127);
         }
         return child_watch(base, pid, c);
