@@ -170,7 +170,7 @@ static int take_wal(struct work *w, struct parts *ret)
                 return work_fail_errno(w, -errno, "%s is a link to %s, which is not writable", link,
                                        target);
         *p = (struct part){ .name = "pg_wal", .is_wal = true };
-        snprintf(p->dir, sizeof(p->dir), "%s", target);
+        snprintf(p->dir, sizeof(p->dir), "%.*s", PATH_MAX_GIVEN, target);
         ret->n++;
         return 0;
 }
