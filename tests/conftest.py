@@ -2,7 +2,11 @@
 
 import os
 
+import environment
+
 pytest_plugins = ["harness.isolation", "harness.labs", "harness.selection", "harness.summary"]
+
+environment.clean()
 
 # Some tests run make, which must not inherit the options and the job server of the make that runs pytest.
 for name in ("MAKEFLAGS", "MFLAGS", "MAKELEVEL"):

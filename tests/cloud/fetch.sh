@@ -1,6 +1,7 @@
 #!/bin/sh
 # Prints the folder from which the named Python can import moto and the clouds' clients. The first run gets them from PyPI.
 set -eu
+umask 022 # other users run what this installs
 here=$(cd "$(dirname "$0")" && pwd)
 python=$1
 root=/var/cache/failoverd-tests/cloud-$("$python" -c 'import sys; print(sys.implementation.cache_tag)')

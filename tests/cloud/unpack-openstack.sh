@@ -2,6 +2,7 @@
 # Unpacks Debian's keystone and neutron, with what they need and this machine lacks, into the folder that is named.
 # Nothing is installed: they are some two hundred packages, which Debian's Python can use from there.
 set -eu
+umask 022 # other users run what this installs
 root=$1
 [ ! -d "$root" ] || exit 0
 rm -rf "$root.part"

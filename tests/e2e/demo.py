@@ -5,10 +5,13 @@ and why, the outage that the client saw, and which acknowledged writes are missi
 all went as promised."""
 
 import argparse
+import os
 import re
+import signal
 import sys
 import time
 
+import environment
 import lab as laboratory
 from expect import now, wait_for
 from lab import SERVICE, Lab
@@ -116,10 +119,19 @@ def show(lab, writer):
     return outages
 
 
+def interrupt_once(number, frame):
+    """A second Ctrl-C must not stop the removal of the lab."""
+    signal.signal(signal.SIGINT, signal.SIG_IGN)
+    raise KeyboardInterrupt
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--build", default="build")
     options = parser.parse_args()
+    signal.signal(signal.SIGINT, interrupt_once)
+    for name in environment.proxies():
+        del os.environ[name]
     began = now()
     headline("Three machines: db1 and db2 with PostgreSQL, and a small witness")
     with Lab(build=options.build) as lab:
@@ -155,6 +167,9 @@ def main():
 if __name__ == "__main__":
     try:
         sys.exit(main())
+    except KeyboardInterrupt:
+        print("\nthe demonstration was interrupted", file=sys.stderr)
+        sys.exit(130)
     except AssertionError as error:
         print("the demonstration failed: %s" % error, file=sys.stderr)
         sys.exit(1)

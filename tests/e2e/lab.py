@@ -14,6 +14,7 @@ import tempfile
 import threading
 import time
 
+import environment
 from expect import check, kill_pids, now, run, wait_for
 
 VIP = "10.77.0.100"
@@ -27,6 +28,7 @@ def end_in_order(number, frame):
 
 
 signal.signal(signal.SIGTERM, end_in_order)
+environment.clean()
 
 
 def postgres_runs():
@@ -292,6 +294,9 @@ class Lab:
     make_node = Node
 
     def __init__(self, build="build", profile="lan", on_crash="failover", keep=False, extra=""):
+        check(not os.statvfs(tempfile.gettempdir()).f_flag & os.ST_NOEXEC,
+              "%s is mounted noexec, but a lab runs programs from there. Set TMPDIR to another folder."
+              % tempfile.gettempdir())
         self.build = os.path.abspath(build)
         self.supervise = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib/supervise.sh")
         self.profile = profile

@@ -4,6 +4,7 @@
 
 import os
 import signal
+import subprocess
 import sys
 
 ISOLATED = "FAILOVERD_TEST_ISOLATED"
@@ -12,6 +13,12 @@ UNSHARE = ["unshare", "--mount", "--ipc", "--pid", "--fork", "--mount-proc", "--
 
 def is_isolated():
     return ISOLATED in os.environ
+
+
+def hide_shared_memory(command):
+    """Mounts an empty /dev/shm, unless the sources, the build or the temporary folder are there."""
+    if not any("/dev/shm" in word for word in (os.getcwd(), os.environ.get("TMPDIR", ""), *command)):
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "mode=1777", "tmpfs", "/dev/shm"], check=True)
 
 
 def run_as_init(command):
@@ -30,5 +37,6 @@ def run_as_init(command):
 
 if __name__ == "__main__":
     if os.getpid() == 1:
+        hide_shared_memory(sys.argv[1:])
         sys.exit(run_as_init(sys.argv[1:]))
     os.execvp(UNSHARE[0], [*UNSHARE, sys.executable, *sys.argv])

@@ -14,6 +14,7 @@ import tempfile
 
 import pytest
 
+import environment
 from expect import kill_pids, run, wait_for
 from harness import init
 
@@ -114,11 +115,19 @@ def no_leftover_processes():
 
 
 @contextlib.contextmanager
+def no_proxies():
+    with pytest.MonkeyPatch.context() as patch:
+        for name in environment.proxies():
+            patch.delenv(name)
+        yield
+
+
+@contextlib.contextmanager
 def sandbox(on_disk=False):
     """An empty network with no way out, with its own names for namespaces and its own shared memory. Yields the
     temporary folder. Whatever was started in the sandbox is killed when it ends."""
     if not init.is_isolated():
         pytest.skip("needs root")
     with temporary_folder(on_disk) as folder, tmpfs("/run/netns"), tmpfs("/dev/shm"), private_network(), \
-            no_leftover_processes():
+            no_proxies(), no_leftover_processes():
         yield folder

@@ -1,6 +1,7 @@
 """Which tests run, how often, in which order and on which worker."""
 
 import functools
+import os
 import re
 import shutil
 import subprocess
@@ -56,6 +57,13 @@ def pytest_runtest_setup(item):
     missing = [package for mark in item.iter_markers("needs") for package in mark.args if not is_installed(package)]
     if missing:
         pytest.skip("needs the package " + " and ".join(missing))
+
+
+def skip_if_not_built(program):
+    """Only "make check-rest" builds the sanitized programs. There, a missing one is a failure."""
+    build, sanitized, _ = program.rpartition("/sanitized/")
+    if sanitized and not os.path.exists(program) and "FAILOVERD_TEST_ALL_BUILT" not in os.environ:
+        pytest.skip('needs "make BUILD=%s/sanitized SAN=1 everything"' % os.path.relpath(build))
 
 
 def group_of(nodeid):

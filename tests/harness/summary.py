@@ -16,4 +16,7 @@ def pytest_sessionfinish(session):
     for report in terminal.stats.get("skipped", []):
         terminal.write_line("SKIPPED %s - %s" % (report.nodeid, report.longrepr[2].removeprefix("Skipped: ")))
     failed = tests("failed", "error")
+    if session.exitstatus == pytest.ExitCode.OK and tests("skipped") and not tests("passed"):
+        terminal.write_line("No test ran: all were skipped.")
+        session.exitstatus = pytest.ExitCode.NO_TESTS_COLLECTED
     terminal.write_line("%d passed, %d failed" % (len(tests("passed") - failed), len(failed)))

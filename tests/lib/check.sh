@@ -7,6 +7,8 @@
 # Output, JUnit XML and the logs of failed labs go to $BUILD/check/TIER/.
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
+umask 022 # servers and agents run as other users
+trap 'exit 130' INT # pytest handles Ctrl-C, so the shell would go on
 
 build=${BUILD:-build}
 cores=$(nproc)
@@ -42,10 +44,11 @@ compile_rest() {
 
 phase() { # phase NAME WORKERS MARKERS
         echo "== $tier: $1"
-        FAILOVERD_LAB_LOGS=$results/labs "${PYTHON:-/usr/bin/python3}" -m pytest -q --build="$build" -n "$2" \
-                -m "$markers and $3" --junitxml="$results/$1.xml" --durations 5 </dev/null 2>&1 | tee "$results/$1.log"
-        # 1 means failed tests, which are counted already.
-        [ "${PIPESTATUS[0]}" -le 1 ] && tail -n 1 "$results/$1.log" | grep -qE '^[0-9]+ passed, [0-9]+ failed$' ||
+        FAILOVERD_TEST_ALL_BUILT=1 FAILOVERD_LAB_LOGS=$results/labs \
+                "${PYTHON:-/usr/bin/python3}" -m pytest -q --build="$build" -n "$2" \
+                -m "$markers and $3" --junitxml="$results/$1.xml" --durations 5 </dev/null 2>&1 | tee -i "$results/$1.log"
+        # 1 means failed tests, which are counted already. 5 means that none ran, which only a whole tier must not do.
+        [[ ${PIPESTATUS[0]} == [015] ]] && tail -n 1 "$results/$1.log" | grep -qE '^[0-9]+ passed, [0-9]+ failed$' ||
                 printf 'FAILED pytest itself, in %s\n0 passed, 1 failed\n' "$1" >>"$results/$1.log"
 }
 
@@ -55,8 +58,11 @@ run() {
         quick) markers=quick ;;
         rest) markers='not quick and not long' ;;
         esac
-        rm -rf "$results"
-        mkdir -p "$results"
+        if ! { rm -rf "$results" && mkdir -p "$results"; } 2>/dev/null; then
+                echo "Cannot replace $results. Run this as the owner of $build, or choose another folder with BUILD=." >&2
+                echo '0 passed, 1 failed'
+                exit 1
+        fi
         "compile_$tier" || return
 
         # Without root the workers would share one network, and with it their ports.

@@ -6,6 +6,7 @@
 # They come from the history of this repository, and are built once, under /var/cache/failoverd-tests. Ends with
 # status 3 where that history is not there: in a shallow clone, or outside of any.
 set -eu
+umask 022 # other users run what this installs
 commit=$1
 here=$(cd "$(dirname "$0")/../.." && pwd)
 cache=/var/cache/failoverd-tests

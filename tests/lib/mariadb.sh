@@ -6,6 +6,7 @@
 # The programs that were built here run there, with its libraries. That Debian is a folder under
 # /var/cache/failoverd-tests, made at the first time, in two minutes; where it cannot be, the exit status is 77. Needs root.
 set -eu
+umask 022 # other users run what this installs
 here=$(cd "$(dirname "$0")/../.." && pwd)
 root=/var/cache/failoverd-tests/mariadb-11.8
 suite=trixie also=

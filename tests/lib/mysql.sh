@@ -6,6 +6,7 @@
 # It is $MYSQL_BIN if that is set, else one from conda-forge, which micromamba installs at the first time under
 # /var/cache/failoverd-tests. Needs root.
 set -eu
+umask 022 # other users run what this installs
 version=${1:-9}
 root=/var/cache/failoverd-tests/mysql-$version
 

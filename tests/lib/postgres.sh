@@ -7,6 +7,7 @@
 # own packages, in two minutes. The command has mounts and processes of its own, and PG_VERSION and PG_BIN in its
 # environment. Needs root.
 set -eu
+umask 022 # other users run what this installs
 version=$1
 shift
 case $version in

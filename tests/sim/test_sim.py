@@ -5,11 +5,13 @@ import os
 import pytest
 
 from expect import run
+from harness.selection import skip_if_not_built
 
 pytestmark = [pytest.mark.busy, pytest.mark.timeout(1800)]
 
 
 def simulate(program, *options):
+    skip_if_not_built(program)
     run(program, "--jobs", str(os.cpu_count()), "--quiet", *options, timeout=None)
 
 

@@ -11,10 +11,13 @@ import pytest
 
 from harness import init, isolation
 from harness.labs import build_folder
+from harness.selection import skip_if_not_built
 
 VALGRIND = ["valgrind", "-q", "--error-exitcode=9", "--leak-check=full", "--errors-for-leak-kinds=definite"]
 # Valgrind is thirty times slower: random tests get fewer seeds, and those that move many megabytes are left out.
 VALGRIND_SIZES = {"RAFT_SEEDS": "20", "WAL_SEEDS": "10", "NODE_SNAPSHOT_TESTS": "11"}
+# What the shell and sysctl print when a test cannot change a setting of its network namespace.
+SYSCTL_REFUSED = re.compile(r"/proc/sys/net/\S+: Read-only file system|^sysctl: .*key", re.M)
 
 TIMING = {
     "test-netlink-socket": ["silent_kernel_is_waited_for_only_so_long"],
@@ -60,6 +63,7 @@ class Program(pytest.File):
 
 class Test(pytest.Item):
     def runtest(self):
+        skip_if_not_built(self.command[0])
         with isolation.private_network() if init.is_isolated() else contextlib.nullcontext():
             done = subprocess.run(self.command, env={**os.environ, **self.variables}, cwd=self.config.rootpath,
                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT, errors="replace", check=False)
@@ -68,6 +72,8 @@ class Test(pytest.Item):
             return
         if done.returncode == 0 and reason:
             pytest.skip(reason[1])
+        if SYSCTL_REFUSED.search(done.stdout) and os.statvfs("/proc/sys/net").f_flag & os.ST_RDONLY:
+            pytest.skip("/proc/sys is read-only")
         pytest.fail("exit status %d\n%s" % (done.returncode, done.stdout), pytrace=False)
 
     def reportinfo(self):

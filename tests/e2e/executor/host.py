@@ -107,7 +107,7 @@ class Host:
         self.waiting = []
         self.peers = []
         self.children = []
-        shutil.copy(LAB / "tools" / "relay.py", self.dir / "relay.py")
+        shutil.copyfile(LAB / "tools" / "relay.py", self.dir / "relay.py")
         self.agent = self.dir / "libexec" / "failoverd-postgres"
         self.agent.parent.mkdir()
         self.agent.write_text(f"#!/bin/sh\nexec /usr/bin/python3 -IS {self.dir}/relay.py agent {self.socket_path}\n")

@@ -28,7 +28,7 @@ class RedisNode(Node):
     def install(self, build):
         super().install(build)
         for name in ("redis-guard.py", "agent.py"):
-            shutil.copy(os.path.join(EXAMPLES, name), self.libexec)
+            os.chmod(shutil.copy(os.path.join(EXAMPLES, name), self.libexec), 0o755)
 
     def processes(self, role):
         if role != "agent":

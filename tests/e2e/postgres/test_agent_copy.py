@@ -106,7 +106,7 @@ def test_copy_takes_its_place_where_names_cannot_be_exchanged(w, build):
     two = w.nodes[1]
     shim = os.path.join(w.dir, "shim-rename.so")
     trace = os.path.join(w.dir, "trace")
-    shutil.copy(os.path.join(build, "e2e/shim-rename.so"), shim)
+    os.chmod(shutil.copy(os.path.join(build, "e2e/shim-rename.so"), shim), 0o755)
     with open(trace, "w", encoding="ascii"):
         os.chmod(trace, 0o666)
     inside = two.inside
