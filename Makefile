@@ -217,7 +217,7 @@ help:
 	@echo 'make             build the programs into build/'
 	@echo 'make deb         build the package for this release of Debian'
 	@echo 'make install     install; DESTDIR= PREFIX=/usr/local'
-	@echo 'make deps        install what all tests need (root); TIER=build, demo or check for less'
+	@echo 'make deps        install what tests need (root); TIER=build|demo|check|all'
 	@echo
 	@echo 'make check       the quick tests, in under ten minutes (root)'
 	@echo 'make check-all   the tests that CI runs (root)'
