@@ -5,11 +5,21 @@
 
 #define STANDS_STILL (5 * USEC_PER_SEC)
 
+/*
+ * While WAL is written, a disk that does not answer counts only as slow. If pg_wal is on another
+ * disk, test commits would keep it so for ever, though every client hangs.
+ */
+static bool would_hide_hung_disk(const struct agent *a)
+{
+        return a->disk.writer && a->proofs.list[PROOF_COMMIT].state == PROOF_PASSED &&
+               instant_reached(a->disk.begun, a->proofs.at[PROOF_COMMIT]);
+}
+
 /* Nothing is written to a primary that is not the master. */
 static bool may_commit(const struct agent *a)
 {
         return proofs_may_probe(a) && server_role(a) == ROLE_PRIMARY &&
-               hold_covers(a, a->epoch.highest, 0);
+               hold_covers(a, a->epoch.highest, 0) && !would_hide_hung_disk(a);
 }
 
 static void prepare_commit(struct agent *a, struct work_order *order, struct details *details)
