@@ -227,6 +227,17 @@ class Node:
                 found.append(pid)
         return found
 
+    def agents(self):
+        """Without their jobs, which are forks with the same command line, and come and go."""
+        pids, parents = self.processes("agent"), {}
+        for pid in pids:
+            try:
+                with open("/proc/%d/stat" % pid, encoding="ascii") as file:
+                    parents[pid] = int(file.read().rsplit(")", 1)[1].split()[1])
+            except (FileNotFoundError, ProcessLookupError):
+                continue
+        return [pid for pid, parent in parents.items() if parent not in pids]
+
     def postmaster(self):
         try:
             with open(os.path.join(self.data_dir, "postmaster.pid"), encoding="ascii") as file:

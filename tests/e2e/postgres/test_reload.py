@@ -110,7 +110,8 @@ DECLARE seen timestamptz[] := '{}'; last timestamptz;
 BEGIN
   WHILE clock_timestamp() < statement_timestamp() + '1s' LOOP
     PERFORM pg_stat_clear_snapshot(), pg_sleep(0.02);
-    SELECT max(query_start) INTO last FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND usename = 'postgres';
+    SELECT max(query_start) INTO last FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND usename = 'postgres'
+      AND backend_start < statement_timestamp();  -- not the short sessions of probes
     IF last <> ALL (seen) THEN seen := seen || last; END IF;
   END LOOP;
   RAISE NOTICE 'asked % times', cardinality(seen);
@@ -122,7 +123,7 @@ def questions_within_a_second(node):
 
 
 def test_health_is_looked_at_as_often_as_configured(lab):
-    before, agent = read(lab.db2), lab.db2.processes("agent")
+    before, agent = read(lab.db2), lab.db2.agents()
     few = questions_within_a_second(lab.db2)
     change(lab.db2, "    port = ", "    health_interval = 50ms\n    port = ")
     try:
@@ -132,7 +133,7 @@ def test_health_is_looked_at_as_often_as_configured(lab):
     finally:
         write(lab.db2, before)
         reload(lab.db2)
-    equal(lab.db2.processes("agent"), agent, "the agent lives")
+    equal(lab.db2.agents(), agent, "the agent lives")
 
 
 def test_address_comes_and_goes_beside_a_held_connection(lab):

@@ -109,7 +109,7 @@ def restart(lab, node):
 def replace(lab, node, build, number):
     """First the agent, which a signal ends, and then the rest: each of them works with the others' old ones."""
     node.install(build)
-    for old in node.processes("agent"):
+    for old in node.agents():
         known = len(node.log())
         kill_pids([old], number)
         wait_for("another agent on " + node.name, lambda n=known: "found the server" in node.log()[n:], poll=0.1)
