@@ -27,6 +27,7 @@ DATABASE = "host=%s port=%d user=app dbname=postgres connect_timeout=2" % (VIP, 
 # old master, the new one, or none. Nothing is allowed before the command.
 HEARD = 1  # until every member has the nodes' reports
 REJOINED = 15  # until the old master is a standby
+PROBED = 5  # until a node in a new role has the first results of its probes
 ALLOWED = {
     ("master_not_serving", "old"): HEARD,
     ("master_not_serving", "new"): HEARD,
@@ -36,6 +37,8 @@ ALLOWED = {
     ("rejoining", "new"): HEARD,  # the same, while it still counts as a passing state
     ("cannot_fail_over", None): HEARD,
     ("rejoining", "old"): REJOINED,
+    ("evidence_pending", "new"): PROBED,
+    ("evidence_pending", "old"): REJOINED + PROBED,
 }
 
 Switchover = collections.namedtuple("Switchover", "began ended old new")

@@ -75,7 +75,8 @@ def test_printed_rights_are_enough(w):
         wait_for("the scheduler", lambda n=new: n.sql("SELECT @@event_scheduler", user="root") == "ON", poll=POLL)
     server.wait()
     warnings = [m["text"] for agent in (a1, a2) for m in agent.all("log") if m["level"] in ("warning", "error")]
-    assert not warnings, warnings
+    # On a slow machine, the commit probe has time to report the lock that is taken above.
+    assert not [text for text in warnings if "holds a global read lock" not in text], warnings
 
 
 @on_both

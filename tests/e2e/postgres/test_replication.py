@@ -209,7 +209,8 @@ def test_strict_waits_for_the_other_site(lab):
     writer = write(lab)
     far.die()
     wait_for("a commit that waits",
-             lambda: "SyncRep" in primary.sql("SELECT wait_event FROM pg_stat_activity"), poll=0.1)
+             lambda: "SyncRep" in primary.sql("SELECT wait_event FROM pg_stat_activity WHERE usename = 'app'"),
+             poll=0.1)
     since = now()
     wait_until_told(primary, "commits of service orders are blocked", "status")
     check(writer.last_ack() < since, "a commit was acknowledged without the other site")
