@@ -24,7 +24,7 @@ static const struct arguments_option options[] = {
                                                              "this member; print a token for each of the others, and exit" },
         { "replace-ca", 0,   NULL,     FIELD(replaces_ca),   "like --init-ca, but with a new CA; the old one stays trusted" },
         { "issue",      0,   "NAME",   FIELD(issue),         "write NAME.crt, NAME.key and ca.crt for a client, and exit" },
-        { "days",       0,   "N",      FIELD(days),          "with --issue: days for which it is valid; default: 3650" },
+        { "days",       0,   "N",      FIELD(days),          "with --issue: days until it expires; default: 3650" },
         { "engine",     0,   NULL,     FIELD(is_engine),     "internal: run as the unprivileged engine" },
         { "version",    0,   NULL,     FIELD(wants_version), "print the version" },
         { "help",       'h', NULL,     FIELD(wants_help),    "print this help" },
@@ -66,9 +66,8 @@ static void print_usage(FILE *file)
               file);
         for (size_t i = 0; i < N_OPTIONS; i++)
                 print_option(&options[i], file);
-        fputs("\n"
-              "SIGTERM stops it and leaves databases and addresses in place until their deadlines,\n"
-              "so a restart within the TTL moves nothing.\n",
+        fputs("\nSIGTERM stops failoverd but leaves databases and virtual IPs in place until the\n"
+              "lease runs out, so a restart within the TTL causes no failover.\n",
               file);
 }
 

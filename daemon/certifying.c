@@ -22,9 +22,9 @@ static bool uses_cluster_ca(const struct conf *conf)
                         "TLS is off here: add \"tls { }\" to the configuration; in a cluster that "
                         "runs without TLS, \"tls { peers = optional  clients = optional }\"");
         else if (conf->tls.ca_file[0])
-                (void)log_error(0,
-                                "the tls block names a CA of your own, %s: get certificates there",
-                                conf->tls.ca_file);
+                (void)log_error(
+                        0, "the tls block names your own CA, %s: get certificates from that CA",
+                        conf->tls.ca_file);
         return conf_tls_uses_cluster_ca(conf);
 }
 
@@ -107,11 +107,11 @@ int certifying_init(const struct conf *conf, bool replaced)
         if (!is_new && !tls_authority_is_here(conf))
                 return log_error(
                         EXIT_FAILURE,
-                        "the cluster has a CA, whose key is not here; run this on a member "
-                        "that has it or, if it is lost, run failoverd --replace-ca");
+                        "the key of the cluster's CA is not on this node; run this command on a "
+                        "member that has it. If the key is lost, run failoverd --replace-ca");
         if ((is_new && tls_authority_create(conf, problem) < 0) || certify_self(conf, problem) < 0)
                 return log_error(EXIT_FAILURE, "%s", problem);
-        printf("%s has a new certificate of the cluster's %sCA, %s\n", conf->node.name,
+        printf("%s has a new certificate from the cluster's %sCA, %s\n", conf->node.name,
                is_new ? "new " : "", conf_tls_path(conf, CONF_TLS_CA).s);
         if (invite_others(conf, problem) < 0)
                 return log_error(EXIT_FAILURE, "%s", problem);
@@ -158,8 +158,8 @@ static int write_client(const char *name, const struct tls_bundle *bundle)
         if (r < 0)
                 return log_error(EX_CANTCREAT, "cannot write into this directory: %s",
                                  strerror(-r));
-        printf("wrote %s, %s and ca.crt; keep a copy of %s, to revoke it by\n", certificate, key,
-               certificate);
+        printf("wrote %s, %s and ca.crt; keep a copy of %s, which you need to revoke it\n",
+               certificate, key, certificate);
         return EXIT_SUCCESS;
 }
 

@@ -59,10 +59,10 @@ int founding_enter(const struct conf *conf)
         if (fd >= 0)
                 (void)close(fd); /* a directory: nothing is written through it */
         if (r < 0)
-                return log_error(r, "cannot give %s to %s", data_dir, user.name);
+                return log_error(r, "cannot change the owner of %s to %s", data_dir, user.name);
         r = geteuid() == 0 ? user_become(&user) : 0;
         if (r < 0)
-                return log_error(r, "cannot become %s", user.name);
+                return log_error(r, "cannot switch to user %s", user.name);
         return 0;
 }
 
@@ -107,8 +107,8 @@ int founding_join(const struct conf *conf, const char *token)
         name = j.node == NODE_NOBODY ? j.invitation.name : members_by_id(&j.members, j.node)->name;
         if (strcmp(name, conf->node.name) != 0) {
                 (void)log_error(0,
-                                "the token is for member \"%s\", but this node is \"%s\"; use it "
-                                "on %s or, if that is this machine, write node \"%s\" { … }",
+                                "the token is for member \"%s\", but this node is \"%s\"; use it on %s. If this "
+                                "machine is that member, write node \"%s\" { … }",
                                 name, conf->node.name, name, name);
                 return EX_CONFIG;
         }
@@ -281,7 +281,7 @@ static int restore(const struct conf *conf, const char *backup, struct restoring
                 return result;
         r->head = *snapshot_reader_head(r->reader);
         if (wal_cluster_name(r->head.cluster_id) != wal_cluster_name(conf->cluster_id))
-                return log_error(-EINVAL, "%s is a backup of another cluster than \"%s\"", backup,
+                return log_error(-EINVAL, "%s is a backup of a different cluster, not of \"%s\"", backup,
                                  conf->cluster.name);
         r->store = snapshot_reader_take(r->reader, INSTANT_NEVER);
         if (!r->store)

@@ -55,7 +55,8 @@ int refusal_wait(const char *path, const struct conf_complaint *complaint, struc
         describe(complaint, words);
         if (!note_path(note) || !is_repeated(note, words))
                 return -EINVAL;
-        (void)snprintf(status, sizeof(status), "STATUS=waiting for a correction: %s",
+        (void)snprintf(status, sizeof(status),
+                       "STATUS=waiting for the configuration to be corrected: %s",
                        words); /* fits */
         systemd_notify(status);
         for (unsigned i = 0; i < LOOKS; i++) {

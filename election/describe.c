@@ -204,10 +204,10 @@ void describe_note(const struct node_note *note, const struct describe_names *na
 static const char *evidence_phrase(enum gossip_evidence e)
 {
         static const char *const phrases[GOSSIP_EVIDENCES] = {
-                [GOSSIP_IS_WELL] = "is well",
+                [GOSSIP_IS_WELL] = "is alive",
                 [GOSSIP_IS_LATE] = "is late",
                 [GOSSIP_IS_SUSPECTED] = "is suspected",
-                [GOSSIP_IS_CONFIRMED] = "answers no member",
+                [GOSSIP_IS_CONFIRMED] = "does not answer any member",
                 [GOSSIP_IS_REFUSED] = "is no longer running",
                 [GOSSIP_IS_DEAD] = "is considered dead",
                 [GOSSIP_SAID_GOODBYE] = "is leaving",
@@ -227,21 +227,21 @@ static const char *event_name(enum node_event_type type)
                 [NODE_HINT] = "hint",
                 [NODE_FORGET] = "client gone",
                 [NODE_ORDER] = "operator's order",
-                [NODE_SPACE] = "room on the disk",
+                [NODE_SPACE] = "disk space",
                 [NODE_CHANGE] = "change of the member list",
                 [NODE_SEEN] = "disk seen",
                 [NODE_GREETED] = "greeting",
-                [NODE_RESIGN] = "this process ends",
+                [NODE_RESIGN] = "this process exits",
                 [NODE_SNAPSHOT_ORDERED] = "snapshot ordered",
                 [NODE_SNAPSHOT_TAKEN] = "snapshot taken",
                 [NODE_SNAPSHOT_PART_READ] = "part of a snapshot read",
                 [NODE_SNAPSHOT_PART_WRITTEN] = "part of a snapshot written",
-                [NODE_CONFIGURED] = "other options",
+                [NODE_CONFIGURED] = "options changed",
                 [NODE_HANDS_STATUS] = "status of the database",
-                [NODE_HANDS_ACK] = "the hands are ready until the deadline",
-                [NODE_CHECKED] = "findings of the checks",
+                [NODE_HANDS_ACK] = "the executor has acknowledged the hold",
+                [NODE_CHECKED] = "results of the checks",
                 [NODE_HANDS_DONE] = "step ended",
-                [NODE_HANDS_CLOSED] = "the hands let go",
+                [NODE_HANDS_CLOSED] = "the executor has released the service",
                 [NODE_HANDS_ADDRESSES] = "addresses changed",
         };
 
@@ -350,7 +350,7 @@ void describe_effect(const struct node_effect *effect, const struct describe_nam
                     effect->sync.number, effect->sync.standbys);
                 break;
         case NODE_LET_GO:
-                say(&t, "let go of %s, lease %" PRIu64, service_name(names, effect->service),
+                say(&t, "release %s, lease %" PRIu64, service_name(names, effect->service),
                     effect->epoch);
                 break;
         case NODE_RUN:
@@ -365,7 +365,7 @@ void describe_effect(const struct node_effect *effect, const struct describe_nam
                 say(&t, "%zu watchers woken", effect->n_watchers);
                 break;
         case NODE_MEMBERS:
-                say(&t, "tell of the member list");
+                say(&t, "announce the member list");
                 break;
         case NODE_SNAPSHOT_TAKE:
                 say(&t, "take a snapshot of entry %" PRIu64, effect->snapshot.index);

@@ -215,7 +215,7 @@ static struct decision propose_list(struct node *n, const struct members *next)
         case RAFT_NOT_CAUGHT_UP:
                 return refuse("it has not caught up with the others yet");
         case RAFT_NO_QUORUM:
-                return refuse("the voters that can be reached would no longer be a quorum");
+                return refuse("the reachable voters would no longer form a quorum");
         case RAFT_BAD_CHANGE:
                 return refuse("only one voter at a time can be added or removed, and one must remain");
         default:

@@ -154,7 +154,7 @@ static const char *local_objection(const struct node *n, const struct node_event
         if (event->order == NODE_ORDER_BOOTSTRAP && s->address_problem[0] != '\0')
                 return s->address_problem;
         if (event->order == NODE_ORDER_CLONE && s->view.lease != FAILOVER_LEASE_THEIRS)
-                return "no other node is master: there is nothing to copy";
+                return "no other node is master: there is nothing to clone";
         return NULL;
 }
 
@@ -191,7 +191,8 @@ static const char *move_objection(const struct node *n, const struct node_event 
         if (s->view.epoch == 0)
                 return "the service has never had a master: bootstrap it first";
         if (event->order == NODE_ORDER_SWITCHOVER && s->view.lease == FAILOVER_LEASE_FREE)
-                return "the service has no master to switch over from; see why-not and failover";
+                return "the service has no master to switch over from; "
+                       "see failoverctl why-not and failoverctl failover";
         return NULL;
 }
 

@@ -224,7 +224,7 @@ void node_request_refused(struct node *n, uint64_t sequence, bool is_full)
         }
         if (!q->forgotten)
                 node_answer(n, q->request, NODE_FULL, NULL,
-                            "the disk of the leader is full, or those of a majority");
+                            "the disk is full on the leader or on a majority of the members");
         end(n, q);
 }
 

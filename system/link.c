@@ -127,7 +127,7 @@ static void handle_line(struct link *l, const char *line, size_t n)
         if (type)
                 l->events->message(l, type, message, l->userdata);
         else if (l->events->garbage)
-                l->events->garbage(l, message ? "no object with a type" : error.text, l->userdata);
+                l->events->garbage(l, message ? "not an object with a type" : error.text, l->userdata);
         else
                 tell_closed(l, -EBADMSG);
         json_decref(message);

@@ -98,7 +98,7 @@ static bool check_list(struct edit *e, const json_t *object, const char *key)
 
         json_array_foreach(list, i, item)
                 is_good &= json_string_length(item) > 0;
-        return is_good || edit_refuse(e, 400, "\"%s\" must be a list of strings, none empty", key);
+        return is_good || edit_refuse(e, 400, "\"%s\" must be a list of non-empty strings", key);
 }
 
 /* "user", for the table "users". */
@@ -142,8 +142,8 @@ static bool check_role(struct edit *e, const char *role)
                 return edit_refuse(e, 400, "%s: name a directory, as in keys:/service/demo", role);
         return role_is_built_in(role) || find(e, "roles", role) ||
                edit_refuse(e, 404,
-                           "Role %.64s does not exist. Built in are read, operate, admin, keys, "
-                           "keys:/DIRECTORY and read:/DIRECTORY.",
+                           "Role %.64s does not exist. The built-in roles are read, operate, "
+                           "admin, keys, keys:/DIRECTORY and read:/DIRECTORY.",
                            role);
 }
 
@@ -294,7 +294,8 @@ bool edit_put_account(struct edit *e)
         if (e->hash && !is_in(e, "users"))
                 return edit_refuse(e, 400, "only users have a \"password\"");
         if (changes_roles && has_items(e->body, "roles"))
-                return edit_refuse(e, 400, "\"roles\" excludes \"grant\" and \"revoke\"");
+                return edit_refuse(e, 400,
+                                   "\"roles\" cannot be combined with \"grant\" or \"revoke\"");
         if (!account)
                 return changes_roles || json_is_false(is_new)
                                ? refuse_entry(e, 404, "does not exist.")
@@ -352,11 +353,13 @@ static bool update_role(struct edit *e, json_t *role)
         json_auto_t *before = json_deep_copy(role);
 
         if (has_patterns(e, "permissions"))
-                return edit_refuse(e, 400, "\"permissions\" excludes \"grant\" and \"revoke\"");
+                return edit_refuse(
+                        e, 400, "\"permissions\" cannot be combined with \"grant\" or \"revoke\"");
         if (!change_patterns(e, role, "grant") || !change_patterns(e, role, "revoke"))
                 return false;
         if (json_equal(role, before))
-                return refuse_entry(e, 400, "does not have what was to be revoked.");
+                return refuse_entry(e, 400,
+                                    "does not have the permission that you want to revoke.");
         return answer(e, 200, show_role(e, e->name));
 }
 

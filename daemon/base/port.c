@@ -35,8 +35,8 @@ static void complain(const struct port *p, int error)
         if (error == -EADDRINUSE)
                 (void)log_error(
                         0,
-                        "another program uses port %s, which is for %s; \"ss -lntup\" shows which. Waiting "
-                        "until it is free",
+                        "another program uses port %s, which is needed for %s; \"ss -lntup\" "
+                        "shows which. Waiting until it is free",
                         at, p->config.user);
         else
                 (void)log_error(error, "cannot listen at %s for %s yet, trying again", at,

@@ -299,7 +299,7 @@ static void on_timer(evutil_socket_t fd, short what, void *userdata)
         (void)fd;
         (void)what;
         if (c->look != 0) {
-                count(c, result_of(RESULT_UNKNOWN, "it hangs, and cannot be ended"));
+                count(c, result_of(RESULT_UNKNOWN, "it hangs and cannot be killed"));
                 arm(c->timer, c->tally.conf->interval);
         } else if (applies(c, c->all->state)) {
                 begin_look(c);

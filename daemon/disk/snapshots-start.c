@@ -106,7 +106,7 @@ static int make_content(const char *dir, const struct wal_founding *founding,
         int fd, r;
 
         if (mkdir(dir, 0700) < 0)
-                return complain(complaint, -errno, "cannot make %s: %s", dir, strerror(errno));
+                return complain(complaint, -errno, "cannot create %s: %s", dir, strerror(errno));
         fd = open_dir(dir);
         if (fd < 0)
                 return complain(complaint, fd, "cannot open %s: %s", dir, strerror(-fd));

@@ -33,9 +33,9 @@ enum {
 };
 
 static const char advice_damage[] =
-        "It may hold what this member has promised to others, so nothing is cut off and the member "
-        "does not start. Check the disk, keep a copy of the directory, and either restore the very "
-        "same file or replace this member by a new one with an empty directory";
+        "It may hold acknowledged votes or writes, so the log is not truncated and the member does not start. Check "
+        "the disk and keep a copy of the directory. Then restore exactly the same file, or replace this member with a "
+        "new, empty one";
 
 /* Everything that recovery needs and wal_open() returns or releases. */
 struct recovery {
@@ -84,7 +84,7 @@ static int complain_damage(struct recovery *rec, const char *file, size_t offset
 static int complain_header(struct recovery *rec, int error, const char *file)
 {
         if (error != -EPROTONOSUPPORT)
-                return complain_damage(rec, file, 0, "its header does not verify");
+                return complain_damage(rec, file, 0, "its header is invalid");
         (void)snprintf(rec->complaint->file, sizeof(rec->complaint->file), "%s", file);
         return complain(rec, error,
                         "%s/%s was written by a newer version of failoverd; this one reads format "
@@ -118,7 +118,7 @@ static int check_renounced(struct recovery *rec)
         if (faccessat(rec->w->dir_fd, OLD_COPY_NAME, F_OK, AT_SYMLINK_NOFOLLOW) < 0)
                 return errno == ENOENT ? 0 : complain_errno(rec, -errno, "look for", OLD_COPY_NAME);
         return complain(rec, -ESTALE,
-                        "%s is an older copy of this member's data, and lacks what the member has promised since. "
+                        "%s is an older copy of this member's data, and lacks what the member has acknowledged since. "
                         "The other members have all of it: move the directory away, remove this member, and let it "
                         "join again",
                         rec->dir);
@@ -186,8 +186,8 @@ static int check_identity(struct recovery *rec, const char *file, uint64_t clust
                                 rec->dir, file, cluster_id, own->cluster_id);
         if (node != own->node)
                 return complain(rec, -EINVAL,
-                                "%s/%s belongs to member %u, this is member %u. A member must not take over the "
-                                "promises of another: use another data directory",
+                                "%s/%s belongs to member %u, this is member %u. A member must not use the log of "
+                                "another: use another data directory",
                                 rec->dir, file, node, own->node);
         return 0;
 }
@@ -286,10 +286,10 @@ static int read_segment(struct recovery *rec, uint64_t number, size_t n_max)
         if (r < 0)
                 return complain_header(rec, r, name);
         if (rec->header.number != number)
-                return complain_damage(rec, name, 0, "it is another segment under this name");
+                return complain_damage(rec, name, 0, "the file contains a different segment");
         if ((number == 1) != (rec->header.previous_end == 0) ||
             (number > 1 && rec->header.previous_end < WAL_HEADER_BYTES))
-                return complain_damage(rec, name, 0, "its header names an impossible place");
+                return complain_damage(rec, name, 0, "its header has an invalid position");
         return check_identity(rec, name, rec->header.cluster_id, rec->header.node);
 }
 
@@ -523,7 +523,7 @@ static int finish_creation(struct recovery *rec)
         rec->meta.node = rec->w->identity.node;
         if (getrandom(&rec->meta.incarnation, sizeof(rec->meta.incarnation), 0) !=
             (ssize_t)sizeof(rec->meta.incarnation))
-                return complain_errno(rec, -errno, "draw an incarnation for", META_NAME);
+                return complain_errno(rec, -errno, "generate a random id for", META_NAME);
         r = sync_parent(rec);
         if (r < 0)
                 return complain_errno(rec, r, "sync", "..");
@@ -638,8 +638,8 @@ int wal_open(const char *dir, const struct wal_options *options, struct wal **re
         rec.w = new_wal(&options->identity, options->segment_bytes);
         if (options->identity.cluster_id == 0 || options->identity.node > MEMBERS_MAX ||
             rec.w->segment_bytes < WAL_SEGMENT_BYTES_MIN)
-                return complain(&rec, -EINVAL, "the log in %s was asked for without an identity",
-                                dir);
+                return complain(&rec, -EINVAL,
+                                "cannot open the log in %s: invalid cluster id, member id or segment size", dir);
         r = recover(&rec);
         if (r < 0)
                 return r;

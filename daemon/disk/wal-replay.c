@@ -62,10 +62,10 @@ static const char *find_batch(const struct wal_replay *replay, const struct segm
                 if (!record_at(s, *ret_offset, &record))
                         return "the checksum of a record is wrong";
                 if (record.seq != seq || record.batch != batch)
-                        return "a record is not the one that must follow";
+                        return "a record is out of sequence";
                 if (record.type == WAL_BATCH_END &&
                     (record.term != replay->seq_next || record.index != seq - replay->seq_next))
-                        return "the end of a batch does not fit its records";
+                        return "the end of a batch does not match its records";
                 *ret_offset += wal_record_size(record.n);
                 if (record.type == WAL_BATCH_END)
                         return NULL;
@@ -104,9 +104,9 @@ static uint64_t term_min(const struct wal_replay *replay)
 static const char *apply_entry(struct wal_replay *replay, const struct wal_record *record)
 {
         if (record->index != replay->base.index_next)
-                return "an entry does not follow on the one before";
+                return "an entry is out of sequence";
         if (record->term < term_min(replay))
-                return "an entry is of an older term than the one before";
+                return "an entry has an older term than the previous one";
         replay->base.index_next++;
         replay->extents.list[replay->extents.n - 1].index_max = record->index;
         MUST_GROW(replay->entries, replay->n_entries, replay->n_entries_max);
@@ -125,7 +125,7 @@ static const char *apply_hard_state(struct wal_replay *replay, const struct wal_
         if (record->index > MEMBERS_MAX)
                 return "a vote is for a member that does not exist";
         if (record->term < replay->term)
-                return "the term falls";
+                return "the term decreases";
         if (record->term == replay->term && replay->vote != NODE_NOBODY &&
             record->index != replay->vote)
                 return "a vote changes within its term";
@@ -139,7 +139,7 @@ static const char *apply_truncate(struct wal_replay *replay, uint64_t index)
         uint64_t n_dropped;
 
         if (index <= replay->base.index)
-                return "a truncation has no index behind the snapshot";
+                return "a truncation reaches into the snapshot";
         if (index >= replay->base.index_next)
                 return NULL;
         n_dropped = replay->base.index_next - index;
@@ -175,7 +175,7 @@ static const char *apply_new_snapshot(struct wal_replay *replay, const struct wa
                 return NULL;
         }
         if (told->index >= replay->base.index_next || (entry && entry->term != told->term))
-                return "a snapshot does not fit the entries";
+                return "a snapshot does not match the entries";
         if (told->spare_index != replay->base.index || told->spare_term != replay->base.term)
                 return "a snapshot does not name the one before";
         replay->base.spare_index = told->spare_index;
@@ -191,7 +191,7 @@ static const char *apply_step_back(struct wal_replay *replay, const struct wal_b
 
         if (told->index != base->spare_index || told->term != base->spare_term ||
             told->spare_index > 0)
-                return "a snapshot stands in that is not the spare one";
+                return "a fallback snapshot is not the recorded spare";
         base->index = told->index;
         base->term = told->term;
         base->spare_index = 0;
@@ -209,11 +209,11 @@ static const char *apply_copy(struct wal_replay *replay, const struct wal_base *
 
                 *base = *told;
                 base->index_next = index_next;
-                return told->index < index_next ? NULL : "a snapshot is behind the end of the log";
+                return told->index < index_next ? NULL : "a snapshot is past the end of the log";
         }
         if (told->index != base->index || told->term != base->term ||
             told->spare_index != base->spare_index || told->spare_term != base->spare_term)
-                return "the segment begins with another snapshot than the log says";
+                return "the segment begins with a different snapshot than the log records";
         return NULL;
 }
 
@@ -240,7 +240,7 @@ const char *wal_replay_check(const struct wal_replay *replay)
         const struct wal_base *base = &replay->base;
 
         if (replay->extents.n > 0 && replay->extents.list[0].number > 1 && base->index == 0)
-                return "what was before it is missing";
+                return "the preceding part of the log is missing";
         if (base->index_next - replay->n_entries > base->index + 1)
                 return "entries between the snapshot and this segment are missing";
         return NULL;
@@ -395,13 +395,13 @@ int wal_replay_segment(struct wal_replay *replay, const struct wal_segment_heade
         int r;
 
         if (header->seq_first == 0 || header->index_first == 0 || header->index_first > INDEX_MAX)
-                return damaged(ret_damage, 0, "its header names an impossible place");
+                return damaged(ret_damage, 0, "its header has an invalid position");
         if (replay->extents.n == 0)
                 replay->seq_next = header->seq_first;
         if (!replay->is_begun)
                 begin_with(replay, header, &s);
         if (header->seq_first != replay->seq_next)
-                return damaged(ret_damage, 0, "the segment does not follow on the one before");
+                return damaged(ret_damage, 0, "the segment does not continue the previous one");
         if (end > n)
                 return damaged(ret_damage, n, "the end of the file is missing");
 

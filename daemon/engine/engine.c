@@ -87,7 +87,7 @@ static void persist(struct engine *e, const struct raft_persist *p)
                 r = disk_submit(e->disk, p->generation, &batch);
         engine_snapshot_recording(e, p);
         if (r < 0) {
-                (void)log_error(r, "cannot write the log; the engine ends, so that it acknowledges nothing more");
+                (void)log_error(r, "cannot write the log; the engine exits, so that it acknowledges nothing more");
                 stop(e, EXIT_FAILURE);
         }
 }
@@ -352,7 +352,8 @@ static void look_at_space(struct engine *e, int space_error)
                 return;
         if (space_error < 0)
                 (void)log_warning(space_error,
-                                  "no space for the next segment of the log: new writes are refused until there is");
+                                  "no space for the next segment of the log: "
+                                  "new writes are refused until space is freed");
         else
                 log_info("there is space for the log again");
         engine_feed(e, &(struct node_event){ .type = NODE_SPACE, .ok = space_error == 0 });
@@ -367,7 +368,7 @@ static void on_disk(evutil_socket_t fd, short what, void *userdata)
         (void)what;
         if (p.error < 0) {
                 (void)log_error(p.error,
-                                "the log cannot be written; the engine ends, so that it acknowledges nothing more");
+                                "the log cannot be written; the engine exits, so that it acknowledges nothing more");
                 stop(e, EXIT_FAILURE);
                 return;
         }

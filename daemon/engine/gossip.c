@@ -57,7 +57,7 @@ static void start_rpc(struct engine *e)
                 return;
         r = endpoint_parse(c->rpc_listen, GOSSIP_RPC_PORT, &at);
         if (r < 0)
-                (void)log_warning(r, "the serf client's protocol is off: cannot listen at %s",
+                (void)log_warning(r, "the serf RPC interface is off: cannot listen at %s",
                                   c->rpc_listen);
         else
                 e->gossip_rpc = gossip_rpc_new(e->base, &at, c->rpc_key, e->gossip, e->calls->judge_rpc, e->api);

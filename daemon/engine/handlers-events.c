@@ -35,7 +35,7 @@ static void tell(struct engine *e, const char *event, const struct node_note *no
                                                              e->conf->services[note->service]->name,
                                                              "epoch", (json_int_t)note->epoch,
                                                              "reason", note->text)) < 0)
-                (void)log_warning(-ENOMEM, "the handlers of %s miss a part of the event", event);
+                (void)log_warning(-ENOMEM, "the handlers of %s get incomplete event data", event);
         handlers_failover(e->handlers, event, object);
 }
 
@@ -58,7 +58,7 @@ static void leader_changed(struct engine *e, node_id leader)
         if (leader == NODE_NOBODY) {
                 if (e->had_leader && !e->is_quorum_lost && !evtimer_pending(e->leaderless, NULL) &&
                     evtimer_add(e->leaderless, &tv) < 0)
-                        (void)log_warning(-ENOMEM, "no handler will be told that the quorum is lost");
+                        (void)log_warning(-ENOMEM, "cannot notify handlers that the quorum is lost");
                 return;
         }
         (void)evtimer_del(e->leaderless); /* it exists */

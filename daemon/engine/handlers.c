@@ -91,7 +91,7 @@ static json_t *value_of(struct raw text)
 static void set(json_t *environment, const char *name, struct raw value)
 {
         if (json_object_set_new(environment, name, value_of(value)) < 0)
-                (void)log_warning(-ENOMEM, "a handler runs without %s", name);
+                (void)log_warning(-ENOMEM, "cannot set %s for a handler", name);
 }
 
 static void set_number(json_t *environment, const char *name, uint64_t value)

@@ -19,7 +19,7 @@ static void tell(struct link *l, json_t *message)
         int r = link_send(l, message);
 
         if (r < 0)
-                (void)log_error(r, "cannot send an order to the executor");
+                (void)log_error(r, "cannot send a command to the executor");
 }
 
 static json_t *peer_object(const struct conf *conf, const struct conf_service *s, node_id id)
@@ -329,7 +329,7 @@ static void read_status(const struct conf *conf, const json_t *message,
         if (reason && reason[0] != '\0')
                 (void)strncpy(ret->reason, reason, sizeof(ret->reason) - 1);
         else if (gtid_error[0] != '\0')
-                (void)snprintf(ret->reason, sizeof(ret->reason), "its agent sends a wrong gtid: %.*s",
+                (void)snprintf(ret->reason, sizeof(ret->reason), "its agent sent an invalid gtid: %.*s",
                                (int)sizeof(ret->reason) - 40, gtid_error);
 }
 

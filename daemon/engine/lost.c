@@ -39,7 +39,7 @@ static bool read_message(json_t *message, struct lost *ret)
         else if (l.tables && !json_is_object(l.tables))
                 complaint = "\"tables\" must be an object";
         if (complaint)
-                (void)log_warning(0, "the agent of %s sent a wrong \"lost\" message: %s",
+                (void)log_warning(0, "the agent of %s sent an invalid \"lost\" message: %s",
                                   message_get_string(message, "service"), complaint);
         else
                 *ret = l;

@@ -35,7 +35,7 @@ static const char *why_uninformed(const struct engine *e)
         if (!node_is_current(e->node))
                 return "has not caught up with the cluster";
         if (!raft_is_voter(raft_members(raft), e->conf->self))
-                return "has no vote, and gets no reports on services";
+                return "is a non-voting member and gets no reports on services";
         return NULL;
 }
 

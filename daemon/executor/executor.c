@@ -111,7 +111,7 @@ static void on_stop(evutil_socket_t signo, short what, void *userdata)
         if (x->is_shutdown)
                 log_info("stopping: the machine is shutting down, and so are its databases");
         else
-                log_info("stopping (%s): databases and addresses stay until their deadlines",
+                log_info("stopping (%s): databases and virtual IPs stay until their deadlines",
                          strsignal((int)signo));
         systemd_notify("STOPPING=1");
         child_signal(&x->engine.supervisor.child, SIGTERM);
@@ -292,7 +292,7 @@ static int set_up(struct executor *x)
 
         r = clock_boot_id(x->boot_id);
         if (r < 0)
-                return log_error(r, "cannot read the id of this boot");
+                return log_error(r, "cannot read the boot id");
         r = find_engine_user(x);
         if (r == 0)
                 r = make_base(x);

@@ -140,7 +140,7 @@ static void raise_alarm(struct service *s)
                                         .service = s->conf->name,
                                         .epoch = s->hold.epoch,
                                         .message_id = MESSAGE_UNPROVED },
-                  "the lease has expired and %s: another node may become master beside this one",
+                  "the lease has expired and %s: another node may become master while this one still serves",
                   reason);
         say_closed(s, false, reason);
         kill_ourselves(s);
@@ -333,7 +333,7 @@ void grip_adopt(struct service *s)
                 log_event(&(struct log_fields){ .priority = LOG_NOTICE,
                                                 .service = s->conf->name,
                                                 .epoch = s->hold.epoch },
-                          "took over the hold of the previous failoverd, %.1f s before its end",
+                          "took over the hold of the previous failoverd, with %.1f s left",
                           (double)instant_until(s->hold.demote_at, clock_now()) / USEC_PER_SEC);
                 return;
         case HOLD_FILE_OVER:

@@ -47,7 +47,7 @@ void hold_file_write(struct service *s)
         if (r == 0)
                 s->has_hold_file = true;
         else
-                (void)log_warning(r, "cannot write the file of the hold of %s", s->conf->name);
+                (void)log_warning(r, "cannot write the hold file of %s", s->conf->name);
 }
 
 void hold_file_remove(struct service *s)

@@ -102,16 +102,18 @@ void ownership_give(int dir_fd, const char *dir, const char *name, const struct 
                 return;
         give_tree(&g, dir_fd, name, 0);
         if (g.n_given > 0)
-                log_info("gave %s/%s to %s: %u files and directories had another owner", dir, name,
-                         user->name, g.n_given);
+                log_info("changed the owner of %s/%s to %s: "
+                         "%u files and directories had another owner",
+                         dir, name, user->name, g.n_given);
         if (g.error == -EMLINK)
                 (void)log_warning(
                         0,
-                        "%s in %s/%s belongs to another user and has a hard link: give it to %s with chown",
+                        "%s in %s/%s belongs to another user and has a hard link: change its "
+                        "owner to %s with chown",
                         g.refused, dir, name, user->name);
         else if (g.error < 0)
-                (void)log_warning(g.error, "cannot give %s in %s/%s to %s", g.refused, dir, name,
-                                  user->name);
+                (void)log_warning(g.error, "cannot change the owner of %s in %s/%s to %s",
+                                  g.refused, dir, name, user->name);
 }
 
 /* A file of the engine, and the one that will take its place. */

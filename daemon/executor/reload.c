@@ -44,12 +44,11 @@ static int read_files(struct executor *x, struct conf **ret, char *why, size_t s
         }
         r = conf_compare(x->conf, next, &x->reload.changes);
         if (r < 0) {
-                (void)snprintf(
-                        why, size,
-                        "%s: this is node \"%s\" of cluster \"%s\", and it names node \"%s\" of cluster "
-                        "\"%s\"",
-                        x->config->path, x->conf->node.name, x->conf->cluster.name, next->node.name,
-                        next->cluster.name);
+                (void)snprintf(why, size,
+                               "%s: this is node \"%s\" of cluster \"%s\", but the file names node "
+                               "\"%s\" of cluster \"%s\"",
+                               x->config->path, x->conf->node.name, x->conf->cluster.name,
+                               next->node.name, next->cluster.name);
                 return r;
         }
         conf_compare_members(next, x->places, x->n_places, &x->reload.changes);

@@ -94,7 +94,7 @@ static const char *refusal(const struct service *s, const struct request *q)
         if (q->kind->for_agent && !service_database(s))
                 return "the service has no database here";
         if (q->kind->needs_hold && !grip_allows(s, q->epoch, ADDRESS_BUDGET))
-                return "there is no valid hold of this epoch";
+                return "this node's lease is missing or about to expire, or the service is being released";
         if (!q->kind->ends_service && s->grip > GRIP_HELD)
                 return "the service is being released";
         if (q->kind->for_agent && service_database(s)->steps.n == STEPS_MAX)
@@ -206,7 +206,7 @@ static void arm_address_turn(struct executor *x)
         const struct timeval at_once = { 0 };
 
         if (evtimer_add(x->address_turn, &at_once) < 0)
-                (void)log_warning(0, "cannot arm the turn of the next address");
+                (void)log_warning(0, "cannot schedule the next virtual IP");
 }
 
 void step_address_turn(evutil_socket_t fd, short what, void *executor)

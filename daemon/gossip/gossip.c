@@ -177,7 +177,7 @@ static int word(const struct gossip_effect *e, char *ret, size_t size)
                                e->name);
                 return LOG_WARNING;
         case GOSSIP_NOTE_OUR_NAME:
-                (void)snprintf(ret, size, "another node at %s has the name of this one, %s", peer, e->name);
+                (void)snprintf(ret, size, "another node at %s has the same name as this one, %s", peer, e->name);
                 return LOG_WARNING;
         case GOSSIP_NOTE_JOIN_FAILED:
                 (void)snprintf(ret, size, "cannot exchange state with %s: %s", peer, e->text);
@@ -189,7 +189,7 @@ static int word(const struct gossip_effect *e, char *ret, size_t size)
         case GOSSIP_NOTES:
                 break;
         }
-        (void)snprintf(ret, size, "this node ran late, so missed answers do not count");
+        (void)snprintf(ret, size, "this node was delayed, so missed answers do not count");
         return LOG_DEBUG;
 }
 
@@ -263,8 +263,8 @@ static void carry_out(struct gossiper *g, const struct gossip_effect *e)
                 return;
         case GOSSIP_EXPELLED:
                 (void)log_error(0,
-                                "gossip: most members know another node by this name; gossip is off here until the "
-                                "next start");
+                                "gossip: most members know another node by this name; gossip is off here until "
+                                "failoverd is restarted");
                 break;
         case GOSSIP_CHANGED:
         case GOSSIP_HEARD_EVENT:

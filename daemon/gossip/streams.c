@@ -92,7 +92,7 @@ static void arm(struct stream *s, usec_t length)
         struct timeval tv = timeval_of(length);
 
         if (evtimer_add(s->timer, &tv) < 0)
-                (void)log_warning(-ENOMEM, "cannot limit a connection of gossip");
+                (void)log_warning(-ENOMEM, "cannot set the limits of a gossip connection");
 }
 
 /* What is still to be sent goes first. */
@@ -110,7 +110,7 @@ static void say(struct stream *s, struct raw text)
 
         if (envelope_put_stream(s->streams->config.envelope, text, s->is_ours, &b) < 0 ||
             bufferevent_write(s->connection, b.bytes, b.n) < 0)
-                (void)log_warning(0, "cannot write a message of gossip");
+                (void)log_warning(0, "cannot write a gossip message");
         buffer_done(&b);
 }
 

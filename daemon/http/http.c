@@ -146,7 +146,7 @@ static bool sweep(struct http *h, enum connection_state state)
                     !instant_reached(instant_after(c->since, limit * USEC_PER_SEC), now))
                         again |= limit > 0;
                 else if (c->is_shaking)
-                        handshake_refuse(c, "its handshake takes too long");
+                        handshake_refuse(c, "its handshake timed out");
                 else
                         connection_close(c);
         }
@@ -281,7 +281,7 @@ static size_t allowed_connections(void)
                 return HTTP_CONNECTIONS_MAX;
         allowed = l.rlim_cur > HTTP_DESCRIPTORS_LEFT ? l.rlim_cur - HTTP_DESCRIPTORS_LEFT : 1;
         (void)log_warning(
-                0, "only %zu clients at a time: the limit of open files is %llu, not %llu",
+                0, "only %zu clients can connect at a time: the limit of open files is %llu, not %llu",
                 allowed, (unsigned long long)l.rlim_cur, (unsigned long long)wanted);
         return allowed;
 }

@@ -79,14 +79,14 @@ static bool fits(const struct peer *peer, const struct peers_greeting *greeting,
 
         if (greeting->cluster_id != c->cluster_id)
                 return refuse(ret,
-                              "member %u is of cluster %016" PRIx64 ", member %u of %016" PRIx64,
+                              "member %u belongs to cluster %016" PRIx64 ", member %u to %016" PRIx64,
                               greeting->from, greeting->cluster_id, c->self, c->cluster_id);
         if (greeting->to != c->self)
                 return refuse(ret, "this is member %u, not %u", c->self, greeting->to);
         if (peer->incarnation && greeting->incarnation != peer->incarnation)
                 return refuse(ret,
-                              "member %u has a different data directory than before: its promises are lost, so it "
-                              "must not vote",
+                              "member %u has a different data directory than before and has lost its log, "
+                              "so it must not vote",
                               greeting->from);
         return true;
 }
@@ -103,8 +103,8 @@ static bool is_recognised(const struct peer *peer, const struct peers_greeting *
             c->recognise(c->userdata, greeting->from, greeting->incarnation, &greeting->milestones))
                 return true;
         return refuse(ret,
-                      "member %u runs on an older copy of its data directory: it lacks newer promises, so it must "
-                      "not vote",
+                      "member %u runs on an older copy of its data directory and lacks newer entries, "
+                      "so it must not vote",
                       greeting->from);
 }
 
@@ -224,7 +224,7 @@ static void hear_answer(struct conn *conn, const struct peers_greeting *greeting
         char reason[PEERS_REASON_SIZE];
 
         if (greeting->is_outdated && was_overtaken(conn)) {
-                conn_lose(conn, "the log here has changed meanwhile");
+                conn_lose(conn, "this member's log has changed in the meantime");
                 return;
         }
         if (greeting->is_outdated && greeting->from == peer->member.node &&
@@ -272,7 +272,7 @@ void conn_greeted(struct conn *conn, const uint8_t *bytes, size_t n)
                 return;
         }
         if (r == -EPROTONOSUPPORT) {
-                (void)refuse(reason, "protocol version %" PRIu32 " meets version %d", version,
+                (void)refuse(reason, "protocol version %" PRIu32 " is incompatible with version %d", version,
                              PEERS_PROTOCOL_VERSION);
                 if (!conn->is_ours) {
                         conn_refuse(conn, NULL, reason);
@@ -281,7 +281,7 @@ void conn_greeted(struct conn *conn, const uint8_t *bytes, size_t n)
                 peers_tell_refusal(conn->peer, PEERS_REFUSED, reason);
                 conn_lose(conn, reason);
         } else if (r < 0) {
-                conn_lose(conn, "the peer is not a member of failoverd");
+                conn_lose(conn, "the peer does not speak failoverd's protocol");
         } else if (conn->is_ours) {
                 hear_answer(conn, &greeting);
         } else {

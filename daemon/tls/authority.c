@@ -142,7 +142,7 @@ int tls_authority_create(const struct conf *conf, char problem[static TLS_PROBLE
                 return r;
         X509V3_set_ctx(&ctx, ca, ca, NULL, NULL, 0);
         if (!begin(ca, conf, key, CA_LIFETIME_DAYS) || !describe_ca(&ctx) || !sign(&ctx, key))
-                return problem_set(problem, -EIO, "cannot make a CA: %s", problem_of_openssl());
+                return problem_set(problem, -EIO, "cannot create a CA: %s", problem_of_openssl());
         must_succeed(X509_add_cert(cas, ca, X509_ADD_FLAG_PREPEND | X509_ADD_FLAG_UP_REF));
         bundle.ca = certificates_print(cas);
         bundle.ca_key = private_key_print(key);
@@ -200,7 +200,7 @@ int tls_authority_issue(const struct conf *conf, const struct tls_subject *subje
         X509V3_set_ctx(&ctx, a.signer, c, NULL, NULL, 0);
         if (!begin(c, conf, key, subject->days) || !describe_subject(&ctx, subject) ||
             !sign(&ctx, a.key))
-                return problem_set(problem, -EIO, "cannot make a certificate: %s",
+                return problem_set(problem, -EIO, "cannot create a certificate: %s",
                                    problem_of_openssl());
         *ret = (struct tls_bundle){
                 .ca = certificates_print(a.trusted),

@@ -92,7 +92,7 @@ int certificates_read(const char *path, STACK_OF(X509) * *ret,
                 must_succeed(sk_X509_push(list, c) > 0);
         if (!is_at_end() || sk_X509_num(list) <= 0)
                 return problem_set(problem, -EBADMSG,
-                                   "%s must hold whole certificates in PEM format", path);
+                                   "%s must contain complete certificates in PEM format", path);
         *ret = TAKE_PTR(list);
         return 0;
 }
@@ -105,9 +105,9 @@ int private_key_read(const char *path, EVP_PKEY **ret, char problem[static TLS_P
         if (r < 0)
                 return r;
         if (!PEM_read_bio_PrivateKey(bio, ret, NULL, NO_PASSPHRASE))
-                return problem_set(problem, -EBADMSG,
-                                   "%s must hold a private key in PEM format, without a passphrase",
-                                   path);
+                return problem_set(
+                        problem, -EBADMSG,
+                        "%s must contain a private key in PEM format, without a passphrase", path);
         return 0;
 }
 
@@ -125,7 +125,7 @@ int revocations_read(const char *path, X509_STORE *into, char problem[static TLS
         }
         if (!is_at_end() || n == 0)
                 return problem_set(problem, -EBADMSG,
-                                   "%s must hold whole revocation lists in PEM format", path);
+                                   "%s must contain complete revocation lists in PEM format", path);
         must_succeed(X509_STORE_set_flags(into, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL));
         return 0;
 }

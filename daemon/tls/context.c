@@ -93,10 +93,10 @@ static int verify_own(const struct tls *t, SSL_CTX *c, int64_t *ret_expires,
         error = trust_verify(&q, ret_expires);
         if (error == X509_V_OK)
                 return 0;
-        return problem_set(problem, error == X509_V_ERR_CERT_NOT_YET_VALID ? -EAGAIN : -EINVAL,
-                           "%s is not valid by %s: %s", conf_tls_path(t->conf, CONF_TLS_CERT).s,
-                           conf_tls_path(t->conf, CONF_TLS_CA).s,
-                           X509_verify_cert_error_string(error));
+        return problem_set(
+                problem, error == X509_V_ERR_CERT_NOT_YET_VALID ? -EAGAIN : -EINVAL,
+                "%s cannot be verified with %s: %s", conf_tls_path(t->conf, CONF_TLS_CERT).s,
+                conf_tls_path(t->conf, CONF_TLS_CA).s, X509_verify_cert_error_string(error));
 }
 
 int context_load(const struct tls *t, SSL_CTX **ret, int64_t *ret_expires,
@@ -109,8 +109,8 @@ int context_load(const struct tls *t, SSL_CTX **ret, int64_t *ret_expires,
         if (r == -ENOENT && !t->conf->tls.cert_file[0])
                 return problem_set(
                         problem, r,
-                        "there is no certificate; run failoverd --init-ca on one member, "
-                        "and what it prints on the others");
+                        "there is no certificate; run failoverd --init-ca on one member, then run "
+                        "the commands that it prints on the others");
         if (r == 0)
                 r = load_trust(c, t->conf, problem);
         if (r == 0)

@@ -60,8 +60,8 @@ static int reach(const struct tls_invitation *i, SSL **ret, char problem[static 
         certificate_fingerprint(SSL_get0_peer_certificate(ssl), fingerprint);
         if (strcmp(fingerprint, i->fingerprint) != 0)
                 return problem_set(problem, -EPERM,
-                                   "%s does not have the certificate that the token names; it has "
-                                   "got a new one since, or is another machine",
+                                   "%s does not have the certificate that the token names; its "
+                                   "certificate was replaced, or it is a different machine",
                                    where);
         *ret = TAKE_PTR(ssl);
         return 0;

@@ -70,7 +70,8 @@ int tls_invite(const struct conf *conf, const char *name, struct tls_invitation 
                 return r;
         if (RAND_priv_bytes(secret, sizeof(secret)) != 1 ||
             !OPENSSL_buf2hexstr_ex(i.secret, sizeof(i.secret), NULL, secret, sizeof(secret), '\0'))
-                return problem_set(problem, -EIO, "cannot make a secret: %s", problem_of_openssl());
+                return problem_set(problem, -EIO, "cannot generate a secret: %s",
+                                   problem_of_openssl());
         certificate_fingerprint(sk_X509_value(own, 0), i.fingerprint);
         (void)snprintf(i.name, sizeof(i.name), "%s", name); /* fits */
         r = record_write(path_of(conf, name, path), &i);

@@ -141,7 +141,7 @@ static void load(struct tls *t)
                 buffer_clear(&t->stamp); /* that passes without a change of the files */
         if (strcmp(problem, t->status.problem) != 0)
                 (void)log_warning(0, "TLS: %s%s", problem,
-                                  t->context ? "; the files as they were before stay in use" : "");
+                                  t->context ? "; the previously loaded files stay in use" : "");
         memcpy(t->status.problem, problem, sizeof(problem));
 }
 

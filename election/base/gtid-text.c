@@ -74,7 +74,7 @@ static int parse_mariadb(struct text *t, struct gtid_set *s)
         if (!take_number(t, UINT32_MAX, &domain) || !take(t, '-') ||
             !take_number(t, UINT32_MAX, &server) || !take(t, '-') ||
             !take_number(t, UINT64_MAX - 1, &r.last))
-                return complain(t, "not a GTID of MariaDB, as 0-1-270, nor one of MySQL");
+                return complain(t, "neither a MariaDB GTID, such as 0-1-270, nor a MySQL GTID");
         gtid_set_mariadb_source(&r, (uint32_t)domain, (uint32_t)server);
         return add(t, s, GTID_MARIADB, &r);
 }
@@ -140,10 +140,10 @@ static int parse_mysql(struct text *t, struct gtid_set *s)
                         if (!take_tag(t, r.tag))
                                 return complain(t, "a tag has at most 32 characters");
                         if (!take(t, ':'))
-                                return complain(t, "no interval behind a tag");
+                                return complain(t, "no interval after a tag");
                 }
                 if (!take_interval(t, &r))
-                        return complain(t, "not an interval of numbers from 1, as 5 or 1-4");
+                        return complain(t, "not an interval of numbers from 1, such as 5 or 1-4");
                 error = add(t, s, GTID_MYSQL, &r);
         } while (error == 0 && take(t, ':'));
         return error;
@@ -172,7 +172,7 @@ int gtid_parse(const char *text, struct gtid_set *ret, char ret_error[static GTI
                         return r;
                 skip_space(&t);
                 if (*t.at != ',' && *t.at != '\0' && strncmp(t.at, more, strlen(more)) != 0)
-                        return complain(&t, "a comma is missing behind it");
+                        return complain(&t, "a comma is missing after it");
         }
         *ret = s;
         return 0;

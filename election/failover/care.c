@@ -101,7 +101,7 @@ static bool close_intruder(struct failover *f, const struct failover_view *v)
                 return true;
         }
         care_drop(f);
-        failover_note(f, "the database runs as a primary without the lease: closing it");
+        failover_note(f, "the database runs as a primary without the lease: shutting it down");
         /* It ends its clients first, and then writes down what a rejoin has to know; without that, all is copied. */
         f->demote_mode = FAILOVER_MODE_FAST;
         care_run(f, v, FAILOVER_STEP_DEMOTE, FAILOVER_STEP_LIMIT, NODE_NOBODY);
@@ -210,7 +210,7 @@ static void freeze_early(struct failover *f, const struct failover_view *v)
 /* Nobody misses a standby for a moment. What finds it closed starts it, with the new programs. */
 static void close_for_upgrade(struct failover *f, const struct failover_view *v)
 {
-        failover_note(f, "the database's programs were upgraded: restarting it");
+        failover_note(f, "the database's binaries were upgraded: restarting it");
         care_run(f, v, FAILOVER_STEP_DEMOTE, FAILOVER_STEP_LIMIT, NODE_NOBODY);
         f->effects[f->n_effects - 1].mode = FAILOVER_MODE_FAST;
 }

@@ -34,7 +34,7 @@ void health_tell(struct failover *f, const struct failover_view *v)
                 f->is_told_ill = false;
         } else if (!f->is_told_ill && instant_reached(next, v->now)) {
                 failover_note(f, "the service is unhealthy: %s",
-                              own->reason[0] ? own->reason : "its agent names no reason");
+                              own->reason[0] ? own->reason : "its agent gave no reason");
                 f->is_told_ill = true;
                 f->ill_told_at = v->now;
         } else if (!f->is_told_ill) {

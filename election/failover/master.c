@@ -282,25 +282,25 @@ static const struct master_rule rules[] = {
         { FAILOVER_CANDIDATE,   MASTER_TIMED_OUT,      rest,           FAILOVER_STANDBY,     "this node may not take the lease now" },
 
         { FAILOVER_CAMPAIGNING, MASTER_LEASE_OURS,     promote,        FAILOVER_PROMOTING,   "the lease was granted" },
-        { FAILOVER_CAMPAIGNING, MASTER_LEASE_THEIRS,   rest,           FAILOVER_STANDBY,     "another node was faster" },
+        { FAILOVER_CAMPAIGNING, MASTER_LEASE_THEIRS,   rest,           FAILOVER_STANDBY,     "another node got the lease first" },
         { FAILOVER_CAMPAIGNING, MASTER_LEASE_EARLIER,  demote,         FAILOVER_DEMOTING,    "the lease was granted too late to be used" },
         { FAILOVER_CAMPAIGNING, MASTER_TIMED_OUT,      rest,           FAILOVER_STANDBY,     "no answer to the request for the lease" },
 
-        { FAILOVER_PROMOTING,   MASTER_STEPS_DONE,     rule,           FAILOVER_MASTER,      "all is in place" },
+        { FAILOVER_PROMOTING,   MASTER_STEPS_DONE,     rule,           FAILOVER_MASTER,      "the promotion is complete" },
         { FAILOVER_PROMOTING,   MASTER_STEPS_FAILED,   demote,         FAILOVER_DEMOTING,    "the promotion failed" },
 
-        { FAILOVER_MASTER,      MASTER_ORDERED,        hand_over,      FAILOVER_SWITCHING,   "the operator has ordered a switchover" },
+        { FAILOVER_MASTER,      MASTER_ORDERED,        hand_over,      FAILOVER_SWITCHING,   "the operator has requested a switchover" },
         { FAILOVER_MASTER,      MASTER_DRAINED,        hand_over,      FAILOVER_SWITCHING,   "this node is being drained, and another node can take over" },
         { FAILOVER_MASTER,      MASTER_STOPPED,        hand_over,      FAILOVER_SWITCHING,   "failoverd is stopping here, and no other node can take over" },
-        { FAILOVER_MASTER,      MASTER_RESTART_ORDERED, renew,         FAILOVER_RESTARTING,  "the operator has ordered a restart of the database" },
-        { FAILOVER_MASTER,      MASTER_OUTDATED,       hand_over,      FAILOVER_SWITCHING,   "the database's programs were upgraded, and another node can take over" },
+        { FAILOVER_MASTER,      MASTER_RESTART_ORDERED, renew,         FAILOVER_RESTARTING,  "the operator has requested a restart of the database" },
+        { FAILOVER_MASTER,      MASTER_OUTDATED,       hand_over,      FAILOVER_SWITCHING,   "the database's binaries were upgraded, and another node can take over" },
         { FAILOVER_MASTER,      MASTER_UNADDRESSED,    hand_over,      FAILOVER_SWITCHING,   "clients cannot reach this node, and another node can take over" },
         { FAILOVER_MASTER,      MASTER_UNHEALTHY,      hand_over,      FAILOVER_SWITCHING,   "the service is unhealthy here, and another node can take over" },
         { FAILOVER_MASTER,      MASTER_DATABASE_LOST,  demote,         FAILOVER_DEMOTING,    "the database failed and another node can take over" },
         { FAILOVER_MASTER,      MASTER_NOT_PRIMARY,    demote,         FAILOVER_DEMOTING,    "this node no longer has a primary" },
         { FAILOVER_MASTER,      MASTER_RECOVERY_LONG,  close_by_force, FAILOVER_DEMOTING,    "the database is slow to recover, and another node can take over" },
         { FAILOVER_MASTER,      MASTER_DATABASE_RESTARTABLE, restart,  FAILOVER_RESTARTING,  "the database failed and is being restarted here" },
-        { FAILOVER_MASTER,      MASTER_DATABASE_READ_ONLY, restart,    FAILOVER_RESTARTING,  "somebody else started the database, which accepts no writes: opening it" },
+        { FAILOVER_MASTER,      MASTER_DATABASE_READ_ONLY, restart,    FAILOVER_RESTARTING,  "the database was started outside failoverd and accepts no writes: making it writable" },
 
         { FAILOVER_RESTARTING,  MASTER_STEPS_DONE,     rule,           FAILOVER_MASTER,      "the database is running again" },
         { FAILOVER_RESTARTING,  MASTER_RECOVERY_LONG,  close_by_force, FAILOVER_DEMOTING,    "the database is slow to recover, and another node can take over" },
@@ -328,7 +328,7 @@ static const struct master_rule rules[] = {
         { FAILOVER_SWITCHING,   MASTER_CLOSED,         release,        FAILOVER_RELEASING,   "the executor has released the service" },
         { FAILOVER_RESTARTING,  MASTER_CLOSED,         release,        FAILOVER_RELEASING,   "the executor has released the service" },
         { FAILOVER_DEMOTING,    MASTER_CLOSED,         release,        FAILOVER_RELEASING,   "the executor has released the service" },
-        { FAILOVER_FENCED,      MASTER_CLOSED,         release,        FAILOVER_RELEASING,   "the executor has released the service at last" },
+        { FAILOVER_FENCED,      MASTER_CLOSED,         release,        FAILOVER_RELEASING,   "the executor has released the service after a delay" },
         { FAILOVER_PROMOTING,   MASTER_UNPROVED,       fence,          FAILOVER_FENCED,      "cannot verify that writes have stopped" },
         { FAILOVER_MASTER,      MASTER_UNPROVED,       fence,          FAILOVER_FENCED,      "cannot verify that writes have stopped" },
         { FAILOVER_SWITCHING,   MASTER_UNPROVED,       fence,          FAILOVER_FENCED,      "cannot verify that writes have stopped" },
@@ -538,7 +538,7 @@ static const char *database_trouble(const struct failover_report *own)
         case FAILOVER_DATABASE_ABSENT:
                 return "its data directory is gone";
         case FAILOVER_DATABASE_FOREIGN:
-                return "a server of another user or version runs in its place";
+                return "a server of another user or version is running instead";
         case FAILOVER_DATABASE_UNKNOWN:
         case FAILOVER_DATABASE_STARTING:
                 return NULL;
@@ -705,7 +705,7 @@ static bool may_hand_over(const struct failover *f, const struct failover_view *
 /* One hand-over is tried for each drain: it costs an outage, also where it has to be undone. */
 static bool look_at_drain(struct failover *f, const struct failover_view *v)
 {
-        char why_not[FAILOVER_REASON_SIZE] = "the mode of the service is manual";
+        char why_not[FAILOVER_REASON_SIZE] = "the service is in manual mode";
         bool is_new = f->drain_tried != v->drain_id;
 
         if (f->state != FAILOVER_MASTER || v->drain == FAILOVER_DRAIN_NONE)
@@ -868,7 +868,7 @@ static const char *target_trouble(const struct failover *f, const struct failove
                 return "it is not streaming";
         /* How far a server was that did not end cleanly, nobody will tell, and a stop has no time to wait. */
         if (f->plan_done && is_stopping(f, v) && !position_says_how_far(&f->closed))
-                return "the last position here is not known";
+                return "this node's final position is not known";
         return NULL;
 }
 
@@ -916,7 +916,7 @@ static bool look_at_target(struct failover *f, const struct failover_view *v)
 static bool look_at_steps(struct failover *f, const struct failover_view *v)
 {
         return f->plan_done && (f->state != FAILOVER_SWITCHING || f->target == NODE_NOBODY) &&
-               happen(f, v, MASTER_STEPS_DONE, v->unaddressed ? "except for the addresses" : "");
+               happen(f, v, MASTER_STEPS_DONE, v->unaddressed ? "except for the virtual IPs" : "");
 }
 
 /* The database closes when its standbys have everything, so it may be the target that holds it up. */

@@ -112,7 +112,8 @@ static void explain_sets(const struct failover_position *p, const struct failove
 
         position_print_distance(p, position_missing(p, last), lacks);
         position_print_distance(p, position_missing(last, p), has);
-        (void)snprintf(ret, size, "lacks %s of the last master, and has %s that it did not have",
+        (void)snprintf(ret, size,
+                       "lacks %s of the last master, and has %s that the last master did not have",
                        lacks, has);
 }
 

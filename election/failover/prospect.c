@@ -67,7 +67,7 @@ static bool find_obstacle(const struct failover_config *c, const struct failover
         else if (!c->automatic)
                 explain(p, "the service is in manual mode");
         else if (count_survivors(voters, v->holder) < voters->quorum)
-                explain(p, "no quorum without %s: it takes %u, and %u would be left",
+                explain(p, "no quorum without %s: %u votes are needed, and %u would be left",
                         failover_member(c, v->holder), voters->quorum,
                         count_survivors(voters, v->holder));
         return p->reason[0] != '\0';

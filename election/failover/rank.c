@@ -203,7 +203,7 @@ static void describe_place(const struct failover_config *c, const struct failove
         else if (v->reports[ret->node].failover_slots < v->reports[best->node].failover_slots)
                 (void)reject(ret, "fit, with fewer failover slots than the best");
         else if (is_at_masters_site(v, best->node) && !is_at_masters_site(v, ret->node))
-                (void)reject(ret, "fit, but at another site than the master");
+                (void)reject(ret, "fit, but not at the master's site");
         else
                 (void)reject(ret, "fit, but the best is preferred by priority or name");
 }
@@ -227,11 +227,11 @@ static void add_doubt(const struct failover_config *c, const struct failover_vie
                                r->failover_slots, r->failover_slots == 1 ? " is" : "s are");
         if (ret->eligible && failover_elastic_fails(&r->elastic)) {
                 /* A standby whose reads work reports only where they are. */
-                const char *why = r->elastic.state == FAILOVER_ELASTIC_NOT_HELD ? "it failed to when it was master"
+                const char *why = r->elastic.state == FAILOVER_ELASTIC_NOT_HELD ? "the move failed when it was master"
                                                                                 : r->elastic.reason;
 
                 (void)snprintf(ret->reason + n, sizeof(ret->reason) - n,
-                               ", but it would not get the elastic addresses%s%s", why[0] ? ": " : "", why);
+                               ", but it would not get the elastic IPs%s%s", why[0] ? ": " : "", why);
         }
 }
 

@@ -20,7 +20,7 @@ static const char *trouble_of(const struct failover_report *own)
         case FAILOVER_DATABASE_CRASHED:
                 return own->disk == FAILOVER_DISK_WELL
                                ? NULL
-                               : "its disk accepts no writes: it would not start again";
+                               : "its disk accepts no writes, so the database would not start again";
         case FAILOVER_DATABASE_ABSENT:
                 return "there is no database here yet";
         case FAILOVER_DATABASE_STARTING:
@@ -28,7 +28,7 @@ static const char *trouble_of(const struct failover_report *own)
         case FAILOVER_DATABASE_STOPPING:
                 return "the database here is stopping";
         case FAILOVER_DATABASE_FOREIGN:
-                return "a server of another user or version runs in the place of the database here";
+                return "a server of another user or version is running here instead of the database";
         case FAILOVER_DATABASE_UNKNOWN:
                 break;
         }
@@ -47,11 +47,11 @@ const char *failover_restart_objection(const struct failover *f, const struct fa
         if (v->lease == FAILOVER_LEASE_UNUSED)
                 return "the service has never had a master: bootstrap it first";
         if (f->restart != RESTART_NONE)
-                return "the database here is being restarted already";
+                return "the database here is already being restarted";
         if (f->state != FAILOVER_MASTER && f->state != FAILOVER_STANDBY)
                 return "this node is busy with a change of master";
         if (f->care_step != 0)
-                return "the database here is being repaired, or copied: see status";
+                return "the database here is being repaired or cloned; see failoverctl status";
         if (may_be_needed(f, v))
                 return NEEDED;
         return trouble_of(&v->reports[f->config.self]);
@@ -89,7 +89,7 @@ void restart_moved(struct failover *f, const struct failover_view *v,
 {
         if (f->restart == RESTART_CLOSING && moved->from == FAILOVER_RESTARTING &&
             moved->to == FAILOVER_MASTER)
-                succeed(f, v, "clients were without the database");
+                succeed(f, v, "the database was unavailable to clients");
         else
                 restart_fail(f, moved->text);
 }

@@ -61,7 +61,7 @@ void event_send(struct gossip *g, const struct gossip_event *event)
             bytes.n - 1 > GOSSIP_USER_EVENT_MAX) {
                 gossip_answer(
                         g, event->request, false, 0,
-                        "the event is too long: name and payload can have about 470 bytes");
+                        "the event is too long: name and payload are limited to about 470 bytes");
                 return;
         }
         event_heard(g, &m.event, bytes);

@@ -304,7 +304,7 @@ static const char *ask(struct gossip *g, const struct gossip_query *q, uint64_t 
         if (bytes.n - 1 > GOSSIP_QUERY_MAX) {
                 buffer_done(&filters);
                 buffer_done(&bytes);
-                return "the query is too long: with its filters, it can have 1024 bytes";
+                return "the query is too long: the limit is 1024 bytes, including filters";
         }
         question = must_alloc(1, sizeof(*question));
         *question = (struct question){ .request = request,

@@ -464,7 +464,7 @@ const char *raft_refusal_name(enum raft_refusal refusal)
         case RAFT_BAD_CHANGE:
                 return "only one voter at a time can be added or removed, and one must remain";
         case RAFT_NOT_CAUGHT_UP:
-                return "the new voter does not keep up with the log yet";
+                return "the new voter has not caught up with the log yet";
         case RAFT_NO_QUORUM:
                 return "too few of the remaining voters answer";
         case RAFT_OLD_SNAPSHOT:

@@ -152,7 +152,7 @@ def test_no_switchover_goes_to_one_whose_token_is_revoked(lab):
     master.says("%s cannot tell where" % other.name, "status")
     said = master.ctl("switchover", "front", "--to", other.name, check_status=False)
     check("refused: %s could not move the elastic IP" % other.name in said and "401" in said, said)
-    master.says("not eligible  fit, but it would not get the elastic addresses", "why-not", "front", other.name)
+    master.says("not eligible  fit, but it would not get the elastic IPs", "why-not", "front", other.name)
     lab.fail("revoked", lambda request: request.node != master.number)
     master.says("no standby is ready", "can-failover")
     lab.fail("")

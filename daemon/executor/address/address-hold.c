@@ -71,7 +71,7 @@ static void load(struct holding *h, const json_t *file)
 }
 
 static const struct holding_kind address_holding = {
-        .remains = "an address may still be here",
+        .remains = "a virtual IP may still be on this node",
         .held = held,
         .let_go = let_go,
         .may_serve = may_serve,

@@ -64,8 +64,8 @@ static void remove_configured(struct service *s)
                 if (state.foreign)
                         (void)log_warning(
                                 0,
-                                "somebody else has set %s of %s on this machine: until it is removed, this "
-                                "machine cannot serve it",
+                                "%s of %s was added to this machine outside failoverd: this node "
+                                "cannot serve it until it is removed",
                                 slot_print(a, text), s->conf->name);
                 if (state.present || state.stray)
                         remove_stale(s->executor, &a->vip);

@@ -35,7 +35,7 @@ static void look_after(struct address_slot *a, usec_t wait)
         const struct timeval tv = timeval_of(wait);
 
         if (event_add(a->retry, &tv) < 0)
-                (void)log_warning(0, "cannot arm the next try for an address of %s",
+                (void)log_warning(0, "cannot schedule the next attempt to add a virtual IP of %s",
                                   a->service->conf->name);
 }
 

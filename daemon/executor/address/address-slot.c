@@ -32,7 +32,7 @@ static void schedule_announcement(struct address_slot *a, usec_t wait)
         const struct timeval tv = timeval_of(wait);
 
         if (event_add(a->announce, &tv) < 0)
-                (void)log_warning(0, "cannot arm the next announcement for %s",
+                (void)log_warning(0, "cannot schedule the next announcement for %s",
                                   a->service->conf->name);
 }
 
@@ -186,9 +186,9 @@ void slot_describe_failure(const struct address_slot *a, const char *what, int r
         const char *why = strerror(-r);
 
         if (r == -EEXIST)
-                why = "somebody else has set it on this machine";
+                why = "it was added to this machine outside failoverd";
         if (r == -EAGAIN)
-                why = "somebody removes it at the same time";
+                why = "another program is removing it at the same time";
         if (r == -EADDRNOTAVAIL)
                 why = "the kernel has accepted it, but it is not usable";
         if (r == -ENETUNREACH)

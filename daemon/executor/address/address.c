@@ -74,13 +74,13 @@ static void put_back(struct address_slot *a)
                 return;
         }
         if (was_removed && !setback_allows_restore(a)) {
-                fail(a, "somebody keeps removing it");
+                fail(a, "another program keeps removing it");
                 if (a->n_setbacks == 1)
                         log_event(&(struct log_fields){ .priority = LOG_ALERT,
                                                         .service = a->service->conf->name,
                                                         .epoch = a->service->hold.epoch },
-                                  "somebody has removed %s from %s %u times within a minute: restoring it after "
-                                  "longer and longer pauses",
+                                  "another program has removed %s from %s %u times within a minute: restoring it with "
+                                  "increasing delays",
                                   slot_print(a, text), a->vip.interface, (unsigned)RESTORES_MAX);
                 return;
         }
@@ -95,7 +95,7 @@ static void put_back(struct address_slot *a)
                 return;
         }
         if (was_removed)
-                (void)log_warning(0, "somebody removed %s of %s from %s: restored", slot_print(a, text),
+                (void)log_warning(0, "another program removed %s of %s from %s: restored", slot_print(a, text),
                                   a->service->conf->name, a->vip.interface);
         slot_announce_anew(a);
 }
@@ -112,8 +112,9 @@ static void take_back(struct address_slot *a)
         if (!setback_allows_restore(a))
                 return;
         r = slot_put(a);
-        (void)log_warning(r, "somebody else has also set %s of %s: %s", slot_print(a, text), a->service->conf->name,
-                          r < 0 ? "it cannot be taken back" : "it was taken back");
+        (void)log_warning(r, "another program has also added %s of %s: %s", slot_print(a, text), a->service->conf->name,
+                          r < 0 ? "failoverd cannot take control of it again"
+                                : "failoverd has taken control of it again");
         if (r == 0)
                 slot_announce_anew(a);
 }
@@ -137,7 +138,7 @@ static void look(struct address_slot *a, usec_t budget)
         else if (was_here && !slot_has_run_out(a))
                 removal_note(a);
         if (is_foreign) {
-                slot_object(a, a->problem, "somebody else has set it on this machine, and must remove it");
+                slot_object(a, a->problem, "it was added to this machine outside failoverd and must be removed");
         } else if (served && fits && (!a->is_here || state.foreign) && grip_allows(s, s->hold.epoch, budget)) {
                 if (a->is_here)
                         take_back(a);
@@ -195,7 +196,8 @@ int addresses_add(struct service *s, char *ret_error, size_t size)
         if (s->addresses.n == 0 || (s->addresses.present && !s->addresses.problem[0]))
                 return 0;
         (void)snprintf(ret_error, size, "%s", /* may be cut */
-                       s->addresses.problem[0] ? s->addresses.problem : "the lease expires too soon to set an address");
+                       s->addresses.problem[0] ? s->addresses.problem
+                                               : "the lease expires too soon to add a virtual IP");
         return -EADDRNOTAVAIL;
 }
 

@@ -332,7 +332,7 @@ static void on_closed(void *userdata, int r)
 
         a->is_ready = false; /* steps wait for the next one */
         if (r < 0 && !a->killed_for[0]) /* otherwise its own end may be behind this */
-                agent_kill(a, "it sent a line that is no message");
+                agent_kill(a, "it sent an invalid message");
 }
 
 /* Its life. */
@@ -357,7 +357,7 @@ static void tell_failure(struct agent *a, const char *end)
                                    : json_pack("{s:s, s:s, s:s, s:s}", "type", "status", "service", service_name(a),
                                                "state", "unknown", "role", "none");
         json_t *news = json_pack("{s:b, s:b, s:o}", "healthy", 0, "unsure", 1, "reason",
-                                 json_sprintf("its agent has ended %u times in a row, the last time with: %s",
+                                 json_sprintf("its agent has exited %u times in a row, most recently with: %s",
                                               a->n_failures, end));
 
         if (status && json_object_update_new(status, news) == 0) {
@@ -378,7 +378,7 @@ static void on_ended(void *userdata, const char *how)
 
         a->n_failures++;
         if (a->killed_for[0]) {
-                (void)snprintf(words, sizeof(words), "ended by failoverd, as %s", a->killed_for);
+                (void)snprintf(words, sizeof(words), "killed by failoverd because %s", a->killed_for);
                 how = words;
         } else {
                 complain(a, 0, "the agent of %s has ended (%s)", service_name(a), how);
@@ -472,7 +472,7 @@ void agent_check(struct agent *a, struct instant now)
                    instant_reached(instant_after(a->hold_unanswered, answer_limit(a)), now))
                 agent_kill(a, "it did not acknowledge a hold");
         else if (instant_reached(instant_after(a->last_status, silence_limit(a)), now))
-                agent_kill(a, "it has not sent a status for too long");
+                agent_kill(a, "it has not sent a status in time");
 }
 
 void agent_forgive_silence(struct agent *a, usec_t length)

@@ -121,7 +121,7 @@ static void on_ended(void *userdata, const char *why)
         timer_arm(a->timer, INSTANT_FOREVER);
         supervisor_start_later(&a->supervisor,
                                is_stuck ? RESTART_PAUSE : child_backoff(&a->supervisor.child));
-        (void)snprintf(reason, sizeof(reason), "failoverd-cloud does not run: %.200s",
+        (void)snprintf(reason, sizeof(reason), "failoverd-cloud is not running: %.200s",
                        why); /* fits */
         note(a, "unknown", reason, is_stuck);
         a->events->idle(a->service);

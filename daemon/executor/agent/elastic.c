@@ -70,7 +70,7 @@ void elastic_want(struct service *s, bool is_wanted)
 
         if (e->n == 0 || e->is_wanted == is_wanted)
                 return;
-        answer_step(s, "the addresses are wanted again");
+        answer_step(s, "the elastic IPs are needed on this node again");
         e->is_wanted = is_wanted;
         e->unwanted_since = clock_now();
         held(&e->holding);
@@ -82,7 +82,7 @@ bool elastic_delays(struct service *s, const struct step *step)
 
         if (e->is_wanted || !may_act(e))
                 return false;
-        answer_step(s, "a later step has taken its place");
+        answer_step(s, "superseded by a later step");
         e->step = *step;
         e->has_step = true;
         return true;

@@ -88,7 +88,7 @@ static int describe_end(const struct run *run, char ret[static REASON_SIZE])
         else if (run->is_cancelled)
                 (void)snprintf(ret, REASON_SIZE, "it was cancelled");
         else
-                (void)snprintf(ret, REASON_SIZE, "%s longer than %.3g s and was ended",
+                (void)snprintf(ret, REASON_SIZE, "%s longer than %.3g s and was killed",
                                run->was_held_up ? "a background process kept its output open"
                                                 : "it ran",
                                (double)run->timeout / (double)USEC_PER_SEC);

@@ -256,7 +256,7 @@ static void advance(void *userdata)
         if (r->point != CONF_AFTER_DEMOTE && !grip_allows(h->service, r->step.epoch, 0))
                 end_round(h, "the lease has ended");
         if (r->step.id != 0 && instant_reached(r->step.deadline, now))
-                stop_waiting(h, "the time for hooks is over");
+                stop_waiting(h, "the time limit for hooks was reached");
         if (r->is_active && !h->attempt.run && instant_reached(r->retry_at, now))
                 start_next(h);
         timer_arm(h->timer, next_alarm(h));

@@ -138,7 +138,7 @@ void plugins_take(struct service *s, json_t *message)
         struct plugin *p = name ? plugin_of(s, name) : NULL;
 
         if (!p || p->request) {
-                const char *why = p ? "its last run has not ended" : "it cannot be prepared";
+                const char *why = p ? "its previous run has not finished" : "it cannot be prepared";
 
                 answer(s->executor, message, &(struct run_end){ .status = -1, .reason = why });
                 return;

@@ -280,13 +280,13 @@ def test_end_of_a_lease_is_nobodys_removal(lab):
     wait_for("another one", lambda: any(s.has(FRONT) for s in lab.stores if s is not node))
     node.heal()
     wait_for("it to be fit again", lambda: "  eligible," in line_of(node, "front", node.name), poll=0.1)
-    check("somebody removed" not in node.log()[since:], node.log()[since:])
+    check("another program removed" not in node.log()[since:], node.log()[since:])
 
 
 def test_address_of_somebody_else_makes_no_candidate(lab):
     node = next(n for n in lab.stores if n is not lab.holder())
     node.ip("addr", "add", FRONT + "/32", "dev", "lo")
-    wait_for("why-not to say so", lambda: "somebody else" in line_of(node, "front", node.name))
+    wait_for("why-not to say so", lambda: "outside failoverd" in line_of(node, "front", node.name))
     node.ip("addr", "del", FRONT + "/32", "dev", "lo")
     wait_for("it to be fit again", lambda: "  eligible," in line_of(node, "front", node.name))
 

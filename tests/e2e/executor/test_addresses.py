@@ -189,7 +189,7 @@ def test_an_address_of_somebody_else_is_left_alone(host):
     hold(engine)
     run(engine, "address_add")
     done = engine.hear("done", id=1)
-    check(not done["ok"] and "somebody else" in done["error"], done)
+    check(not done["ok"] and "outside failoverd" in done["error"], done)
     check(has_address(), "it is still there")
 
 

@@ -118,7 +118,7 @@ def test_an_agent_that_says_nothing_is_told_apart_from_one_that_crashes(host):
     host.agent.write_text("#!/bin/sh\necho Hello, world\nsleep 9\n")
     engine = host.start().accept("engine")
     told = engine.hear("status")
-    check("ended by failoverd, as it sent a line that is no message" in told["reason"], told)
+    check("killed by failoverd because it sent an invalid message" in told["reason"], told)
 
 
 def test_a_crash_is_seen_without_an_agent(host):
@@ -171,7 +171,7 @@ def test_a_silent_agent_is_replaced(host):
     engine.hear("hello")
     second = host.accept("agent")
     check(second.pid != agent.pid, "another one")
-    check(host.logged("it has not sent a status for too long"), "the journal says why")
+    check(host.logged("it has not sent a status in time"), "the journal says why")
 
 
 def test_a_paused_executor_does_not_blame_its_agent(host):

@@ -52,7 +52,7 @@ def test_nonsense_from_the_engine_is_refused_and_harms_nobody(host):
     engine.say(type="run", service="orders", id=9, epoch=5, step="promote", deadline=2**60)
     check("no database" in engine.hear("done", id=9)["error"], "there is no database")
     run(engine, "address_add", number=10)
-    check("no valid hold" in engine.hear("done", id=10)["error"], "no address without a hold")
+    check("lease is missing" in engine.hear("done", id=10)["error"], "no address without a hold")
     engine.say(type="cancel", service="orders", id=4711)
     engine.say(type="release", service="orders", epoch=99)
     hold(engine)

@@ -119,7 +119,7 @@ def test_agent_that_takes_its_standby_for_a_master(lab):
 
     def closings():
         return [at for at, _, text in timeline([standby], since_wall)
-                if "runs as a primary without the lease: closing it" in text]
+                if "runs as a primary without the lease: shutting it down" in text]
 
     try:
         replace(standby, guard, wrong)

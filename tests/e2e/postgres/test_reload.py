@@ -151,7 +151,7 @@ def test_address_comes_and_goes_beside_a_held_connection(lab):
         equal(session.ask("SELECT pg_backend_pid()"), session.backend, "the session is the same")
     finally:
         session.close()
-    check("somebody removed" not in lab.db1.log(), "the other address was left alone")
+    check("another program removed" not in lab.db1.log(), "the other address was left alone")
 
 
 def test_address_that_cannot_be_set_changes_nothing(lab):

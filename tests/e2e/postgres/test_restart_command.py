@@ -53,7 +53,7 @@ def test_primary_is_restarted(lab):
     client = lab.write_by_address(unused_numbers())
     wait_for("the client's first write", lambda: client.last_ack() > 0)
     said = restart(primary)
-    check("clients were without the database for " in said, said)
+    check("the database was unavailable to clients for " in said, said)
     restarted = now()
     wait_for("the client's next write", lambda: client.last_ack() > restarted)
     client.stop()

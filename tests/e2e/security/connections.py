@@ -55,7 +55,7 @@ def greet(lab, identity):
             with contextlib.suppress(ssl.SSLWantReadError):
                 if unsent:
                     unsent = unsent[session.write(unsent):]
-                return b"is of cluster" in session.read(4096), sent
+                return b"belongs to cluster" in session.read(4096), sent
             s.sendall(flight := outgoing.read())
             sent += flight
             if not incoming.write(s.recv(65536)):

@@ -331,7 +331,8 @@ def test_a_watch_ends_with_its_right(lab):
 def test_bad_input_is_explained(lab):
     lab.admin("auth", "enable")
     login = lab.token("clumsy", "admin")
-    for line, status, words in (("token add a opreate", 2, "Built in are read, operate"), ("token add", 2, "usage"),
+    for line, status, words in (("token add a opreate", 2, "built-in roles are read, operate"),
+                                ("token add", 2, "usage"),
                                 ("token add clumsy", 4, "already exists"), ("token add a keys:/x/*", 2, "a directory"),
                                 ("user passwd ghost", 2, "does not exist"), ("role add admin", 4, "built in"),
                                 ("auth anonymous admin", 2, "none, health or read"), ("user add a:b", 2, "without")):

@@ -136,7 +136,7 @@ def test_a_new_member_gets_its_certificate(lab):
         n4.wait_said("has caught up with the cluster")
         lab.wait_certificates()
         check(not os.path.exists(n4.tls_dir + "/ca.key"), "an observer has the CA's key")
-        check("whose key is not here" in n4.failoverd("--init-ca", status=1), "a second CA is made")
+        check("CA is not on this node" in n4.failoverd("--init-ca", status=1), "a second CA is made")
         with lab.keeping_the_lease(), n2.refusing("revoked", 'certificate revoked ("n4"'):
             n2.ctl("tls", "revoke", serial_of(n4.identity))
         n2.wait_tls("to part with n4", lambda tls: tls["members"][3]["connection"] == "none")

@@ -52,7 +52,7 @@ def test_bad_files_replace_nothing(lab):
         replace(n1.identity + ".key", read(own.issue("n1") + ".key"))
         n1.wait_problem("is not the key of")
         replace(n1.identity + ".crt", read(n1.identity + ".crt")[:-200])
-        n1.wait_problem("whole certificates")
+        n1.wait_problem("complete certificates")
         equal(lab.ask(n1, "GET", "/version")[0], 200)
         n1.install(own.issue(n1.name, n1.address))
         lab.wait_certificates()

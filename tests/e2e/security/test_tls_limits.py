@@ -66,7 +66,7 @@ def test_handshakes_have_limits(lab):
         until_closed(begin_handshake(n2, API, b""), 3 * (b"\x16\x03\x01\x40\x00" + b"\x01\x01\x00\x00" * 4096))
     with n2.refusing("limit", "changes its keys too often"):
         update_keys_until_closed(n2)
-    with n2.refusing("limit", "takes too long"):
+    with n2.refusing("limit", "handshake timed out"):
         until_closed(begin_handshake(n2, API, start), b"")
     with contextlib.ExitStack() as stack, n2.refusing("limit", "too many handshakes are under way"):
         for _ in range(600):

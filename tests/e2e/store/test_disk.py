@@ -21,7 +21,7 @@ SEGMENT_BYTES = 16 << 20
 SEGMENT_HEADER = 4096
 FULL = "no space for the next segment of the log"
 ROOM = "there is space for the log again"
-NO_ROOM = "the disk of the leader is full, or those of a majority"
+NO_ROOM = "the disk is full on the leader or on a majority of the members"
 
 
 class DiskStore(Store):
@@ -462,7 +462,7 @@ def fails_once(lab, store, call):
     set_fault(store, call)
     # Something to write, for as long as it takes.
     end = now() + LIMIT
-    while "the engine ends, so that it acknowledges nothing more" not in store.log()[since:]:
+    while "the engine exits, so that it acknowledges nothing more" not in store.log()[since:]:
         check(now() < end, "the engine goes on with a failing " + call)
         takes_writes([s for s in lab.stores if s is not store][0].address)
     store.says("Input/output error", since)
@@ -583,7 +583,7 @@ def test_damaged_log_is_refused_with_the_place(lab):
         refuses(store, "all segments are missing")
     with store.kept():
         flip(os.path.join(store.raft, "meta"), 20)
-        refuses(store, "the log is damaged: ", "meta, byte 0: its header does not verify")
+        refuses(store, "the log is damaged: ", "meta, byte 0: its header is invalid")
     starts(lab, store)
 
 

@@ -159,9 +159,10 @@ def test_refused_configuration_makes_no_haste(lab):
         configure(good + 'clustre "x" { }\n')
         try:
             equal(manager.start().wait(timeout=LIMIT), os.EX_CONFIG)
-            check("waiting for a correction" not in manager.has_heard(), "the first start kept its caller waiting")
+            check("waiting for the configuration to be corrected" not in manager.has_heard(),
+                  "the first start kept its caller waiting")
             second = manager.start()
-            manager.hears("STATUS=waiting for a correction: %s:" % store.conf)
+            manager.hears("STATUS=waiting for the configuration to be corrected: %s:" % store.conf)
             equal(second.poll(), None, "it ended at once again")
         finally:
             configure(good)

@@ -122,7 +122,7 @@ def test_wiped_member_is_refused_until_it_is_added_again(lab):
     before = {store: len(store.log()) for store in lab.stores if store is not wiped}
     wiped.start()
     wait_for("the others to refuse it", lambda: any(words in store.log()[n:] for store, n in before.items()
-                                                    for words in ("different data directory", "is of cluster")))
+                                                    for words in ("different data directory", "belongs to cluster")))
     wiped.kill()
     wiped.wipe()
     helper = lab.leader()

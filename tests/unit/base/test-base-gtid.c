@@ -70,20 +70,21 @@ static void complaint_shows_what_is_wrong(void **state)
         static const struct {
                 const char *text, *error;
         } cases[] = {
-                { "0-1", "\"0-1\": not a GTID of MariaDB, as 0-1-270, nor one of MySQL" },
+                { "0-1", "\"0-1\": neither a MariaDB GTID, such as 0-1-270, nor a MySQL GTID" },
                 { "0-1-5,0-4294967296-1",
-                  "\"0-4294967296-1\": not a GTID of MariaDB, as 0-1-270, nor one of MySQL" },
+                  "\"0-4294967296-1\": neither a MariaDB GTID, such as 0-1-270, nor a MySQL GTID" },
                 { "0-1-18446744073709551616",
-                  "\"0-1-18446744073709551616\": not a GTID of MariaDB, as 0-1-270, nor one of MySQL" },
-                { "0-1-5 0-1-6", "\"0-1-5 0-1-6\": a comma is missing behind it" },
+                  "\"0-1-18446744073709551616\": neither a MariaDB GTID, such as 0-1-270, nor a MySQL GTID" },
+                { "0-1-5 0-1-6", "\"0-1-5 0-1-6\": a comma is missing after it" },
                 { "0-1-5," A ":1", "\"0-1-5\": does not begin with a UUID and a colon" },
                 { "3e11:1", "\"3e11:1\": does not begin with a UUID and a colon" },
-                { A ":0", "\"" A ":0\": not an interval of numbers from 1, as 5 or 1-4" },
-                { A ":5-4", "\"" A ":5-4\": not an interval of numbers from 1, as 5 or 1-4" },
-                { A ":", "\"" A ":\": not an interval of numbers from 1, as 5 or 1-4" },
+                { A ":0", "\"" A ":0\": not an interval of numbers from 1, such as 5 or 1-4" },
+                { A ":5-4", "\"" A ":5-4\": not an interval of numbers from 1, such as 5 or 1-4" },
+                { A ":", "\"" A ":\": not an interval of numbers from 1, such as 5 or 1-4" },
                 { A ":9223372036854775807",
-                  "\"" A ":9223372036854775807\": not an interval of numbers from 1, as 5 or 1-4" },
-                { A ":tag", "\"" A ":tag\": no interval behind a tag" },
+                  "\"" A
+                  ":9223372036854775807\": not an interval of numbers from 1, such as 5 or 1-4" },
+                { A ":tag", "\"" A ":tag\": no interval after a tag" },
                 { A ":a23456789012345678901234567890123:1",
                   "\"" A
                   ":a23456789012345678901234567890123:1\": a tag has at most 32 characters" },

@@ -279,7 +279,7 @@ static void a_flood_of_output_ends_with_its_time_and_others_go_on(void **state)
         wait_for_answers(f, 2);
         assert_int_equal(status_of(f, 1), -1);
         assert_string_equal(message_get_string(f->answers[1], "reason"),
-                            "it ran longer than 0.5 s and was ended");
+                            "it ran longer than 0.5 s and was killed");
 }
 
 /* A zombie is gone, too: nobody here is its parent. */
@@ -399,7 +399,7 @@ static void only_a_background_that_keeps_the_output_is_waited_for(void **state)
         assert_int_equal(status_of(f, 2), -1);
         assert_string_equal(message_get_string(f->answers[2], "reason"),
                             "a background process kept its output open longer than 0.25 s and "
-                            "was ended");
+                            "was killed");
 }
 
 static void too_many_that_wait_are_refused_at_once(void **state)

@@ -61,8 +61,8 @@ static void names_that_cannot_be_read_are_a_reason_and_the_number_counts(void **
         assert_true(e.status.healthy);
         assert_string_equal(
                 e.status.reason,
-                "its agent sends a wrong gtid: \"0-1\": not a GTID of MariaDB, as 0-1-270, "
-                "nor one of MySQL");
+                "its agent sent an invalid gtid: \"0-1\": neither a MariaDB GTID, such as "
+                "0-1-270, nor a MySQL GTID");
         e = event_of("status", "{\"service\":\"orders\",\"reason\":\"slow\",\"gtid\":\"0-1\"}");
         assert_string_equal(e.status.reason, "slow");
 }

@@ -81,7 +81,7 @@ static void other_transactions_make_up_for_nothing(void **state)
         /* Of an older history, */
         assert_string_equal(
                 verdict_of(verdicts, OTHER)->reason,
-                "lacks 1 transaction of the last master, and has 6 transactions that it did not have");
+                "lacks 1 transaction of the last master, and has 6 transactions that the last master did not have");
         /* and of a later one. */
         assert_true(verdict_of(verdicts, THIRD)->eligible);
 }

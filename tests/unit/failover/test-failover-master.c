@@ -881,7 +881,7 @@ static void stop_whose_end_is_not_known_gives_the_lease_to_nobody(void **state)
         end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
         end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, true, 0);
         end_step(&w, FAILOVER_STEP_DEMOTE, true, 0);
-        assert_non_null(strstr(failover_stays(w.f), "the last position here is not known"));
+        assert_non_null(strstr(failover_stays(w.f), "this node's final position is not known"));
         assert_int_equal(failover_state(w.f), FAILOVER_RELEASING);
         assert_int_equal(find(&w, FAILOVER_RELEASE)->peer, NODE_NOBODY);
         failover_free(w.f);
@@ -936,7 +936,7 @@ static void stop_moves_no_service_that_only_people_move(void **state)
         end_step(&w, FAILOVER_STEP_PROMOTE, true, 0);
         end_step(&w, FAILOVER_STEP_ADDRESS_ADD, true, 0);
         drain(&w, FAILOVER_DRAIN_STOP);
-        assert_string_equal(failover_stays(w.f), "the mode of the service is manual");
+        assert_string_equal(failover_stays(w.f), "the service is in manual mode");
         end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
         end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, true, 0);
         end_step(&w, FAILOVER_STEP_DEMOTE, true, 6000);

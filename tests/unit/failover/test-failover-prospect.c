@@ -59,15 +59,16 @@ static void each_obstacle_is_named(void **state)
         w = whole;
         w.view.reports[2].elastic.state = FAILOVER_ELASTIC_UNKNOWN;
         assert_prospect(&w, NODE_NOBODY,
-                        "no standby is ready; b: fit, but it would not get the elastic addresses");
+                        "no standby is ready; b: fit, but it would not get the elastic IPs");
         w.view.reports[2].elastic = (struct failover_elastic){ FAILOVER_ELASTIC_NOT_HELD, true,
                                                                "it is at eni-1" };
         assert_prospect(&w, NODE_NOBODY,
-                        "no standby is ready; b: fit, but it would not get the elastic addresses: "
-                        "it failed to when it was master");
+                        "no standby is ready; b: fit, but it would not get the elastic IPs: "
+                        "the move failed when it was master");
         w = whole;
         w.voters.is_up[3] = false;
-        assert_prospect(&w, NODE_NOBODY, "no quorum without a: it takes 2, and 1 would be left");
+        assert_prospect(&w, NODE_NOBODY,
+                        "no quorum without a: 2 votes are needed, and 1 would be left");
         w.config.automatic = false;
         assert_prospect(&w, NODE_NOBODY, "the service is in manual mode");
         w.view.paused = true;

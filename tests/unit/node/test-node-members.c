@@ -370,7 +370,7 @@ static void voter_that_would_leave_no_quorum_is_not_removed(void **state)
         bench_stop(&b, 3);
         bench_wait(&b, 4 * BENCH_ELECTION);
         request = ask(&b, 2, NODE_CHANGE_REMOVE, 0, "n2");
-        assert_refused(&b, request, "the voters that can be reached would no longer be a quorum");
+        assert_refused(&b, request, "the reachable voters would no longer form a quorum");
         assert_non_null(member_at(&b, 1, "n2"));
         bench_done(&b);
 }

@@ -181,7 +181,7 @@ static void orders_that_cannot_be_are_refused_with_their_reason(void **state)
         assert_string_equal(refusal(&b, 1, NODE_ORDER_SWITCHOVER, 2),
                             "the service has never had a master: bootstrap it first");
         assert_string_equal(refusal(&b, 1, NODE_ORDER_CLONE, NODE_NOBODY),
-                            "no other node is master: there is nothing to copy");
+                            "no other node is master: there is nothing to clone");
         assert_string_equal(refusal(&b, 3, NODE_ORDER_BOOTSTRAP, NODE_NOBODY),
                             "this node has no database for that service");
         bench_done(&b);
