@@ -18,7 +18,7 @@ static int look(struct cloud *c)
                 return provider_misses(c, "such address");
         r = provider_found_at(c, text_at(c->seen, "networkInterfaceId"));
         if (r == HELD && inner[0] && !is_at(c->seen, "privateIpAddress", inner))
-                return cloud_say(c, NOT_HELD, "it leads to %s",
+                return cloud_say(c, NOT_HELD, "it maps to %s",
                                  text_at(c->seen, "privateIpAddress"));
         return r;
 }
@@ -64,13 +64,13 @@ static int prove(struct cloud *c)
         if (r == 0 && is_free(c))
                 return cloud_say(
                         c, 0,
-                        "a dry run of AssociateAddress has passed; DisassociateAddress can be tried once it is associated");
+                        "a dry run of AssociateAddress succeeded; "
+                        "DisassociateAddress cannot be tested until the address is associated");
         if (r == 0)
                 r = aws_dry_run(c, disassociate(c));
         return r < 0 ? r
-                     : cloud_say(
-                               c, 0,
-                               "dry runs of AssociateAddress and DisassociateAddress have passed");
+                     : cloud_say(c, 0,
+                                 "dry runs of AssociateAddress and DisassociateAddress succeeded");
 }
 
 const struct provider provider_aws = {

@@ -13,7 +13,7 @@ static int look(struct cloud *c)
                 return r;
         if (find_by(at(c->seen, "privateIpAddressesSet"), "privateIpAddress", c->settings.address))
                 return HELD;
-        return cloud_say(c, NOT_HELD, "it is not at %s", cloud_fact(c, "instance"));
+        return cloud_say(c, NOT_HELD, "it is not assigned to %s", cloud_fact(c, "instance"));
 }
 
 static const char *action(struct cloud *c, const char *name, const char *address)
@@ -49,8 +49,8 @@ static int prove(struct cloud *c)
                 r = try_in_vain(c, UNASSIGN);
         return r < 0 ? r
                      : cloud_say(c, 0,
-                                 "addresses may be assigned: " IMPOSSIBLE
-                                 " was found invalid, not forbidden");
+                                 "addresses may be assigned: a test request for " IMPOSSIBLE
+                                 " was rejected as invalid, not as forbidden");
 }
 
 const struct provider provider_aws_private_ip = {

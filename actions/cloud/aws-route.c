@@ -102,7 +102,7 @@ static int prove(struct cloud *c)
                 if (r == 0 && c->settings.release && route_in(c, table))
                         r = aws_dry_run(c, action_on(c, "DeleteRoute", table));
         }
-        return r < 0 ? r : cloud_say(c, 0, "a dry run has passed in each route table");
+        return r < 0 ? r : cloud_say(c, 0, "a dry run succeeded in each route table");
 }
 
 const struct provider provider_aws_route = {

@@ -91,7 +91,10 @@ static int ask_instance_role(struct cloud *c, json_t **ret)
         if (r == 0)
                 r = call_metadata(c, &call);
         if (r < 0)
-                return cloud_say(c, r, "no key in the credentials, and none of a role: %s", c->why);
+                return cloud_say(
+                        c, r,
+                        "the credentials have no key, and the instance role provides none: %s",
+                        c->why);
         *ret = call.answer;
         return 0;
 }
@@ -178,7 +181,7 @@ int aws_dry_run(struct cloud *c, const char *action)
 
         if (strcmp(call.code, "DryRunOperation") == 0)
                 return 0;
-        return r < 0 ? r : provider_misses(c, "verdict on the dry run");
+        return r < 0 ? r : provider_misses(c, "result for the dry run");
 }
 
 int aws_describe_interface(struct cloud *c, json_t **ret)

@@ -24,7 +24,7 @@ static int look(struct cloud *c)
         if (!at(c->seen, SUBNET))
                 return provider_misses(c, "IP configuration");
         if (!configuration_of(c, c->seen))
-                return cloud_say(c, NOT_HELD, "it is not at %s", text_at(c->seen, "name"));
+                return cloud_say(c, NOT_HELD, "it is not assigned to %s", text_at(c->seen, "name"));
         if (is_at(c->seen, STATE, "Succeeded"))
                 return HELD;
         return cloud_say(c, is_at(c->seen, STATE, "Failed") ? NOT_HELD : -EAGAIN,
@@ -126,7 +126,8 @@ static int prove(struct cloud *c)
                 if (needs[i].resource[0])
                         r = azure_test_permission(c, needs[i].resource, needs[i].action);
         return r < 0 ? r
-                     : cloud_say(c, 0, "the interfaces may be written, and their subnet joined");
+                     : cloud_say(c, 0,
+                                 "the credentials may update the interfaces and join their subnet");
 }
 
 const struct provider provider_azure_ip = {

@@ -19,7 +19,7 @@ static void on_request(struct evhttp_request *request, void *userdata)
 
 static int look(struct cloud *c)
 {
-        return c->probe ? HELD : cloud_say(c, NOT_HELD, "the probe is not answered");
+        return c->probe ? HELD : cloud_say(c, NOT_HELD, "this node does not answer the probe");
 }
 
 static void drop(struct cloud *c)

@@ -87,11 +87,11 @@ int cloud_check(struct cloud *c, bool writes)
         struct instant now = clock_now();
 
         if (instant_reached(c->round_ends_at, now))
-                return cloud_say(c, -EAGAIN, "the cloud has not finished within the budget");
+                return cloud_say(c, -EAGAIN, "the cloud did not finish within the budget");
         if (instant_reached(cloud_deadline(c), now))
                 return cloud_say(c, -ECANCELED, "the lease has changed");
         if (writes && !mandate_allows_write(&c->mandate, c->epoch, now))
-                return cloud_say(c, -ECANCELED, "too little of the lease is left to move it");
+                return cloud_say(c, -ECANCELED, "the lease expires too soon to move the address");
         c->has_written |= writes;
         return 0;
 }

@@ -167,8 +167,9 @@ static int look(struct cloud *c)
                 return cloud_say(c, NOT_HELD, "%s",
                                  either(text_at(c->seen, "reason"), "it is not here"));
         if (is_at(c->seen, "state", "unknown"))
-                return cloud_say(c, -EAGAIN, "%s",
-                                 either(text_at(c->seen, "reason"), "the command does not know"));
+                return cloud_say(
+                        c, -EAGAIN, "%s",
+                        either(text_at(c->seen, "reason"), "the command reports \"unknown\""));
         return provider_misses(
                 c, "JSON line whose \"state\" is \"held\", \"not held\" or \"unknown\"");
 }
@@ -190,7 +191,7 @@ static int prove(struct cloud *c)
         return r < 0 ? r
                      : cloud_say(c, 0, "%s",
                                  either(text_at(c->seen, "reason"),
-                                        "the command's preflight has passed"));
+                                        "the command's preflight check passed"));
 }
 
 const struct provider provider_command = {

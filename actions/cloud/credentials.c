@@ -98,9 +98,10 @@ static int read_file(struct cloud *c, const char *path, json_t *values)
                 return cloud_say(c, -EACCES, "cannot read %s: %s", path, strerror(-r));
         line = credentials_parse(text, values);
         if (line > 0)
-                return cloud_say(c, -EACCES,
-                                 "%s:%u: write lines of NAME=VALUE, one token, or a JSON object",
-                                 path, line);
+                return cloud_say(
+                        c, -EACCES,
+                        "%s:%u: expected NAME=VALUE lines, a single token, or a JSON object", path,
+                        line);
         return 0;
 }
 
@@ -185,7 +186,7 @@ int token_from_credential(struct cloud *c, const char *name)
 
         if (!token[0])
                 return cloud_say(c, -EACCES,
-                                 "no token: set credentials to a file that has it, or set %s",
+                                 "no token: set credentials to a file that contains one, or set %s",
                                  name);
         return token_take(c, token, LIFETIME_MAX_SEC);
 }

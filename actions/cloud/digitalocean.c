@@ -62,8 +62,9 @@ static int prove(struct cloud *c)
 
         if (r < 0 && call.status != 400 && call.status != 422)
                 return r;
-        return cloud_say(c, 0,
-                         "the token may act: an empty action was found invalid, not forbidden");
+        return cloud_say(
+                c, 0,
+                "the token has write access: an empty action was rejected as invalid, not as forbidden");
 }
 
 const struct provider provider_digitalocean = {

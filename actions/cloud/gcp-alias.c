@@ -16,9 +16,9 @@ static int look(struct cloud *c)
 
         if (r < 0)
                 return r;
-        return has_alias(c, c->seen)
-                       ? HELD
-                       : cloud_say(c, NOT_HELD, "it is not at %s", text_at(c->seen, "name"));
+        return has_alias(c, c->seen) ? HELD
+                                     : cloud_say(c, NOT_HELD, "it is not assigned to %s",
+                                                 text_at(c->seen, "name"));
 }
 
 static const json_t *owner_among(struct cloud *c, json_t *zones)

@@ -106,7 +106,7 @@ static int prove(struct cloud *c)
         return r < 0 ? r
                      : cloud_say(
                                c, 0,
-                               "routes may be made and deleted: impossible ones were found invalid, not forbidden");
+                               "routes may be created and deleted: test requests were invalid, not forbidden");
 }
 
 const struct provider provider_gcp_route = {

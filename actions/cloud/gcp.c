@@ -62,7 +62,7 @@ static int ask_with_key(struct cloud *c, struct call *call)
         if (!assertion || !url[0])
                 return cloud_say(
                         c, -EACCES,
-                        "the credentials are no key of a service account, with private_key and token_uri");
+                        "the credentials are not a service account key with private_key and token_uri");
         *call = (struct call){ .url = url, .is_harmless = true };
         call->form = cloud_text(c, "grant_type=%s&assertion=%s",
                                 call_escape(c, "urn:ietf:params:oauth:grant-type:jwt-bearer"),

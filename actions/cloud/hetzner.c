@@ -95,7 +95,8 @@ static int prove(struct cloud *c)
                                                 .url = path(c, ""),
                                                 .json = json_object(),
                                                 .is_harmless = true });
-        return r < 0 ? r : cloud_say(c, 0, "the token may write: an empty update was accepted");
+        return r < 0 ? r
+                     : cloud_say(c, 0, "the token has write access: an empty update was accepted");
 }
 
 const struct provider provider_hetzner = {

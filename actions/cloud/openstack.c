@@ -127,7 +127,7 @@ static int look(struct cloud *c)
                 return cloud_say(c, -EACCES, "the project has no such floating IP");
         r = provider_found_at(c, text_at(c->seen, "port_id"));
         if (r == HELD && fixed[0] && !is_at(c->seen, "fixed_ip_address", fixed))
-                return cloud_say(c, NOT_HELD, "it leads to %s",
+                return cloud_say(c, NOT_HELD, "it maps to %s",
                                  text_at(c->seen, "fixed_ip_address"));
         return r;
 }

@@ -20,7 +20,7 @@ static void look_at_file(struct cloud *c)
         struct stat st;
 
         if (stat(path, &st) == 0 && (st.st_mode & S_IRWXO))
-                find(c, "warn", "its credentials are open to all users",
+                find(c, "warn", "its credentials file is accessible to all users",
                      cloud_text(c, "chmod o= %s", path));
 }
 
@@ -38,7 +38,7 @@ int preflight(struct cloud *c)
         if (r >= 0) {
                 if (!c->provider
                              ->drop) /* what the running agent holds on this machine cannot be seen from here */
-                        find(c, "ok", r == HELD ? "it is at this machine" : c->why, "");
+                        find(c, "ok", r == HELD ? "it is assigned to this node" : c->why, "");
                 r = c->provider->prove(c);
         }
         find(c, r < 0 ? "missing" : "ok", c->why, "");

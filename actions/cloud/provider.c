@@ -32,7 +32,7 @@ int provider_found_at(struct cloud *c, const char *owner)
         if (!owner[0])
                 return cloud_say(c, NOT_HELD, "it is not assigned");
         if (strcmp(owner, cloud_fact(c, "instance")) != 0)
-                return cloud_say(c, NOT_HELD, "it is at %s", last_part(owner));
+                return cloud_say(c, NOT_HELD, "it is assigned to %s", last_part(owner));
         return HELD;
 }
 

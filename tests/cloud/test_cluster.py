@@ -92,7 +92,8 @@ def test_every_member_tells_where_it_is(lab):
     master, other = lab.at_rest()
     other.says("All is well", "status")
     other.says("elastic IP on %s: held" % master.name, "status")
-    master.says("elastic IP on %s: not held: %s: it is at 42" % (other.name, lab.cloud.address), "why-not", "front")
+    master.says("elastic IP on %s: not held: %s: it is assigned to 42" % (other.name, lab.cloud.address),
+                "why-not", "front")
 
 
 def test_preflight_finds_a_missing_right(lab):
