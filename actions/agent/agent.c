@@ -64,7 +64,7 @@ void agent_server_gone(struct agent *a, bool crashed)
                 closing_gone(a);
         } else {
                 a->watch.inspected = false;
-                agent_log(a, crashed ? "warning" : "info", "the server has ended%s",
+                agent_log(a, crashed ? "warning" : "info", "the server has exited%s",
                           crashed ? ", without a clean shutdown" : "");
                 watch_inspect(a);
                 agent_maybe_exit(a);
@@ -78,7 +78,7 @@ void agent_server_stuck(struct agent *a)
         a->may_write = false;
         a->promoting = false;
         agent_log(a, "error",
-                  "the server was killed, but its disk keeps the processes in the kernel: they can no longer write");
+                  "the server was killed; its processes are stuck in disk I/O, but can no longer write");
         status_send(a, false);
         step_poll(a);
 }
@@ -162,14 +162,14 @@ static void take_hello(struct agent *a, const json_t *message)
         }
         r = settings_parse(message, a->database->settings, &a->settings, why);
         if (r < 0) {
-                agent_log(a, "error", "cannot use the hello: %s", why);
+                agent_log(a, "error", "invalid hello message: %s", why);
                 agent_exit(a);
                 return;
         }
         a->greeted = true;
         r = begin(a);
         if (r < 0) {
-                agent_log(a, "error", "cannot begin with %s: %s", a->settings.state_dir,
+                agent_log(a, "error", "cannot start with the state directory %s: %s", a->settings.state_dir,
                           strerror(-r));
                 agent_exit(a);
         }
@@ -267,7 +267,7 @@ void agent_free(struct agent *a)
         if (!a)
                 return;
         if (a->greeted)
-                step_cancel(a, "the agent ends");
+                step_cancel(a, "the agent is exiting");
         process_cancel(a->epoch.writer);
         process_cancel(a->watch.inspector);
         process_cancel(a->closing.worker);

@@ -42,7 +42,7 @@ static void set_state(struct agent *a, enum disk_state state, const char *reason
         else if (state == DISK_WELL && reason[0] != '\0' && !was_warned)
                 agent_log(a, "warning", "%s", reason);
         else if (state == DISK_WELL && d->state != DISK_WELL)
-                agent_log(a, "info", "the disk of the database accepts writes again");
+                agent_log(a, "info", "the database's disk accepts writes again");
         d->state = state;
         snprintf(d->reason, sizeof(d->reason), "%s", reason);
         status_send(a, false);

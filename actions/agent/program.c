@@ -69,8 +69,8 @@ int agent_main(const struct database *d, int argc, char **argv)
                 r = argc == 2 ? advice_main(d, argv[1]) : 2;
                 if (r == 2)
                         fprintf(stderr,
-                                "%s takes only --version as an argument: failoverd starts it and speaks the protocol of "
-                                "docs/agent-protocol.md with it\n",
+                                "%s accepts only --version: failoverd starts this program itself; "
+                                "see docs/agent-protocol.md\n",
                                 argv[0]);
                 return r;
         }

@@ -30,7 +30,7 @@ int settings_text(const json_t *object, const char *name, char *ret, size_t size
         if (!value || json_is_null(value))
                 return 0;
         if (!json_is_string(value) || json_string_length(value) >= size) {
-                snprintf(why, TEXT_SIZE, "%s must be a text of less than %zu bytes", name, size);
+                snprintf(why, TEXT_SIZE, "%s must be a string of less than %zu bytes", name, size);
                 return -EINVAL;
         }
         if (strpbrk(json_string_value(value), "\n\r")) {
@@ -87,7 +87,7 @@ static int take_command(const json_t *object, const char *name, struct command *
         }
         return 0;
 refuse:
-        snprintf(why, TEXT_SIZE, "%s must be a list of texts that begins with an absolute path",
+        snprintf(why, TEXT_SIZE, "%s must be a list of strings that begins with an absolute path",
                  name);
         return -EINVAL;
 }

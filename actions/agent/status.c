@@ -54,7 +54,7 @@ static void fill_stuck(const struct agent *a, struct status *s)
         s->role = "none";
         s->writable = s->healthy = s->streaming = false;
         snprintf(s->reason, sizeof(s->reason), "%s",
-                 a->disk.state != DISK_WELL ? a->disk.reason : "killed, but still in the kernel");
+                 a->disk.state != DISK_WELL ? a->disk.reason : "killed, but its processes have not exited yet");
 }
 
 static struct status status_now(const struct agent *a)

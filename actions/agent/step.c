@@ -361,9 +361,9 @@ static const char *make_room(struct agent *a, const struct step *s)
         if (s->epoch < a->epoch.highest)
                 return "its epoch is out of date";
         if (protocol[s->type].needs_hold && !hold_covers(a, s->epoch, 0))
-                return "there is no valid hold of this epoch";
+                return "there is no valid hold for this epoch";
         if (a->closing.active && !a->closing.renews && a->watch.state != WATCH_NONE && s->type != TYPE_DEMOTE)
-                return a->watch.stuck ? "the disk still blocks processes of the last server"
+                return a->watch.stuck ? "processes of the previous server are still stuck in disk I/O"
                                       : "the database is being shut down";
         /* On a disk that takes no writes a server ends again, or never gets so far. */
         if (a->disk.state != DISK_WELL && a->watch.state == WATCH_NONE && protocol[s->type].starts_server)
@@ -376,7 +376,7 @@ static const char *make_room(struct agent *a, const struct step *s)
         a->step->is_taken_over = a->step->type == TYPE_OWN && protocol[s->type].starts_server;
         step_cancel(a, s->type == TYPE_DEMOTE      ? "the database must be shut down"
                        : s->epoch > a->step->epoch ? "a newer epoch has begun"
-                       : s->type == TYPE_CLONE     ? "a copy was ordered"
+                       : s->type == TYPE_CLONE     ? "a clone was requested"
                        : has_time(a->step)         ? "other work has priority"
                                                    : "its master has failed");
         return NULL;
@@ -437,7 +437,7 @@ void step_run(struct agent *a, const json_t *message)
 {
         _cleanup_(step_freep)
         struct step *s = step_new(a);
-        const char *why = "no memory";
+        const char *why = "out of memory";
 
         if (s) {
                 read_step(a, message, s);
@@ -451,7 +451,7 @@ void step_run(struct agent *a, const json_t *message)
                 if (s->type != TYPE_DEMOTE) /* which the executor may have ordered itself */
                         sync_take(a, json_object_get(json_object_get(message, "args"), "sync"));
                 if (begin(a, s) < 0)
-                        why = "no memory";
+                        why = "out of memory";
         }
         if (why) {
                 send_done(a, json_integer_value(json_object_get(message, "id")), s ? s->epoch : 0,

@@ -32,7 +32,7 @@ static void on_trial(const struct process_result *result, void *userdata)
         if (result->exit_code != 0)
                 return;
         a->upgrade.is_due = true;
-        agent_log(a, "info", "the server's programs were replaced by %s: it needs a restart",
+        agent_log(a, "info", "the server's binaries were replaced by %s: it needs a restart",
                   result->output);
         status_send(a, false);
 }

@@ -43,7 +43,7 @@ void advice_look_at_room(const struct work *w)
 
         dir_find_existing(dir, existing);
         if (statvfs(existing, &fs) < 0) {
-                advice_find(VERDICT_WARNING, NULL, "cannot look into %s: %s", dir, strerror(errno));
+                advice_find(VERDICT_WARNING, NULL, "cannot inspect %s: %s", dir, strerror(errno));
                 return;
         }
         room = (uint64_t)fs.f_bavail * fs.f_frsize;
@@ -54,10 +54,10 @@ void advice_look_at_room(const struct work *w)
         else if (room < size)
                 advice_find(
                         VERDICT_WARNING, NULL,
-                        "%s are free for %s, which has %s: a new copy needs as much beside it, until it replicates",
+                        "%s are free for %s, which holds %s: a clone needs that much extra space until it replicates",
                         room_text, dir, size_text);
         else
-                advice_find(VERDICT_OK, NULL, "%s are free for %s, which has %s", room_text, dir,
+                advice_find(VERDICT_OK, NULL, "%s are free for %s, which holds %s", room_text, dir,
                             size_text);
 }
 

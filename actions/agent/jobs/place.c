@@ -127,7 +127,7 @@ static int end(struct work *w, const struct place *p, place_rest *rest, int erro
         int r;
 
         if (error < 0)
-                return work_fail_errno(w, error, "cannot replace %s by the copy", p->data);
+                return work_fail_errno(w, error, "cannot replace %s with the clone", p->data);
         r = rest ? rest(w, p) : 0;
         if (r == 0 && (r = file_remove(mark)) < 0)
                 r = work_fail_errno(w, r, "cannot remove %s", mark);
@@ -163,7 +163,7 @@ int place_finish(struct work *w, place_rest *rest)
         r = place_find(w, &p);
         if (r < 0)
                 return r;
-        work_log("info", "a copy was replacing %s: completing that", p.data);
+        work_log("info", "finishing the interrupted replacement of %s with a clone", p.data);
         if (p.stays ? swap_is_due(p.data) : file_exists(p.arriving))
                 r = take_in_steps(&p);
         work_state_path(w, PLACE_TAKING_MARK, mark);

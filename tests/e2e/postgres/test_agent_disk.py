@@ -100,7 +100,7 @@ def test_killed_server_is_closed_though_its_disk_keeps_it(w):
         status = agent.wait_status(state="crashed", writable=False, role="none")
         assert status["lsn"] > 0, status
         done = agent.run("start", 1, ok=False)
-        assert "still blocks processes" in done["error"], done
+        assert "still stuck in disk I/O" in done["error"], done
         disk.thaw()
         assert client.rest() == "", "a killed server has acknowledged a commit"
         wait_for("the end of the processes", lambda: not node.processes())
