@@ -65,9 +65,9 @@ const char *server_applier_trouble(const struct agent *a)
         if (v->has_discarded)
                 return VIEW_DISCARDED;
         if (!v->applies)
-                return "its SQL thread is stopped: what is received is not applied";
+                return "its SQL thread is stopped, so received transactions are not applied";
         return instant_reached(instant_after(a->server->applied_at, PATIENCE), v->asked)
-                       ? "it does not get on with applying what is received: a client may hold a lock"
+                       ? "its SQL thread makes no progress: a client may be holding a lock"
                        : "";
 }
 
@@ -118,9 +118,10 @@ void server_describe(const struct agent *a, struct status *ret)
         /* It counts what it leaves out among what it has, so it must not take over. */
         if (v->is_read_only && v->filter && ret->healthy) {
                 ret->healthy = false;
-                snprintf(ret->reason, sizeof(ret->reason),
-                         "%s leaves out data of the master: remove it, then run failoverctl clone",
-                         v->filter);
+                snprintf(
+                        ret->reason, sizeof(ret->reason),
+                        "%s filters out some of the master's data: remove it, then run failoverctl clone",
+                        v->filter);
         }
 }
 

@@ -7,7 +7,7 @@
 #include "actions/mysql/rights.h"
 
 #define EXAMPLES "/usr/share/doc/failoverd/examples/" /* of option files */
-#define DIALECTS "failoverd guards MariaDB from 10.5 on, and MySQL from 8.0.26 on"
+#define DIALECTS "failoverd supports MariaDB 10.5 or later and MySQL 8.0.26 or later"
 
 /* The columns of state_sql. */
 enum state_column {

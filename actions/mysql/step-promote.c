@@ -31,7 +31,7 @@ static enum progress promote_compare(struct agent *a, struct step *s)
         if (a->sync.wanted.id == 0 || !a->server->view.is_read_only)
                 return STEP_NEXT;
         if (a->watch.state != WATCH_ALIVE)
-                return step_fail(s, "the server ended during the promotion");
+                return step_fail(s, "the server exited during the promotion");
         if (stage_look(a, s) != STEP_NEXT)
                 return STEP_WAIT;
         return a->server->view.has_discarded ? step_fail(s, VIEW_DISCARDED) : STEP_NEXT;
@@ -54,9 +54,9 @@ static enum progress promote_fetch(struct agent *a, struct step *s)
 static enum progress restart_compare(struct agent *a, struct step *s)
 {
         if (a->server->view.lsn < s->notes->lsn)
-                return step_fail(s,
-                                 "the server has come up with %llu transactions less than it had",
-                                 (unsigned long long)(s->notes->lsn - a->server->view.lsn));
+                return step_fail(
+                        s, "the server restarted with %llu fewer transactions than it had before",
+                        (unsigned long long)(s->notes->lsn - a->server->view.lsn));
         return STEP_NEXT;
 }
 
@@ -82,7 +82,7 @@ static enum progress promote_open(struct agent *a, struct step *s)
 static enum progress promote_opened(struct agent *a, struct step *s)
 {
         if (a->watch.state != WATCH_ALIVE)
-                return step_fail(s, "the server ended during the promotion");
+                return step_fail(s, "the server exited during the promotion");
         if (stage_look(a, s) != STEP_NEXT)
                 return STEP_WAIT;
         return a->server->view.is_read_only ? STEP_WAIT : promotion_end(a, s);

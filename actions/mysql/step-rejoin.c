@@ -19,7 +19,7 @@ static enum progress refuse_primary(struct agent *a, struct step *s)
 {
         if (a->watch.state == WATCH_ALIVE &&
             (a->watch.foreign || (a->server->view.known && !a->server->view.is_read_only)))
-                return step_fail(s, "a server runs here that may be the primary; demote it first");
+                return step_fail(s, "the server running here may be the primary; demote it first");
         return STEP_NEXT;
 }
 
@@ -48,7 +48,7 @@ static enum progress copy_take(struct agent *a, struct step *s)
 
 static enum progress copy_wait(struct agent *a, struct step *s)
 {
-        agent_log(a, "info", "waiting until the copy replicates from %s", s->order.primary.name);
+        agent_log(a, "info", "waiting until the clone replicates from %s", s->order.primary.name);
         return STEP_NEXT;
 }
 
@@ -167,7 +167,7 @@ static enum progress rejoin_wait(struct agent *a, struct step *s)
         if (progress == STEP_NEXT || !instant_reached(s->notes->followed, v->asked))
                 return progress;
         if (v->is_purged) {
-                (void)step_fail(s, "%s has no binary log with what this server needs next",
+                (void)step_fail(s, "%s no longer has the binary log that this server needs",
                                 s->order.primary.name);
                 return step_goto(s, rejoin_save);
         }
@@ -202,23 +202,24 @@ static enum progress rejoin_flashback(struct agent *a, struct step *s)
         progress = stage_work(a, s, work_flashback);
         if (progress != STEP_FAILED)
                 return progress == STEP_NEXT ? step_goto(s, rejoin_follow) : progress;
-        snprintf(n->why, sizeof(n->why), "it has diverged, and no flashback helps: %.200s",
+        snprintf(n->why, sizeof(n->why), "it has diverged, and a flashback is not possible: %.200s",
                  s->error);
         return STEP_NEXT;
 }
 
 static enum progress rejoin_judge(struct agent *a, struct step *s)
 {
-        const char *why = s->notes->why[0] ? s->notes->why : "a copy was asked for";
+        const char *why = s->notes->why[0] ? s->notes->why : "a clone was requested";
         struct instant now = clock_now(), copy_at = a->server->attempts.copy_at;
 
         s->result.diverged = s->notes->has_diverged; /* also if it goes no further */
         /* What to do comes first: status shows only the beginning. */
         if (!s->notes->details.may_clone)
-                return step_fail(s, "it waits for \"failoverctl clone %s\": %.150s",
+                return step_fail(s, "it is waiting for \"failoverctl clone %s\": %.150s",
                                  a->settings.service, why);
         if (!s->notes->details.copy && !instant_reached(copy_at, now))
-                return step_fail(s, "%.150s; the last copy did not help, the next begins in %u s",
+                return step_fail(s,
+                                 "%.150s; the last clone did not help, and the next starts in %u s",
                                  why, (unsigned)(instant_until(copy_at, now) / USEC_PER_SEC));
         agent_log(a, "info", "%s: making a new copy", why);
         s->error[0] = '\0';

@@ -35,7 +35,7 @@ enum progress stage_known(struct agent *a, struct step *s)
 enum progress stage_close(struct agent *a, struct step *s)
 {
         if (s->fresh && a->watch.state == WATCH_ALIVE && a->may_write && a->server->view.known)
-                return step_fail(s, "a server runs here that may be the primary; demote it first");
+                return step_fail(s, "the server running here may be the primary; demote it first");
         if (s->fresh && a->watch.state == WATCH_ALIVE) {
                 struct instant late = instant_after(clock_now(), REPLACED_LIMIT);
 
@@ -61,7 +61,7 @@ static enum progress start_apply(struct agent *a, struct step *s)
 
 static enum progress start_look(struct agent *a, struct step *s)
 {
-        return a->watch.state == WATCH_ALIVE ? stage_look(a, s) : step_fail(s, "the server ended");
+        return a->watch.state == WATCH_ALIVE ? stage_look(a, s) : step_fail(s, "the server exited");
 }
 
 static step_stage *const start_stages[] = { stage_start, stage_known,  start_apply,
@@ -88,7 +88,8 @@ static enum progress demote_quiet(struct agent *a, struct step *s)
         if (progress != STEP_NEXT)
                 return progress;
         if (s->found->stays_open) {
-                agent_log(a, "warning", "the server has not confirmed read_only, and is killed");
+                agent_log(a, "warning",
+                          "killing the server, because it has not confirmed read_only");
                 s->mode = CLOSE_KILL;
         }
         a->server->is_quiet = s->result.ok;
@@ -109,7 +110,7 @@ static enum progress demote_close(struct agent *a, struct step *s)
 static enum progress demote_verify(struct agent *a, struct step *s)
 {
         if (a->watch.state != WATCH_NONE)
-                return step_fail(s, "a server has been started again");
+                return step_fail(s, "a server was started again after the shutdown");
         return STEP_DONE;
 }
 

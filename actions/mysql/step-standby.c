@@ -40,12 +40,12 @@ enum progress stage_streaming(struct agent *a, struct step *s)
         const struct view *v = &a->server->view;
 
         if (a->watch.state != WATCH_ALIVE)
-                return step_fail(s, "the server ended");
+                return step_fail(s, "the server exited");
         if (stage_look(a, s) != STEP_NEXT)
                 return STEP_WAIT;
         if (receives_from(v, s))
                 return STEP_NEXT;
-        (void)step_fail(s, "it does not receive from its primary yet%s%s",
+        (void)step_fail(s, "it is not replicating from its primary yet%s%s",
                         v->receiver_error[0] ? ": " : "", v->receiver_error); /* if time runs out */
         return STEP_WAIT;
 }
@@ -65,7 +65,7 @@ static enum progress freeze_work(struct agent *a, struct step *s)
 static enum progress freeze_wait(struct agent *a, struct step *s)
 {
         if (a->watch.state != WATCH_ALIVE)
-                return step_fail(s, "the server ended");
+                return step_fail(s, "the server exited");
         if (stage_look(a, s) != STEP_NEXT)
                 return STEP_WAIT;
         return a->server->view.is_receiver_on ? STEP_WAIT : STEP_NEXT;

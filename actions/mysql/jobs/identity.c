@@ -106,6 +106,6 @@ int identity_check(struct work *w, MYSQL *there)
                 return 0;
         return work_fail(
                 w,
-                "%.140s holds other data than %s, for example the database \"%s\": move them away first",
+                "%.140s holds different data from %s, for example the database \"%s\": move the data away first",
                 w->settings->data_dir, w->order.primary.name, database);
 }

@@ -157,7 +157,7 @@ static int run(struct work *w, const char *const *args, char **ret_output)
         if (w->settings->own->server[0] == '\0')
                 return work_fail(
                         w,
-                        "there is no database server here: install mariadb-server or mysql-server, or set bin_dir");
+                        "no database server is installed: install mariadb-server or mysql-server, or set bin_dir");
         return work_run_path(w, w->settings->own->server, args, NULL, ret_output);
 }
 
@@ -165,7 +165,7 @@ static int find_dialect(struct work *w, const char *output, const struct dialect
 {
         *ret = output ? dialect_of_program(output) : NULL;
         return *ret ? 0
-                    : work_fail(w, "%s is too old, or unknown: " DIALECTS,
+                    : work_fail(w, "%s is too old or not recognized: " DIALECTS,
                                 w->settings->own->server);
 }
 
@@ -218,7 +218,8 @@ int options_read(struct work *w, struct options *ret)
                 r = find_dialect(w, output, &ret->dialect);
         if (r < 0 || !output || !ret->dialect)
                 return r < 0 ? r
-                             : work_fail(w, "%s does not say what it is", w->settings->own->server);
+                             : work_fail(w, "%s does not report its version",
+                                         w->settings->own->server);
         take_log_index(w, output, ret);
         find_value(output, "server-id", id);
         ret->runs_events = is_on(output, "event-scheduler");

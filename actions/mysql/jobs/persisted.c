@@ -32,9 +32,10 @@ static unsigned remove_from(json_t *group)
         json_object_foreach_safe(group, next, name, member)
         {
                 if (opens(name, member)) {
-                        work_log("warning",
-                                 "%s = OFF was persisted, and would open the server: it is removed",
-                                 name);
+                        work_log(
+                                "warning",
+                                "removed the persisted setting %s = OFF, which would make the server writable",
+                                name);
                         (void)json_object_del(group, name); /* it is there */
                         n++;
                 } else if (json_is_object(member)) {

@@ -66,7 +66,7 @@ static int correct_info(struct work *w, MYSQL *there, struct info *info)
         r = sql_get(w, there, sql, info->gtids, sizeof(info->gtids));
         if (r < 0 || info->gtids[0] != '\0')
                 return r;
-        return work_fail(w, "%s no longer has the binary log in which the copy ends",
+        return work_fail(w, "%s no longer has the binary log at which the clone ends",
                          w->order.primary.name);
 }
 
@@ -79,7 +79,8 @@ int position_note(struct work *w, MYSQL *there, const char *dir, const char *bef
 
         r = read_info(dir, &info);
         if (r < 0)
-                return work_fail_errno(w, r, "the copy does not say which transactions it has");
+                return work_fail_errno(w, r,
+                                       "the clone does not record which transactions it contains");
         r = correct_info(w, there, &info);
         if (r < 0)
                 return r;
@@ -99,7 +100,7 @@ int position_settle(struct work *w, MYSQL *m)
         work_path(w, GOAL, path);
         if (file_exists(path)) {
                 w->diverged = true;
-                return work_fail(w, "a flashback has not come to its end here");
+                return work_fail(w, "a flashback on this node did not finish");
         }
         work_path(w, NOTE, path);
         r = file_read(path, &state);

@@ -151,7 +151,7 @@ static int change_in_place(struct work *w, MYSQL *m, const struct replica *here,
                 return 0;
         if (sql_dialect(m)->keep_received) {
                 struct gtid_set applied;
-                int r = replica_get_written(w, m, "the server here", &applied);
+                int r = replica_get_written(w, m, "the local server", &applied);
 
                 if (r < 0)
                         return r;

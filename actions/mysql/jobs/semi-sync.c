@@ -109,8 +109,7 @@ static int install(struct work *w, MYSQL *m, const char *side)
         if (sql_run(w, m, "INSTALL PLUGIN rpl_semi_sync_%s SONAME 'semisync_%s.so'", side, side) <
             0)
                 r = work_fail(
-                        w,
-                        "write plugin_load_add = semisync_%s.so into the server's option files: %s",
+                        w, "add plugin_load_add = semisync_%s.so to the server's option files: %s",
                         side, mysql_error(m));
         if (strcmp(is_closed, "1") == 0 && sql_run(w, m, "%s", sql_dialect(m)->close) < 0)
                 r = -EIO;

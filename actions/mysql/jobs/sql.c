@@ -29,7 +29,7 @@ static int connect_to(struct work *w, const char *whom, const char *host, const 
 
         if (!m || mysql_options(m, MYSQL_OPT_CONNECT_TIMEOUT, &connect) != 0 ||
             mysql_options(m, MYSQL_OPT_READ_TIMEOUT, &answer) != 0)
-                return work_fail(w, "no memory for a connection");
+                return work_fail(w, "out of memory for a connection");
         if (!mysql_real_connect(m, host, user, password, NULL, port, socket, 0))
                 return work_fail(w, "cannot connect to %s: %s", whom, mysql_error(m));
         if (!sql_dialect(m))
@@ -40,7 +40,7 @@ static int connect_to(struct work *w, const char *whom, const char *host, const 
 
 int sql_connect_socket(struct work *w, const char *socket, MYSQL **ret)
 {
-        return connect_to(w, "the server here", NULL, w->settings->user, NULL, 0, socket, 0, ret);
+        return connect_to(w, "the local server", NULL, w->settings->user, NULL, 0, socket, 0, ret);
 }
 
 int sql_connect_here(struct work *w, MYSQL **ret)
@@ -52,7 +52,7 @@ int sql_connect_here_within(struct work *w, unsigned seconds, MYSQL **ret)
 {
         const struct settings *s = w->settings;
 
-        return connect_to(w, "the server here", NULL, s->user, NULL, 0, s->own->socket, seconds,
+        return connect_to(w, "the local server", NULL, s->user, NULL, 0, s->own->socket, seconds,
                           ret);
 }
 
@@ -76,10 +76,10 @@ bool sql_wants_tls(const char *error)
 int sql_query(struct work *w, MYSQL *m, const char *sql, MYSQL_RES **ret)
 {
         if (mysql_real_query(m, sql, strlen(sql)) != 0)
-                return work_fail(w, "the server says: %s", mysql_error(m));
+                return work_fail(w, "the server reports: %s", mysql_error(m));
         *ret = mysql_store_result(m);
         if (!*ret && mysql_errno(m) != 0)
-                return work_fail(w, "the server says: %s", mysql_error(m));
+                return work_fail(w, "the server reports: %s", mysql_error(m));
         return 0;
 }
 

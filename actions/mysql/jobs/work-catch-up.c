@@ -18,17 +18,17 @@ static int await_present(struct work *w, MYSQL *here, MYSQL *there)
         struct instant tell_at = instant_after(clock_now(), LAG_TOLD);
         struct survey_answer target;
         struct gtid_set written;
-        int r = replica_get_written(w, here, "the server here", &written);
+        int r = replica_get_written(w, here, "the local server", &written);
 
         while (r == 0 && (r = survey_server(w, there, &target)) == 0) {
                 if (!target.applies || !target.receives ||
                     gtid_subtract(&written, &target.applied, NULL) == 0)
                         break;
                 if (instant_reached(tell_at, clock_now())) {
-                        work_log(
-                                "info",
-                                "the switchover waits for %s to apply what it has received; clients are served meanwhile",
-                                name);
+                        work_log("info",
+                                 "the switchover is waiting for %s to apply what it has received; "
+                                 "clients are still being served",
+                                 name);
                         tell_at = INSTANT_FOREVER;
                 }
                 if (!work_wait(w))

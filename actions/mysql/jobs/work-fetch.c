@@ -57,8 +57,8 @@ static int await_offer(struct work *w, MYSQL *m, const struct survey_answer *don
                 before = missing;
                 if (instant_reached(late, clock_now()) || !work_wait(w))
                         return work_fail(w,
-                                         "going on without %" PRIu64
-                                         " transactions that %s does not send",
+                                         "continuing without %" PRIu64
+                                         " transactions that %s has not sent",
                                          missing, donor->member->name);
         }
         return r;
@@ -77,9 +77,10 @@ static int await_donor(struct work *w, const struct survey_answer *here,
                 uint64_t before = gtid_count(&applied);
 
                 if (instant_reached(late, clock_now()) || !work_wait(w))
-                        return work_fail(w,
-                                         "going on without what %s has received and does not apply",
-                                         donor->member->name);
+                        return work_fail(
+                                w,
+                                "continuing without the transactions that %s has received but not applied",
+                                donor->member->name);
                 r = replica_get_written(w, there, donor->member->name, &applied);
                 if (gtid_count(&applied) > before)
                         late = instant_after(clock_now(), PATIENCE);

@@ -60,7 +60,7 @@ static int close_to_writes(struct work *w, MYSQL *m)
                 r = clients_end(w, m);
         /* Who is closed because he is no master writes nothing of his own. */
         if (r == 0 && w->order.details->has_target && events_note(w, m) < 0)
-                work_log("warning", "cannot note which events are enabled: %s", w->error);
+                work_log("warning", "cannot record which events are enabled: %s", w->error);
         return r < 0 ? r : sql_run(w, m, "%s", sql_dialect(m)->close);
 }
 
@@ -71,7 +71,7 @@ static int close_to_writes(struct work *w, MYSQL *m)
 static int await_still(struct work *w, MYSQL *m, struct gtid_set *ret)
 {
         struct instant late = instant_after(clock_now(), STILL_LIMIT);
-        int r = replica_get_written(w, m, "the server here", ret);
+        int r = replica_get_written(w, m, "the local server", ret);
 
         while (r == 0 && work_wait(w) && !instant_reached(late, clock_now())) {
                 uint64_t before = gtid_count(ret);
@@ -82,7 +82,7 @@ static int await_still(struct work *w, MYSQL *m, struct gtid_set *ret)
                         "SELECT count(*) FROM information_schema.processlist WHERE command = 'Killed'",
                         ending, sizeof(ending));
                 if (r == 0)
-                        r = replica_get_written(w, m, "the server here", ret);
+                        r = replica_get_written(w, m, "the local server", ret);
                 if (r == 0 && gtid_count(ret) != before)
                         r = clients_end_all(w, m);
                 else if (r == 0 && strcmp(ending, "0") == 0)
@@ -106,7 +106,8 @@ static int await_sent(struct work *w, MYSQL *m)
                 sql_dialect(m)->all_sent, w->order.details->target.address);
         while ((r = sql_get(w, m, sql, behind, sizeof(behind))) == 0 && strcmp(behind, "0") != 0)
                 if (!work_wait(w))
-                        return work_fail(w, "the standbys do not take what is left");
+                        return work_fail(
+                                w, "the standbys have not received the remaining transactions");
         return r;
 }
 
@@ -145,7 +146,7 @@ static bool flush(struct work *w, MYSQL *m)
         return sql_run(w, m, "%s", sql_dialect(m)->turn_away) == 0 &&
                sql_run(w, m, "FLUSH LOCAL TABLES") == 0 &&
                sql_run(w, m, "FLUSH LOCAL ENGINE LOGS, BINARY LOGS") == 0 &&
-               replica_get_written(w, m, "the server here", &w->found->gtids) == 0;
+               replica_get_written(w, m, "the local server", &w->found->gtids) == 0;
 }
 
 static int shorten_end(struct work *w, MYSQL *m, bool is_still)

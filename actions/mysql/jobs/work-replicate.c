@@ -127,14 +127,14 @@ static int compare(struct work *w, MYSQL *here, MYSQL *there)
         if (r == 0)
                 r = replica_get_system_id(w, there, their_id);
         if (r == 0)
-                r = replica_get_written(w, here, "the server here", &own);
+                r = replica_get_written(w, here, "the local server", &own);
         if (r == 0)
                 r = replica_get_written(w, there, primary, &theirs);
         if (r < 0)
                 return r;
         if (strcmp(own_id, their_id) != 0) {
                 w->diverged = true;
-                return work_fail(w, "these are other data than those of %s", primary);
+                return work_fail(w, "this server has a different database than %s", primary);
         }
         n = gtid_subtract(&own, &theirs, &surplus);
         if (n == 0)
@@ -163,7 +163,7 @@ static int await_identity(struct work *w, MYSQL *m)
                 if (instant_reached(late, clock_now()) || !work_wait(w))
                         return work_fail(
                                 w,
-                                "it replicates from %s, and the bootstrap of %s has not come that way yet; "
+                                "it replicates from %s, and has not received the bootstrap of %s yet; "
                                 "if it never will, run: failoverctl clone",
                                 here.host, w->order.primary.name);
                 r = replica_get_system_id(w, m, id);

@@ -60,7 +60,7 @@ int work_inspect(struct work *w)
         int r;
 
         if (!has_database(w) && place_is_unfinished(w))
-                return work_fail(w, "a copy was about to take the place of %s",
+                return work_fail(w, "the replacement of %s with a clone is unfinished",
                                  w->settings->data_dir);
         f->absent = !has_database(w);
         if (f->absent)
@@ -253,5 +253,5 @@ int work_explain(struct work *w)
 
         work_state_path(w, SERVER_LOG, log);
         find_reason(w, log, 0, reason);
-        return work_fail(w, "the server ended again during its start: %.200s", reason);
+        return work_fail(w, "the server exited during startup: %.200s", reason);
 }

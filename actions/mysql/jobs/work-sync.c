@@ -39,13 +39,13 @@ static int find_escape(struct work *w, MYSQL *m, bool was_off)
                 return r;
         if (was_off)
                 snprintf(escape, TEXT_SIZE,
-                         "semi-synchronous replication was off, and is switched on again");
+                         "semi-synchronous replication was off, and has been turned on again");
         else if (n_before == n_after && n_after > strtoul(n_members, NULL, 10))
-                snprintf(escape, TEXT_SIZE, "a replica that is no member acknowledges commits");
+                snprintf(escape, TEXT_SIZE, "a replica that is not a member acknowledges commits");
         else if (strcmp(is_durable, "1") != 0)
-                snprintf(
-                        escape, TEXT_SIZE,
-                        "a power failure may take commits: set sync_binlog and innodb_flush_log_at_trx_commit to 1");
+                snprintf(escape, TEXT_SIZE,
+                         "commits can be lost in a power failure: "
+                         "set sync_binlog and innodb_flush_log_at_trx_commit to 1");
         else if (w->sync_found.number < w->sync->number)
                 snprintf(escape, TEXT_SIZE, "%s waits for one standby, not for %u",
                          sql_dialect(m)->name, w->sync->number);
@@ -63,7 +63,7 @@ static int synchronize_master(struct work *w, MYSQL *m, bool has_waited)
         if (r == 0)
                 r = semi_sync_enforce(w, m);
         if (r == 0)
-                r = replica_get_written(w, m, "the server here", &written);
+                r = replica_get_written(w, m, "the local server", &written);
         if (r != 0)
                 return r;
         w->sync_found.lsn = gtid_count(&written);

@@ -20,18 +20,18 @@ static int try_login(struct work *w, const struct member *where, struct admin_lo
 
         /* To look a name up would block the agent's loop. */
         if (address_parse(where->address, &numeric) < 0)
-                return work_fail(w, "admin_address is %s: write a numeric address", where->address);
+                return work_fail(w, "admin_address is %s: use a numeric address", where->address);
         if (!m || !self || mysql_options(m, MYSQL_OPT_BIND, self->address) != 0 ||
             mysql_options(m, MYSQL_OPT_CONNECT_TIMEOUT, &seconds) != 0)
-                return work_fail(w, "no memory for a connection");
+                return work_fail(w, "out of memory for a connection");
         r = password_read(w, ret->password);
         if (r < 0)
                 return r;
         if (!mysql_real_connect(m, where->address, w->settings->replication_user, ret->password,
                                 NULL, where->port, NULL, 0) ||
             !sql_dialect(m))
-                return work_fail(w, "cannot connect to port %u, where a full server is asked: %s",
-                                 where->port, mysql_error(m));
+                return work_fail(w, "cannot connect to the admin port %u: %s", where->port,
+                                 mysql_error(m));
         ret->where = *where;
         return replica_read(w, m, &replica);
 }
@@ -52,9 +52,10 @@ static void on_found(struct agent *a, struct task *t, const struct work_result *
         if (!result->ok) {
                 agent_log(a, "warning", "%s", result->error);
         } else if (result->found->admin.where.port != 0 && !session_is_connected(s->watching)) {
-                agent_log(a, "info",
-                          "all connections of the server are in use: asking it at port %u",
-                          result->found->admin.where.port);
+                agent_log(
+                        a, "info",
+                        "all connections of the server are in use: checking it on the admin port %u",
+                        result->found->admin.where.port);
                 session_try_admin(s->watching, &result->found->admin);
                 view_hurry(a);
         }
@@ -79,14 +80,16 @@ void admin_port_preflight(struct work *w, const struct options *o, bool runs)
         char command[TEXT_SIZE];
 
         if (o->admin.port == 0)
-                advice_find(
-                        VERDICT_WARNING, NULL,
-                        "%s is not in the option files: a server whose connections are all in use "
-                        "cannot be asked how it is",
-                        o->dialect->admin_line);
+                advice_find(VERDICT_WARNING, NULL,
+                            "%s is not in the option files: "
+                            "the server cannot be checked while all its connections are in use",
+                            o->dialect->admin_line);
         else if (runs && w->order.has_primary && try_login(w, &o->admin, &login) < 0)
                 advice_find_failure(w, VERDICT_WARNING,
                                     preflight_grants(w, o->dialect, command, sizeof(command)));
         else
-                advice_find(VERDICT_OK, NULL, "a full server is asked at port %u", o->admin.port);
+                advice_find(
+                        VERDICT_OK, NULL,
+                        "the server can be checked on the admin port %u when all its connections are in use",
+                        o->admin.port);
 }

@@ -49,9 +49,8 @@ static int make_room(struct work *w, MYSQL *m)
             survey_members(w, "", 2 * w->settings->health_timeout, others) == 0)
                 return r;
         if (*usual == 0) {
-                work_log(
-                        "warning",
-                        "waiting commits take all connections: max_connections is raised until a standby is in");
+                work_log("warning", "waiting commits occupy all connections: "
+                                    "raising max_connections until a standby has connected");
                 *usual = max;
         }
         return sql_run(w, m, "SET GLOBAL max_connections = %lu", used + ROOM);
@@ -115,10 +114,10 @@ static int hold_writes_back(struct work *w, MYSQL *m, MYSQL *gate)
                  "SELECT count(*) FROM " PROCESSES " WHERE id = %lu AND state LIKE 'Waiting%%'",
                  mysql_thread_id(gate));
         if (mysql_send_query(gate, lock, strlen(lock)) != 0)
-                return work_fail(w, "cannot hold writes back: %s", mysql_error(gate));
+                return work_fail(w, "cannot block writes: %s", mysql_error(gate));
         while ((r = get_number(w, m, sql, &n)) == 0 && n == 0)
                 if (!semi_sync_is_stuck(w, m) || !work_wait(w))
-                        return work_fail(w, "commits wait no more");
+                        return work_fail(w, "commits are no longer waiting");
         return r;
 }
 
@@ -153,8 +152,9 @@ static int make_way(struct work *w, MYSQL *m)
 
         if (r < 0 || n == 0 || !semi_sync_is_stuck(w, m))
                 return r;
-        work_log("warning",
-                 "commits that wait for a standby hold up its copy: disconnecting all clients");
+        work_log(
+                "warning",
+                "commits that are waiting for a standby block its clone: disconnecting all clients");
         r = sql_connect_here(w, &gate);
         if (r < 0)
                 return r;

@@ -173,7 +173,7 @@ bool probe_has_failed(struct agent *a, char ret_why[static TEXT_SIZE])
         if (v->lsn != p->lsn || v->waits_for_standby || (!is_under_way(p) && p->error[0] == '\0'))
                 p->excused = clock_now();
         p->lsn = v->lsn;
-        snprintf(ret_why, TEXT_SIZE, "it commits nothing: %.200s",
-                 p->error[0] ? p->error : "a write does not return");
+        snprintf(ret_why, TEXT_SIZE, "it cannot commit: %.200s",
+                 p->error[0] ? p->error : "a test write hangs");
         return instant_reached(instant_after(p->excused, limit), v->asked);
 }

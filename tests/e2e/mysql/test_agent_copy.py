@@ -120,7 +120,7 @@ def test_lost_transactions_are_saved_before_the_old_master_is_copied(w):
     with open(file, encoding="utf-8", errors="replace") as f:
         text = f.read()
     assert text.count("### INSERT INTO `test`.`t`") == 2 and "BINLOG '" in text, text
-    told, = [text for text in logs(a1) if "only this server has" in text]
+    told, = [text for text in logs(a1) if "diverged transactions" in text]
     assert "1 transactions, 2 rows of `test`.`t`" in told, told
     with open(file, "rb") as f:  # it can be run again
         if not w.is_mysql:
@@ -205,13 +205,13 @@ def test_server_that_needs_what_was_purged_is_copied(w):
     one.sql("PURGE BINARY LOGS TO '%s'" % one.sql("SHOW BINARY LOGS").splitlines()[-1].split()[0])
     a2.send(two.hello(rejoin="manual"))
     done = a2.run("rejoin", 1, ok=False, primary=one.member())
-    assert "db1 has no binary log with what" in done["error"] and "failoverctl clone" in done["error"], done
+    assert "db1 no longer has the binary log that" in done["error"] and "failoverctl clone" in done["error"], done
     a2.send(two.hello())
     number = a2.begin("rejoin", 1, primary=one.member())
     os.kill(helper_of(two) if w.is_mysql else sender_of(one), signal.SIGKILL)
     assert not a2.done(number)["ok"]
     done = a2.run("rejoin", 1, ok=False, primary=one.member())
-    assert "the last copy did not help, the next begins in " in done["error"], done
+    assert "the last clone did not help, and the next starts in " in done["error"], done
     a2.run("clone", 1, primary=one.member())
     w.caught_up(one, two)
     assert numbers_in(two) == [1, 2]
@@ -259,19 +259,19 @@ def test_copy_that_fails_costs_nothing(w):
     if w.is_mysql:
         number = a2.begin("clone", 1, primary=one.member())
         os.kill(helper_of(two), signal.SIGKILL)
-        fails(number, "db1 gives no copy")
+        fails(number, "cannot clone from db1")
         assert not os.path.exists(two.state + "/copying")
         return
 
     number = a2.begin("clone", 1, primary=one.member())
     os.kill(sender_of(one), signal.SIGKILL)
-    fails(number, "db1 cannot go on: mariadb-backup was killed")
+    fails(number, "db1 aborted the base backup: mariadb-backup was killed")
     wait_for("the request to go", lambda: one.sql("SELECT count(*) FROM failoverd.copies") == "0", poll=POLL)
 
     number = a2.begin("clone", 1, primary=one.member())
     os.kill(sender_of(one), signal.SIGSTOP)
     a1.kill()
-    fails(number, "db1 has stopped sending")
+    fails(number, "db1 stopped sending")
     a1 = one.start_agent()
     a1.hold(1)
 

@@ -74,12 +74,12 @@ def test_what_cannot_be_undone_is_left_as_it_is(w):
     for statement, why in (("DELETE FROM test.t", "test.t changes other rows by a foreign key"),
                            ("INSERT INTO test.old VALUES (1)", "test.old is no plain InnoDB table"),
                            ("SET binlog_row_image = MINIMAL; UPDATE test.plain SET n = 2", "was not FULL"),
-                           ("SET binlog_format = STATEMENT; UPDATE test.plain SET n = 3", "more than plain rows"),
+                           ("SET binlog_format = STATEMENT; UPDATE test.plain SET n = 3", "more than row changes"),
                            ("TRUNCATE test.plain", "for example DDL")):
         two.sql("RESET MASTER; SET GLOBAL gtid_binlog_state = '%s'; %s" % (state, statement))
         done = agent.run("rejoin", 1, ok=False, primary=one.member())
         assert why in done["error"] and done["diverged"], done
-        assert done["error"].startswith('it waits for "failoverctl clone test"'), done
+        assert done["error"].startswith('it is waiting for "failoverctl clone test"'), done
     assert numbers_in(two) == []
 
 
@@ -92,7 +92,7 @@ def test_half_a_flashback_is_never_opened(w):
     agent.send(two.hello(rejoin="flashback"))
     agent.run("rejoin", 1, ok=False, primary=one.member())
     agent.hold(2)
-    assert "a flashback has not come to its end" in agent.run("promote", 2, ok=False)["error"]
+    assert "a flashback on this node did not finish" in agent.run("promote", 2, ok=False)["error"]
     agent.run("demote", 2, mode="fast")
     agent.send(two.hello(rejoin="flashback,clone"))
     agent.run("rejoin", 2, primary=one.member())
@@ -104,4 +104,4 @@ def test_mysql_has_no_flashback(w):
     one, _, two, agent = w.pair()
     two.write_by_hand("SET sql_log_bin = ON; INSERT INTO test.t VALUES (1)")
     agent.send(two.hello(rejoin="flashback"))
-    assert "MySQL has none" in agent.run("rejoin", 1, ok=False, primary=one.member())["error"]
+    assert "MySQL does not support flashback" in agent.run("rejoin", 1, ok=False, primary=one.member())["error"]

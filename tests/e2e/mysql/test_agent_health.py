@@ -43,7 +43,7 @@ def test_master_that_commits_nothing_is_ill(w):
     trigger = "CREATE TRIGGER failoverd.fault BEFORE INSERT ON failoverd.masterships FOR EACH ROW "
     lock = node.lock("DO get_lock('stuck', 600)")
     node.sql(trigger + "DO get_lock('stuck', 600)")
-    wait_reason(agent, "it commits nothing: a write does not return", healthy=False)
+    wait_reason(agent, "it cannot commit: a test write hangs", healthy=False)
     node.sql("KILL %s; DROP TRIGGER failoverd.fault" % lock)
     agent.wait_status(healthy=True)
 
@@ -53,7 +53,7 @@ def test_master_that_commits_nothing_is_ill(w):
     assert agent.status()["lsn"] == before + 2 and node.sql("SELECT epoch FROM failoverd.masterships") == "1"
 
     node.sql(trigger + "SIGNAL SQLSTATE 'HY000' SET mysql_errno = 1114, message_text = 'The table is full'")
-    wait_reason(agent, "it commits nothing: The table is full", healthy=False)
+    wait_reason(agent, "it cannot commit: The table is full", healthy=False)
     keep_writing(node)
     agent.wait_status(healthy=True)
 
@@ -70,7 +70,7 @@ def test_full_server_is_alive_and_asked_at_its_admin_port(w):
     agent = node.start_agent(**QUICK)
     agent.hold(1)
     agent.wait_status(state="running", role="primary", healthy=True)
-    assert has_told(agent, "asking it at port %d" % port)
+    assert has_told(agent, "checking it on the admin port %d" % port)
     stays_healthy(agent)
 
 

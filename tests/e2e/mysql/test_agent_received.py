@@ -54,7 +54,7 @@ def test_stopped_applier_is_started_for_a_promotion(w):
     one, _, two, agent = w.pair()
     two.sql("STOP REPLICA SQL_THREAD")
     one.sql("INSERT INTO test.t VALUES (1)")
-    agent.wait_status(healthy=True, reason="its SQL thread is stopped: what is received is not applied")
+    agent.wait_status(healthy=True, reason="its SQL thread is stopped, so received transactions are not applied")
     w.agents[0].kill()
     os.kill(one.server(), signal.SIGKILL)
     agent.run("freeze", 2)
@@ -70,7 +70,7 @@ def test_reader_with_a_lock_does_not_hold_up_a_promotion(w):
     reader = w.clients[-1]
     one.sql("INSERT INTO test.t VALUES (1)")
     agent.wait_status(healthy=True,
-                      reason="it does not get on with applying what is received: a client may hold a lock")
+                      reason="its SQL thread makes no progress: a client may be holding a lock")
     agent.hold(2)
     agent.run("promote", 2)
     reader.wait(LIMIT)
@@ -112,7 +112,8 @@ def test_standby_with_a_filter_cannot_take_over(w):
               "SET GLOBAL replicate_ignore_db = '%s'")
     two.sql("STOP REPLICA; %s; START REPLICA" % (change % "test"))
     agent.wait_status(healthy=False, streaming=True,
-                      reason="Replicate_Ignore_DB leaves out data of the master: remove it, then run failoverctl clone")
+                      reason="Replicate_Ignore_DB filters out some of the master's data: "
+                             "remove it, then run failoverctl clone")
     two.sql("STOP REPLICA; %s; START REPLICA" % (change % ""))
     agent.wait_status(healthy=True)
 

@@ -96,7 +96,7 @@ def test_preflight_finds_what_a_pair_lacks(w):
     # On loopback, all come from the same address.
     one.sql("REVOKE REPLICATION SLAVE ON *.* FROM 'replicator'@'%s'" % one.address)
     found = missing(two, primary=one.member())
-    assert found == ["replicator lacks rights on %s: REPLICATION SLAVE" % node.name for node in w.nodes], found
+    assert found == ["replicator lacks privileges on %s: REPLICATION SLAVE" % node.name for node in w.nodes], found
     with open(w.passfile, "w", encoding="ascii") as file:
         file.write("another\n")
     found = missing(two, primary=one.member())

@@ -130,7 +130,7 @@ def test_what_keeps_clients_from_writing_is_told(w):
     node, agent, _ = w.primary()
     lock = node.lock("FLUSH TABLES WITH READ LOCK")
     node.client(WRITE)
-    wait_for("the reason", lambda: "somebody has locked all tables" in agent.status()["reason"])
+    wait_for("the reason", lambda: "a session has locked all tables" in agent.status()["reason"])
     assert agent.status()["healthy"]
     node.sql("KILL " + lock)
     wait_for("its end", lambda: agent.status()["reason"] == "")

@@ -111,7 +111,7 @@ def test_copy_is_made_while_commits_take_all_connections(w):
         return last["id"] == number
 
     wait_for("the copy", is_copied, 240)
-    assert has_told(a1, "hold up its copy")
+    assert has_told(a1, "block its clone")
     one.sql("INSERT INTO test.t VALUES (100)")
     w.caught_up(one, two)
     assert one.sql("CHECKSUM TABLE test.t") == two.sql("CHECKSUM TABLE test.t")

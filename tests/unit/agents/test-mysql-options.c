@@ -128,7 +128,7 @@ static void unknown_program_is_refused(void **state)
         struct work w;
 
         assert_true(read_output(state, "mysqld  Ver 5.7.44 for Linux on x86_64\n", &w, &o) < 0);
-        assert_non_null(strstr(w.error, "MySQL from 8.0.26 on"));
+        assert_non_null(strstr(w.error, "MySQL 8.0.26 or later"));
         assert_true(read_output(state, "", &w, &o) < 0);
 }
 

@@ -37,7 +37,7 @@ int backup_begin(struct work *w, const char *program, const char *const *args, i
                 return work_fail_errno(w, -errno, "cannot open %s", log);
         snprintf(path, sizeof(path), "%.*s/%s", PATH_MAX_GIVEN, w->settings->bin_dir, program);
         if (access(path, X_OK) < 0)
-                return work_fail(w, "%s is missing: install the package that has it", path);
+                return work_fail(w, "%s is missing: install the package that provides it", path);
         ret->program = program;
         return work_begin_program(w, path, args,
                                   (const int[]){ fd_input < 0 ? fd_null : fd_input,

@@ -90,8 +90,9 @@ static int begin(struct work *w, struct helper *h, MYSQL **ret)
         while (r == 0 && sql_connect_socket(w, h->socket, ret) < 0) {
                 if (waitpid(h->pid, NULL, WNOHANG) == h->pid) {
                         h->pid = 0;
-                        return work_fail(w, "the server that is to copy ended; see %s/error.log",
-                                         h->dir);
+                        return work_fail(
+                                w, "the temporary server for the clone exited; see %s/error.log",
+                                h->dir);
                 }
                 if (!work_wait(w))
                         return -ETIMEDOUT;
@@ -147,12 +148,12 @@ static int copy(struct work *w, const struct helper *h, MYSQL *m, const char *di
                  w->settings->replication_user, p->address, p->port, quoted, quoted_dir);
         w->found->has_copied = true;
         if (mysql_send_query(m, sql, strlen(sql)) != 0)
-                return work_fail(w, "cannot ask for a copy: %s", mysql_error(m));
+                return work_fail(w, "cannot request a clone: %s", mysql_error(m));
         while (poll(&wait, 1, ASK_MSEC) == 0)
                 show_progress(w, h);
         return mysql_read_query_result(m) == 0
                        ? 0
-                       : work_fail(w, "%s gives no copy: %s", p->name, mysql_error(m));
+                       : work_fail(w, "cannot clone from %s: %s", p->name, mysql_error(m));
 }
 
 int clone_mysql(struct work *w, MYSQL *there, const char *dir)

@@ -133,7 +133,7 @@ void lost_list_tell(struct work *w, const char *path, uint64_t n_expected)
         loss_init(&loss, w, name);
         evidence = fopen(path, "re");
         if (!evidence || lost_list_read(evidence, &loss) < n_expected)
-                loss.incomplete = "the binary log has fewer than the GTIDs say";
+                loss.incomplete = "the binary log has fewer transactions than the GTIDs indicate";
         if (evidence)
                 (void)fclose(evidence); /* read only */
         if (w->settings->keep_diverged)

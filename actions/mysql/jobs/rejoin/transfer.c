@@ -30,7 +30,7 @@ int transfer_make_secret(struct work *w, char ret[static SECRET_SIZE])
         unsigned char bytes[HALF_SIZE];
 
         if (getrandom(bytes, sizeof(bytes), 0) != sizeof(bytes))
-                return work_fail(w, "there are no random numbers");
+                return work_fail(w, "cannot generate random numbers");
         for (size_t i = 0; i < sizeof(bytes); i++)
                 snprintf(ret + 2 * i, 3, "%02x", bytes[i]);
         return 0;
@@ -183,8 +183,8 @@ int transfer_connect(struct work *w, const char *address, unsigned port, const c
             set_limit(fd, 0) == 0)
                 return fd;
         (void)close(fd); /* nothing was sent that matters */
-        return work_fail(w, "whoever listens on %s, port %u, has not asked for a copy", address,
-                         port);
+        return work_fail(w, "the process listening on %s, port %u, did not request this clone",
+                         address, port);
 }
 
 /* --- Parts */

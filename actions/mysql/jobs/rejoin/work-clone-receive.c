@@ -57,10 +57,11 @@ static int look(struct work *w, MYSQL *there, const char *secret, bool *ret_firs
                 return r;
         row = result ? mysql_fetch_row(result) : NULL;
         if (!row)
-                return work_fail(w, "somebody else asks %s for a copy in the name of %s",
+                return work_fail(w,
+                                 "another process has requested a clone from %s in the name of %s",
                                  w->order.primary.name, w->settings->node);
         if (*rows_text(result, row, "error"))
-                return work_fail(w, "%s says: %s", w->order.primary.name,
+                return work_fail(w, "%s reports: %s", w->order.primary.name,
                                  rows_text(result, row, "error"));
         *ret_first = strcmp(rows_text(result, row, "before_it"), "0") == 0;
         return 0;
@@ -79,8 +80,10 @@ static int await(struct work *w, MYSQL *there, int fd_door, const char *secret)
                 if (!is_first)
                         since = clock_now(); /* others get theirs first */
                 if (instant_reached(instant_after(since, PATIENCE), clock_now()) || !work_wait(w))
-                        return work_fail(w, "%s does not send a copy; does failoverd run there?",
-                                         w->order.primary.name);
+                        return work_fail(
+                                w,
+                                "%s is not sending a base backup; check that failoverd is running there",
+                                w->order.primary.name);
         }
         return fd;
 }
@@ -112,10 +115,11 @@ static int receive(struct work *w, struct copy *c)
         char done[32];
 
         if (r == 0 && c->part.type == TRANSFER_FAILED)
-                return work_fail(w, "%s cannot go on: %s", w->order.primary.name, c->part.bytes);
+                return work_fail(w, "%s aborted the base backup: %s", w->order.primary.name,
+                                 c->part.bytes);
         size_print_rounded(c->done, done, sizeof(done));
-        return r < 0 ? work_fail_errno(w, r, "%s has stopped sending behind %s",
-                                       w->order.primary.name, done)
+        return r < 0 ? work_fail_errno(w, r, "%s stopped sending after %s", w->order.primary.name,
+                                       done)
                      : 0;
 }
 
@@ -126,14 +130,14 @@ static int check_room(struct work *w, const char *dir, uint64_t size)
         uint64_t room;
 
         if (statvfs(dir, &fs) < 0)
-                return work_fail_errno(w, -errno, "cannot look into %s", dir);
+                return work_fail_errno(w, -errno, "cannot inspect %s", dir);
         room = (uint64_t)fs.f_bavail * fs.f_frsize;
         size_print_rounded(size, size_text, sizeof(size_text));
         size_print_rounded(room, free_text, sizeof(free_text));
         if (room < size + ROOM_SPARE)
                 return work_fail(
                         w,
-                        "%s has %s, but only %s are free in %s (the existing data stay until the copy replicates)",
+                        "%s has %s, but only %s are free in %s (the existing data is kept until the clone replicates)",
                         w->order.primary.name, size_text, free_text, dir);
         work_log("info", "%s has %s; %s are free in %s", w->order.primary.name, size_text,
                  free_text, dir);
@@ -174,7 +178,7 @@ static int begin_unpacking(struct work *w, struct copy *c, const char *dir, stru
         int fds[2], r;
 
         if (pipe2(fds, O_CLOEXEC) < 0)
-                return work_fail_errno(w, -errno, "cannot make a pipe");
+                return work_fail_errno(w, -errno, "cannot create a pipe");
         r = backup_begin(w, "mbstream", args, fds[0], -1, ret);
         (void)close(fds[0]); /* the program has it now, and its end must be seen */
         c->fd_out = fds[1];
@@ -198,7 +202,9 @@ static int unpack(struct work *w, struct copy *c, const char *dir)
                 return r;
         }
         r = backup_end(w, &unpacker);
-        return r < 0 || c->part.type == TRANSFER_END ? r : work_fail(w, "the copy is not whole");
+        return r < 0 || c->part.type == TRANSFER_END
+                       ? r
+                       : work_fail(w, "the base backup is incomplete");
 }
 
 /* "SIZE GTIDS" */
@@ -213,8 +219,10 @@ static int take_beginning(struct work *w, struct copy *c, const char *dir,
                 return r;
         c->size = strtoull(c->part.bytes, &gtids, 10);
         if (c->part.type != TRANSFER_BEGIN || *gtids != ' ')
-                return work_fail(w, "%s sends what is no copy; does it run another version?",
-                                 w->order.primary.name);
+                return work_fail(
+                        w,
+                        "%s did not send a valid base backup; check that it runs the same version",
+                        w->order.primary.name);
         snprintf(ret_before, GTID_TEXT_SIZE, "%s", gtids + 1);
         return check_room(w, dir, c->size);
 }

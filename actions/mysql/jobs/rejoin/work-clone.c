@@ -28,7 +28,7 @@ static int make_directory(struct work *w, const struct place *p)
         mode_t mode = stat(p->data, &st) == 0 ? st.st_mode & 0777 : 0700;
 
         if (mkdir(p->made, 0700) < 0 || chmod(p->made, mode) < 0)
-                return work_fail_errno(w, -errno, "cannot make %s", p->made);
+                return work_fail_errno(w, -errno, "cannot create %s", p->made);
         return 0;
 }
 
@@ -40,7 +40,7 @@ static int prepare(struct work *w, const char *dir)
         struct backup b;
         int r;
 
-        work_log("info", "preparing the copy");
+        work_log("info", "preparing the base backup");
         snprintf(target, sizeof(target), "--target-dir=%s", dir);
         r = backup_begin(w, "mariadb-backup", args, -1, -1, &b);
         return r < 0 ? r : backup_end(w, &b);
@@ -89,7 +89,7 @@ static int refuse_server(struct work *w, const struct place *p)
 
         return cluster_processes(&mysql_signs, p->data, pids) <= 0
                        ? 0
-                       : work_fail(w, "somebody else has started a server in %s", p->data);
+                       : work_fail(w, "a server was started in %s outside failoverd", p->data);
 }
 
 /* Files of another series may not be readable, or only for good. */
@@ -110,7 +110,7 @@ static int check_programs(struct work *w, MYSQL *there)
                        ? 0
                        : work_fail(
                                  w,
-                                 "a copy fills only the data directory: remove %s from the server's option files",
+                                 "a clone restores only the data directory: remove %s from the server's option files",
                                  o.elsewhere);
 }
 

@@ -59,8 +59,8 @@ static int save_run(const struct lost_run *run, void *userdata)
         if (r == 0 || !run->is_torn || !tells_of_damage(e->work->error))
                 return r;
         /* It reads one event more than it is to print. */
-        work_log("warning", "%s is damaged from byte %zu on; what is behind that cannot be saved",
-                 run->path, run->end);
+        work_log("warning", "%s is damaged at byte %zu; the rest of it cannot be saved", run->path,
+                 run->end);
         e->work->error[0] = '\0';
         return 0;
 }
@@ -207,7 +207,7 @@ static int save(struct evidence *e)
                 return file_remove(path);
         n_rows = count_rows(path, tables);
         work_log("warning",
-                 "saved in %s what only this server has: %" PRIu64 " transactions, %" PRIu64
+                 "saved the diverged transactions in %s: %" PRIu64 " transactions, %" PRIu64
                  " rows%s%s",
                  path, e->n, n_rows, n_rows > 0 ? " of " : "", tables);
         evidence_forget_old(w);
@@ -237,13 +237,13 @@ static int find_and_save(struct work *w)
         r = lost_find(&e.log, &theirs, &e.lost, &e.n);
         if (r == -EACCES) {
                 work_log("warning",
-                         "cannot save what only this server has: its binary log is encrypted");
+                         "cannot save the diverged transactions: the binary log is encrypted");
                 return 0;
         }
         if (r < 0)
                 return work_fail_errno(
                         w, r,
-                        "cannot find out what only this server has: its binary log cannot be read");
+                        "cannot identify the diverged transactions: the binary log cannot be read");
         return e.n == 0 ? 0 : save(&e);
 }
 

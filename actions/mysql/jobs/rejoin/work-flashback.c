@@ -73,7 +73,8 @@ static int check_event(struct log_event *e, void *userdata)
 
         switch (row_event_read(e, &table)) {
         case ROW_EVENT_OTHER:
-                return work_fail(f->work, "the log has more than plain rows, for example DDL");
+                return work_fail(f->work,
+                                 "the binary log has more than row changes, for example DDL");
         case ROW_EVENT_PARTIAL_ROWS:
                 return work_fail(f->work, "binlog_row_image was not FULL");
         case ROW_EVENT_TABLE:
@@ -133,7 +134,7 @@ static int check_rights(struct work *w, MYSQL *m)
         int r;
 
         if (!d->rights->flashback)
-                return work_fail(w, "%s has none", d->name);
+                return work_fail(w, "%s does not support flashback", d->name);
         r = preflight_find_missing(w, m, d->rights->flashback, missing);
         if (r < 0 || missing[0] == '\0')
                 return r;
@@ -156,7 +157,7 @@ static int compare(struct flashback *f)
         if (r != 0)
                 return r;
         if (strcmp(here.system_id, there.system_id) != 0)
-                return work_fail(w, "these are other data");
+                return work_fail(w, "the two servers have different system ids");
         f->own = here.applied;
         f->theirs = there.applied;
         return 0;
@@ -196,7 +197,7 @@ static int run_script(struct flashback *f, int fd)
         int r;
 
         if (lseek(fd, 0, SEEK_SET) < 0)
-                return work_fail_errno(w, -errno, "cannot read what is to be undone");
+                return work_fail_errno(w, -errno, "cannot read the transactions to undo");
         r = backup_begin(w, sql_dialect(f->here)->rights->client, args, fd, -1, &b);
         return r < 0 ? r : backup_end(w, &b);
 }
@@ -230,9 +231,9 @@ static int finish(struct flashback *f)
         if (r == 0)
                 r = sql_run(w, f->here, "FLUSH TABLES WITH READ LOCK"); /* until the job ends */
         if (r == 0)
-                r = replica_get_written(w, f->here, "the server here", &own);
+                r = replica_get_written(w, f->here, "the local server", &own);
         if (r == 0 && !gtid_contains(&f->own, &own))
-                r = work_fail(w, "somebody has written here meanwhile");
+                r = work_fail(w, "a client wrote to this server during the flashback");
         return r < 0 ? r : position_arrive(w, f->here);
 }
 
@@ -261,7 +262,7 @@ int work_flashback(struct work *w)
                 r = finish(&f);
         if (r == 0)
                 work_log("info",
-                         "a flashback has undone %" PRIu64 " transactions that %s never got",
+                         "a flashback has undone %" PRIu64 " transactions that %s never received",
                          f.n_begun, w->order.primary.name);
         return r;
 }

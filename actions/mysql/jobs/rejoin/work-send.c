@@ -59,7 +59,7 @@ static int refuse(struct work *w, MYSQL *m, const struct request *q)
         sql_quote(m, error, quoted, sizeof(quoted));
         (void)sql_run(w, m, "UPDATE " TABLE_COPIES " SET error = %s WHERE secret = '%s'", quoted,
                       q->secret);
-        return work_fail(w, "%s gets no copy: %.180s", q->name, error);
+        return work_fail(w, "cannot send a base backup to %s: %.180s", q->name, error);
 }
 
 /* Of the files in @path that go into a copy: all of each database, and what InnoDB has beside them. */
@@ -97,7 +97,7 @@ static int send_beginning(struct work *w, MYSQL *m, int fd)
         snprintf(text, sizeof(text), "%" PRIu64 " %s", size_of(w->settings->data_dir, false),
                  gtids);
         r = transfer_send(fd, TRANSFER_BEGIN, text, strlen(text));
-        return r < 0 ? work_fail_errno(w, r, "it does not take it") : 0;
+        return r < 0 ? work_fail_errno(w, r, "the receiver did not accept it") : 0;
 }
 
 static int begin_backup(struct work *w, int fd_out, struct backup *ret)
@@ -111,7 +111,7 @@ static int begin_backup(struct work *w, int fd_out, struct backup *ret)
 
         work_state_path(w, "sending", scratch); /* stays empty */
         if (mkdir(scratch, 0700) < 0 && errno != EEXIST)
-                return work_fail_errno(w, -errno, "cannot make %s", scratch);
+                return work_fail_errno(w, -errno, "cannot create %s", scratch);
         snprintf(file, sizeof(file), "--defaults-file=%s", s->own->config_file);
         snprintf(dir, sizeof(dir), "--datadir=%s", s->data_dir);
         snprintf(socket, sizeof(socket), "--socket=%s", s->own->socket);
@@ -132,11 +132,11 @@ static int pass_on(struct work *w, int fd_in, int fd_out)
                 return -ENOMEM;
         while (r == 0 && (n = read(fd_in, bytes, TRANSFER_BYTES_MAX)) != 0) {
                 if (n < 0 && errno != EINTR)
-                        return work_fail_errno(w, -errno, "cannot read the copy");
+                        return work_fail_errno(w, -errno, "cannot read the base backup");
                 if (n > 0)
                         r = transfer_send(fd_out, TRANSFER_DATA, bytes, (size_t)n);
         }
-        return r < 0 ? work_fail_errno(w, r, "it does not take more") : 0;
+        return r < 0 ? work_fail_errno(w, r, "the receiver stopped accepting data") : 0;
 }
 
 static int send_data(struct work *w, int fd)
@@ -146,7 +146,7 @@ static int send_data(struct work *w, int fd)
         int fds[2], r;
 
         if (pipe2(fds, O_CLOEXEC) < 0)
-                return work_fail_errno(w, -errno, "cannot make a pipe");
+                return work_fail_errno(w, -errno, "cannot create a pipe");
         fd_in = fds[0];
         r = begin_backup(w, fds[1], &b);
         (void)close(fds[1]); /* the program has it, and its end must be seen */
@@ -160,7 +160,7 @@ static int serve(struct work *w, MYSQL *m, const struct request *q, int fd)
         char error[TEXT_SIZE];
         int r;
 
-        work_log("info", "sending a copy to %s", q->name);
+        work_log("info", "sending a base backup to %s", q->name);
         r = send_beginning(w, m, fd);
         if (r == 0)
                 r = send_data(w, fd);
@@ -170,7 +170,7 @@ static int serve(struct work *w, MYSQL *m, const struct request *q, int fd)
         else
                 r = transfer_send(fd, TRANSFER_END, "", 0);
         (void)sql_run(w, m, "DELETE FROM " TABLE_COPIES " WHERE secret = '%s'", q->secret);
-        return r < 0 ? work_fail(w, "the copy for %s has failed: %.180s", q->name, error) : 0;
+        return r < 0 ? work_fail(w, "the base backup for %s failed: %.180s", q->name, error) : 0;
 }
 
 int work_send(struct work *w)
@@ -186,7 +186,7 @@ int work_send(struct work *w)
         if (r <= 0)
                 return r;
         if (!q.member)
-                r = work_fail(w, "%s is no member here", q.name);
+                r = work_fail(w, "%s is not a member of this service", q.name);
         else
                 r = fd = transfer_connect(w, q.member->address, q.port, q.secret);
         return r < 0 ? refuse(w, m, &q) : serve(w, m, &q, fd);

@@ -32,13 +32,12 @@ static void tell_failure(struct work *w, const struct dialect *d, const struct m
                 advice_find(verdict, NULL, "%s; %s", w->error,
                             is_primary
                                     ? "check its bind_address, and firewalls between the machines"
-                                    : "this is as it should be if no server runs there yet");
+                                    : "this is expected if no server is running there yet");
         else if (sql_wants_tls(w->error))
-                advice_find(
-                        VERDICT_MISSING, NULL,
-                        "%s has require_secure_transport, and members connect without TLS: switch it "
-                        "off, and give the accounts of clients REQUIRE SSL",
-                        m->name);
+                advice_find(VERDICT_MISSING, NULL,
+                            "%s has require_secure_transport, but members connect without TLS: "
+                            "turn it off, and set REQUIRE SSL on client accounts instead",
+                            m->name);
         else if (w->order.has_primary)
                 advice_find_failure(w, verdict, preflight_grants(w, d, command, sizeof(command)));
         else
@@ -55,7 +54,7 @@ static void tell_rights(struct work *w, const struct member *m, MYSQL *there)
         else if (missing[0] != '\0')
                 advice_find(VERDICT_MISSING,
                             preflight_grants(w, sql_dialect(there), command, sizeof(command)),
-                            "%s lacks rights on %s: %s", w->settings->replication_user, m->name,
+                            "%s lacks privileges on %s: %s", w->settings->replication_user, m->name,
                             missing);
         else
                 advice_find(VERDICT_OK, NULL, "%s can log in to %s from here, and replicate",
@@ -70,7 +69,7 @@ static void tell_monitor_rights(struct work *w, const struct member *m, MYSQL *t
             missing[0] != '\0')
                 advice_find(VERDICT_WARNING,
                             preflight_grants(w, sql_dialect(there), command, sizeof(command)),
-                            "%s cannot always see how the server of %s is: it lacks %s",
+                            "%s cannot always check the server on %s: it lacks %s",
                             w->settings->replication_user, m->name, missing);
 }
 

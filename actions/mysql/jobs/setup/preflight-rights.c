@@ -75,7 +75,8 @@ void preflight_rights(struct work *w, MYSQL *here, bool runs_events)
         else if (missing[0] != '\0')
                 advice_find(VERDICT_MISSING,
                             preflight_grants(w, sql_dialect(here), command, sizeof(command)),
-                            "%s lacks rights here: %s", w->settings->user, missing);
+                            "%s lacks privileges here: %s", w->settings->user, missing);
         else
-                advice_find(VERDICT_OK, NULL, "%s has its rights here", w->settings->user);
+                advice_find(VERDICT_OK, NULL, "%s has the required privileges here",
+                            w->settings->user);
 }

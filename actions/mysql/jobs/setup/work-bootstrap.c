@@ -32,7 +32,8 @@ static int look_for_global_lock(struct work *w, MYSQL *m)
         if (r < 0 || strcmp(waiting, "0") == 0)
                 return r;
         return work_fail(
-                w, "%s clients wait to write: somebody has locked all tables, as for a backup",
+                w,
+                "%s clients are waiting to write: a session has locked all tables, perhaps for a backup",
                 waiting);
 }
 
@@ -90,7 +91,7 @@ static int make_tables(struct work *w, MYSQL *m)
         int r = 0;
 
         if (getrandom(&id, sizeof(id), 0) != sizeof(id))
-                return work_fail(w, "there are no random numbers");
+                return work_fail(w, "cannot generate random numbers");
         id = (id >> 1) | 1; /* never 0, and a number that every tool can show */
         for (size_t i = 0; r == 0 && tables_sql[i]; i++)
                 r = sql_run(w, m, "%s", tables_sql[i]);
@@ -111,8 +112,8 @@ static int check_running(struct work *w, MYSQL *m)
         if (w->order.details->may_restart)
                 return 0;
         return work_fail(
-                w, "the server runs without what its option files say now, and must be restarted: "
-                   "bootstrap with --adopt --restart");
+                w,
+                "the server must be restarted to apply its option files; repeat with --adopt --restart");
 }
 
 int work_bootstrap(struct work *w)

@@ -61,7 +61,7 @@ static int quote_password(struct work *w, char ret[static QUOTED_SIZE])
         _cleanup_(sql_closep) MYSQL *m = mysql_init(NULL); /* goes nowhere */
         int r;
 
-        r = m ? password_read(w, password) : work_fail(w, "no memory");
+        r = m ? password_read(w, password) : work_fail(w, "out of memory");
         if (r == 0)
                 sql_quote(m, password, ret, QUOTED_SIZE);
         return r;

@@ -48,7 +48,7 @@ static void look_at_units(void)
                 const char *name, *command, *why;
         } units[] = {
                 { "mariadb.socket", "systemctl disable --now mariadb.socket",
-                  "it starts the server for the next client" },
+                  "it starts the server when a client connects" },
                 { "mariadb.service", "systemctl disable mariadb.service",
                   "it starts the server at boot" },
                 { "mysql.service", "systemctl disable mysql.service",
@@ -64,7 +64,7 @@ static void look_at_units(void)
                 is_quiet = false;
         }
         if (is_quiet)
-                advice_find(VERDICT_OK, NULL, "no unit of systemd starts the server");
+                advice_find(VERDICT_OK, NULL, "no systemd unit starts the server");
 }
 
 static void look_at_password(struct work *w)
@@ -77,8 +77,8 @@ static void look_at_password(struct work *w)
         else if (path[0] == '\0')
                 advice_find(
                         VERDICT_WARNING, NULL,
-                        "%s has no password: whoever can send from a member's address can copy the database; "
-                        "set passfile",
+                        "%s has no password: "
+                        "anyone who can connect from a member's address can copy the database; set passfile",
                         w->settings->replication_user);
         else
                 advice_find(VERDICT_OK, NULL, "%s has the password of %s", path,
@@ -94,11 +94,10 @@ static void look_at_listen(const struct work *w, const struct options *o)
         if (o->listen[0] == '\0' || strstr(o->listen, "0.0.0.0") || strcmp(o->listen, "::") == 0 ||
             !self || strstr(o->listen, self->address))
                 return;
-        advice_find(
-                VERDICT_MISSING, NULL,
-                "bind_address is %s, where the other members cannot reach the server: write bind_address = * into its "
-                "option files",
-                o->listen);
+        advice_find(VERDICT_MISSING, NULL,
+                    "bind_address is %s, so the other members cannot reach the server: "
+                    "set bind_address = * in its option files",
+                    o->listen);
 }
 
 static void look_at_filters(struct work *w)
@@ -110,8 +109,8 @@ static void look_at_filters(struct work *w)
         else if (filter)
                 advice_find(
                         VERDICT_MISSING, NULL,
-                        "%s keeps changes from standbys, and a failover would lose them: remove it "
-                        "from the server's option files, restart it, and clone the standbys anew",
+                        "%s keeps changes from reaching standbys, so a failover would lose them: "
+                        "remove it from the server's option files, restart the server, and clone the standbys again",
                         filter);
 }
 
@@ -131,14 +130,14 @@ static void look_at_options(struct work *w, const struct dialect *d, struct opti
         else
                 advice_find(
                         VERDICT_OK, NULL,
-                        "the option files keep the server closed, and let it become the master");
+                        "the option files start the server read-only, and allow it to become the master");
         for (size_t i = 0; ret->advised[i]; i++)
                 advice_find(VERDICT_WARNING, command, "%s is not in the option files: %s",
                             ret->advised[i]->line, ret->advised[i]->why);
         if (ret->elsewhere)
                 advice_find(
                         VERDICT_MISSING, NULL,
-                        "a copy fills only the data directory: remove %s from the server's option files",
+                        "a clone restores only the data directory: remove %s from the server's option files",
                         ret->elsewhere);
         look_at_listen(w, ret);
         look_at_filters(w);
@@ -155,8 +154,8 @@ static void look_at_log_age(struct work *w, MYSQL *m)
         else if (strcmp(seconds, "0") != 0 && strtoul(seconds, NULL, 10) < LOG_SECONDS_MIN)
                 advice_find(
                         VERDICT_WARNING, NULL,
-                        "the binary log is kept for %s s, and a standby that is away longer needs a new copy: "
-                        "raise binlog_expire_logs_seconds",
+                        "the binary log is kept for %s s, "
+                        "so a standby that is down for longer must be cloned again: raise binlog_expire_logs_seconds",
                         seconds);
 }
 
@@ -169,8 +168,8 @@ static void look_at_channel(struct work *w, MYSQL *m)
         else if (here.filter)
                 advice_find(
                         VERDICT_MISSING, NULL,
-                        "the server replicates with the filter %s, and a failover would lose what that "
-                        "leaves out: remove it, and clone this standby anew",
+                        "the server replicates with the filter %s, "
+                        "so a failover would lose the filtered changes: remove it, and clone this standby again",
                         here.filter);
 }
 
@@ -181,10 +180,9 @@ static void look_at_running(struct work *w, MYSQL *m, bool runs_events)
         if (sql_get(w, m, sql_dialect(m)->is_fit_sql, is_fit, sizeof(is_fit)) < 0)
                 advice_find_failure(w, VERDICT_MISSING, NULL);
         else if (strcmp(is_fit, "1") != 0)
-                advice_find(
-                        VERDICT_WARNING, NULL,
-                        "the server runs without what its option files have to say: it needs a restart, which "
-                        "failoverctl bootstrap --adopt --restart does");
+                advice_find(VERDICT_WARNING, NULL,
+                            "the server must be restarted to apply its option files: "
+                            "run failoverctl bootstrap --adopt --restart");
         look_at_log_age(w, m);
         look_at_channel(w, m);
         preflight_rights(w, m, runs_events);
@@ -200,7 +198,7 @@ static bool look_at_server(struct work *w, const struct dialect *d, bool runs_ev
         if (place_find(w, &p) < 0 || cluster_processes(&mysql_signs, p.data, pids) <= 0) {
                 w->error[0] = '\0'; /* what is wrong with the directory was told */
                 advice_find(VERDICT_OK, NULL,
-                            "no server runs here, so its accounts were not looked at");
+                            "no server is running here, so its accounts were not checked");
                 return false;
         }
         if (sql_connect_here(w, &m) < 0)
@@ -227,7 +225,7 @@ static void look_at_copy_port(struct work *w)
                 return;
         }
         (void)close(fd); /* nobody has used it */
-        advice_find(VERDICT_OK, NULL, "copies can come to port %u", port);
+        advice_find(VERDICT_OK, NULL, "port %u is free to receive a clone", port);
 }
 
 int work_preflight(struct work *w)
@@ -253,7 +251,7 @@ int work_preflight(struct work *w)
         if (o.dialect)
                 admin_port_preflight(w, &o, runs);
         if (w->settings->may_flash_back && !d->rights->flashback)
-                advice_find(VERDICT_WARNING, NULL, "%s has no flashback: write rejoin = clone",
+                advice_find(VERDICT_WARNING, NULL, "%s has no flashback: set rejoin = clone",
                             d->name);
         preflight_members(w, d, runs);
         return 0;
