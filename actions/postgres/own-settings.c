@@ -44,7 +44,7 @@ static int take_version(const json_t *config, const struct settings *s, struct o
                 return 0;
         snprintf(why, TEXT_SIZE,
                  version > 0 ? "version must be a major version from 13 to 18"
-                             : "version is not given, and cannot be found out here");
+                             : "version is not set, and cannot be detected on this node");
         return -EINVAL;
 }
 

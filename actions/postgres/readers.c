@@ -84,8 +84,8 @@ static void on_ended(const PGresult *result, int error, const char *why, void *u
 
         r->is_asking = false;
         if (error < 0 && a->promoting)
-                agent_log(a, "warning",
-                          "cannot find the sessions that the promotion may wait for: %s", why);
+                agent_log(a, "warning", "cannot find the sessions that may block the promotion: %s",
+                          why);
         r->in_the_way = result && strcmp(PQgetvalue(result, 0, 0), "t") == 0;
         if (r->in_the_way) {
                 n = (unsigned)strtoul(PQgetvalue(result, 0, 1), NULL, 10);
@@ -94,7 +94,7 @@ static void on_ended(const PGresult *result, int error, const char *why, void *u
         if (n > 0) {
                 agent_log(
                         a, "warning",
-                        "the promotion is waiting for sessions that read old rows: ended %u of them",
+                        "the promotion is waiting for sessions that read old rows: terminated %u of them",
                         n);
                 r->max *= 2;
                 r->pause = PAUSE;

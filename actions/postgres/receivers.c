@@ -38,9 +38,10 @@ static void on_answer(const PGresult *result, int error, const char *why, void *
 
         r->is_asked = false;
         if (error < 0)
-                agent_log(a, "warning",
-                          "cannot find out who receives WAL, so the shutdown waits for all: %s",
-                          why);
+                agent_log(
+                        a, "warning",
+                        "cannot list the WAL receivers, so the shutdown waits for all of them: %s",
+                        why);
         for (int i = 0; result && i < PQntuples(result) && r->n < RECEIVERS_MAX; i++) {
                 struct receiver *one = &r->list[r->n++];
 

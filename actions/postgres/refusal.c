@@ -45,7 +45,7 @@ static enum refusal refusal_of_code(const char *code)
 
 enum refusal refusal_read(const PGconn *conn, char ret_text[static TEXT_SIZE])
 {
-        const char *message = conn ? PQerrorMessage(conn) : "no memory", *code, *rest;
+        const char *message = conn ? PQerrorMessage(conn) : "out of memory", *code, *rest;
         char line[TEXT_SIZE * 2];
 
         /* The first line says what matters. */

@@ -294,7 +294,7 @@ void session_ensure(struct session *s)
         s->conn = PQconnectStartParams(keywords, values, 0);
         s->state = SESSION_CONNECTING;
         if (!s->conn || PQstatus(s->conn) == CONNECTION_BAD) {
-                note_trouble(s, s->conn ? PQerrorMessage(s->conn) : "no memory");
+                note_trouble(s, s->conn ? PQerrorMessage(s->conn) : "out of memory");
                 s->refusal = REFUSAL_NONE;
                 drop(s);
                 return;

@@ -29,7 +29,7 @@ static void on_answer(const PGresult *result, int error, const char *why, void *
         s->notes->answered = true;
         s->notes->query_error = error;
         if (error < 0)
-                (void)step_fail(s, "the server says: %s", why);
+                (void)step_fail(s, "the server reports: %s", why);
         step_poll(a);
 }
 

@@ -77,7 +77,7 @@ enum progress stage_opened(struct agent *a, struct step *s)
         if (is_writable(a))
                 return STEP_NEXT;
         if (a->watch.state != WATCH_ALIVE)
-                return step_fail(s, "the server ended during the promotion");
+                return step_fail(s, "the server exited during the promotion");
         (void)stage_look(a, s); /* is_writable() looks at the answer */
         recovery_look(a);
         readers_end(a);
@@ -95,7 +95,7 @@ static bool is_held_by_archive(const struct agent *a, const struct step *s)
 
 static enum progress start_again(struct agent *a, struct step *s)
 {
-        agent_log(a, "warning", "the server ended during the promotion: starting it again");
+        agent_log(a, "warning", "the server exited during the promotion: starting it again");
         s->notes->started_again = true;
         return step_goto(s, stage_start);
 }

@@ -19,7 +19,7 @@ static enum progress refuse_primary(struct agent *a, struct step *s)
 {
         if (a->watch.state == WATCH_ALIVE && (a->watch.foreign || a->may_write) &&
             (a->server->view.known || a->watch.foreign))
-                return step_fail(s, "a server runs here that may be the primary; demote it first");
+                return step_fail(s, "the server running here may be the primary; demote it first");
         return STEP_NEXT;
 }
 
@@ -274,7 +274,7 @@ static enum progress clone_work(struct agent *a, struct step *s)
 
 static enum progress clone_wait(struct agent *a, struct step *s)
 {
-        agent_log(a, "info", "waiting until the copy streams from %s", s->order.primary.name);
+        agent_log(a, "info", "waiting until the clone streams from %s", s->order.primary.name);
         return STEP_NEXT;
 }
 

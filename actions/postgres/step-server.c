@@ -21,7 +21,7 @@ enum progress stage_known(struct agent *a, struct step *s)
         if (s->fresh)
                 view_hurry(a);
         if (a->watch.foreign)
-                return step_fail(s, "a server of another user runs here");
+                return step_fail(s, "the server running here belongs to another user");
         session_ensure(a->server->watching);
         session_ensure(a->server->acting);
         if (a->server->view.known)
@@ -92,7 +92,7 @@ static enum progress restart_work(struct agent *a, struct step *s)
         if (s->fresh && a->watch.state == WATCH_ALIVE)
                 return STEP_NEXT;
         if (s->fresh && !hold_covers(a, s->epoch, 0))
-                return step_fail(s, "there is no valid hold of this epoch");
+                return step_fail(s, "there is no valid hold for this epoch");
         /* The guard is missing from before the start on, so the server is to be found early. */
         if (!s->fresh)
                 watch_look(a);
@@ -185,7 +185,7 @@ static enum progress demote_close(struct agent *a, struct step *s)
 static enum progress demote_verify(struct agent *a, struct step *s)
 {
         if (a->watch.state != WATCH_NONE)
-                return step_fail(s, "a server has been started again");
+                return step_fail(s, "a server was started again after the shutdown");
         if (a->watch.inspected && a->watch.trouble[0] != '\0')
                 return step_fail(s, "it is shut down, but %s", a->watch.trouble);
         return STEP_DONE;

@@ -111,7 +111,7 @@ static enum progress freeze_wait(struct agent *a, struct step *s)
         if (s->fresh)
                 s->notes->quiet = 0;
         if (a->watch.state != WATCH_ALIVE)
-                return step_fail(s, "the server ended");
+                return step_fail(s, "the server exited");
         if (stage_look(a, s) != STEP_NEXT)
                 return STEP_WAIT;
         s->notes->quiet = a->server->view.frozen ? s->notes->quiet + 1 : 0;

@@ -112,7 +112,7 @@ static int give_rights(struct work *w, PGconn *conn)
         if (PQresultStatus(result) != PGRES_COMMAND_OK)
                 return work_fail(w, "cannot grant %s its privileges: %.180s",
                                  w->settings->replication_user, PQresultErrorMessage(result));
-        work_log("info", "%s has its privileges in the database %s again",
+        work_log("info", "restored the privileges of %s in the database %s",
                  w->settings->replication_user, w->settings->own->dbname);
         return 0;
 }
@@ -169,7 +169,7 @@ static int renew_hba(struct work *w, PGconn *conn)
                 r = work_renew_hba(w, hba);
         if (r <= 0)
                 return r;
-        work_log("info", "%s now lets the present members connect", hba);
+        work_log("info", "%s now lets the current members connect", hba);
         result = PQexec(conn, "SELECT pg_reload_conf()");
         if (PQresultStatus(result) != PGRES_TUPLES_OK)
                 return work_fail(w, "cannot reload %s: %.180s", hba, PQerrorMessage(conn));

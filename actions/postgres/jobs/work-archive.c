@@ -147,7 +147,8 @@ static int find_command(struct work *w, char **ret)
                         return r;
                 if (library[0] != '\0')
                         return work_fail(
-                                w, "archive_library works only in a server; archive them by hand");
+                                w,
+                                "archive_library works only in a running server; archive the files by hand");
         }
         r = work_get_setting(w, NULL, "archive_command", ret);
         if (r == 0 && (*ret)[0] == '\0')
@@ -259,7 +260,7 @@ static unsigned keep_all(struct work *w, const struct places *p, const struct hi
         if (n_kept > 0)
                 work_log(
                         "info",
-                        "this server has %u files of its WAL as the primary still to archive: they wait in %s",
+                        "%u WAL files that this server wrote as the primary are not archived yet: they are kept in %s",
                         n_kept, p->kept);
         return n_lost;
 }
@@ -289,11 +290,10 @@ void archive_save(struct work *w, const struct source *s)
         unsigned n_lost = save(w, s, INSTANT_FOREVER);
 
         if (n_lost > 0)
-                work_log(
-                        "error",
-                        "%s: the archive will lack %u files of WAL, and no recovery can pass them; make a new base "
-                        "backup",
-                        w->error, n_lost);
+                work_log("error",
+                         "%s: the archive will lack %u WAL files, "
+                         "and no recovery can get past the gap; take a new base backup",
+                         w->error, n_lost);
         w->error[0] = '\0';
 }
 
@@ -550,6 +550,6 @@ int work_archive(struct work *w)
         names_read(p.kept, &l);
         n = count_kept(&l);
         memcpy(why, w->error, sizeof(why));
-        return work_fail(w, "%u files of WAL are waiting for the archive in %.100s: %.120s", n,
-                         p.kept, why);
+        return work_fail(w, "%u WAL files are waiting for the archive in %.100s: %.120s", n, p.kept,
+                         why);
 }

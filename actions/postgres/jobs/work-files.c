@@ -45,7 +45,7 @@ int work_look(struct work *w, const char *dir)
         path_in(dir, "PG_VERSION", path);
         r = file_read(path, &version);
         if (r == -ENOENT && place_is_unfinished(w))
-                return work_fail(w, "a copy was about to take the place of %s", dir);
+                return work_fail(w, "the replacement of %s with a clone is unfinished", dir);
         if (r == -ENOENT) {
                 w->found->absent = true;
                 return 0;

@@ -39,7 +39,7 @@ static int check_wal(struct work *w, struct source *s)
                 return 0;
         w->found->wal_is_gone = true;
         lsn_print(w->order.details->lsn, lsn);
-        return work_fail(w, "%s no longer has the WAL that this server needs, from %s on",
+        return work_fail(w, "%s no longer has the WAL that this server needs, starting at %s",
                          w->order.primary.name, lsn);
 }
 
@@ -50,7 +50,7 @@ int work_follow(struct work *w)
         int r;
 
         if (!w->order.has_primary && work_read_upstream(w, &w->order.primary) < 0)
-                return work_fail(w, "unknown previous primary of this server");
+                return work_fail(w, "the previous primary of this server is unknown");
         r = work_look(w, w->settings->data_dir);
         if (r < 0)
                 return r;

@@ -96,7 +96,7 @@ int work_keep_servers_out(struct work *w)
         if (!work_finds_server(w))
                 return 0;
         work_let_servers_in(w, dir);
-        return work_fail(w, "somebody else has started a server in %s", dir);
+        return work_fail(w, "a server was started in %s outside failoverd", dir);
 }
 
 void work_let_servers_in(const struct work *w, const char *dir)

@@ -176,7 +176,7 @@ static bool keep_for_primary(struct work *w, size_t limit, const struct raised *
                 put_limit(b, name, before->value, own);
                 return true;
         }
-        work_log("info", "%s is %u from now on, as the files here say, and was %u", name, own,
+        work_log("info", "%s is now %u, as set in the local configuration; it was %u", name, own,
                  before->value);
         return false;
 }
@@ -212,7 +212,7 @@ static int ask_own(struct work *w, PGconn *conn, const char *name, unsigned *ret
         _cleanup_(clearp) PGresult *result = PQexecParams(conn, sql, 1, NULL, &name, NULL, NULL, 0);
 
         if (PQresultStatus(result) != PGRES_TUPLES_OK)
-                return work_fail(w, "the server says: %.180s", PQresultErrorMessage(result));
+                return work_fail(w, "the server reports: %.180s", PQresultErrorMessage(result));
         *ret = PQntuples(result) == 1 ? (unsigned)strtoul(PQgetvalue(result, 0, 0), NULL, 10) : 0;
         return 0;
 }
@@ -235,7 +235,8 @@ int work_find_hidden_limit(struct work *w, PGconn *conn, bool is_standby,
                         r = ask_own(w, conn, name, &own);
                 if (r == 0 && own != 0 &&
                     (is_standby ? own > raised.value : is_overruled(&raised, own)))
-                        snprintf(ret, TEXT_SIZE, "%s is %u here, and the files say %u", name,
+                        snprintf(ret, TEXT_SIZE,
+                                 "%s is %u here, but the configuration files set %u", name,
                                  raised.value, own);
         }
         return r;

@@ -91,10 +91,10 @@ static int check_fit(struct work *w)
                 if (strcmp(data_dir, s->data_dir) == 0 &&
                     (s->own->config_file[0] == '\0' || strcmp(s->own->config_file, path) == 0))
                         return 0;
-                return work_fail(
-                        w,
-                        "%s has its configuration in %.60s for the data directory %.60s; write one for this node first",
-                        w->order.primary.name, path, data_dir);
+                return work_fail(w,
+                                 "%s has its configuration in %.60s for the data directory %.60s; "
+                                 "create one for this node first",
+                                 w->order.primary.name, path, data_dir);
         }
         return r < 0 ? r
                      : work_fail(w, "the configuration of %s names no data_directory",
@@ -136,8 +136,8 @@ int work_outside_look(struct work *w, bool fresh, struct outside *ret)
         } else if (!can && r == 0) {
                 r = work_fail(
                         w,
-                        "the configuration of %s is not in its data directory, and there is none here; copy "
-                        "it first, there: scp -rp /etc/postgresql/%u %s:/etc/postgresql/",
+                        "the configuration of %s is outside its data directory, and this node has none; "
+                        "first run this there: scp -rp /etc/postgresql/%u %s:/etc/postgresql/",
                         w->order.primary.name, w->settings->own->facts->major, w->settings->node);
         }
 end:
@@ -153,8 +153,8 @@ static int write_one(struct work *w, const char *path, const char *text)
         int r;
 
         if (path[0] != '/' || strlen(path) >= PATH_MAX_GIVEN)
-                return work_fail(w, "%s has a configuration file \"%.100s\"", w->order.primary.name,
-                                 path);
+                return work_fail(w, "%s has a configuration file with an unusable path: \"%.100s\"",
+                                 w->order.primary.name, path);
         snprintf(old, sizeof(old), "%s.old", path);
         r = make_directories(path);
         if (r == 0 && file_read(path, &before) == 0 && strcmp(before, text) != 0)
@@ -164,7 +164,7 @@ static int write_one(struct work *w, const char *path, const char *text)
         if (r < 0)
                 return work_fail_errno(w, r, "cannot write %s, which %s has", path,
                                        w->order.primary.name);
-        work_log("info", "%s comes from %s", path, w->order.primary.name);
+        work_log("info", "copied %s from %s", path, w->order.primary.name);
         return 0;
 }
 

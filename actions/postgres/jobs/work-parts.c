@@ -164,7 +164,7 @@ static int take_wal(struct work *w, struct parts *ret)
                                          link)
                                : 0;
         if (target[0] != '/' || strlen(target) >= PATH_MAX_GIVEN)
-                return work_fail(w, "%s must be a link to an absolute path, and not a long one",
+                return work_fail(w, "%s must be a link to an absolute path that is not too long",
                                  link);
         if (access(target, W_OK | X_OK) < 0)
                 return work_fail_errno(w, -errno, "%s is a link to %s, which is not writable", link,
@@ -222,7 +222,7 @@ static void settle(struct work *w, const char *link, char target[static SWAP_PAT
         if (r == 0)
                 r = swap_end(target);
         if (r < 0)
-                (void)work_fail_errno(w, r, "cannot move the copy into place in %s", target);
+                (void)work_fail_errno(w, r, "cannot move the clone into place in %s", target);
 }
 
 static void follow(struct work *w, const char *link, char target[static SWAP_PATH_SIZE],

@@ -180,11 +180,10 @@ int work_explain(struct work *w)
 
         work_state_path(w, "postmaster.log", log);
         if (has_foreign_log(w))
-                return work_fail(w, "the server ended again during its start; the next start will show why, or see "
-                                    "%.150s",
+                return work_fail(w, "the server exited during startup; the next start will show why, or see %.150s",
                                  log);
         find_reason(log, 0, reason);
-        return explain_room(w, work_fail(w, "the server ended again during its start: %.200s", reason));
+        return explain_room(w, work_fail(w, "the server exited during startup: %.200s", reason));
 }
 
 /* What is wrong with the files stands in front of the refusal to start with them. */
@@ -198,7 +197,8 @@ int work_check_conf(struct work *w)
         if (!why)
                 return r;
         why += strlen("LOG:  ");
-        return work_fail(w, "a server would not start with these files: %.*s", (int)strcspn(why, "\n"), why);
+        return work_fail(w, "the server would not start with these configuration files: %.*s",
+                         (int)strcspn(why, "\n"), why);
 }
 
 static bool server_is_up(struct work *w, pid_t pid)

@@ -64,7 +64,7 @@ static int ask(struct work *w, PGconn *conn, const char *sql, int n_fields, PGre
 
         if (PQresultStatus(result) != PGRES_TUPLES_OK || PQntuples(result) < 1 ||
             PQnfields(result) < n_fields)
-                return work_fail(w, "%s answers %.20s with: %.150s", w->order.primary.name, sql,
+                return work_fail(w, "%s answered %.20s with: %.150s", w->order.primary.name, sql,
                                  PQresultErrorMessage(result));
         *ret = TAKE_PTR(result);
         return 0;

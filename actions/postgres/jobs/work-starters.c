@@ -47,16 +47,15 @@ static void make_manual(struct work *w, const char *dir)
                 r = write_as_owner(real ? real : path, changed);
         }
         if (r < 0)
-                work_log(
-                        "warning",
-                        "the system starts this database at each boot, beside failoverd, and %s cannot be changed: "
-                        "%s. As root, run: echo manual >%s",
-                        path, strerror(-r), path);
+                work_log("warning",
+                         "the system also starts this database at each boot, "
+                         "and %s cannot be changed: %s. As root, run: echo manual >%s",
+                         path, strerror(-r), path);
         else
-                work_log(
-                        "info",
-                        "%s now says \"manual\": failoverd starts the database, not the system at boot",
-                        path);
+                work_log("info",
+                         "%s is now set to \"manual\": "
+                         "failoverd starts the database, and the system no longer does at boot",
+                         path);
 }
 
 static bool is_for(const char *config_file, const char *data_dir)
@@ -104,7 +103,7 @@ static void look_at_units(const struct work *w)
                     startconf_unit_starts(text, w->settings->data_dir))
                         work_log(
                                 "warning",
-                                "%s starts this database at each boot, beside failoverd. As root: systemctl disable %s",
+                                "%s also starts this database at each boot. As root, run: systemctl disable %s",
                                 name, name);
         }
         globfree(&found);

@@ -84,7 +84,7 @@ static int change(struct work *w, const char *value, PGconn **conn)
 
         while (r == 0 && (r = connect_and_compare(w, value, conn)) == 0)
                 if (!work_wait(w))
-                        return work_fail(w, "the server keeps another " SETTING
+                        return work_fail(w, "the server has not applied the new " SETTING
                                             ": see pg_file_settings for a later "
                                             "line that sets it, or for an error");
         return r < 0 ? r : 0;
@@ -191,7 +191,7 @@ int work_synchronize(struct work *w)
         is_changed = r == 0;
         escapes_begin(w, conn);
         if (is_changed && w->sync_found.id == w->sync->id)
-                escapes_note(w, "somebody changed " SETTING ", which was set back");
+                escapes_note(w, "another program or user changed " SETTING ", which was restored");
         r = is_changed ? change(w, value, &conn) : 0;
         if (r == 0 && w->sync->number > 0 && !has_waited)
                 r = await_checkpointer(w, conn);

@@ -55,7 +55,8 @@ static void on_done(struct agent *a, struct task *t, const struct work_result *r
         if (renews && f->restarts < RESTARTS_MAX && !a->step && !a->closing.active) {
                 f->restarts++;
                 agent_log(a, "info", "restarting the standby with %s",
-                          f->is_short ? "as much as its primary has" : "what its own files say");
+                          f->is_short ? "limits as high as its primary's"
+                                      : "the limits in its own configuration");
                 step_begin_own(a, &step_renew,
                                a->server->view.frozen ? NULL : find_member(a, f->upstream));
         }

@@ -51,7 +51,7 @@ static void on_done(struct agent *a, const struct work_result *result)
         a->server->guard.again = instant_after(clock_now(), GUARD_PAUSE);
         if (!result->ok)
                 agent_log(a, "error",
-                          "if somebody else starts this server, it will be writable: %s",
+                          "this server will be writable if it is started outside failoverd: %s",
                           result->error);
         else if (!a->server->guard.notes)
                 (void)agent_work(a, work_guard_notes, &order, GUARD_GRACE, on_noted,

@@ -73,8 +73,8 @@ const struct question slots_of_nobody = {
         /* One whose WAL is gone serves nobody; its member makes a new one. OFFSET: drop only what is chosen. */
         .before = "SELECT slot_name, why, pg_drop_replication_slot(slot_name) FROM"
                   " (SELECT slot_name, CASE WHEN wal_status = 'lost' THEN 'its WAL is gone'"
-                  " WHEN " STALE_FEEDBACK_SQL " THEN 'it holds up VACUUM, and is made anew'"
-                  " ELSE 'it is of no member' END AS why FROM pg_replication_slots"
+                  " WHEN " STALE_FEEDBACK_SQL " THEN 'it blocks VACUUM, and will be recreated'"
+                  " ELSE 'it belongs to no member' END AS why FROM pg_replication_slots"
                   " WHERE slot_type = 'physical' AND NOT active AND slot_name ~ '^failoverd_'"
                   " AND (wal_status = 'lost' OR " STALE_FEEDBACK_SQL " OR slot_name <> ALL",
         .put = slots_put_names,

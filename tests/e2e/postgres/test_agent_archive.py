@@ -157,7 +157,7 @@ def test_archive_that_refuses_wal_of_a_former_primary_is_named(w):
     a2.hold(2)
     a2.run("promote", 2)
     a1.run("rejoin", 2, primary=two.member())
-    warning = "files of WAL are waiting for the archive in " + one.state
+    warning = "WAL files are waiting for the archive in " + one.state
     wait_for("a warning", lambda: warning in a1.status()["reason"])
     assert a1.status()["healthy"] and "archive_command failed" in a1.status()["reason"], a1.status()
     assert [m for m in a1.all("log") if m["level"] == "warning" and "waiting for the archive" in m["text"]]

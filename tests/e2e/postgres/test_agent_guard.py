@@ -119,7 +119,7 @@ def rejoin_until_it_works(agent, epoch, primary):
     """As the daemon does it: whoever starts the server again and again can win a round on a busy machine."""
     for _ in range(5):
         done = agent.done(agent.begin("rejoin", epoch, primary=primary.member()))
-        if done["ok"] or "somebody else has started a server" not in done["error"]:
+        if done["ok"] or "a server was started in" not in done["error"]:
             break
     assert done["ok"], done
 

@@ -89,7 +89,7 @@ def test_daemon_ends_what_the_agent_has_begun(w):
     a2.wait_status(streaming=True)
     raise_on_primary(one, a1, max_connections=150)
     if VERSION >= 14:
-        began = wait_for("its restart", lambda: a2.logged("as much as its primary has"))[0]["received"]
+        began = wait_for("its restart", lambda: a2.logged("limits as high as its primary's"))[0]["received"]
         wait_for("its shutdown", lambda: [m for m in a2.all("status") if m["received"] > began
                                           and m["state"] == "stopping"])
     a2.run("rejoin", 1, primary=one.member(), method="auto")

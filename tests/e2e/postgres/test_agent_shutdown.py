@@ -101,7 +101,7 @@ def test_busy_server_gets_time_to_name_its_receivers(w):
             "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'") == "1")
         number = agent.begin("demote", 1, mode="fast")
         busy.join()
-        assert not agent.logged("cannot find out who receives WAL")
+        assert not agent.logged("cannot list the WAL receivers")
         assert agent.done(number)["ok"]
     assert was_closed_without_the_receiver(agent)
 

@@ -32,7 +32,7 @@ def test_slot_without_a_member_is_dropped(w):
     wait_for("the end of the slot", lambda: "failoverd_gone" not in slots_of(one))
     assert len(slots_of(one)) == 2 and "backup" in slots_of(one), slots_of(one)
     said = [m["text"] for m in agent.all("log") if "failoverd_gone" in m["text"]]
-    assert said == ["dropped slot failoverd_gone: it is of no member"], said
+    assert said == ["dropped slot failoverd_gone: it belongs to no member"], said
 
 
 def test_slot_that_nobody_reads_is_named(w):

@@ -37,7 +37,7 @@ def ctl(node, command, *words):
 
 
 def look_before(lab):
-    for node, words in ((lab.db1, "has its rights here"), (lab.db2, "has no database yet"),
+    for node, words in ((lab.db1, "has the required privileges here"), (lab.db2, "has no database yet"),
                         (lab.witness, "nothing to check")):
         status, said = ctl(node, "preflight")
         equal(status, 0, "the status of preflight on %s:\n%s" % (node.name, said))

@@ -79,7 +79,8 @@ def test_error_in_the_files_closes_nothing(lab):
         server = node.postmaster()
         set_in_file(node, "max_connections = many")
         said = restart(node, wanted=1)
-        check("nothing was shut down: a server would not start with these files: invalid value for parameter" in said,
+        check("nothing was shut down: the server would not start with these configuration files: "
+              "invalid value for parameter" in said,
               said)
         equal(node.postmaster(), server, "the server")
         set_in_file(node, "max_connections = " + connections)

@@ -87,7 +87,7 @@ static int copy(struct work *w, const struct place *p, const struct parts *parts
         r = back_up(w, p, parts);
         if (r < 0)
                 return r;
-        work_log("info", "verifying the copy by its checksums");
+        work_log("info", "verifying the checksums of the base backup");
         return work_run(w, "pg_verifybackup", verify, NULL, NULL);
 }
 
@@ -154,7 +154,7 @@ int work_clone(struct work *w)
         if (r == 0)
                 r = place_clear(w, &p);
         if (r == 0 && (r = parts_clear(&parts)) < 0)
-                r = work_fail_errno(w, r, "cannot remove the remains of an earlier copy");
+                r = work_fail_errno(w, r, "cannot remove the remains of an earlier clone");
         if (r == 0)
                 r = work_keep_servers_out(w);
         if (r < 0)

@@ -86,7 +86,7 @@ static int check_what_is_here(struct work *w, const struct source *s, bool tell,
         *ret_fresh = is_fresh(w);
         if (*ret_fresh && tell)
                 work_log("info",
-                         "%s holds a new database that was never used: the copy replaces it",
+                         "%s holds a new database that was never used: the clone replaces it",
                          w->settings->data_dir);
         return *ret_fresh ? 0 : source_check_identity(w, s);
 }
@@ -104,7 +104,7 @@ static int look_at(struct work *w, const char *path, uint64_t bytes, struct targ
 
         dir_find_existing(path, t.dir);
         if (stat(t.dir, &t.stat) < 0)
-                return work_fail_errno(w, -errno, "cannot look into %s", t.dir);
+                return work_fail_errno(w, -errno, "cannot inspect %s", t.dir);
         if (access(t.dir, W_OK | X_OK) < 0)
                 return work_fail_errno(w, -errno, "%s cannot write in %s", w->settings->user,
                                        t.dir);
@@ -123,15 +123,14 @@ static int check_target(struct work *w, const struct target *t, const struct tar
         for (size_t i = 0; i < n; i++)
                 size += all[i].stat.st_dev == t->stat.st_dev ? all[i].bytes : 0;
         if (statvfs(t->dir, &fs) < 0)
-                return work_fail_errno(w, -errno, "cannot look into %s", t->dir);
+                return work_fail_errno(w, -errno, "cannot inspect %s", t->dir);
         room = (uint64_t)fs.f_bavail * fs.f_frsize;
         size_print_rounded(size, size_text, sizeof(size_text));
         size_print_rounded(room, free_text, sizeof(free_text));
         if (room < size + ROOM_SPARE)
                 return work_fail(
                         w,
-                        "%s has %s, but only %s are free in %s (the existing data stay until the copy "
-                        "streams)",
+                        "%s has %s, but only %s are free in %s (the existing data is kept until the clone streams)",
                         w->order.primary.name, size_text, free_text, t->dir);
         if (tell)
                 work_log("info", "%s has %s; %s are free in %s", w->order.primary.name, size_text,

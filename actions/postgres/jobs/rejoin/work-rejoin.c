@@ -143,7 +143,7 @@ static int check_room(struct work *w)
         uint64_t room;
 
         if (statvfs(dir, &fs) < 0)
-                return work_fail_errno(w, -errno, "cannot look into %s", dir);
+                return work_fail_errno(w, -errno, "cannot inspect %s", dir);
         room = (uint64_t)fs.f_bavail * fs.f_frsize;
         size_print_rounded(room, free_text, sizeof(free_text));
         return room >= REWIND_ROOM ? 0 : work_fail(w, "a rewind needs space, but only %s are free in %s",
@@ -196,7 +196,7 @@ static int rewind_server(struct work *w, const struct source *source)
         if (r == 0 && !rewound && kept)
                 (void)dir_remove(evidence); /* then it is more than needed */
         else if (kept)
-                work_log("info", "the WAL that only this server had was saved in %s", evidence);
+                work_log("info", "the diverged WAL of this server was saved in %s", evidence);
         evidence_forget_old(w);
         if (r == 0 && rewound) {
                 /* pg_rewind spares the files that it has read, and a standby is taken to be on their timeline. */
@@ -224,8 +224,8 @@ static enum need need_of_standby(const struct work *w, const struct source *s)
                 lsn = c->recovery_end;
         }
         if (source_is_behind(s, timeline, lsn)) {
-                work_log("warning", "%s lacks the latest WAL of this server; was it restored from a backup? This "
-                                    "server needs a new copy",
+                work_log("warning", "%s lacks the latest WAL of this server; "
+                                    "was it restored from a backup? This server must be cloned again",
                          w->order.primary.name);
                 return NEED_CLONE;
         }
@@ -281,8 +281,8 @@ static int wait_for_copy(struct work *w)
 
         if (w->order.details->copy || instant_reached(w->order.details->copy_at, clock_now()))
                 return 0;
-        snprintf(why, sizeof(why), "%s", w->error[0] ? w->error : "a new copy is needed");
-        return work_fail(w, "%.180s; the last copy did not help, the next begins in %u s", why,
+        snprintf(why, sizeof(why), "%s", w->error[0] ? w->error : "a new clone is needed");
+        return work_fail(w, "%.180s; the last clone did not help, and the next starts in %u s", why,
                          (unsigned)(left / USEC_PER_SEC));
 }
 
@@ -291,12 +291,12 @@ static int clone_if_allowed(struct work *w)
         if (!w->order.details->clone) {
                 w->diverged = true;
                 return w->error[0] ? -EIO
-                                          : work_fail(w, "a new copy is needed, but not allowed");
+                                          : work_fail(w, "a new clone is needed, but not allowed");
         }
         if (wait_for_copy(w) < 0)
                 return -EIO;
         if (w->error[0])
-                work_log("warning", "%s; making a new copy", w->error);
+                work_log("warning", "%s; cloning again", w->error);
         w->error[0] = '\0';
         w->found->cause = CAUSE_ANY;
         return work_clone(w);

@@ -64,11 +64,12 @@ static void tell_failure(struct work *w, const struct member *m, enum refusal re
                         verdict, NULL, "%s; %s", w->error,
                         is_primary
                                 ? "check its listen_addresses, and firewalls between the machines"
-                                : "this is as it should be if no server runs there yet");
+                                : "this is expected if no server is running there yet");
         else if (w->order.has_primary)
                 advice_find_failure(w, verdict, print_grants(w, command, sizeof(command)));
         else
-                advice_find(verdict, NULL, "%s; bootstrap and clone let the members in", w->error);
+                advice_find(verdict, NULL, "%s; bootstrap and clone grant the members access",
+                            w->error);
         w->error[0] = '\0';
 }
 
@@ -84,7 +85,7 @@ static void tell_rights(struct work *w, const struct member *m, PGconn *there)
         buffer_put_u8(&question, '\0');
         result = PQexec(there, (const char *)question.bytes);
         if (PQresultStatus(result) != PGRES_TUPLES_OK)
-                advice_find(VERDICT_WARNING, NULL, "%s says: %s", m->name,
+                advice_find(VERDICT_WARNING, NULL, "%s reports: %s", m->name,
                             PQresultErrorMessage(result));
         else if (strcmp(PQgetvalue(result, 0, 1), "t") == 0)
                 advice_find(VERDICT_MISSING, print_grants(w, command, sizeof(command)),

@@ -264,14 +264,14 @@ static int make_new(struct work *w)
         int r = dir_is_free(s->data_dir);
 
         if (r < 0)
-                return work_fail_errno(w, r, "cannot look into %s", s->data_dir);
+                return work_fail_errno(w, r, "cannot inspect %s", s->data_dir);
         if (r == 0)
                 return work_fail(w, "%s is not empty: use the existing database with --adopt", s->data_dir);
         if (s->own->config_is_found) /* that of a cluster which was there */
                 w->settings->own->config_file[0] = '\0';
         if (s->own->config_file[0] != '\0')
-                return work_fail(w, "a new cluster has its configuration in the data directory, so "
-                                    "config_file cannot be given");
+                return work_fail(w, "config_file cannot be set for a new database, "
+                                    "which keeps its configuration in the data directory");
         r = work_make_role_sql(w, &sql);
         work_log("info", "creating a new database in %s", s->data_dir);
         if (r == 0)
@@ -345,7 +345,7 @@ static int adopt_running(struct work *w, const char *sql)
         char missing[TEXT_SIZE] = "";
         int r;
 
-        work_log("info", "preparing the server that runs here: settings, access of the members, role %s",
+        work_log("info", "preparing the running server: settings, member access, role %s",
                  w->settings->replication_user);
         r = work_connect_locally(w, NULL, NULL, &conn);
         if (r == 0)
@@ -367,7 +367,7 @@ static int adopt_stopped(struct work *w, const char *sql)
         bool stood;
         int r;
 
-        work_log("info", "preparing the database in %s: settings, access of the members, role %s",
+        work_log("info", "preparing the database in %s: settings, member access, role %s",
                  w->settings->data_dir, w->settings->replication_user);
         work_let_servers_in(w, w->settings->data_dir); /* a copy was cut off */
         /* A single-user server refuses it; it comes back when the role is made. */

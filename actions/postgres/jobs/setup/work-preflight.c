@@ -58,8 +58,8 @@ static void look_at_password(struct work *w)
         else if (s->passfile[0] == '\0')
                 advice_find(
                         VERDICT_WARNING, NULL,
-                        "%s has no password: whoever can send from a member's address can copy the database; "
-                        "set passfile",
+                        "%s has no password: "
+                        "anyone who can connect from a member's address can copy the database; set passfile",
                         s->replication_user);
         else
                 advice_find(VERDICT_OK, NULL, "%s has the password of %s for every member",
@@ -79,7 +79,8 @@ static void look_at_settings(struct work *w, PGconn *conn)
                 return;
         }
         if (missing[0] == '\0') {
-                advice_find(VERDICT_OK, NULL, "the settings let standbys follow, and be rewound");
+                advice_find(VERDICT_OK, NULL,
+                            "the settings allow streaming replication and pg_rewind");
                 return;
         }
         work_path(w, WORK_REPLICATION_CONF, ours);
@@ -115,17 +116,17 @@ static void look_at_standby(struct work *w, PGconn *conn)
 }
 
 /* Its own role can be mended only by somebody else. */
-#define BY_ANOTHER "another superuser has to run what \"failoverctl grants %s\" prints"
+#define BY_ANOTHER "another superuser must run the SQL that \"failoverctl grants %s\" prints"
 
 static void look_at_rights(struct work *w, PGconn *conn)
 {
         const struct settings *s = w->settings;
 
         if (is_true(conn, "SELECT rolsuper FROM pg_catalog.pg_roles WHERE rolname = current_user"))
-                advice_find(VERDICT_OK, NULL, "%s has its rights here", s->user);
+                advice_find(VERDICT_OK, NULL, "%s has the required privileges here", s->user);
         else
-                advice_find(VERDICT_MISSING, NULL, "%s is no superuser here: " BY_ANOTHER, s->user,
-                            s->service);
+                advice_find(VERDICT_MISSING, NULL, "%s is not a superuser here: " BY_ANOTHER,
+                            s->user, s->service);
 }
 
 static bool look_at_server(struct work *w)
@@ -139,13 +140,13 @@ static bool look_at_server(struct work *w)
         }
         if (w->found->absent) {
                 advice_find(VERDICT_OK, NULL,
-                            "%s has no database yet: bootstrap or clone makes one",
+                            "%s has no database yet: bootstrap or clone creates one",
                             w->settings->data_dir);
                 return false;
         }
         if (!work_finds_server(w)) {
                 advice_find(VERDICT_OK, NULL,
-                            "no server runs here, so its roles were not looked at");
+                            "no server is running here, so its roles were not checked");
                 look_at_settings(w, NULL);
                 return false;
         }

@@ -27,7 +27,8 @@ static int take_password(struct work *w, const struct member *m, const char *dbn
                 return work_fail(w, "%s has no line for database %s of %s:%u and user %s",
                                  s->passfile, dbname, m->address, m->port, s->replication_user);
         if (*found && strcmp(*found, password) != 0)
-                return work_fail(w, "%s has more than one password of %s for the members",
+                return work_fail(w,
+                                 "%s has more than one password for %s; all members need the same",
                                  s->passfile, s->replication_user);
         free(*found);
         *found = TAKE_PTR(password);
