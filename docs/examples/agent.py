@@ -75,9 +75,9 @@ class Agent:
                 else:
                     await self.do(step, epoch, job["args"])
         except asyncio.CancelledError:
-            error = "a newer order came, or the lease ended"
+            error = "a newer step arrived, or the lease expired"
         except FAILURES as failure:
-            error = str(failure) or "it took too long"
+            error = str(failure) or "timed out"
         await self.look()
         say("done", id=job["id"], epoch=epoch, ok=not error, error=error, timeline=self.timeline, lsn=self.lsn)
 

@@ -4,7 +4,7 @@
 #     GET /addresses/ADDRESS    answers with the name of the node that has it
 #     PUT and DELETE /addresses/ADDRESS/NODE
 #
-# command = "/usr/local/bin/cloud-command.sh https://network.example.com"; the file of credentials has the token.
+# command = "/usr/local/bin/cloud-command.sh https://network.example.com"; the credentials file has the token.
 url=$1/addresses/$FAILOVERD_ADDRESS
 
 # Sets $answer. The token goes by a pipe, because all users can see arguments.

@@ -98,7 +98,7 @@ class Redis(Agent):
             at = await self.position()
             if serves and at < [self.timeline, self.lsn]:
                 _ = self.servers(signal.SIGKILL) or await self.others()
-                raise ValueError("somebody has started Redis, with older data")
+                raise ValueError("Redis was started outside failoverd, with older data")
             (self.timeline, self.lsn), self.run_id = at, info["run_id"]
         if serves and self.timeline:
             lsn = max(self.lsn + 1, int(info["master_repl_offset"]))
@@ -148,7 +148,7 @@ class Redis(Agent):
     async def do(self, step: str, epoch: int, args: dict[str, Any]) -> None:
         opens = step in ("promote", "restart")
         if opens and not any(self.closed) and not self.servers():
-            raise ValueError("Redis had ended without being closed, and may lack its last writes")
+            raise ValueError("Redis exited without a clean shutdown, and may lack its last writes")
         if not opens:
             self.closed = [0, 0]  # from now on, the positions of all decide
         await self.start()
@@ -184,7 +184,7 @@ class Redis(Agent):
     async def follow(self, primary: dict[str, Any], whatever_is_lost: bool) -> None:
         await self.look()
         less = not whatever_is_lost and await self.position(primary["address"]) < [self.timeline, self.lsn]
-        self.doubt = 'it has data that the master lacks; "failoverctl clone" replaces them' if less else ""
+        self.doubt = 'it has data that the master lacks; "failoverctl clone" replaces it' if less else ""
         if less:
             raise ValueError(self.doubt)
         follow = ["REPLICAOF %(address)s %(port)d" % primary]
