@@ -10,7 +10,7 @@
 #include "actions/postgres/server.h"
 
 enum {
-        COLUMNS = 20, /* of view_sql */
+        COLUMNS = 21, /* of view_sql */
         IN_RECOVERY = 0,
         FLUSHED = 1,
         RECEIVED = 2,
@@ -39,7 +39,7 @@ static void answer(struct agent *a, const char *in_recovery, const char *lsn, ui
 static void primary_stays_one_whatever_answers_late(void **state)
 {
         struct server server = { 0 };
-        struct agent a = { .server = &server };
+        struct agent a = { .server = &server, .tasks = { { .kind = &crash_task } } };
 
         (void)state;
         answer(&a, "t", "0/10", 100);
@@ -62,7 +62,7 @@ static void primary_stays_one_whatever_answers_late(void **state)
 static void later_question_counts(void **state)
 {
         struct server server = { 0 };
-        struct agent a = { .server = &server };
+        struct agent a = { .server = &server, .tasks = { { .kind = &crash_task } } };
 
         (void)state;
         answer(&a, "t", "0/20", 200);
