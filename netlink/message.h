@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 enum {
-        MESSAGE_SIZE = 512, /* no request of ours needs more */
+        MESSAGE_SIZE = 1024, /* no request of ours needs more */
         ATTRIBUTES_MAX = 128, /* types of attributes of one message that can be told apart */
 };
 

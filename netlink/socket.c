@@ -22,18 +22,17 @@ static bool kernel_keeps_tags(void)
         return major > 5 || (major == 5 && minor >= 18);
 }
 
-int netlink_new(struct netlink **ret)
+int netlink_open(int protocol, struct netlink **ret)
 {
         _cleanup_(netlink_freep)
         struct netlink *nl = NULL;
-        int on = 1, r;
+        int on = 1;
 
         nl = calloc(1, sizeof(*nl));
         if (!nl)
                 return -ENOMEM;
-        nl->kernel_keeps_tags = kernel_keeps_tags();
 
-        nl->socket = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC | SOCK_NONBLOCK);
+        nl->socket = mnl_socket_open2(protocol, SOCK_CLOEXEC | SOCK_NONBLOCK);
         if (!nl->socket)
                 return -errno;
         if (mnl_socket_bind(nl->socket, 0, MNL_SOCKET_AUTOPID) < 0)
@@ -41,6 +40,20 @@ int netlink_new(struct netlink **ret)
 
         /* Spares us our own request in each refusal; kernels before 4.3 send it, which is fine. */
         (void)mnl_socket_setsockopt(nl->socket, NETLINK_CAP_ACK, &on, sizeof(on));
+
+        *ret = TAKE_PTR(nl);
+        return 0;
+}
+
+int netlink_new(struct netlink **ret)
+{
+        _cleanup_(netlink_freep) struct netlink *nl = NULL;
+        int r;
+
+        r = netlink_open(NETLINK_ROUTE, &nl);
+        if (r < 0)
+                return r;
+        nl->kernel_keeps_tags = kernel_keeps_tags();
 
         r = host_addresses_init(&nl->host);
         if (r < 0)
@@ -117,8 +130,7 @@ static int send_message(struct netlink *nl, struct netlink_message *m)
         return n < 0 ? -errno : 0;
 }
 
-/* The result inside the last message of an answer: a plain int, zero or a negative errno. */
-static int final_result(const struct nlmsghdr *header)
+int netlink_result(const struct nlmsghdr *header)
 {
         int result;
 
@@ -143,7 +155,7 @@ static int read_datagram(const struct netlink *nl, int n, netlink_answer_fn *ans
                         return -EAGAIN;
                 if (header->nlmsg_type == NLMSG_ERROR || header->nlmsg_type == NLMSG_DONE) {
                         *ret_end = true;
-                        return final_result(header);
+                        return netlink_result(header);
                 }
                 if (header->nlmsg_type >= NLMSG_MIN_TYPE && answer)
                         r = answer(header, userdata);

@@ -22,6 +22,9 @@ struct netlink {
         _Alignas(struct nlmsghdr) uint8_t reply[REPLY_SIZE];
 };
 
+/* A context with only the socket, for any @protocol of netlink. netlink_free() releases it. */
+int netlink_open(int protocol, struct netlink **ret);
+
 /* Called with each message of an answer; a negative value ends the request with it. */
 typedef int netlink_answer_fn(const struct nlmsghdr *header, void *userdata);
 
@@ -38,3 +41,6 @@ int netlink_request(struct netlink *nl, struct netlink_message *m, netlink_answe
  * length, 0 if it came from somebody else, -EAGAIN if there is none, -EMSGSIZE if it did not fit.
  */
 int netlink_receive(const struct mnl_socket *socket, void *bytes, size_t size);
+
+/* The result inside the last message of an answer: a plain int, zero or a negative errno. */
+int netlink_result(const struct nlmsghdr *header);

@@ -61,6 +61,7 @@ suite.e2e-pauses            = $(call e2e,store,pauses) -s
 suite.e2e-addresses         = $(call e2e,addresses,failover networks)
 suite.e2e-stop              = $(call e2e,addresses,stop)
 suite.e2e-executor          = tests/e2e/executor
+suite.gate-debian-12        = tests/unit/netlink/test_old_kernel.py -s
 suite.e2e-gossip            = $(call e2e,gossip,pool failures keys)
 suite.e2e-handlers          = $(call e2e,gossip,handlers serf_pair)
 suite.e2e-checks            = $(call e2e,scripts,checks) -s
@@ -100,6 +101,7 @@ OTHER_SUITES := e2e-agent-versions e2e-agent-mysql-versions e2e-mariadb-11 e2e-m
 
 .PHONY: $(SUITES) $(OTHER_SUITES) machines-shell fixture
 $(SUITES) $(OTHER_SUITES): all $(E2E_TOOLS)
+gate-debian-12: $(BUILD)/unit/test-netlink-gate
 
 # Somebody chose these tests and may have enlarged them, so only their own waits limit them.
 RUN_SUITE = $(PYTEST) --timeout 0

@@ -1,0 +1,79 @@
+#!/bin/sh
+# Runs a test program as root on Linux 6.1, the kernel of Debian 12, in an emulated machine:
+#
+#     tests/lib/kernel.sh build/unit/test-netlink-gate
+#
+# The machine has ip, nft and the modules that the gate needs. The kernel is downloaded once, into
+# /var/cache/failoverd-tests. Needs root, and the packages qemu-system-x86, busybox-static and cpio.
+set -eu
+program=$1
+cache=/var/cache/failoverd-tests/kernel-6.1
+modules='crc32c_generic libcrc32c nfnetlink nf_tables nf_reject_ipv4 nf_reject_ipv6 nft_reject nft_reject_inet
+         inet_diag tcp_diag veth'
+
+# From the mirror of this machine, whichever release it runs.
+fetch_kernel()
+{
+        mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' | head -n 1)
+        echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror bookworm main" >sources.list
+        mkdir -p lists/partial
+        set -- -o Dir::Etc::SourceList="$PWD/sources.list" -o Dir::Etc::SourceParts=- -o Dir::State::Lists="$PWD/lists" \
+                -o Dir::Cache="$PWD" -o Dir::State::Status=/dev/null -o APT::Sandbox::User=root
+        apt-get -qq "$@" update
+        apt-get -qq "$@" download "$(apt-cache "$@" depends linux-image-amd64 | sed -n 's/^ *Depends: //p')"
+        dpkg -x linux-image-*.deb tree
+        mkdir "$cache.part"
+        cp tree/boot/vmlinuz-* "$cache.part/vmlinuz"
+        for module in $modules; do
+                (cd tree && find lib/modules -name "$module.ko" -exec cp --parents {} "$cache.part" ';')
+        done
+        mv "$cache.part" "$cache"
+}
+
+add_program() # add_program FILE NAME
+{
+        cp "$1" "$work/root/bin/$2"
+        for library in $(ldd "$1" | grep -o '/[^ ]*'); do
+                cp -L --parents "$library" "$work/root"
+        done
+}
+
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+mkdir -p "${cache%/*}"
+exec 9>"$cache.lock" # somebody else may be fetching it
+flock 9
+if [ ! -d "$cache" ]; then
+        rm -rf "$cache.part"
+        (cd "$work" && fetch_kernel)
+fi
+exec 9>&-
+
+mkdir -p "$work/root/bin" "$work/root/sbin" "$work/root/proc" "$work/root/dev"
+cp -r "$cache/lib" "$work/root"
+cp /bin/busybox "$work/root/bin"
+for applet in depmod grep mount poweroff sed tr uname; do
+        ln -s busybox "$work/root/bin/$applet"
+done
+ln -s ../bin/busybox "$work/root/sbin/modprobe" # the kernel loads modules by itself, as on a real machine
+add_program /bin/dash sh
+add_program "$(command -v ip)" ip
+add_program "$(command -v nft)" nft
+add_program "$program" program
+cat >"$work/root/init" <<'END'
+#!/bin/sh
+export PATH=/bin
+mount -t proc proc /proc
+mount -t devtmpfs dev /dev
+depmod
+uname -sr
+program
+echo "exit status $?"
+poweroff -f
+END
+chmod +x "$work/root/init"
+(cd "$work/root" && find . | cpio --quiet -o -H newc) >"$work/initrd"
+
+qemu-system-x86_64 -accel tcg -m 384 -nodefaults -display none -nic none -serial stdio -no-reboot \
+        -kernel "$cache/vmlinuz" -initrd "$work/initrd" -append 'console=ttyS0 panic=-1 quiet' </dev/null | tee "$work/log"
+grep -q '^exit status 0' "$work/log"
