@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "actions/agent/agent.h"
+#include "system/listeners.h"
 
 static const char *state_of(const struct agent *a)
 {
@@ -57,6 +58,17 @@ static void fill_stuck(const struct agent *a, struct status *s)
                  a->disk.state != DISK_WELL ? a->disk.reason : "killed, but its processes have not exited yet");
 }
 
+/* A server opens its ports while it starts, so they are looked up only when it has come further. */
+static void fill_listeners(const struct status *last, struct status *s)
+{
+        if (s->postmaster == last->postmaster && s->state == last->state && s->role == last->role) {
+                memcpy(s->listeners, last->listeners, sizeof(s->listeners));
+                s->n_listeners = last->n_listeners;
+        } else if (s->postmaster > 0) {
+                s->n_listeners = listeners_of(s->postmaster, s->listeners, STATUS_LISTENERS_MAX);
+        }
+}
+
 static struct status status_now(const struct agent *a)
 {
         struct status s;
@@ -75,6 +87,7 @@ static struct status status_now(const struct agent *a)
         a->database->describe(a, &s);
         if (a->watch.stuck)
                 fill_stuck(a, &s);
+        fill_listeners(&a->sent, &s);
         return s;
 }
 
@@ -126,6 +139,19 @@ static json_t *with_sync(json_t *status, struct agent *a)
         return status;
 }
 
+static json_t *with_listeners(json_t *status, const struct status *s)
+{
+        json_t *list = json_array();
+        char text[ADDRESS_SIZE];
+
+        for (size_t i = 0; i < s->n_listeners; i++) {
+                endpoint_print(&s->listeners[i], text, sizeof(text));
+                (void)json_array_append_new(list, json_string(text)); /* the configured port remains */
+        }
+        (void)json_object_set_new(status, "listeners", list);
+        return status;
+}
+
 void status_send(struct agent *a, bool always)
 {
         struct status s;
@@ -141,5 +167,6 @@ void status_send(struct agent *a, bool always)
                 return;
         memcpy(&a->sent, &s, sizeof(s));
         /* Whoever does not read will miss it. */
-        (void)link_send(a->link, with_space(with_sync(status_json(&s), a), disk_fullest(&a->disk)));
+        (void)link_send(a->link, with_space(with_sync(with_listeners(status_json(&s), &s), a),
+                                            disk_fullest(&a->disk)));
 }

@@ -6,9 +6,12 @@
 #include <sys/types.h>
 
 #include "actions/agent/settings.h"
+#include "election/base/endpoint.h"
 #include "election/base/gtid.h"
 
 struct agent;
+
+enum { STATUS_LISTENERS_MAX = 8 };
 
 /* See docs/agent-protocol.md. */
 struct status {
@@ -27,6 +30,8 @@ struct status {
         char upstream[ADDRESS_SIZE];
         unsigned version;
         unsigned failover_slots;
+        struct endpoint listeners[STATUS_LISTENERS_MAX];
+        size_t n_listeners;
 };
 
 /* Sends the status if it differs from the last one, or if @always. */
