@@ -39,3 +39,15 @@ struct lease_chain lease_chain_of(usec_t ttl, usec_t demote_soft, usec_t demote_
         c.demote = minus(minus(c.end, demote_soft), demote_hard);
         return c;
 }
+
+/* The kernel's ticks can be this early or late. A time server also slews them, unlike the lease clock. */
+#define TICKS_ERROR (25 * USEC_PER_MSEC)
+#define SLEW_PART_OF_TTL 1000
+
+struct instant lease_gate_closes_at(usec_t ttl, struct instant demote_at, struct instant close_by)
+{
+        struct instant latest = instant_before(close_by, TICKS_ERROR + ttl / SLEW_PART_OF_TTL);
+        struct instant earliest = instant_earlier(instant_after(demote_at, TICKS_ERROR), close_by);
+
+        return instant_later(latest, earliest);
+}

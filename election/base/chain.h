@@ -23,3 +23,6 @@ struct lease_chain {
  * counted: who uses one subtracts its timeout from `demote`.
  */
 struct lease_chain lease_chain_of(usec_t ttl, usec_t demote_soft, usec_t demote_hard);
+
+/* G1: when the kernel's gate must close, for a hold with these deadlines. */
+struct instant lease_gate_closes_at(usec_t ttl, struct instant demote_at, struct instant close_by);

@@ -334,10 +334,11 @@ static bool is_addressed(const struct sim *s, const struct machine *m, size_t se
         return machine_is_awake(s, m) && m->hands[service].address;
 }
 
-/* Executor and agent both gone or stopped: only the kernel's deadline on the address is left. */
-static bool is_unattended(const struct sim *s, const struct machine *m)
+/* Executor and agent both gone or stopped: the database stays writable, behind the kernel's gate. */
+static bool is_cut_off(const struct sim *s, const struct machine *m, size_t service)
 {
-        return !hands_executor_awake(s, m) && !hands_agent_awake(s, m);
+        return !hands_executor_awake(s, m) && !hands_agent_awake(s, m) &&
+               hands_gate_is_closed(s, m, service);
 }
 
 static bool accepts(const struct sim *s, const struct machine *m, size_t service)
@@ -384,7 +385,7 @@ static void check_alone(struct sim *s, struct machine *m, size_t service)
                                  sim_node_name(s, m->id), sim_node_name(s, other->id),
                                  s->services[service].name);
                 if (is_writable(s, m, service) && is_writable(s, other, service) &&
-                    !is_unattended(s, m) && !is_unattended(s, other))
+                    !is_cut_off(s, m, service) && !is_cut_off(s, other, service))
                         sim_fail(s, "the databases of %s on %s and %s are both writable",
                                  s->services[service].name, sim_node_name(s, m->id),
                                  sim_node_name(s, other->id));

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "election/base/chain.h"
 #include "election/base/memory.h"
 #include "tests/sim/sim.h"
 
@@ -234,6 +235,25 @@ void hands_find_unhealthy(struct sim *s, struct machine *m, usec_t length)
         (void)sim_plan_at(s, m->unhealthy_until, look_at_health, m);
 }
 
+/* The gate, which the kernel closes. */
+
+bool hands_gate_is_closed(const struct sim *s, const struct machine *m, size_t service)
+{
+        const struct hands *h = &m->hands[service];
+
+        return h->armed && instant_reached(h->gate_until, machine_clock(s, m));
+}
+
+static void renew_gate(struct sim *s, struct machine *m, size_t service)
+{
+        struct hands *h = &m->hands[service];
+
+        h->gate_until = lease_gate_closes_at(s->plan.ttl, h->hold.demote_at, h->hold.close_by);
+        if (!instant_reached(h->hold.demote_at, h->gate_until))
+                sim_fail(s, "the gate of %s would close on a master whose lease is valid",
+                         sim_node_name(s, m->id));
+}
+
 /* Letting go. */
 
 static void end_step(struct sim *s, struct machine *m, size_t service, struct hands_step *step,
@@ -419,6 +439,7 @@ static void take_hold(struct sim *s, struct machine *m, const struct node_effect
         }
         h->epoch_seen = e->epoch;
         arm_deadline(s, m, e->service);
+        renew_gate(s, m, e->service);
         if (h->address || h->address_wanted)
                 prolong_address(s, m, e->service);
         hands_tell(s, m,

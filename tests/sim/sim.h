@@ -257,6 +257,7 @@ struct hands {
         bool address;
         bool address_wanted; /* the executor puts it back when it vanishes */
         struct instant address_until; /* kernel lifetime */
+        struct instant gate_until;
         uint64_t deadline_life;
         struct hands_step steps[SIM_STEPS_MAX];
         struct database database;
@@ -649,6 +650,7 @@ void hands_catch_up(struct sim *s, struct machine *m);
 void hands_greet(struct sim *s, struct machine *m);
 size_t hands_adopted(const struct sim *s, const struct machine *m, struct node_adopted *ret);
 bool hands_executor_awake(const struct sim *s, const struct machine *m);
+bool hands_gate_is_closed(const struct sim *s, const struct machine *m, size_t service);
 bool hands_agent_awake(const struct sim *s, const struct machine *m);
 /* Tells the engine how the database of @service is, a little later. */
 void hands_report(struct sim *s, struct machine *m, size_t service);

@@ -62,6 +62,16 @@ static void no_room_for_the_demotion_is_zero_not_a_wrap(void **state)
         assert_true(lease_chain_of(USEC_INFINITY, 0, 0).end < USEC_INFINITY);
 }
 
+static void gate_closes_before_the_end_but_not_before_the_release_begins(void **state)
+{
+        const struct instant end = { MSEC(2984) };
+
+        (void)state;
+        assert_int_equal(lease_gate_closes_at(MSEC(3000), (struct instant){ MSEC(2284) }, end).usec, MSEC(2956));
+        assert_int_equal(lease_gate_closes_at(MSEC(3000), (struct instant){ MSEC(2940) }, end).usec, MSEC(2965));
+        assert_int_equal(lease_gate_closes_at(MSEC(3000), (struct instant){ MSEC(2980) }, end).usec, end.usec);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -69,6 +79,7 @@ int main(void)
                 cmocka_unit_test(a_watchdog_comes_off_the_start_of_the_demotion),
                 cmocka_unit_test(drift_is_never_rounded_in_favour_of_the_holder),
                 cmocka_unit_test(no_room_for_the_demotion_is_zero_not_a_wrap),
+                cmocka_unit_test(gate_closes_before_the_end_but_not_before_the_release_begins),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
