@@ -78,7 +78,7 @@ NEEDS_agent       := agent system base
 NEEDS_problems    := problems base
 NEEDS_daemon      := daemon api problems access engine checks executor peers pool http disk tls ground conf netlink system gossip \
                      $(NEEDS_node)
-NEEDS_failoverctl := failoverctl problems executor conf system base
+NEEDS_failoverctl := failoverctl problems executor conf netlink system base
 NEEDS_manual      := manual daemon $(NEEDS_failoverctl)
 NEEDS_sim         := sim $(NEEDS_node)
 
@@ -90,7 +90,7 @@ PROGRAMS := failoverd failoverctl $(AGENTS)
 MAIN_failoverd   := daemon
 MAIN_failoverctl := failoverctl
 LINK_failoverd   := $(LIBS_daemon) $(LIBS_netlink) $(LIBS_conf) $(LIBS_gossip)
-LINK_failoverctl := $(LIBS_failoverctl)
+LINK_failoverctl := $(LIBS_failoverctl) $(LIBS_netlink)
 MAIN_failoverd-cloud := cloud
 LINK_failoverd-cloud := $(LIBS_cloud)
 

@@ -66,6 +66,11 @@ enum conf_mode {
         CONF_MANUAL, /* a failover waits for an operator */
 };
 
+enum conf_gate {
+        CONF_GATE_ON, /* where the kernel allows it */
+        CONF_GATE_OFF,
+};
+
 enum conf_on_crash {
         CONF_CRASH_FAILOVER, /* a crashed database gives the service away */
         CONF_CRASH_RESTART, /* it is started again where it was, as long as the lease lasts */
@@ -287,6 +292,7 @@ struct conf_service {
         enum conf_on_crash on_crash;
         enum conf_mode on_unhealthy;
         enum conf_mode on_upgrade;
+        enum conf_gate gate;
         node_id members[MEMBERS_MAX]; /* ascending; who may hold the service */
         size_t n_members;
         bool has_member_list; /* they were named; otherwise all that may hold a service */
@@ -302,6 +308,12 @@ struct conf_service {
         struct conf_vip *vips[CONF_VIPS_MAX];
         size_t n_vips;
 };
+
+/* Whether it has something that the kernel's gate could guard. */
+static inline bool conf_service_can_be_gated(const struct conf_service *s)
+{
+        return s->n_vips > 0 || (s->database && s->database->port != 0);
+}
 
 /* The same order as in the gossip room. */
 enum conf_gossip_profile {

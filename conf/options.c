@@ -180,6 +180,8 @@ const struct conf_option conf_options[] = {
           .meaning = "What a master does if it is running but stays unhealthy: switch over to a healthy node (automatic), or wait for an operator (manual)." },
         { "service", "on_upgrade", &type_mode, SERVICE(on_upgrade), BY_RELOAD, .defaults = { "automatic" },
           .meaning = "Whether failoverd restarts a database after its binaries were upgraded (automatic), or leaves that to an operator (manual). A master switches over first." },
+        { "service", "gate", &type_gate, SERVICE(gate), BY_RELOAD, .defaults = { "on" },
+          .meaning = "Whether the kernel cuts clients off from the server and the virtual IPs when the lease ends, even if failoverd hangs. It has no effect where the kernel does not allow it." },
         { "service", "members", &type_members, 0, BY_ALL, .computed = "all members with role = member",
           .meaning = "The members that can hold the service. \"*\" in the list stands for all members with role = member, including those that join later." },
 

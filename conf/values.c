@@ -365,6 +365,7 @@ static const char *const needs[] = { "required", "optional", NULL };
 static const char *const roles[] = { "member", "witness", "observer", NULL };
 static const char *const whens[] = { "always", "master", "standby", NULL };
 const char *const conf_hook_points[] = { "before_promote", "after_promote", "before_demote", "after_demote", NULL };
+static const char *const gates[] = { "on", "off", NULL };
 static const char *const modes[] = { "automatic", "manual", NULL };
 static const char *const replications[] = { "async", "sync", "strict", NULL };
 static const char *const sync_sites[] = { "any", "other", NULL };
@@ -461,6 +462,10 @@ const struct conf_type type_need = {
 const struct conf_type type_mode = {
         .noun = "a mode", .accepted = "automatic or manual",
         .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = modes, .is_bare = true,
+};
+const struct conf_type type_gate = {
+        .noun = "a setting of the gate", .accepted = "on or off",
+        .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = gates, .is_bare = true,
 };
 const struct conf_type type_replication = {
         .noun = "a replication mode", .accepted = "async, sync or strict",

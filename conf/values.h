@@ -61,6 +61,7 @@ extern const struct conf_type type_hook_point;
 extern const struct conf_type type_need;
 extern const struct conf_type type_mode;
 extern const struct conf_type type_on_crash;
+extern const struct conf_type type_gate;
 extern const struct conf_type type_replication;
 extern const struct conf_type type_sync_site;
 extern const struct conf_type type_rejoin; /* unsigned: bits of enum conf_rejoin */

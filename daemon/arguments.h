@@ -12,6 +12,7 @@ struct arguments {
         const char *days; /* of its certificate, or NULL */
         bool inits_ca;
         bool replaces_ca;
+        bool removes_gates;
         bool is_engine;
         bool wants_version;
         bool wants_help;

@@ -15,6 +15,7 @@
 #include "daemon/certifying.h"
 #include "daemon/engine/engine.h"
 #include "daemon/executor/executor.h"
+#include "daemon/executor/gate/gates.h"
 #include "daemon/executor/privileges.h"
 #include "daemon/executor/scripts/child-guard.h"
 #include "daemon/founding.h"
@@ -107,6 +108,8 @@ int main(int argc, char **argv)
         status = arguments_parse(argc, argv, &arguments);
         if (status >= 0)
                 return status;
+        if (arguments.removes_gates)
+                return gates_remove_all();
         path = realpath(arguments.config, NULL); /* the engine starts in another directory */
         if (!path) {
                 log_unreadable(arguments.config, errno);

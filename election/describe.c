@@ -243,6 +243,7 @@ static const char *event_name(enum node_event_type type)
                 [NODE_HANDS_DONE] = "step ended",
                 [NODE_HANDS_CLOSED] = "the executor has released the service",
                 [NODE_HANDS_ADDRESSES] = "addresses changed",
+                [NODE_HANDS_GATE] = "state of the gate",
         };
 
         return names[type];
@@ -281,6 +282,10 @@ void describe_event(const struct node_event *event, const struct describe_names 
         case NODE_HANDS_ADDRESSES:
                 say(&t, " for %s: %s", service_name(names, event->service),
                     event->ok ? "yes" : "no");
+                break;
+        case NODE_HANDS_GATE:
+                say(&t, " for %s: %s", service_name(names, event->service),
+                    gate_state_name(event->gate));
                 break;
         case NODE_CHANGE:
                 say(&t, " about %s", event->change->name);

@@ -67,6 +67,7 @@ struct node_service {
         /* how the last attempt failed to start the database, or to make it follow */
         char why_apart[FAILOVER_REASON_SIZE];
         struct failover_elastic elastic;
+        enum gate_state gate;
         /* why this node cannot have them; empty: it can */
         char address_problem[FAILOVER_REASON_SIZE];
         bool looked_at; /* nothing has changed since the last look */

@@ -20,6 +20,7 @@ enum extension {
         EXTENSION_WALL = 7,
         EXTENSION_CONDITIONS = 8,
         EXTENSION_YIELDED = 9,
+        EXTENSION_GATE = 10,
         EXTENSION_PROOF = 16, /* once for each */
 };
 
@@ -136,6 +137,13 @@ static enum failover_cause get_cause(struct reader *r)
         return cause < FAILOVER_CAUSES ? (enum failover_cause)cause : FAILOVER_CAUSE_NONE;
 }
 
+static enum gate_state get_gate(struct reader *r)
+{
+        uint64_t state = get_number(r);
+
+        return state < GATE_STATES ? (enum gate_state)state : GATE_UNKNOWN;
+}
+
 static void put_extensions(struct buffer *b, const struct failover_report *r)
 {
         put_elastic(b, &r->elastic);
@@ -149,6 +157,7 @@ static void put_extensions(struct buffer *b, const struct failover_report *r)
         for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++)
                 put_proof(b, kind, &r->proofs[kind]);
         put_number(b, EXTENSION_YIELDED, r->yielded);
+        put_number(b, EXTENSION_GATE, r->gate);
 }
 
 static void get_extension(struct reader *r, struct failover_report *ret)
@@ -185,6 +194,9 @@ static void get_extension(struct reader *r, struct failover_report *ret)
                 break;
         case EXTENSION_YIELDED:
                 ret->yielded = get_cause(r);
+                break;
+        case EXTENSION_GATE:
+                ret->gate = get_gate(r);
                 break;
         default:
                 (void)reader_get_blob(r, &n); /* of a later version */

@@ -93,6 +93,7 @@ static void own_report(struct node *n, struct node_service *s)
                 .epoch = s->holder.epoch > s->view.epoch ? s->holder.epoch : s->view.epoch,
                 .position = d->position,
                 .elastic = s->elastic,
+                .gate = s->gate,
                 .yielded = failover_yielded(s->failover),
                 .upstream = d->upstream,
                 .priority = s->config.failover.priority
@@ -601,6 +602,9 @@ void node_service_hands(struct node *n, const struct node_event *event)
                 break;
         case NODE_HANDS_ADDRESSES:
                 got_addresses(n, event);
+                break;
+        case NODE_HANDS_GATE:
+                s->gate = event->gate; /* the next report has it */
                 break;
         default:
                 assert(false);

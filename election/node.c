@@ -436,6 +436,7 @@ static void take_event(struct node *n, const struct node_event *event)
         case NODE_HANDS_DONE:
         case NODE_HANDS_CLOSED:
         case NODE_HANDS_ADDRESSES:
+        case NODE_HANDS_GATE:
                 node_service_hands(n, event);
                 break;
         }

@@ -155,6 +155,7 @@ enum node_event_type {
         /* clients reach this node at those of @service: @ok; @text: what is in the way, or would
          * be */
         NODE_HANDS_ADDRESSES,
+        NODE_HANDS_GATE, /* the kernel's gate for @service is in the state @gate */
 };
 
 enum node_order {
@@ -205,6 +206,7 @@ struct node_event {
         const struct failover_findings *findings;
         /* NODE_HANDS_ADDRESSES: it is about these instead */
         const struct failover_elastic *elastic;
+        enum gate_state gate; /* NODE_HANDS_GATE */
 };
 
 enum node_outcome {

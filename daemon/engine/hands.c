@@ -364,6 +364,9 @@ bool hands_read_event(const struct conf *conf, const char *type, json_t *message
                 e->type = NODE_HANDS_ADDRESSES;
                 read_elastic(message, &ret->elastic);
                 e->elastic = &ret->elastic;
+        } else if (strcmp(type, "gate") == 0) {
+                e->type = NODE_HANDS_GATE;
+                e->gate = gate_state_by_name(message_get_string(message, "state"));
         } else if (strcmp(type, "addresses") == 0) {
                 e->type = NODE_HANDS_ADDRESSES;
                 e->ok = message_is_true(message, "present");

@@ -56,6 +56,7 @@ void engine_greet(struct executor *x)
                 struct service *s = &x->services[i];
 
                 elastic_greet(s);
+                service_gate_report(s);
                 if (s->addresses.n > 0) {
                         addresses_look(s);
                         addresses_report(s);

@@ -149,6 +149,7 @@ static void on_check(evutil_socket_t fd, short what, void *userdata)
                 forgive_silence(x, now.usec - x->checked.usec);
         x->checked = now;
         engine_child_check(x, now);
+        gates_check(x);
         x->is_preferred = x->is_preferred || session_prefer();
         for (size_t i = 0; i < x->n_services; i++) {
                 for (size_t j = 0; j < x->services[i].n_agents; j++)
@@ -210,6 +211,7 @@ static int service_init(struct service *s, struct executor *x, const struct conf
         s->executor = x;
         s->conf = conf;
         s->timer_fd = -1;
+        service_gate_new(s);
         r = grip_new(s);
         if (r == 0)
                 r = hooks_configure(s);
@@ -322,8 +324,10 @@ static void begin(struct executor *x)
         files_read_received(x);
         if (!x->received)
                 x->received = json_object();
+        gates_open(x);
         for (size_t i = 0; i < x->n_services; i++)
                 grip_adopt(&x->services[i]);
+        gates_begin(x);
         addresses_clean(x);
         x->checked = clock_now();
         for (size_t i = 0; i < x->n_services; i++)
@@ -340,6 +344,7 @@ static void free_event(struct event *e)
 
 static void tear_down(struct executor *x)
 {
+        gates_close(x);
         engine_child_done(x);
         runner_free(x->runner);
         plugins_done(&x->plugins);

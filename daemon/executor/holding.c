@@ -13,6 +13,11 @@ void holding_add(struct service *s, const struct holding_kind *kind, struct hold
         s->holdings.list[s->holdings.n++] = h;
 }
 
+static bool may_serve(const struct holding *h)
+{
+        return h->kind->may_serve && h->kind->may_serve(h);
+}
+
 void holdings_held(struct service *s)
 {
         for (size_t i = 0; i < s->holdings.n; i++)
@@ -24,19 +29,16 @@ void holdings_let_go(struct service *s, enum let_go how)
         for (size_t i = 0; i < s->holdings.n; i++) {
                 struct holding *h = s->holdings.list[i];
 
-                if (h->kind->may_serve(h))
+                if (!h->kind->may_serve || may_serve(h))
                         h->kind->let_go(h, how);
         }
 }
 
 bool holdings_may_serve(const struct service *s)
 {
-        for (size_t i = 0; i < s->holdings.n; i++) {
-                const struct holding *h = s->holdings.list[i];
-
-                if (h->kind->may_serve(h))
+        for (size_t i = 0; i < s->holdings.n; i++)
+                if (may_serve(s->holdings.list[i]))
                         return true;
-        }
         return false;
 }
 
@@ -83,9 +85,9 @@ void holdings_describe(const struct service *s, char *ret, size_t size)
         ret[0] = '\0';
         for (size_t i = 0; i < s->holdings.n; i++) {
                 const struct holding *h = s->holdings.list[i];
-                int r = h->kind->may_serve(h) ? snprintf(ret + n, size - n, "%s%s",
-                                                         n > 0 ? ", and " : "", h->kind->remains)
-                                              : 0;
+                int r = may_serve(h) ? snprintf(ret + n, size - n, "%s%s", n > 0 ? ", and " : "",
+                                                h->kind->remains)
+                                     : 0;
 
                 if (r < 0 || (size_t)r >= size - n)
                         return; /* cut */

@@ -31,7 +31,10 @@ struct holding_kind {
         void (*held)(struct holding *h);
         /* Asked for only while it may serve. */
         void (*let_go)(struct holding *h, enum let_go how);
-        /* Whether it could act for the service now or soon: false only if it is proved that it does not. */
+        /*
+         * Whether it could act for the service now or soon: false only if it is proved that it does not. NULL for
+         * a safeguard, which serves nobody: it hears of every let_go(), and the release does not wait for it.
+         */
         bool (*may_serve)(const struct holding *h);
         /* Nothing of the service acts: the deadline of the last hold counts no more. Or NULL. */
         void (*released)(struct holding *h);

@@ -12,6 +12,7 @@
 #include "conf/conf.h"
 #include "daemon/executor/engine-child.h"
 #include "daemon/executor/executor.h"
+#include "daemon/executor/gate/gates.h"
 #include "daemon/executor/privileges.h"
 #include "daemon/executor/reload.h"
 #include "daemon/executor/scripts/plugins.h"
@@ -56,6 +57,7 @@ struct executor {
         struct netlink_monitor *monitor;
         struct event *monitor_readable;
         struct announcer *announcer;
+        struct gates gates;
         struct user engine_user;
         struct engine_child engine;
         struct runner *runner; /* of the handlers */

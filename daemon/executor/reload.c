@@ -91,6 +91,7 @@ static void take(struct executor *x, struct conf *next)
         x->reload.is_under_way = true;
         log_level_set(LOG_ERR + (int)x->conf->node.log_level);
         files_write_conf(x);
+        gates_configure(x);
         plugins_retire(&x->plugins);
         for (size_t i = 0; i < x->n_services; i++) {
                 for (size_t j = 0; j < x->services[i].n_agents; j++)

@@ -8,6 +8,7 @@
 #include "daemon/executor/address/address.h"
 #include "daemon/executor/agent/agent.h"
 #include "daemon/executor/agent/elastic.h"
+#include "daemon/executor/gate/gate.h"
 #include "daemon/executor/grip.h"
 #include "daemon/executor/holding.h"
 
@@ -37,6 +38,7 @@ struct service {
         struct instant letting_go_since;
 
         struct holdings holdings; /* all that follows */
+        struct service_gate gate;
         struct addresses addresses;
         struct elastic elastic;
         struct agent *agents[AGENTS_MAX];

@@ -179,6 +179,8 @@ static void run_now(struct service *s, json_t *message)
                 return;
         }
         s->epoch_seen = q.epoch;
+        if (q.kind->may_write)
+                service_gate_guard_server(s);
         if (q.kind->needs_hold && (q.kind->may_write || is_address_step(q.kind)))
                 hooks_opening(s);
         else if (is_address_step(q.kind))

@@ -342,6 +342,11 @@ void ctl_table_done(struct ctl_table *t);
 /* A line for each of @nodes that has elastic addresses, or for the one called @name. elastic.c */
 void ctl_print_elastic(const json_t *nodes, const char *name);
 
+/* A note on the nodes of @service that have no gate, if there are any. gate.c */
+void ctl_print_gates(const json_t *service);
+/* Returns whether @service would have a gate on this machine, and says so in @ret. */
+bool ctl_check_gate(const struct conf_service *service, char *ret, size_t size);
+
 /* A new array: the problems that @status lists, or that it would list if the daemon were new enough. problems.c */
 json_t *ctl_problems(const json_t *status);
 void ctl_print_problems(const struct ctl *c, const json_t *problems);

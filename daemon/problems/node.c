@@ -200,6 +200,10 @@ void problems_of_node(const struct subject *s, const json_t *service, const json
         }
         judge_elastic_ip(s, json_object_get(node, "elastic_ip"));
         judge_checks(s, node);
+        if (is_word(node, "gate", "failing"))
+                problem_add(s, PROBLEM_GATE,
+                            "the kernel on %s refuses to update the gate of service %s", s->node,
+                            s->service);
         if (problems_node_has(node, CONDITION_REJOINING)) {
                 problem_add(s, PROBLEM_REJOINING, "%s is rejoining as a standby of %s", s->node,
                             s->service);

@@ -57,6 +57,7 @@ static const struct {
 
         [PROBLEM_ADDRESS]             = { "address",             BY_ROLE,  "check the network interface on that node" },
         [PROBLEM_ADDRESS_STRAY]       = { "address_stray",       CRITICAL, "if this lasts, disconnect that machine from its clients" },
+        [PROBLEM_GATE]                = { "gate",                WARNING,  "read the journal on that node" },
         [PROBLEM_ELASTIC_IP]          = { "elastic_ip",          BY_ROLE,  "check the cloud credentials on that node" },
         [PROBLEM_CHECK_FAILING]       = { "check_failing",       BY_ROLE,  "fix the problem that the check reports" },
         [PROBLEM_CHECK_WARNING]       = { "check_warning",       WARNING,  "fix the problem that the check reports; set warning_is_bad if this should cause a failover" },

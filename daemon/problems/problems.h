@@ -55,6 +55,7 @@ enum problem_code {
 
         PROBLEM_ADDRESS,
         PROBLEM_ADDRESS_STRAY,
+        PROBLEM_GATE,
         PROBLEM_ELASTIC_IP,
         PROBLEM_CHECK_FAILING,
         PROBLEM_CHECK_WARNING,

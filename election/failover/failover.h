@@ -13,6 +13,7 @@
 #include <stdint.h>
 
 #include "election/base/conditions.h"
+#include "election/base/gate-state.h"
 #include "election/base/names.h"
 #include "election/base/proofs.h"
 #include "election/base/time.h"
@@ -212,6 +213,7 @@ struct failover_report {
         struct failover_position position;
         uint64_t n_errant; /* transactions that its master never had */
         struct failover_elastic elastic;
+        enum gate_state gate; /* only for people */
         node_id upstream; /* from whom it streams, or nobody */
         uint32_t priority; /* higher is preferred among equals */
         char site[NAME_SIZE]; /* where its machine stands, or empty */

@@ -520,6 +520,11 @@ service "%s" {
         return self._follow(Writer, self.client, "writer", "-f", str(first), "-t", str(patience_msec),
                             "host=%s port=%d user=app dbname=postgres connect_timeout=1" % (VIP, PORT))
 
+    def write_to(self, node, first):
+        """A client somewhere else that names the node's own address, as one with a list of hosts does."""
+        return self._follow(Writer, self.client, "writer", "-f", str(first), "-t", "1000",
+                            "host=%s port=%d user=app dbname=postgres connect_timeout=1" % (node.address, PORT))
+
     def write_on(self, node, first):
         """A client on the node itself, over the socket, whatever becomes of addresses."""
         return self._follow(Writer, node.namespace, "writer", "-i", "2", "-f", str(first),

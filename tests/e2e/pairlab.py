@@ -39,8 +39,8 @@ def pick_moment(seconds):
 
 
 def firewall(node, *rules):
-    """Replaces the packet filter of a node; no rules: all may pass."""
-    run(*node.inside("nft", "flush", "ruleset"))
+    """Replaces the test's own packet filter on a node; no rules: all may pass."""
+    run(*node.inside("nft", "add table inet adverse; delete table inet adverse"))
     if rules:
         text = "table inet adverse {\n%s}\n" % "".join(
             " chain %s { type filter hook %s priority 0; policy accept; }\n" % (hook, hook)

@@ -21,7 +21,7 @@ ROOMS = {
     "failover": ("election/failover", ["failover.h"], ["base"]),
     "node": ("election", ["node.h", "describe.h", "history.h", "members.h", "service-keys.h", "snapshot.h"], ["base", "raft", "store", "gossip", "failover"]),
     "system": ("system", None, ["base"]),
-    "netlink": ("netlink", ["netlink.h"], ["base"]),
+    "netlink": ("netlink", ["netlink.h", "gate.h"], ["base"]),
     "conf": ("conf", ["conf.h"], ["base", "system"]),
     "cloud": ("actions/cloud", [], ["system", "base"]),
     "agent": ("actions/agent", ["jobs/advice.h", "agent.h", "attempts.h", "cluster.h", "jobs/evidence.h", "loss.h",
@@ -34,7 +34,7 @@ ROOMS = {
     "http": ("daemon/http", ["http.h"], ["base", "system", "ground", "tls"]),
     "pool": ("daemon/gossip", ["gossip.h", "rpc.h"], ["base", "system", "gossip", "conf", "ground"]),
     "peers": ("daemon/peers", ["peers.h"], ["base", "system", "ground", "tls"]),
-    "executor": ("daemon/executor", ["executor.h", "agent/agent-hello.h", "agent/agent-program.h", "scripts/child-guard.h",
+    "executor": ("daemon/executor", ["executor.h", "gate/gates.h", "agent/agent-hello.h", "agent/agent-program.h", "scripts/child-guard.h",
                                      "member-list.h", "ownership.h", "privileges.h"],
                  ["base", "system", "netlink", "conf", "ground"]),
     "checks": ("daemon/checks", ["checks.h"], ["base", "system", "failover", "conf", "ground"]),
@@ -45,7 +45,7 @@ ROOMS = {
     "api": ("daemon/api", ["api.h"],
             ["base", "system", "store", "node", "conf", "ground", "tls", "http", "pool", "access", "problems", "engine"]),
     "daemon": ("daemon", [], ["base", "system", "node", "conf", "ground", "tls", "disk", "executor", "engine", "api"]),
-    "failoverctl": ("daemon/failoverctl", [], ["base", "system", "conf", "problems", "executor"]),
+    "failoverctl": ("daemon/failoverctl", [], ["base", "system", "netlink", "conf", "problems", "executor"]),
 }
 
 # Libraries by the beginning of the header's name, and the rooms that may use them.

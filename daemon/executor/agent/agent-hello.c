@@ -50,34 +50,40 @@ static json_t *config_of(const struct conf_database *d)
         return config;
 }
 
-static void put_member(json_t *members, const struct hello *h, const char *name,
-                       const struct address *at)
-{
-        char address[ADDRESS_SIZE];
-
-        address_print(at, address, sizeof(address));
-        (void)json_array_append_new(members, json_pack("{s:s, s:s, s:i}", "name", name, "address",
-                                                       address, "port", (int)h->database->port));
-}
-
 /* Who may have this database: by the cluster's own list, and by the files until that is known. */
-static json_t *members_of(const struct hello *h)
+static size_t list_members(const struct hello *h, struct hello_member ret[static MEMBERS_MAX])
 {
         const struct conf_service *s = h->service;
-        json_t *members = json_array();
+        size_t n = 0;
 
         for (size_t i = 0; i < h->n_places; i++) {
                 const struct conf_place *p = &h->places[i];
                 bool is_named = conf_service_has_member(s, conf_member_id(h->conf, p->name));
 
                 if (strcmp(p->role, "member") == 0 && (is_named || !s->has_member_list))
-                        put_member(members, h, p->name, &p->api.address);
+                        ret[n++] = (struct hello_member){ p->name, &p->api.address };
         }
         for (size_t i = 0; h->n_places == 0 && i < s->n_members; i++) {
                 const struct conf_member *m = conf_member_by_id(h->conf, s->members[i]);
 
                 if (m)
-                        put_member(members, h, m->name, &m->address);
+                        ret[n++] = (struct hello_member){ m->name, &m->address };
+        }
+        return n;
+}
+
+static json_t *members_of(const struct hello *h)
+{
+        struct hello_member list[MEMBERS_MAX];
+        size_t n = list_members(h, list);
+        json_t *members = json_array();
+        char address[ADDRESS_SIZE];
+
+        for (size_t i = 0; i < n; i++) {
+                address_print(list[i].address, address, sizeof(address));
+                (void)json_array_append_new(members, json_pack("{s:s, s:s, s:i}", "name",
+                                                               list[i].name, "address", address,
+                                                               "port", (int)h->database->port));
         }
         return members;
 }
@@ -95,16 +101,30 @@ json_t *agent_hello_make(const struct hello *h)
                          members_of(h));
 }
 
-json_t *agent_hello(const struct agent *a)
+static struct hello hello_of(const struct agent *a)
 {
         const struct service *s = a->holding.service;
         const struct executor *x = s->executor;
 
-        return agent_hello_make(&(struct hello){ .conf = x->conf,
-                                                 .service = s->conf,
-                                                 .database = a->conf,
-                                                 .places = x->places,
-                                                 .n_places = x->n_places });
+        return (struct hello){ .conf = x->conf,
+                               .service = s->conf,
+                               .database = a->conf,
+                               .places = x->places,
+                               .n_places = x->n_places };
+}
+
+json_t *agent_hello(const struct agent *a)
+{
+        const struct hello h = hello_of(a);
+
+        return agent_hello_make(&h);
+}
+
+size_t agent_hello_members(const struct agent *a, struct hello_member ret[static MEMBERS_MAX])
+{
+        const struct hello h = hello_of(a);
+
+        return list_members(&h, ret);
 }
 
 /* Whether @variable, "NAME=VALUE", is one that the tools of this provider's cloud read. */

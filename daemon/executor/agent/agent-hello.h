@@ -22,6 +22,15 @@ struct hello {
 json_t *agent_hello_make(const struct hello *h);
 json_t *agent_hello(const struct agent *a);
 
+/* Valid until the configuration or the member list changes. */
+struct hello_member {
+        const char *name;
+        const struct address *address;
+};
+
+/* The members that the hello names, this node included. Returns how many. */
+size_t agent_hello_members(const struct agent *a, struct hello_member ret[static MEMBERS_MAX]);
+
 /* For failoverd-cloud. It has the credentials of our own environment in it. */
 json_t *agent_hello_elastic(const struct conf *conf, const struct conf_service *s,
                             const struct conf_elastic_ip *e);

@@ -330,6 +330,14 @@ static enum ctl_exit print_findings(const struct question *q)
         return is_ready ? CTL_YES : CTL_NO;
 }
 
+static void check_gate(const struct question *q)
+{
+        char text[256];
+        bool works = ctl_check_gate(q->service, text, sizeof(text));
+
+        find(q, works ? "ok" : "warn", text);
+}
+
 enum ctl_exit ctl_preflight(struct ctl *c)
 {
         enum ctl_exit exit_status;
@@ -344,7 +352,7 @@ enum ctl_exit ctl_preflight(struct ctl *c)
                      "its problems");
         else if (!q.service->database || !is_here(&q))
                 find(&q, "ok",
-                     q.service->n_elastic_ips > 0 && is_here(&q)
+                     q.service->n_elastic_ips + q.service->n_vips > 0 && is_here(&q)
                              ? "this service has no database"
                              : "this machine has no database for this service, so there is "
                                "nothing to check");
@@ -358,6 +366,8 @@ enum ctl_exit ctl_preflight(struct ctl *c)
                 q.elastic = q.service->elastic_ips[i];
                 exit_status = ask(&q);
         }
+        if (is_here(&q) && conf_service_can_be_gated(q.service))
+                check_gate(&q);
         if (exit_status == CTL_YES)
                 exit_status = print_findings(&q);
         json_decref(q.lines);

@@ -244,6 +244,7 @@ static void print_service(const struct ctl *c, const json_t *service, bool is_kn
                 put_node(&t, service, node);
         ctl_table_print(c, &t, 2, stdout);
         ctl_print_elastic(json_object_get(service, "nodes"), NULL);
+        ctl_print_gates(service);
         ctl_table_done(&t);
         ctl_print_replication(service, "  ");
         print_checks(c, json_object_get(service, "checks_here"));

@@ -1,9 +1,14 @@
 """A virtual IP without a database."""
 
+import pathlib
+import select
+import signal
+import socket
+
 import pytest
 
 from addresses.holders import ADDRESS, HolderLab, has_address, holder_of, reaches
-from expect import check, wait_for
+from expect import check, kill_pids, run, wait_for
 from harness.labs import shared_lab
 
 
@@ -12,6 +17,47 @@ def lab(build):
     with HolderLab(build, ttl="5s", profile="cloud") as lab:
         lab.start()
         yield lab
+
+
+def test_stopped_holder_does_not_answer_at_an_address_that_it_still_has(lab):
+    old = lab.wait_whole()
+    mac = run("ip", "netns", "exec", old.name, "cat", "/sys/class/net/eth0/address").strip()
+    run("ip", "neigh", "replace", ADDRESS, "lladdr", mac, "dev", "br0")  # a router that misses the announcements
+    check(reaches(ADDRESS), "the holder does not answer")
+    pids = old.pids()
+    kill_pids(pids, signal.SIGSTOP)
+    try:
+        # A network manager adopts the address, so it no longer expires.
+        run("ip", "-n", old.name, "addr", "replace", ADDRESS + "/32", "dev", "eth0")
+        wait_for("another holder", lambda: any(has_address(m, ADDRESS) for m in lab.stores if m is not old), poll=0.05)
+        check(has_address(old, ADDRESS), "the address has expired, so this shows nothing")
+        with socket.socket() as client:
+            client.setblocking(False)
+            client.connect_ex((ADDRESS, 9))
+            check(reaches(old.address), "the machine's own address is blocked")
+            check(not select.select([], [client], [], 0)[1], "the old holder has answered")
+    finally:
+        run("ip", "neigh", "del", ADDRESS, "dev", "br0")
+        kill_pids(pids, signal.SIGCONT)
+    check(lab.wait_whole() is not old, "the address is back on the old holder")
+    wait_for("a client to reach the new holder", lambda: reaches(ADDRESS))
+
+
+def test_a_node_without_the_gate_gets_a_note_and_no_alarm(lab):
+    node = lab.wait_whole()
+    other = next(m for m in lab.stores if m is not node)
+    conf = pathlib.Path(node.conf)
+    before = conf.read_text()
+    check("ok       the kernel can cut clients off" in node.ctl("preflight", "web"), "preflight lacks the gate")
+    try:
+        conf.write_text(before.replace('service "web" {', 'service "web" { gate = off'))
+        node.ctl("reload")
+        check("warn     the gate is off" in node.ctl("preflight", "web"), "preflight does not warn")
+        wait_for("the note", lambda: all(text in other.ctl("status", check_status=False) for text in (
+            "no gate on %s (gate = off)" % node.name, "All is well.")), poll=0.2)
+    finally:
+        conf.write_text(before)
+        node.ctl("reload")
 
 
 @pytest.mark.quick

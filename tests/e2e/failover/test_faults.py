@@ -1,12 +1,14 @@
 """One fault at a time on the primary. Each test asserts with one clock, the test host's, that two databases never
 accept writes at the same time, and that the cluster recovers without help."""
 
+import signal
+
 import pytest
 
 from expect import kill_pids, now, run, wait_for
 from harness.selection import databases
 from lab import SERVICE, VIP
-from observer import PATIENT, Observer, whole_again
+from observer import PATIENT, Observer, unused_numbers, whole_again
 from pairlab import fit_pair
 from synclab import service
 
@@ -52,6 +54,26 @@ def test_all_three_killed_at_once(lab):
     kill_pids(primary.processes("executor") + primary.processes("engine") + primary.processes("agent"))
     lab.outlast_lease()
     whole_again(lab, observer, since)
+
+
+@pytest.mark.needs("nftables")
+@databases("postgres", "mariadb", long=["mysql"])
+def test_all_three_stopped_at_once(lab):
+    """Nothing shuts the old primary down, so only the kernel's gate keeps it from clients that name both hosts."""
+    primary, standby = fit_pair(lab)
+    assert [node["gate"] for node in service(lab.witness)["nodes"]] == ["on", "on"]
+    old, new = (lab.write_to(node, unused_numbers()) for node in (primary, standby))
+    wait_for("a write on the primary", old.last_ack)
+    pids = [pid for role in ("executor", "engine", "agent") for pid in primary.processes(role)]
+    kill_pids(pids, signal.SIGSTOP)
+    try:
+        wait_for("writes on the new primary", lambda: len(new.acks()) > 20)
+        assert primary.is_primary(), "the old primary was shut down, so this shows nothing"
+    finally:
+        kill_pids(pids, signal.SIGCONT)
+    assert lab.wait_whole()[0] is standby
+    assert "failoverd" not in run(*primary.inside("nft", "list", "tables")), "the new standby has a gate"
+    assert old.last_ack() < new.acks()[0][1], "both primaries acknowledged commits"
 
 
 @pytest.mark.long_lease

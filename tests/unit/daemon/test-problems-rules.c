@@ -93,6 +93,8 @@ static const struct example {
         { "address@a!",              .service = "'addresses_here': false", .master = "'conditions': ['address'], 'reason': 'x'" },
         { "address@a!",              .service = "'addresses_here': false" },
         { "address_stray@b!",        .status = "'node': 'b'" },
+        { "gate@a",                  .master = "'gate': 'failing'" },
+        { "",                        .master = "'gate': 'off'", .standby = "'gate': 'unavailable'" },
         { "elastic_ip@a!",           .master = "'elastic_ip': {'state': 'not held'}" },
         { "elastic_ip@b",            .standby = "'elastic_ip': {'state': 'unknown'}" },
         { "elastic_ip@b",            .standby = "'elastic_ip': {'state': 'not held', 'stuck': true}" },

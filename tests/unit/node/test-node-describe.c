@@ -67,7 +67,7 @@ static void every_event_has_words_of_its_own(void **state)
         struct texts t = { .n = 0 };
 
         (void)state;
-        for (unsigned i = NODE_TIMEOUT; i <= NODE_HANDS_ADDRESSES; i++) {
+        for (unsigned i = NODE_TIMEOUT; i <= NODE_HANDS_GATE; i++) {
                 struct node_event event = {
                         .type = i, .status = &status, .change = &change, .from = 2
                 };

@@ -255,6 +255,28 @@ static void earlier_members_are_understood_by_their_texts(void **state)
                 assert_int_equal(conditions_received(&reports[i], 1 + 4 + 8), reports[i].conditions);
 }
 
+static enum gate_state gate_received(enum gate_state sent)
+{
+        struct failover_report report = { .gate = sent }, back;
+        struct buffer b = { 0 };
+        struct reader r;
+
+        node_message_put_report(&b, &report);
+        r = reader_of(b.bytes, b.n);
+        node_message_get_report(&r, &back);
+        assert_true(reader_done(&r));
+        buffer_done(&b);
+        return back.gate;
+}
+
+static void state_of_the_gate_is_sent_and_a_later_one_is_unknown(void **state)
+{
+        (void)state;
+        for (enum gate_state gate = 0; gate < GATE_STATES; gate++)
+                assert_int_equal(gate_received(gate), gate);
+        assert_int_equal(gate_received(GATE_STATES), GATE_UNKNOWN);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -262,6 +284,7 @@ int main(void)
                 cmocka_unit_test(proposal_without_a_command_is_refused),
                 cmocka_unit_test(messages_of_strangers_are_not_read),
                 cmocka_unit_test(report_survives_the_wire),
+                cmocka_unit_test(state_of_the_gate_is_sent_and_a_later_one_is_unknown),
                 cmocka_unit_test(proofs_survive_the_wire),
                 cmocka_unit_test(conditions_do_not_depend_on_the_wording),
                 cmocka_unit_test(earlier_members_are_understood_by_their_texts),

@@ -1,0 +1,270 @@
+/*
+ * The gate of one service. It exists from the first hold until the release, and each hold keeps it
+ * open. Events only note what is wanted, and service_gate_update() carries that out.
+ */
+#include "daemon/executor/gate/gate.h"
+
+#include <errno.h>
+
+#include "daemon/base/journal.h"
+#include "daemon/executor/gate/rules.h"
+#include "daemon/executor/internal.h"
+#include "election/base/chain.h"
+
+/* A timeout is relative, so it is set again if we were held up for longer on the way. */
+#define STALL_MAX (5 * USEC_PER_MSEC)
+#define STALL_TRIES 3
+
+/* A transaction that fails blocks for some 20 ms. */
+#define RETRY_PAUSE USEC_PER_SEC
+
+static struct netlink_filter *filter_of(const struct service *s)
+{
+        return s->executor->gates.filter;
+}
+
+static bool is_enabled(const struct service *s)
+{
+        return s->conf->gate == CONF_GATE_ON && s->executor->gates.is_available;
+}
+
+/* Changing the kernel. */
+
+static int pay_reset(struct service *s)
+{
+        struct service_gate *g = &s->gate;
+        int r = g->owes_reset ? netlink_gate_reset_clients(filter_of(s), &g->rules) : 0;
+
+        g->owes_reset = r < 0;
+        return r;
+}
+
+static int take_down(struct service *s)
+{
+        struct service_gate *g = &s->gate;
+        int r = g->is_present ? netlink_gate_remove(filter_of(s), g->rules.name) : 0;
+
+        g->is_present = r < 0;
+        return r;
+}
+
+static bool has_rules(const struct service_gate *g, const struct netlink_gate *rules)
+{
+        return g->is_present && !g->is_damaged && netlink_gate_equal(&g->rules, rules);
+}
+
+/* A gate that has gone or closed may be set anew: the hold shows that the lease had no gap (L12). */
+static int put(struct service *s, const struct netlink_gate *rules, usec_t open_for)
+{
+        struct service_gate *g = &s->gate;
+        int r = -ENOENT;
+
+        if (open_for > 0 && has_rules(g, rules))
+                r = netlink_gate_renew(filter_of(s), rules, open_for);
+        if (r < 0)
+                r = netlink_gate_set(filter_of(s), rules, open_for);
+        if (r < 0)
+                return r;
+        g->is_present = true;
+        g->is_damaged = false;
+        g->rules = *rules;
+        g->open_until = open_for > 0 ? g->closes_at : INSTANT_NEVER;
+        return 0;
+}
+
+static int keep_open(struct service *s, const struct netlink_gate *rules)
+{
+        struct service_gate *g = &s->gate;
+        struct instant began;
+        unsigned n = 0;
+        int r;
+
+        if (has_rules(g, rules) && g->open_until.usec == g->closes_at.usec)
+                return 0;
+        do {
+                began = clock_now();
+                r = put(s, rules, instant_until(g->closes_at, began));
+        } while (r == 0 && instant_until(clock_now(), began) > STALL_MAX && ++n < STALL_TRIES);
+        /* G4: a gate that cannot be renewed would close on a master with a valid lease. */
+        if (r < 0)
+                (void)take_down(s); /* the first error is the one to report */
+        return r;
+}
+
+/* Normally the kernel has closed it already, but its timeout does not count a suspend. */
+static int keep_closed(struct service *s, const struct netlink_gate *rules)
+{
+        struct service_gate *g = &s->gate;
+        int r;
+
+        if (has_rules(g, rules) && g->open_until.usec == INSTANT_NEVER.usec)
+                return 0;
+        r = put(s, rules, 0);
+        if (r < 0)
+                return r;
+        log_event(&(struct log_fields){ .service = s->conf->name, .epoch = s->hold.epoch },
+                  "the gate is closed: clients are cut off until the release is verified");
+        g->owes_reset = true; /* so that they do not wait */
+        return pay_reset(s);
+}
+
+static int carry_out(struct service *s)
+{
+        struct service_gate *g = &s->gate;
+        bool is_over = instant_reached(g->closes_at, clock_now());
+        struct netlink_gate rules;
+        int r = pay_reset(s);
+
+        if (r < 0)
+                return r;
+        if (!g->is_held || !gate_rules_make(s, &rules))
+                return take_down(s);
+        /* Not even a reload opens a closed gate. */
+        if (is_over && (is_enabled(s) || g->is_present))
+                return keep_closed(s, &rules);
+        return is_enabled(s) ? keep_open(s, &rules) : take_down(s);
+}
+
+/* Telling people. */
+
+static enum gate_state state_of(const struct service *s)
+{
+        const struct gates *all = &s->executor->gates;
+
+        if (s->gate.error < 0 || all->sweep_error < 0)
+                return GATE_FAILING;
+        if (!conf_service_can_be_gated(s->conf))
+                return GATE_UNKNOWN;
+        if (s->conf->gate == CONF_GATE_OFF)
+                return GATE_OFF;
+        return all->is_available ? GATE_ON : GATE_UNAVAILABLE;
+}
+
+void service_gate_report(struct service *s)
+{
+        executor_tell_engine(s->executor,
+                             json_pack("{s:s, s:s, s:s}", "type", "gate", "service", s->conf->name,
+                                       "state", gate_state_name(s->gate.state)));
+}
+
+static void note_result(struct service *s, int r)
+{
+        struct service_gate *g = &s->gate;
+
+        if (r < 0 && r != g->error)
+                (void)log_error(r, "cannot update the gate of %s in the kernel", s->conf->name);
+        if (r == 0 && g->error < 0)
+                log_info("the gate of %s works again", s->conf->name);
+        g->error = r;
+        g->retry_at = r < 0 ? instant_after(clock_now(), RETRY_PAUSE) : INSTANT_NEVER;
+}
+
+void service_gate_update(struct service *s)
+{
+        struct service_gate *g = &s->gate;
+        const struct agent *a = service_database(s);
+
+        if (g->is_held && s->conf->database) {
+                g->guards_server |= a->database.may_write;
+                gate_rules_take_listeners(s, json_object_get(a->status, "listeners"));
+        }
+        if (instant_reached(g->retry_at, clock_now()))
+                note_result(s, carry_out(s));
+        if (g->state != state_of(s)) {
+                g->state = state_of(s);
+                service_gate_report(s);
+        }
+}
+
+/* Events. */
+
+void service_gate_guard_server(struct service *s)
+{
+        s->gate.guards_server = true;
+        service_gate_update(s);
+}
+
+/*
+ * The next failoverd may be a version that renews no gate, and an operator may run the server by
+ * hand. So the gate goes, provided that the agent is there to meet the deadline.
+ */
+void service_gate_leave(struct service *s)
+{
+        struct service_gate *g = &s->gate;
+        bool is_covered = grip_allows(s, s->hold.epoch, 0) &&
+                          (g->rules.n_ports == 0 || service_database(s)->supervisor.link);
+
+        if (!g->is_present)
+                return;
+        if ((g->is_held && !is_covered) || pay_reset(s) < 0 || take_down(s) < 0)
+                (void)log_warning(
+                        0,
+                        "the gate of %s stays in the kernel, and blocks clients after the lease; to use the server without failoverd, run \"failoverd --remove-gates\"",
+                        s->conf->name);
+}
+
+static void take_hold(struct service *s)
+{
+        s->gate.is_held = true;
+        s->gate.closes_at = lease_gate_closes_at(s->hold.ttl, s->hold.demote_at, s->hold.close_by);
+}
+
+static void held(struct holding *h)
+{
+        struct service *s = h->service;
+
+        take_hold(s);
+        if (s->gate.is_present)
+                s->gate.retry_at = INSTANT_NEVER;
+        service_gate_update(s);
+}
+
+/* A gate with time left stays open, so that the shutdown can finish its transactions. */
+static void let_go(struct holding *h, enum let_go how)
+{
+        (void)how;
+        service_gate_update(h->service);
+}
+
+/* G3: the sockets go before the gate. */
+static void released(struct holding *h)
+{
+        struct service_gate *g = &h->service->gate;
+
+        g->is_held = g->guards_server = false;
+        g->n_listeners = 0;
+        g->owes_reset = g->is_present;
+        g->retry_at = INSTANT_NEVER;
+        service_gate_update(h->service);
+}
+
+static int save(const struct holding *h, json_t *file)
+{
+        if (!h->service->gate.guards_server)
+                return 0;
+        return json_object_set_new(file, "gate_listeners", gate_rules_listeners(h->service));
+}
+
+static void load(struct holding *h, const json_t *file)
+{
+        const json_t *listeners = json_object_get(file, "gate_listeners");
+        struct service *s = h->service;
+
+        take_hold(s);
+        s->gate.guards_server = listeners != NULL;
+        gate_rules_take_listeners(s, listeners);
+}
+
+/* A closed gate proves no release, because some clients pass it. */
+static const struct holding_kind gate_holding = {
+        .held = held,
+        .let_go = let_go,
+        .released = released,
+        .save = save,
+        .load = load,
+};
+
+void service_gate_new(struct service *s)
+{
+        holding_add(s, &gate_holding, &s->gate.holding);
+}

@@ -1,0 +1,46 @@
+/* The kernel's gate as something that a service holds. docs/leases.md has the rules, G1 to G4. */
+#pragma once
+
+#include "conf/conf.h"
+#include "daemon/executor/holding.h"
+#include "election/base/gate-state.h"
+#include "netlink/gate.h"
+
+enum { GATE_LISTENERS_MAX = 8 };
+
+struct service_gate {
+        struct holding holding;
+
+        /* What the hold asks for. */
+        bool is_held;
+        struct instant closes_at;
+        bool guards_server; /* it may have become writable under this hold */
+        struct endpoint listeners[GATE_LISTENERS_MAX]; /* the server's, as last reported */
+        size_t n_listeners;
+
+        /* What the kernel has. */
+        bool is_present;
+        bool is_damaged; /* somebody else may have changed it */
+        struct netlink_gate rules;
+        struct instant open_until; /* INSTANT_NEVER: it is closed */
+        bool owes_reset; /* of the clients, before anything else is done */
+
+        int error; /* of the last attempt */
+        struct instant retry_at;
+        enum gate_state state; /* as the engine was told */
+};
+
+/* Call it before the other holdings are added: after a suspend, the gate must close first. */
+void service_gate_new(struct service *s);
+
+/* G2: call it before a step that may make the server writable. */
+void service_gate_guard_server(struct service *s);
+
+/* Makes the kernel agree with hold, configuration and members. Cheap if nothing has changed. */
+void service_gate_update(struct service *s);
+
+/* Tells a new engine the state. */
+void service_gate_report(struct service *s);
+
+/* The executor was told to stop. */
+void service_gate_leave(struct service *s);

@@ -1,0 +1,55 @@
+/* The kernel's gate in what status and preflight print. */
+#include <errno.h>
+#include <string.h>
+
+#include "daemon/failoverctl/ctl.h"
+#include "election/base/gate-state.h"
+#include "netlink/gate.h"
+
+static void print_note(const json_t *service, enum gate_state state, const char *why)
+{
+        const json_t *node;
+        size_t i, n = 0;
+
+        json_array_foreach(json_object_get(service, "nodes"), i, node)
+                if (gate_state_by_name(ctl_string(node, "gate")) == state)
+                        printf("%s%s", n++ == 0 ? "  no gate on " : ", ", ctl_string(node, "node"));
+        if (n > 0)
+                printf(" (%s): if all of failoverd hangs there, clients are not cut off in time\n",
+                       why);
+}
+
+void ctl_print_gates(const json_t *service)
+{
+        print_note(service, GATE_OFF, "gate = off");
+        print_note(service, GATE_UNAVAILABLE, "the kernel does not allow it");
+}
+
+static int probe(void)
+{
+        _cleanup_(netlink_filter_freep) struct netlink_filter *filter = NULL;
+        int r = netlink_filter_new(&filter);
+
+        return r < 0 ? r : netlink_filter_probe(filter);
+}
+
+bool ctl_check_gate(const struct conf_service *service, char *ret, size_t size)
+{
+        int r;
+
+        if (service->gate == CONF_GATE_OFF) {
+                (void)snprintf(
+                        ret, size,
+                        "the gate is off: if all of failoverd hangs here, clients are not cut off in time");
+                return false;
+        }
+        r = probe();
+        if (r == 0)
+                (void)snprintf(ret, size, "the kernel can cut clients off when the lease ends");
+        else
+                (void)snprintf(ret, size, "the kernel does not allow the gate (%s): it needs %s",
+                               strerror(-r),
+                               r == -EPERM ? "root with CAP_NET_ADMIN"
+                                           : "nftables for inet and arp, and INET_DIAG_DESTROY");
+        return r == 0;
+}

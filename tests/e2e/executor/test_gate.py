@@ -1,0 +1,246 @@
+"""When the executor sets, renews and removes the kernel's gate. The unit tests show what its rules do."""
+import os
+import re
+import signal
+import socket
+import subprocess
+
+import pytest
+
+from agents import clock
+from executor.host import catch_up, heard, hold, let_run_out, ready_agent, run, status
+from executor.machine import VIP
+from expect import LIMIT, check, equal, wait_for
+
+pytestmark = pytest.mark.needs("nftables")
+
+PORT = 54329
+OWN, SECOND = "10.99.0.1", "127.0.0.9"
+
+
+def nft(*words, text=None):
+    return subprocess.run(["nft", *words], input=text, check=True, capture_output=True, text=True).stdout
+
+
+def ruleset():
+    return nft("list", "ruleset")
+
+
+def tables():
+    return {line.split()[2] for line in nft("list", "tables").splitlines()}
+
+
+def is_open():
+    return "expires" in ruleset()
+
+
+def is_served(address=OWN, port=PORT):
+    try:
+        socket.create_connection((address, port), timeout=LIMIT).close()
+    except ConnectionRefusedError:
+        return False
+    return True
+
+
+@pytest.fixture
+def server(host):
+    """Stands for the database's listener."""
+    with socket.create_server(("", PORT), backlog=1024) as listener:
+        yield listener
+
+
+def begin(host, **fields):
+    """An executor with a standby."""
+    host.configure(database=True)
+    engine = host.start().accept("engine")
+    equal(engine.hear("gate")["state"], "on", "the state")
+    agent = ready_agent(host)
+    status(agent, role="standby", writable=False, **fields)
+    engine.hear("status")
+    return engine, agent
+
+
+def promote(engine, agent):
+    hold(engine)
+    run(engine, "promote")
+    agent.hear("run", step="promote")
+    agent.say(type="done", id=1, epoch=5, ok=True)
+    engine.hear("done", id=1)
+
+
+def run_out_without_executor(host, engine):
+    """Leaves the executor stopped, and returns the demote_at of its last hold."""
+    for seconds in 1, 4, 16:  # a slow machine gets a longer hold
+        heard(engine, "ack")
+        demote_at, _ = hold(engine, demote_in=seconds, close_in=seconds + 0.1)
+        if heard(engine, "ack"):
+            break
+    os.kill(host.process.pid, signal.SIGSTOP)
+    wait_for("the gate to close", lambda: not is_served(), poll=0.005)
+    return demote_at
+
+
+def reload(host, engine, old, new):
+    host.conf.write_text(host.conf.read_text().replace(old, new))
+    host.process.send_signal(signal.SIGHUP)
+    engine.hear("reload")
+    engine.say(type="reloaded")
+    catch_up(engine)
+
+
+def test_a_standby_is_not_guarded_before_its_promotion_is_asked_for(host, server):
+    engine, agent = begin(host)
+    equal(tables(), set(), "the tables without a hold")
+    reader = socket.create_connection((OWN, PORT))
+    hold(engine)
+    engine.hear("ack")
+    check(VIP in ruleset() and str(PORT) not in ruleset(), ruleset())
+    engine.say(type="release", service="orders", epoch=5)
+    catch_up(engine)
+    equal(tables(), set(), "the tables after the release")
+    server.accept()[0].sendall(b"x")
+    equal(reader.recv(1), b"x", "what the reader gets")
+
+
+def test_it_closes_without_the_executor_and_no_answer_gets_out_later(host, server):
+    engine, agent = begin(host)
+    promote(engine, agent)
+    client = socket.create_connection((OWN, PORT), timeout=LIMIT)
+    backend = server.accept()[0]
+    demote_at = run_out_without_executor(host, engine)
+    check(clock() > demote_at, "it closed before the release had to begin")
+    backend.sendall(b"committed")
+    backend.close()
+    host.process.kill()
+    host.process.wait()
+
+    engine = host.start().accept("engine")
+    status(ready_agent(host), state="down", role="none", writable=False)
+    engine.hear("closed", ok=True)
+    check(re.search("the gate is closed.*released: verified", host.log.read_text(), re.S),
+          "the next executor did not keep the gate closed until the release")
+    with pytest.raises(ConnectionResetError):
+        client.recv(100)
+    equal(tables(), set(), "the tables after the release")
+
+
+def test_a_release_resets_the_clients_whose_answers_are_on_their_way(host, server):
+    engine, agent = begin(host)
+    promote(engine, agent)
+    client = socket.create_connection((OWN, PORT), timeout=LIMIT)
+    let_run_out(engine)
+    agent.hear("run", step="demote")
+    check(is_served(), "the gate closed while the shutdown had time")
+    status(agent, state="down", role="none", writable=False)
+    engine.hear("closed", ok=True)
+    with pytest.raises(ConnectionResetError):
+        client.recv(100)
+
+
+def test_it_guards_what_the_server_listens_on_and_spares_a_neighbor(host, server):
+    engine, agent = begin(host, listeners=[f"{OWN}:{PORT}", f"{OWN}:33060", "nonsense", 7])
+    promote(engine, agent)
+    with socket.create_server(("", 33060)):
+        run_out_without_executor(host, engine)
+        check(not is_served(port=33060), "the second port is open")
+    check(is_served(SECOND), "a server at another address is blocked")
+    os.kill(host.process.pid, signal.SIGCONT)
+
+
+@pytest.mark.parametrize("port", [0, PORT])
+def test_another_agents_server_is_guarded_if_it_has_a_port_but_not_from_that_agent(host, port):
+    host.configure(database=True)
+    block = f'agent {{ command = "{host.agent}" user = postgres data_dir = "{host.data}" port = {port} }}'
+    host.conf.write_text(re.sub(r"postgres \{.*?\}", block, host.conf.read_text(), flags=re.S))
+    engine = host.start().accept("engine")
+    promote(engine, ready_agent(host))
+    rules = ruleset()
+    check(VIP in rules, rules)
+    for rule in "reject", "ip saddr 127.0.0.1 accept", "ip6 saddr ::1 accept":
+        equal(rule in rules, port != 0, f"whether it has {rule}")
+
+
+def test_a_flushed_or_outdated_ruleset_is_corrected(host, server):
+    engine, agent = begin(host)
+    promote(engine, agent)
+    saved, (name,) = ruleset(), tables()
+    for damage in "flush ruleset", f"flush table inet {name}":
+        nft(damage)
+        wait_for("the gate to be restored", lambda: "reject" in ruleset() and is_open())
+    let_run_out(engine)
+    status(agent, state="down", role="none", writable=False)
+    engine.hear("closed", ok=True)
+
+    _, boot, owner, _ = name.split("-")
+    neighbor = name.replace(owner, "%08x" % (int(owner, 16) ^ 1))
+    of_another_boot = neighbor.replace(boot, "%08x" % (int(boot, 16) ^ 1))
+    nft("-f", "-", text="".join(saved.replace(name, n) for n in (name, of_another_boot, neighbor, "failoverd-mine")))
+    wait_for("the outdated gates to go", lambda: tables() == {neighbor, "failoverd-mine"})
+    subprocess.run([host.build / "failoverd", "--remove-gates"], check=True)
+    equal(tables(), {"failoverd-mine"}, "the tables after --remove-gates")
+
+
+def test_a_stop_removes_it_and_a_kill_does_not(host, server):
+    """An older version, or an operator who runs the server by hand, would find it closed."""
+    engine, agent = begin(host)
+    promote(engine, agent)
+    host.stop()
+    equal(tables(), set(), "the tables after a stop")
+    engine = host.start().accept("engine")
+    check(str(PORT) in ruleset() and is_open(), "the next executor has no gate")
+    host.process.kill()
+    host.process.wait()
+    check(str(PORT) in ruleset() and is_open(), "the gate went with the executor")
+
+    host.agent.unlink()
+    host.start().accept("engine")
+    host.stop()
+    check(tables() and host.logged("--remove-gates"), "the gate went although there was no agent")
+    host.conf.write_text(host.conf.read_text().replace('"orders"', '"stock"'))
+    host.start().accept("engine")
+    equal(tables(), set(), "the tables of a service that was removed")
+
+
+def test_it_follows_the_configuration_and_the_members(host, server):
+    engine, agent = begin(host)
+    promote(engine, agent)
+    reload(host, engine, VIP, "10.99.0.101")
+    check("10.99.0.101" in ruleset() and VIP not in ruleset(), ruleset())
+    engine.say(type="members", members=[
+        {"name": name, "role": role, "peer": f"127.0.0.{n}:7001", "api": f"127.0.0.{n}:4001"}
+        for n, name, role in ((1, "db1", "member"), (3, "db3", "witness"), (4, "db4", "member"))])
+    wait_for("the new member alone to pass",
+             lambda: {word for word in ruleset().split() if word.startswith("127.")} == {"127.0.0.4"})
+    reload(host, engine, 'service "orders" {', 'service "orders" { gate = off')
+    engine.hear("gate", state="off")
+    equal(tables(), set(), "the tables with gate = off")
+    reload(host, engine, "gate = off", "gate = on")
+    check(str(PORT) in ruleset() and is_open(), ruleset())
+
+
+def test_a_kernel_that_refuses_is_reported_and_blocks_nobody(host, server):
+    engine, agent = begin(host)
+    promote(engine, agent)
+    (name,) = tables()
+    with subprocess.Popen(["nft", "-i"], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, text=True) as owner:
+        owner.stdin.write(f"flush ruleset; add table inet {name} {{ flags owner; }}\n")
+        owner.stdin.flush()
+        engine.hear("gate", state="failing")
+        heard(engine, "ack")
+        hold(engine)
+        engine.hear("ack")
+        check(is_served(), "clients are blocked")
+    engine.hear("gate", state="on")
+    check(is_open(), ruleset())
+
+
+def test_without_the_right_to_filter_it_runs_as_before(host):
+    host.configure(database=True, vip=False)
+    program = host.dir / "restricted"
+    program.write_text(f'#!/bin/sh\nexec setpriv --bounding-set -net_admin {host.program} "$@"\n')
+    program.chmod(0o755)
+    host.program = program
+    engine = host.start().accept("engine")
+    equal(engine.hear("gate")["state"], "unavailable", "the state")
+    promote(engine, ready_agent(host))
+    equal(tables(), set(), "the tables")
