@@ -109,7 +109,8 @@ class Lab(lab.Lab):
                             str(PORT))
 
     def write_to(self, node, first):
-        return self._follow(Writer, self.client, "writer-mysql", "-f", str(first), "-t", "1000", node.address, str(PORT))
+        return self._follow(Writer, self.client, "writer-mysql", "-f", str(first), "-t", "1000", node.address,
+                            str(PORT))
 
     def write_on(self, node, first):
         return self._follow(Writer, node.namespace, "writer-mysql", "-i", "2", "-f", str(first), node.socket)

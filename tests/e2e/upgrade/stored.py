@@ -172,8 +172,10 @@ def without_backups(answer):
     return answer
 
 
-def without_causes(answer):
-    """The programs that wrote the fixtures did not report them. Today's must know each."""
+def without_codes(answer):
+    """The programs that wrote the fixtures reported no causes or outcomes. Today's must derive them."""
+    if result := answer.get("result"):
+        equal(result.pop("outcome", result["text"]), result["text"], "the outcome of the last command")
     for change in answer.get("history", []):
         if change.pop("cause", None) == "other":
             raise Failure("the cause of %s is not recognized" % change)
@@ -200,7 +202,7 @@ def synchronous_members(node):
 
 
 def answers_of(node):
-    found = {path: without_seconds(without_causes(without_backups(ask(node, path)))) for path in QUESTIONS}
+    found = {path: without_seconds(without_codes(without_backups(ask(node, path)))) for path in QUESTIONS}
     found["events"] = without_seconds(events(node))
     if not node.lab.fixture.is_basic:
         found.update({words: json.loads(node.ctl("-o", "json", *words.split())) for words in SECURITY_COMMANDS})
