@@ -14,21 +14,21 @@ struct piece {
 
 /* clang-format off */
 static const struct piece
-        member       = { "member",       "it is connected, and not known to be silent",
+        member       = { "member",       "this member is connected, and is not known to be silent",
                          { PROBLEM_MEMBER_UNREACHABLE, PROBLEM_MEMBER_SILENT, PROBLEM_CODES } },
-        certificates = { "certificates", "its own and those of its peers are valid",
+        certificates = { "certificates", "the certificates of this member and its peers are valid",
                          { PROBLEM_CERTIFICATE, PROBLEM_CODES } },
-        report       = { "report",       "it reports on the service",
+        report       = { "report",       "this node reports the state of the service",
                          { PROBLEM_NODE_SILENT, PROBLEM_CODES } },
-        position     = { "position",     "it has received what the master had then",
+        position     = { "position",     "this standby has received all that the master had at that time",
                          { PROBLEM_STANDBY_STALLED, PROBLEM_STANDBY_LAGS, PROBLEM_DIVERGED, PROBLEM_NOT_STREAMING, PROBLEM_DATABASE_DOWN, PROBLEM_CODES } },
-        held         = { "addresses",    "they are in place",
+        held         = { "addresses",    "the addresses of the service are on this node",
                          { PROBLEM_ADDRESS, PROBLEM_ELASTIC_IP, PROBLEM_MASTER_NOT_SERVING, PROBLEM_CODES } },
-        holdable     = { "addresses",    "it could take them",
+        holdable     = { "addresses",    "nothing is known to keep this node from taking the addresses",
                          { PROBLEM_ADDRESS, PROBLEM_ELASTIC_IP, PROBLEM_ADDRESS_STRAY, PROBLEM_CODES } },
-        checks       = { "checks",       "they pass",
+        checks       = { "checks",       "all checks pass on this node",
                          { PROBLEM_CHECK_FAILING, PROBLEM_CHECK_WARNING, PROBLEM_CHECK_IGNORED, PROBLEM_CODES } },
-        hooks        = { "hooks",        "none has failed",
+        hooks        = { "hooks",        "no hook has failed on this node",
                          { PROBLEM_HOOK_FAILED, PROBLEM_CODES } };
 /* clang-format on */
 
@@ -119,7 +119,7 @@ static void add_database(const struct subject *s, const json_t *problems, const 
                           number_at(node, "lag_ms") + number_at(node, "age_ms"));
         else
                 add_unproved(s, position.kind,
-                             "it has no position that compares with the master's");
+                             "this standby's position cannot be compared with the master's");
 }
 
 static bool has_addresses(const json_t *service)

@@ -125,6 +125,7 @@ int work_probe_credentials(struct work *w)
         if (r == 0)
                 r = check_rights(w, m, sql_dialect(m)->rights->members,
                                  w->settings->replication_user);
-        work_prove(w, PROOF_CREDENTIALS, r, "logged in to the master, and may replicate and copy");
+        work_prove(w, PROOF_CREDENTIALS, r,
+                   "this standby can log in to the master, and may replicate and copy");
         return 0;
 }

@@ -145,7 +145,7 @@ void probe_prove(struct agent *a)
                 proof_commit_waits(a, COMMIT_WAIT_STANDBY,
                                    "too few semi-synchronous standbys are connected");
         else if (p->lsn != 0 && v->lsn != p->lsn)
-                proof_pass(a, PROOF_COMMIT, "clients commit");
+                proof_pass(a, PROOF_COMMIT, "clients are committing transactions");
         else if (is_under_way(p) && is_late(p->begun))
                 proof_commit_waits(a, disk_is_late ? COMMIT_WAIT_DISK : COMMIT_WAIT_UNKNOWN,
                                    "a test write does not return");

@@ -47,5 +47,6 @@ void replay_look(struct agent *a)
         else if (!v->applies)
                 proof_fail(a, PROOF_REPLAY, "its SQL thread is stopped");
         else
-                proof_pass(a, PROOF_REPLAY, "it applies the transactions that it receives");
+                proof_pass(a, PROOF_REPLAY,
+                           "this standby applies the transactions that it receives");
 }

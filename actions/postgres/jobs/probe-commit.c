@@ -179,7 +179,7 @@ static int probe(struct work *w, const char **ret_text)
 
         if (is_true(state, COLUMN_WRITES_ARE_COSTLY) && is_idle(state, &w->order.details->idle)) {
                 w->found->idle = w->order.details->idle;
-                *ret_text = "idle, with the same settings and standbys as at the last test commit";
+                *ret_text = "the database has been idle since the last test commit completed";
                 return 0;
         }
         r = commit(w, conn);

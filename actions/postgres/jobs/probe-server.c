@@ -134,6 +134,6 @@ int work_probe_credentials(struct work *w)
         if (r == 0)
                 r = check_rewind_rights(w);
         work_prove(w, PROOF_CREDENTIALS, r,
-                   "logged in to the master for replication and for pg_rewind");
+                   "this standby can log in to the master for replication and for pg_rewind");
         return 0;
 }

@@ -87,7 +87,7 @@ void replay_look(struct agent *a)
                            "replay is not paused; recovery_min_apply_delay delays it");
         else if (r->received == 0 || v->lsn == r->received ||
                  !instant_reached(instant_after(r->since, STANDS_STILL), v->asked))
-                proof_pass(a, PROOF_REPLAY, "it replays the WAL that it receives");
+                proof_pass(a, PROOF_REPLAY, "this standby replays the WAL that it receives");
         else
                 proof_fail(a, PROOF_REPLAY,
                            "WAL arrives, but is not replayed; a query there may be in the way");
