@@ -89,6 +89,7 @@ void replay_look(struct agent *a)
                  !instant_reached(instant_after(r->since, STANDS_STILL), v->asked))
                 proof_pass(a, PROOF_REPLAY, "this standby replays the WAL that it receives");
         else
-                proof_fail(a, PROOF_REPLAY,
-                           "WAL arrives, but is not replayed; a query there may be in the way");
+                proof_fail(
+                        a, PROOF_REPLAY,
+                        "WAL arrives, but is not replayed; a query on the standby can delay replay for up to max_standby_streaming_delay");
 }
