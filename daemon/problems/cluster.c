@@ -6,6 +6,9 @@
 /* The plugin's default thresholds are the same. */
 enum { CLOCK_OFFSET_MAX_MSEC = 1000, FREE_LOW_PERCENT = 10, FREE_CRITICAL_PERCENT = 5 };
 
+/* With this much free, failoverd's own disk is never low. By default the store needs 160 MiB. */
+enum { OWN_FREE_ENOUGH_BYTES = 1024 * 1024 * 1024 };
+
 void problems_of_disk_space(const struct subject *s, const json_t *disk, const char *whose)
 {
         json_int_t size = number_at(disk, "size");
@@ -76,7 +79,8 @@ void problems_of_cluster(json_t *list, const json_t *status)
         if (has_text(disk, "state") && !is_word(disk, "state", "well"))
                 problem_add(&s, PROBLEM_LOG_DISK,
                             "failoverd's disk on %s is full or accepts no writes", s.node);
-        problems_of_disk_space(&s, disk, "failoverd's");
+        if (number_at(disk, "free") < OWN_FREE_ENOUGH_BYTES)
+                problems_of_disk_space(&s, disk, "failoverd's");
         if (!is_true(raft, "current"))
                 problem_add(&s, PROBLEM_NOT_CURRENT,
                             "%s has not caught up with the cluster since its start, so its view of "

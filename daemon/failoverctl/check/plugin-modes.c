@@ -272,11 +272,14 @@ static void judge_disk(struct plugin *p, const json_t *disk, const char *whose)
         if (size > 0) {
                 int permille = (int)(1000 * (double)left / (double)size);
                 enum plugin_state state = plugin_measure(p, "free", permille / 10.0);
+                const json_t *low = problem_at(p, ctl_string(p->status, "node"), CODE(DISK_LOW));
 
+                /* A small share of a large disk is enough for failoverd's own data. */
+                if (!p->service && !p->has_given_range && !low)
+                        state = PLUGIN_OK;
                 plugin_find(p, state, "%s disk has %.1f%% free (%s)", whose, permille / 10.0,
                             ctl_print_bytes((uint64_t)left, bytes));
-                plugin_add_code(p, state,
-                                problem_at(p, ctl_string(p->status, "node"), CODE(DISK_LOW)));
+                plugin_add_code(p, state, low);
         }
 }
 

@@ -145,6 +145,7 @@ enum ctl_exit ctl_plugin(struct ctl *c)
         const struct ctl_options *o = &c->options;
         enum plugin_state when_late, state;
 
+        p.has_given_range = o->warning || o->critical;
         if (take_mode(&p, o->arguments[0]) &&
             take_range(&p, "-w", o->warning ? o->warning : p.mode->warning, &p.warning) &&
             take_range(&p, "-c", o->critical ? o->critical : p.mode->critical, &p.critical) &&

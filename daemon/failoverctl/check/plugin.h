@@ -19,6 +19,7 @@ enum plugin_state {
 struct plugin {
         const struct plugin_mode *mode;
         struct range warning, critical;
+        bool has_given_range; /* -w or -c */
         const char *member; /* that was asked, or NULL */
         const json_t *status;
         json_t *problems; /* of @status, while it is judged */

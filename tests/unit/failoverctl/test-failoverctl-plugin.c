@@ -133,6 +133,35 @@ static void a_standby_that_could_not_get_the_address_is_named_for_that(void **st
                       "[elastic_ip] | s_troubled=1;;\n");
 }
 
+static enum plugin_state state_of_own_disk(json_int_t left, bool has_given_range)
+{
+        json_t *status = json_pack("{s:s, s:{s:s, s:b}, s:{s:I, s:I}}", "node", "a", "raft",
+                                   "leader", "a", "current", 1, "disk", "size",
+                                   (json_int_t)100 << 30, "free", left);
+        struct plugin p = { .status = status, .has_given_range = has_given_range };
+        char text[512];
+        FILE *file = fmemopen(text, sizeof(text), "w");
+        enum plugin_state state;
+
+        for (size_t i = 0; !p.mode || strcmp(p.mode->name, "disk") != 0; i++)
+                p.mode = plugin_mode_at(i);
+        assert_int_equal(range_parse(p.mode->critical, RANGE_PERCENT, &p.critical), 0);
+        plugin_judge(&p, NULL);
+        state = plugin_report(&p, false, file);
+        (void)fclose(file);
+        plugin_done(&p);
+        json_decref(status);
+        return state;
+}
+
+static void a_gibibyte_is_enough_for_failoverd_unless_a_range_is_given(void **state)
+{
+        (void)state;
+        assert_int_equal(state_of_own_disk(1 << 30, false), PLUGIN_OK);
+        assert_int_equal(state_of_own_disk((1 << 30) - 1, false), PLUGIN_CRITICAL);
+        assert_int_equal(state_of_own_disk(1 << 30, true), PLUGIN_CRITICAL);
+}
+
 static void alerts_name_only_commands_that_exist(void **state)
 {
         FILE *rules = fopen("packaging/monitoring/prometheus-alerts.yml", "re");
@@ -157,6 +186,7 @@ int main(void)
                 cmocka_unit_test(lag_counts_transactions_where_they_have_names),
                 cmocka_unit_test(an_elastic_address_that_is_not_with_the_master_is_critical),
                 cmocka_unit_test(a_standby_that_could_not_get_the_address_is_named_for_that),
+                cmocka_unit_test(a_gibibyte_is_enough_for_failoverd_unless_a_range_is_given),
                 cmocka_unit_test(alerts_name_only_commands_that_exist),
         };
 
