@@ -31,20 +31,21 @@ static void note(struct agent *a, enum proof_kind kind, const struct proof *resu
         struct instant now = clock_now(), *since = &a->proofs.failing_since[kind];
         struct proof *p = &a->proofs.list[kind];
         bool is_news = p->state != result->state;
+        bool is_bad = result->state == PROOF_FAILED || result->state == PROOF_DENIED;
 
         if (!applies(a, kind))
                 return;
-        if (result->state == PROOF_PASSED)
+        if (!is_bad)
                 *since = INSTANT_NEVER;
         else if (since->usec == INSTANT_NEVER.usec)
                 *since = now;
-        if (result->state == PROOF_FAILED && !instant_reached(instant_after(*since, PATIENCE), now))
+        if (is_bad && !instant_reached(instant_after(*since, PATIENCE), now))
                 return;
 
-        if (is_news && result->state == PROOF_FAILED)
+        if (is_news && is_bad)
                 agent_log(a, "warning", "the %s probe fails: %s", proof_kind_names[kind],
                           result->text);
-        else if (is_news && p->state == PROOF_FAILED)
+        else if (is_news && p->state == PROOF_FAILED && result->state == PROOF_PASSED)
                 agent_log(a, "info", "the %s probe passes again", proof_kind_names[kind]);
         *p = *result;
         charset_make_plain(p->text);
@@ -67,6 +68,11 @@ void proof_pass(struct agent *a, enum proof_kind kind, const char *text)
 void proof_fail(struct agent *a, enum proof_kind kind, const char *text)
 {
         note_text(a, kind, (struct proof){ .state = PROOF_FAILED }, text);
+}
+
+void proof_deny(struct agent *a, enum proof_kind kind, const char *text)
+{
+        note_text(a, kind, (struct proof){ .state = PROOF_DENIED }, text);
 }
 
 void proof_commit_waits(struct agent *a, enum commit_wait wait, const char *text)

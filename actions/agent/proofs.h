@@ -21,6 +21,7 @@ struct proofs {
 /* A failure counts only once it has lasted a few seconds. Until then the last result stands. */
 void proof_pass(struct agent *a, enum proof_kind kind, const char *text);
 void proof_fail(struct agent *a, enum proof_kind kind, const char *text);
+void proof_deny(struct agent *a, enum proof_kind kind, const char *text);
 void proof_commit_waits(struct agent *a, enum commit_wait wait, const char *text);
 /* The last result no longer says anything. */
 void proof_forget(struct agent *a, enum proof_kind kind);

@@ -87,6 +87,15 @@ void problems_of_missing_proofs(const struct subject *s, const json_t *node)
         for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++) {
                 const json_t *proof = proof_of(s, node, kind);
 
+                if (is_word(proof, "state", "denied")) {
+                        problem_advise(
+                                problem_add(s, PROBLEM_EVIDENCE_MISSING,
+                                            "failoverd cannot test that the database on %s %s: %s",
+                                            s->node, kinds[kind].claim, text_at(proof, "text")),
+                                "run the statements that \"failoverctl grants %s\" prints on the master",
+                                s->service);
+                        return;
+                }
                 if (proof_is_old(proof) && !is_word(proof, "state", "failed")) {
                         problem_add(s, PROBLEM_EVIDENCE_MISSING,
                                     "for %.0f s nothing has shown that the database on %s %s",

@@ -5,7 +5,9 @@ const char *const proof_kind_names[PROOF_KINDS] = {
         "commit", "settings", "credentials", "replay", "promotion",
 };
 
-const char *const proof_state_names[PROOF_STATES] = { "none", "pending", "passed", "failed" };
+const char *const proof_state_names[PROOF_STATES] = {
+        "none", "pending", "passed", "failed", "denied",
+};
 
 const char *const commit_wait_names[COMMIT_WAITS] = {
         "nothing", "standby", "disk", "lock", "unknown",

@@ -23,6 +23,7 @@ enum proof_state {
         PROOF_PENDING,
         PROOF_PASSED,
         PROOF_FAILED,
+        PROOF_DENIED, /* the database does not let the agent run the probe */
         PROOF_STATES,
 };
 

@@ -27,6 +27,14 @@ enum {
         STATEMENTS = sizeof(statements) / sizeof(statements[0]),
 };
 
+/* Our own account or table is at fault, which says nothing about the commits of clients. */
+static bool is_denial(unsigned refusal)
+{
+        return refusal == ER_SPECIFIC_ACCESS_DENIED_ERROR ||
+               refusal == ER_TABLEACCESS_DENIED_ERROR || refusal == ER_BAD_DB_ERROR ||
+               refusal == ER_NO_SUCH_TABLE;
+}
+
 /* Somebody wants it so, and a new master would be no better. */
 static bool is_no_fault(unsigned refusal)
 {
@@ -34,13 +42,9 @@ static bool is_no_fault(unsigned refusal)
         case ER_LOCK_WAIT_TIMEOUT:
         case ER_LOCK_DEADLOCK:
         case ER_OPTION_PREVENTS_STATEMENT:
-        case ER_SPECIFIC_ACCESS_DENIED_ERROR:
-        case ER_TABLEACCESS_DENIED_ERROR:
-        case ER_BAD_DB_ERROR:
-        case ER_NO_SUCH_TABLE:
                 return true;
         default:
-                return false;
+                return is_denial(refusal);
         }
 }
 
@@ -152,6 +156,8 @@ void probe_prove(struct agent *a)
         else if (p->refusal == ER_LOCK_WAIT_TIMEOUT)
                 proof_commit_waits(a, COMMIT_WAIT_LOCK,
                                    "a session holds a global read lock or a backup lock");
+        else if (is_denial(p->refusal))
+                proof_deny(a, PROOF_COMMIT, p->refusal_text);
         else if (p->refusal != 0)
                 proof_fail(a, PROOF_COMMIT, p->refusal_text);
         else if (p->has_committed)

@@ -5,7 +5,7 @@ import contextlib
 import pytest
 
 from databases import lab_class  # noqa: F401
-from expect import wait_for
+from expect import check, wait_for
 from harness.labs import shared_lab
 from harness.selection import databases
 from monitoring.incidents import POLL, added, live_through, table, wait_commits_wait
@@ -52,6 +52,14 @@ def replication_privilege_is_revoked(lab, master, standby):
     master.sql("GRANT REPLICATION SLAVE ON *.* TO " + account)
 
 
+def table_of_the_test_write_is_missing(lab, master, standby):
+    master.sql("SET sql_log_bin = OFF; RENAME TABLE failoverd.masterships TO failoverd.aside")
+    yield
+    status = master.ctl("status", check=False)
+    check("failoverctl grants" in status and "commit_fails" not in status, status)
+    master.sql("SET sql_log_bin = OFF; RENAME TABLE failoverd.aside TO failoverd.masterships")
+
+
 def applier_waits_for_a_lock(lab, master, standby):
     with locked(standby, "LOCK TABLES test.ledger READ"):
         master.sql("INSERT INTO test.ledger (n) VALUES (1)")
@@ -69,6 +77,7 @@ INCIDENTS = [
     (master_has_a_global_read_lock, "commits_blocked"),
     pytest.param(masters_plugin_is_missing, "settings_invalid", marks=pytest.mark.long),
     pytest.param(replication_privilege_is_revoked, "credentials_fail", marks=pytest.mark.long),
+    pytest.param(table_of_the_test_write_is_missing, "evidence_missing", marks=pytest.mark.long),
     pytest.param(applier_waits_for_a_lock, "replay_stalled", marks=pytest.mark.long),
     pytest.param(applier_is_stopped, "replay_stalled", marks=pytest.mark.long),
 ]

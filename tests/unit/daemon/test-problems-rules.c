@@ -124,6 +124,7 @@ static const struct example {
         { "",                        .standby = "'lag_ms': 0, 'still_ms': 600000" },
         { "",                        .master = PROOF("commit", "passed", 15000) },
         { "evidence_missing@a",      .master = PROOF("commit", "passed", 15001) },
+        { "evidence_missing@a",      .master = PROOF("commit", "denied", 0) },
         { "evidence_pending@a?",     .master = PROOF("commit", "pending", 15000) },
         { "evidence_missing@b",      .standby = PROOF("credentials", "pending", 15001) },
         { "evidence_pending@b?",     .standby = "'checks': {'state': 'undecided'}" },
@@ -277,6 +278,8 @@ static void evidence_tells_what_is_shown_and_what_is_not(void **state)
         expect_evidence(&(struct example){ .master = PROOF("commit", "passed", 15000) },
                         "commit@a passed");
         expect_evidence(&(struct example){ .master = PROOF("commit", "passed", 15001) },
+                        "commit@a missing");
+        expect_evidence(&(struct example){ .master = PROOF("commit", "denied", 0) },
                         "commit@a missing");
         expect_evidence(&(struct example){ .standby = "'lag_ms': 30001" }, "position@b failed");
         expect_evidence(&(struct example){ .standby = "'age_ms': 3001" }, "report@b missing");
