@@ -102,6 +102,16 @@ static bool await_result(PGconn *conn, struct instant late)
         return true;
 }
 
+/* If its wait for a standby is cancelled, a commit succeeds with only a warning. */
+static void on_notice(void *userdata, const PGresult *notice)
+{
+        const char *function = PQresultErrorField(notice, PG_DIAG_SOURCE_FUNCTION);
+        struct proof *proof = userdata;
+
+        if (function && strcmp(function, "SyncRepWaitForLSN") == 0)
+                proof->wait = COMMIT_WAIT_STANDBY;
+}
+
 /*
  * A commit that hangs is left to the server: to cancel it would only write another one next time.
  * Later runs find it there, so there is never a second one.
@@ -109,7 +119,9 @@ static bool await_result(PGconn *conn, struct instant late)
 static int commit(struct work *w, PGconn *conn)
 {
         struct instant late = instant_after(clock_now(), COMMIT_LIMIT);
+        struct proof *proof = &w->proofs[PROOF_COMMIT];
 
+        (void)PQsetNoticeReceiver(conn, on_notice, proof); /* returns the previous one */
         if (!PQsendQuery(conn, commit_sql))
                 return work_fail(w, "%s", PQerrorMessage(conn));
         for (;;) {
@@ -125,6 +137,8 @@ static int commit(struct work *w, PGconn *conn)
                                 return r;
                 }
                 result = PQgetResult(conn);
+                if (proof->wait == COMMIT_WAIT_STANDBY)
+                        return work_fail(w, "a test commit waited until it was cancelled");
                 if (!result)
                         return 0;
                 if (PQresultStatus(result) == PGRES_FATAL_ERROR)

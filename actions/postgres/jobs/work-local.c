@@ -51,12 +51,14 @@ int work_connect_locally(struct work *w, const char *dbname, enum refusal *ret_r
         return connect_as(w, &login, ret_refusal, ret);
 }
 
+/* Its warnings go to us and not to the log, where escapes.c would take them for a client's. */
 int work_connect_as_probe(struct work *w, PGconn **ret)
 {
         const struct login login = {
                 .name = WORK_PROBE_NAME,
-                .options = "-c search_path=pg_catalog -c lc_messages=C -c statement_timeout=0"
-                           " -c lock_timeout=0",
+                .options =
+                        "-c search_path=pg_catalog -c lc_messages=C -c statement_timeout=0"
+                        " -c lock_timeout=0 -c client_min_messages=warning -c log_min_messages=error",
         };
 
         return connect_as(w, &login, NULL, ret);

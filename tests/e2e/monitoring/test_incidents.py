@@ -5,6 +5,7 @@ import json
 import os
 import re
 import signal
+from pathlib import Path
 
 import pytest
 
@@ -164,6 +165,22 @@ INCIDENTS = [
 @table(INCIDENTS)
 def test_all_name_the_problem_until_it_is_repaired(lab, incident, codes, record_property):
     live_through(lab, incident, codes, record_property)
+
+
+@pytest.mark.long
+def test_a_cancelled_test_commit_neither_passes_nor_counts_as_a_clients(lab):
+    primary = lab.wait_whole()[0]
+    wait_quiet(primary)
+    with set_by_hand(primary, "synchronous_standby_names", "nobody"):
+        wait_commits_wait(primary, "standby")
+        passes = primary.log().count("the commit probe passes again")
+        for _ in range(3):  # the agent has left the first one, and still waits for the others
+            wait_for("a test commit to cancel", lambda: primary.sql(
+                "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"), poll=POLL)
+        equal(primary.log().count("the commit probe passes again"), passes)
+        log = Path("/proc/%d/fd/2" % primary.postmaster()).read_text()
+        check("ready to accept" in log and "canceling wait" not in log, log)
+    wait_quiet(primary)
 
 
 def test_each_piece_of_evidence_is_shown_with_its_age(lab):
