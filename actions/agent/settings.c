@@ -248,12 +248,14 @@ static int check(struct settings *s, char *why)
 int settings_parse(const json_t *hello, const struct settings_kind *kind, struct settings *ret, char *why)
 {
         const json_t *config = json_object_get(hello, "config");
-        struct settings s = { 0 };
+        struct settings s = { .max_loss = UINT64_MAX };
         int r;
 
         r = take_texts(hello, config, &s, why);
         if (r == 0)
                 r = take_numbers(config, kind, &s, why);
+        if (r == 0)
+                r = settings_number(hello, "max_loss", 0, INT64_MAX, &s.max_loss, why);
         if (r == 0)
                 r = take_rejoin(config, &s, why);
         if (r == 0)
@@ -290,6 +292,7 @@ void settings_follow(struct settings *s, struct settings *next)
         s->health_interval = next->health_interval;
         s->health_timeout = next->health_timeout;
         s->disk_timeout = next->disk_timeout;
+        s->max_loss = next->max_loss;
         s->rise = next->rise;
         s->fall = next->fall;
         s->may_rewind = next->may_rewind;

@@ -47,6 +47,7 @@ struct settings {
         usec_t health_interval;
         usec_t health_timeout;
         usec_t disk_timeout;
+        uint64_t max_loss; /* bytes */
         unsigned rise;
         unsigned fall;
         bool may_rewind; /* what rejoin may do by itself */

@@ -6,7 +6,7 @@ const char *const proof_kind_names[PROOF_KINDS] = {
 };
 
 const char *const proof_state_names[PROOF_STATES] = {
-        "none", "pending", "passed", "failed", "denied",
+        "none", "pending", "passed", "failed", "denied", "unproved",
 };
 
 const char *const commit_wait_names[COMMIT_WAITS] = {

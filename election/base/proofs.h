@@ -24,6 +24,7 @@ enum proof_state {
         PROOF_PASSED,
         PROOF_FAILED,
         PROOF_DENIED, /* the database does not let the agent run the probe */
+        PROOF_UNPROVED, /* the probe is left out on purpose */
         PROOF_STATES,
 };
 

@@ -16,6 +16,11 @@
 
 #define COMMIT_LIMIT (3 * USEC_PER_SEC) /* until then it is only slow */
 #define NEXT_XID "txid_snapshot_xmax(txid_current_snapshot())"
+#define HAS_ARCHIVE_TIMEOUT                                                                        \
+        "(current_setting('archive_mode') <> 'off' AND current_setting('archive_timeout') <> '0')"
+
+/* Below this max_loss, the WAL of test commits could be what keeps a standby from being promoted. */
+enum { MAX_LOSS_MIN = 1024 * 1024 };
 
 /* formats/waldump.c recognizes the transaction by this lock. */
 static const char commit_sql[] = "BEGIN ISOLATION LEVEL READ COMMITTED, READ WRITE;"
@@ -39,12 +44,15 @@ enum column {
         COLUMN_IS_READ_ONLY,
 };
 
-/* An idle standby replies every 10 s. */
+/*
+ * An idle standby replies every 10 s. With archive_timeout, the number of standbys is no reason
+ * for a commit: it would put one that has just left a whole WAL file behind.
+ */
 static const char state_sql[] =
-        "SELECT " NEXT_XID ", md5(concat_ws(' ', n, n_sync, current_setting('synchronous_commit'),"
+        "SELECT " NEXT_XID ", md5(concat_ws(' ', n_sync, current_setting('synchronous_commit'),"
+        "  CASE WHEN NOT " HAS_ARCHIVE_TIMEOUT " THEN n END,"
         "  current_setting('synchronous_standby_names'))),"
-        " n + 1 < %zu OR (current_setting('archive_mode') <> 'off'"
-        "  AND current_setting('archive_timeout') <> '0'),"
+        " n + 1 < %zu OR " HAS_ARCHIVE_TIMEOUT ","
         " (SELECT setting = 'on' AND source = 'configuration file' FROM pg_settings"
         "  WHERE name = 'default_transaction_read_only')"
         " FROM (SELECT count(*) AS n, count(*) FILTER (WHERE sync_priority > 0) AS n_sync"
@@ -172,6 +180,11 @@ static int mark_idle(struct work *w, PGconn *conn, const PGresult *state)
         return 0;
 }
 
+static bool may_write(const struct work *w)
+{
+        return w->settings->max_loss >= MAX_LOSS_MIN;
+}
+
 static int probe(struct work *w, const char **ret_text)
 {
         _cleanup_(finishp) PGconn *conn = NULL;
@@ -191,6 +204,10 @@ static int probe(struct work *w, const char **ret_text)
         if (is_true(state, COLUMN_IS_READ_ONLY))
                 return work_fail(w, "default_transaction_read_only is on in its configuration");
 
+        if (!may_write(w)) {
+                *ret_text = "max_loss is below 1 MiB, so a test commit could prevent a failover";
+                return 0;
+        }
         if (is_true(state, COLUMN_WRITES_ARE_COSTLY) && is_idle(state, &w->order.details->idle)) {
                 w->found->idle = w->order.details->idle;
                 *ret_text = "the database has been idle since the last test commit completed";
@@ -207,5 +224,7 @@ int work_probe_commit(struct work *w)
         int r = probe(w, &text);
 
         work_prove(w, PROOF_COMMIT, r, text);
+        if (r == 0 && !may_write(w))
+                w->proofs[PROOF_COMMIT].state = PROOF_UNPROVED;
         return 0;
 }

@@ -95,10 +95,10 @@ json_t *agent_hello_make(const struct hello *h)
 
         (void)snprintf(state_dir, sizeof(state_dir), "%s/" AGENTS_DIRECTORY "/%s", node->data_dir,
                        h->service->name); /* fits */
-        return json_pack("{s:s, s:i, s:s, s:s, s:s, s:o, s:o}", "type", "hello", "protocol",
+        return json_pack("{s:s, s:i, s:s, s:s, s:s, s:o, s:o, s:I}", "type", "hello", "protocol",
                          AGENT_PROTOCOL, "service", h->service->name, "node", node->name,
                          "state_dir", state_dir, "config", config_of(h->database), "members",
-                         members_of(h));
+                         members_of(h), "max_loss", (json_int_t)h->service->max_loss);
 }
 
 static struct hello hello_of(const struct agent *a)

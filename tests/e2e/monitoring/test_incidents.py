@@ -183,6 +183,25 @@ def test_a_cancelled_test_commit_neither_passes_nor_counts_as_a_clients(lab):
     wait_quiet(primary)
 
 
+@pytest.mark.long
+def test_no_test_commit_is_written_if_nothing_may_be_lost(lab):
+    def evidence():
+        return next(e for e in json.loads(get(primary, "/v1/status"))["evidence"] if e["kind"] == "commit")
+
+    primary = lab.wait_whole()[0]
+    write(primary.conf, lab.configuration(primary).replace("max_loss = 64MiB", "max_loss = 0"))
+    primary.ctl("reload")
+    wait_for("the probe to be left out", lambda: "max_loss" in evidence()["text"], poll=POLL)
+    before = primary.sql("SELECT xmax FROM pg_am WHERE amname = 'heap'")
+    wait_for("the result to age", lambda: evidence()["age_ms"] > 2000, poll=POLL)
+    wait_for("the next result", lambda: evidence()["age_ms"] < 2000, poll=POLL)
+    equal((evidence()["state"], primary.sql("SELECT xmax FROM pg_am WHERE amname = 'heap'")), ("unproved", before))
+    wait_quiet(primary)
+    write(primary.conf, lab.configuration(primary))
+    primary.ctl("reload")
+    wait_for("a test commit", lambda: evidence()["state"] == "passed", poll=POLL)
+
+
 def test_each_piece_of_evidence_is_shown_with_its_age(lab):
     primary, standby = lab.wait_whole()
     wait_quiet(lab.witness)
