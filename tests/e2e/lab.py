@@ -303,6 +303,7 @@ class Node:
 class Lab:
     labs = 0  # that this process has made
     make_node = Node
+    max_loss = "64MiB"
 
     def __init__(self, build="build", profile="lan", on_crash="failover", keep=False, extra=""):
         check(not os.statvfs(tempfile.gettempdir()).f_flag & os.ST_NOEXEC,
@@ -384,11 +385,11 @@ cluster "lab" {
 %s}
 service "%s" {
   on_crash = %s
-  max_loss = 64MiB
+  max_loss = %s
 %s%s  vip { address = "%s"  interface = "eth0" }
 }
 """ % (node.name, node.dir, node.run_dir, node.libexec, self.profile, members, SERVICE, self.on_crash,
-            self.extra, self.database(node), VIP)
+            self.max_loss, self.extra, self.database(node), VIP)
 
     def database(self, node):
         """The block of the database in the configuration of @node."""

@@ -189,7 +189,7 @@ def test_no_test_commit_is_written_if_nothing_may_be_lost(lab):
         return next(e for e in json.loads(get(primary, "/v1/status"))["evidence"] if e["kind"] == "commit")
 
     primary = lab.wait_whole()[0]
-    write(primary.conf, lab.configuration(primary).replace("max_loss = 64MiB", "max_loss = 0"))
+    write(primary.conf, lab.configuration(primary).replace(lab.max_loss, "0"))
     primary.ctl("reload")
     wait_for("the probe to be left out", lambda: "max_loss" in evidence()["text"], poll=POLL)
     before = primary.sql("SELECT xmax FROM pg_am WHERE amname = 'heap'")

@@ -1,6 +1,7 @@
 """Synchronous replication of three PostgreSQL servers: the options, who may take over, and what is reported."""
 
 import signal
+from unittest import mock
 
 import pytest
 
@@ -158,8 +159,11 @@ def test_a_waiting_commit_goes_on_with_the_next_standby(lab):
     """That one has the commit already, and by itself does not say so again."""
     primary, *standbys = lab.wait_whole()
     silence_standbys(lab)
-    configure(lab, ["replication = sync"])
+    with mock.patch.object(lab, "max_loss", "0"):  # so that no test commit writes WAL
+        configure(lab, ["replication = sync"])
     chosen, = [lab.nodes[name] for name in wait_protected(primary)["standbys"]]
+    wait_for("test commits to end", lambda: any(e["kind"] == "commit" and "max_loss" in e["text"]
+                                                for e in get(primary, "/v1/status")[1]["evidence"]), poll=POLL)
     bgwriter = [int(primary.sql("SELECT pid FROM pg_stat_activity WHERE backend_type = 'background writer'"))]
     kill_pids(bgwriter, signal.SIGSTOP)  # it writes WAL every 15 s
     firewall(chosen, NO_WAL)
