@@ -11,6 +11,7 @@ import pytest
 
 from expect import check, equal, kill_pids, wait_for
 from harness.labs import shared_lab
+from lab import SERVICE
 from monitoring.incidents import POLL, added, get, live_through, table, wait_commits_wait, wait_quiet
 from monitoring.watched import configured, paused, stopped
 from scripts.scriptlab import ScriptLab, write
@@ -183,23 +184,49 @@ def test_a_cancelled_test_commit_neither_passes_nor_counts_as_a_clients(lab):
     wait_quiet(primary)
 
 
+def commit_evidence(primary):
+    return next(e for e in json.loads(get(primary, "/v1/status"))["evidence"] if e["kind"] == "commit")
+
+
+def last_test_commit(primary):
+    return primary.sql("SELECT xmax FROM pg_am WHERE amname = 'heap'")
+
+
+def wait_for_next_probe(primary):
+    wait_for("the result to age", lambda: commit_evidence(primary)["age_ms"] > 2000, poll=POLL)
+    wait_for("the next result", lambda: commit_evidence(primary)["age_ms"] < 2000, poll=POLL)
+
+
 @pytest.mark.long
 def test_no_test_commit_is_written_if_nothing_may_be_lost(lab):
-    def evidence():
-        return next(e for e in json.loads(get(primary, "/v1/status"))["evidence"] if e["kind"] == "commit")
-
     primary = lab.wait_whole()[0]
     write(primary.conf, lab.configuration(primary).replace(lab.max_loss, "0"))
     primary.ctl("reload")
-    wait_for("the probe to be left out", lambda: "max_loss" in evidence()["text"], poll=POLL)
-    before = primary.sql("SELECT xmax FROM pg_am WHERE amname = 'heap'")
-    wait_for("the result to age", lambda: evidence()["age_ms"] > 2000, poll=POLL)
-    wait_for("the next result", lambda: evidence()["age_ms"] < 2000, poll=POLL)
-    equal((evidence()["state"], primary.sql("SELECT xmax FROM pg_am WHERE amname = 'heap'")), ("unproved", before))
+    wait_for("the probe to be left out", lambda: "max_loss" in commit_evidence(primary)["text"], poll=POLL)
+    before = last_test_commit(primary)
+    wait_for_next_probe(primary)
+    equal((commit_evidence(primary)["state"], last_test_commit(primary)), ("unproved", before))
     wait_quiet(primary)
     write(primary.conf, lab.configuration(primary))
     primary.ctl("reload")
-    wait_for("a test commit", lambda: evidence()["state"] == "passed", poll=POLL)
+    wait_for("a test commit", lambda: commit_evidence(primary)["state"] == "passed", poll=POLL)
+
+
+@pytest.mark.long
+@pytest.mark.own_lab
+def test_a_standby_that_leaves_causes_no_test_commit_with_archive_timeout(lab):
+    primary, standby = lab.wait_whole()
+    for setting in ("archive_mode = on", "archive_command = 'true'", "archive_timeout = 60", "autovacuum = off"):
+        primary.sql("ALTER SYSTEM SET " + setting)
+    primary.ctl("restart", SERVICE)
+    wait_quiet(primary)
+    wait_for("an idle database", lambda: "idle" in commit_evidence(primary)["text"], poll=POLL)
+    before = last_test_commit(primary)
+    with paused(lab):
+        kill_pids([standby.postmaster()], signal.SIGINT)
+        wait_for("the standby to leave", lambda: not primary.sql("SELECT pid FROM pg_stat_replication"), poll=POLL)
+        wait_for_next_probe(primary)
+        equal(last_test_commit(primary), before)
 
 
 def test_each_piece_of_evidence_is_shown_with_its_age(lab):
