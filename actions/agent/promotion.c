@@ -9,7 +9,7 @@
 enum progress promotion_check(struct agent *a, struct step *s)
 {
         if (!hold_covers(a, s->epoch, PROMOTE_BUDGET))
-                return step_fail(s, "the hold for this epoch has expired");
+                return step_fail(s, "this node's lease is missing or about to expire");
         return STEP_NEXT;
 }
 

@@ -361,7 +361,7 @@ static const char *make_room(struct agent *a, const struct step *s)
         if (s->epoch < a->epoch.highest)
                 return "its epoch is out of date";
         if (protocol[s->type].needs_hold && !hold_covers(a, s->epoch, 0))
-                return "there is no valid hold for this epoch";
+                return "this node's lease is missing or has expired";
         if (a->closing.active && !a->closing.renews && a->watch.state != WATCH_NONE && s->type != TYPE_DEMOTE)
                 return a->watch.stuck ? "processes of the previous server are still stuck in disk I/O"
                                       : "the database is being shut down";

@@ -92,7 +92,7 @@ static enum progress restart_work(struct agent *a, struct step *s)
         if (s->fresh && a->watch.state == WATCH_ALIVE)
                 return STEP_NEXT;
         if (s->fresh && !hold_covers(a, s->epoch, 0))
-                return step_fail(s, "there is no valid hold for this epoch");
+                return step_fail(s, "this node's lease is missing or has expired");
         /* The guard is missing from before the start on, so the server is to be found early. */
         if (!s->fresh)
                 watch_look(a);

@@ -478,7 +478,7 @@ static void promotion_needs_a_hold(void **state)
         begin_agent(r);
         run(r, "promote");
         assert_false(r->is_ok);
-        assert_non_null(strstr(r->error, "no valid hold"));
+        assert_non_null(strstr(r->error, "lease is missing or has expired"));
         (void)hold(r, 20 * USEC_PER_SEC, 30 * USEC_PER_SEC);
         wait_for(r, is_acknowledged);
         assert_false(r->agent->may_write);
