@@ -69,14 +69,15 @@ def promote(engine, agent):
 
 
 def run_out_without_executor(host, engine):
-    """Leaves the executor stopped, and returns the demote_at of its last hold."""
-    for seconds in 1, 4, 16:  # a slow machine gets a longer hold
+    """Leaves the executor stopped, and returns the demote_at of its last hold. The hold is long enough for the
+    signal to arrive before the release begins, even if a process loses the CPU."""
+    for seconds in 4, 16:  # a slow machine gets a longer hold
         heard(engine, "ack")
         demote_at, _ = hold(engine, demote_in=seconds, close_in=seconds + 0.1)
         if heard(engine, "ack"):
             break
     os.kill(host.process.pid, signal.SIGSTOP)
-    wait_for("the gate to close", lambda: not is_served(), poll=0.005)
+    wait_for("the gate to close", lambda: not is_served(), poll=0.02)
     return demote_at
 
 

@@ -447,6 +447,14 @@ static bool is_resolved(struct lab *lab, const char *address)
         return status == 0;
 }
 
+/* A lookup whose last request was dropped would fail the next connection when it times out. */
+static void forget_neighbor(struct lab *lab, const char *address)
+{
+        assert_int_equal(namespace_return(lab->there), 0);
+        assert_int_equal(namespace_run("ip neigh flush to %s", address), 0);
+        assert_int_equal(namespace_return(lab->here), 0);
+}
+
 static void closed_gate_does_not_answer_for_a_virtual_ip(void **state)
 {
         struct lab *lab = *state;
@@ -462,6 +470,7 @@ static void closed_gate_does_not_answer_for_a_virtual_ip(void **state)
                 assert_true(is_resolved(lab, f->server));
                 set_gate(lab, LONG);
                 (void)shutdown(fd, SHUT_RDWR);
+                forget_neighbor(lab, f->vip);
                 assert_int_equal(
                         connect_error(begin_connect(lab, f->client, endpoint_of(f->vip, PORT))), 0);
                 assert_true(is_resolved(lab, f->vip));
