@@ -192,7 +192,7 @@ void service_gate_leave(struct service *s)
 {
         struct service_gate *g = &s->gate;
         bool is_covered = grip_allows(s, s->hold.epoch, 0) &&
-                          (g->rules.n_ports == 0 || service_database(s)->supervisor.link);
+                          (g->rules.n_ports == 0 || service_database(s)->is_ready);
 
         if (!g->is_present)
                 return;

@@ -193,10 +193,9 @@ def test_a_stop_removes_it_and_a_kill_does_not(host, server):
     host.process.wait()
     check(str(PORT) in ruleset() and is_open(), "the gate went with the executor")
 
-    host.agent.unlink()
-    host.start().accept("engine")
+    host.start().accept("engine")  # its agent never says hello
     host.stop()
-    check(tables() and host.logged("--remove-gates"), "the gate went although there was no agent")
+    check(tables() and host.logged("--remove-gates"), "the gate went although no agent was ready")
     host.conf.write_text(host.conf.read_text().replace('"orders"', '"stock"'))
     host.start().accept("engine")
     equal(tables(), set(), "the tables of a service that was removed")
