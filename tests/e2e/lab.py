@@ -27,7 +27,8 @@ def end_in_order(number, frame):
     raise SystemExit("ended by signal %d" % number)
 
 
-signal.signal(signal.SIGTERM, end_in_order)
+if threading.current_thread() is threading.main_thread():  # a worker of "pytest -v -n" can run in another
+    signal.signal(signal.SIGTERM, end_in_order)
 environment.clean()
 
 
