@@ -122,7 +122,7 @@ static void take_back(struct address_slot *a)
 static void look(struct address_slot *a, usec_t budget)
 {
         struct service *s = a->service;
-        bool served = addresses_are_served(s), was_here = a->is_here, is_foreign, fits, returns = false;
+        bool served = addresses_are_served(s), was_here = a->is_here, fits, returns = false;
         struct vip_state state = { .present = was_here };
         int r = 0;
 
@@ -132,12 +132,12 @@ static void look(struct address_slot *a, usec_t budget)
         (void)netlink_vip_get(slot_netlink(a), &a->vip, &state); /* if nobody knows, it is as it was */
         a->is_ours |= served && state.present;
         a->is_here = state.present || (a->is_ours && state.foreign);
-        is_foreign = state.foreign && !a->is_here;
+        a->is_foreign = state.foreign && !a->is_here;
         if (!served || a->is_here)
                 a->is_removed = false;
         else if (was_here && !slot_has_run_out(a))
                 removal_note(a);
-        if (is_foreign) {
+        if (a->is_foreign) {
                 slot_object(a, a->problem, "it was added to this machine outside failoverd and must be removed");
         } else if (served && fits && (!a->is_here || state.foreign) && grip_allows(s, s->hold.epoch, budget)) {
                 if (a->is_here)
@@ -156,7 +156,7 @@ static void look(struct address_slot *a, usec_t budget)
         }
         if (a->problem[0])
                 slot_look_later(a);
-        a->is_reached = served && fits && (a->is_here || is_foreign || returns);
+        a->is_reached = served && fits && (a->is_here || a->is_foreign || returns);
 }
 
 /*
@@ -224,6 +224,14 @@ int addresses_remove(struct service *s, char *ret_error, size_t size)
                 tell(s, false, s->addresses.problem);
         }
         return result;
+}
+
+bool addresses_is_foreign(const struct service *s, const struct address *address)
+{
+        for (size_t i = 0; i < s->addresses.n; i++)
+                if (address_equal(&s->addresses.list[i]->vip.address, address))
+                        return s->addresses.list[i]->is_foreign;
+        return false;
 }
 
 void addresses_refresh(struct service *s)

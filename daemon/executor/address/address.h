@@ -45,6 +45,9 @@ int addresses_add(struct service *s, char *ret_error, size_t size);
 /* Takes them away. 0: proved gone. Else words in @ret_error. */
 int addresses_remove(struct service *s, char *ret_error, size_t size);
 
+/* Whether @address was added to this host outside failoverd. */
+bool addresses_is_foreign(const struct service *s, const struct address *address);
+
 /* A newer hold: the kernel's lifetimes are renewed. */
 void addresses_refresh(struct service *s);
 

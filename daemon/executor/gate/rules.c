@@ -93,8 +93,10 @@ bool gate_rules_make(const struct service *s, struct netlink_gate *ret)
         *ret = (struct netlink_gate){ 0 };
         (void)snprintf(ret->name, sizeof(ret->name), "%s%s", s->executor->gates.prefix,
                        s->conf->name);
+        /* A foreign address may be the machine's own, by which the administrator logs in. */
         for (size_t i = 0; i < s->conf->n_vips; i++)
-                (void)gate_addresses_add(&ret->vips, &s->conf->vips[i]->address);
+                if (!addresses_is_foreign(s, &s->conf->vips[i]->address))
+                        (void)gate_addresses_add(&ret->vips, &s->conf->vips[i]->address);
         if (s->gate.guards_server && database && database->port != 0) {
                 add_server(&s->gate, database->port, ret);
                 add_peers(service_database(s), ret);

@@ -9,7 +9,7 @@ import pytest
 
 from agents import clock
 from executor.host import catch_up, heard, hold, let_run_out, ready_agent, run, status
-from executor.machine import VIP
+from executor.machine import VIP, ip
 from expect import LIMIT, check, equal, wait_for
 
 pytestmark = pytest.mark.needs("nftables")
@@ -159,6 +159,14 @@ def test_another_agents_server_is_guarded_if_it_has_a_port_but_not_from_that_age
     check(VIP in rules, rules)
     for rule in "reject", "ip saddr 127.0.0.1 accept", "ip6 saddr ::1 accept":
         equal(rule in rules, port != 0, f"whether it has {rule}")
+
+
+def test_an_address_that_others_have_added_is_not_guarded(host):
+    """A typo can make the machine's own address a virtual IP. A closed gate would lock the administrator out."""
+    ip("addr", "add", f"{VIP}/32", "dev", "v0")
+    engine, agent = begin(host)
+    promote(engine, agent)
+    check(str(PORT) in ruleset() and VIP not in ruleset(), ruleset())
 
 
 def test_a_flushed_or_outdated_ruleset_is_corrected(host, server):
