@@ -110,7 +110,7 @@ def test_promotion_waits_for_a_reader_that_is_slow_to_end(w):
             w.signal(one.processes(), signal.SIGKILL)
             a2.hold(2)
             step = a2.begin("promote", 2)
-            wait_for("its end", lambda: a2.logged("ended 1 of them"))
+            wait_for("its end", lambda: a2.logged("terminated 1 of them"))
             time.sleep(SLOW_READER_SECONDS)
             os.kill(pid, signal.SIGCONT)
             assert a2.done(step)["ok"]
