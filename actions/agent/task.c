@@ -40,11 +40,11 @@ static void on_done(struct agent *a, const struct work_result *result)
 
 void task_start(struct agent *a, const struct task_kind *kind)
 {
-        _cleanup_(freep) void *details = calloc(1, a->database->details_size);
         struct task *t = task_of(a, kind);
+        void *details = t->worker ? NULL : calloc(1, a->database->details_size);
         struct work_order order = { .epoch = a->epoch.highest, .details = details, .task = t };
 
-        if (t->worker || !details)
+        if (!details)
                 return;
         t->begun = clock_now();
         order.deadline = instant_after(t->begun, kind->limit);
@@ -52,6 +52,7 @@ void task_start(struct agent *a, const struct task_kind *kind)
                 kind->prepare(a, &order, details);
         /* If there is no child, the next tick tries again. */
         (void)agent_work(a, kind->job, &order, kind->limit, on_done, &t->worker);
+        free(details);
 }
 
 void task_look(struct agent *a, const struct task_kind *kind)

@@ -235,7 +235,7 @@ def test_data_directory_of_another_cluster_is_refused(lab):
     journal = Journal(standby)
     standby.start()
     try:
-        journal.wait("another cluster", "belongs to")
+        journal.wait("belongs to cluster")
         assert lab.master() == primary.name
     finally:
         standby.stop()
