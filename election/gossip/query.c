@@ -294,7 +294,7 @@ static const char *ask(struct gossip *g, const struct gossip_query *q, uint64_t 
         if (!is_in_form(g, &m.query))
                 return "names that begin with _serf_ are reserved";
         if (has_bad_expression(q))
-                return "the filter of a tag is not a regular expression, or too long";
+                return "a tag filter is not a valid regular expression, or is too long";
         timeout = timeout < TIMEOUT_MAX ? timeout : TIMEOUT_MAX;
         m.query.timeout = (int64_t)(timeout * NSEC_PER_USEC);
         if (q->n_nodes + q->n_tags > 0)
