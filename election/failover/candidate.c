@@ -114,6 +114,15 @@ static bool others_may_still_start(struct failover *f, const struct failover_vie
         return false;
 }
 
+/* A crash can cost the last master writes that it had reported. */
+static bool has_returned_with_less(const struct failover *f, const struct failover_view *v)
+{
+        const struct failover_report *last = &v->reports[v->holder];
+
+        return last->frozen && last->round == v->freed &&
+               position_order(&last->position, &own_report(f, v)->position) < 0;
+}
+
 /* Whether the last master ended out of our sight, or as planned, and not in a failure that we are to make good. */
 static bool was_no_failure(const struct failover *f, const struct failover_view *v)
 {
@@ -133,7 +142,8 @@ static bool last_master_may_return(struct failover *f, const struct failover_vie
 
         if (v->holder == NODE_NOBODY || v->holder == f->config.self || v->reserved_for == f->config.self ||
             v->reports[v->holder].database == FAILOVER_DATABASE_ABSENT || !v->has_recorded ||
-            !had_more(f, v) || !was_no_failure(f, v) || instant_reached(limit, v->now))
+            !had_more(f, v) || !was_no_failure(f, v) || has_returned_with_less(f, v) ||
+            instant_reached(limit, v->now))
                 return false;
         set_waits(f, "for", v->holder, ", the last master, which has more data");
         f->wake = instant_earlier(f->wake, limit);

@@ -1008,6 +1008,28 @@ static void last_master_that_had_more_is_waited_for(void **state)
         failover_free(w.f);
 }
 
+/* Otherwise it would take its turn as second best, and our newer data would be lost. */
+static void last_master_that_returns_with_less_is_not_waited_for(void **state)
+{
+        struct world w;
+
+        (void)state;
+        setup(&w);
+        w.view.lease = FAILOVER_LEASE_FREE;
+        w.view.holder = 2;
+        w.view.freed = 15;
+        for (node_id node = 1; node <= 2; node++) {
+                w.view.reports[node] = standby(NODE_NOBODY, node == 1 ? 4900 : 4000);
+                w.view.reports[node].frozen = true;
+                w.view.reports[node].round = 15;
+                w.view.reports[node].heard = w.view.now;
+        }
+        look(&w);
+        assert_string_equal(failover_waits(w.f), "");
+        assert_int_equal(failover_state(w.f), FAILOVER_CAMPAIGNING);
+        failover_free(w.f);
+}
+
 /* The better one has just started: a turn that was long over would be a race with it. */
 static void turns_count_from_when_the_better_one_is_there(void **state)
 {
@@ -1511,6 +1533,7 @@ int main(void)
                 cmocka_unit_test(stop_moves_no_service_that_only_people_move),
                 cmocka_unit_test(cold_start_waits_for_the_other_databases),
                 cmocka_unit_test(last_master_that_had_more_is_waited_for),
+                cmocka_unit_test(last_master_that_returns_with_less_is_not_waited_for),
                 cmocka_unit_test(turns_count_from_when_the_better_one_is_there),
                 cmocka_unit_test(switchover_to_a_node_that_does_not_stream_is_refused_once),
                 cmocka_unit_test(switchover_needs_no_name_of_the_system),
