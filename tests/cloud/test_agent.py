@@ -143,7 +143,7 @@ def test_tokens_are_renewed_in_time_and_when_revoked(b, cloud):
 def test_the_file_is_read_anew_and_never_quoted(b, cloud):
     agent = b.agent(interval=0.1)
     cloud.write_credentials("# ours\nthe token is " + cloud.secret)
-    agent.expect("unknown", cloud.file + ":2: write")
+    agent.expect("unknown", cloud.file + ":2: expected NAME=VALUE")
     os.unlink(cloud.file)
     agent.expect("unknown", "cannot read " + cloud.file)
     cloud.write_credentials('export HCLOUD_TOKEN="%s"\r\n' % cloud.secret)

@@ -224,7 +224,7 @@ def test_switchover_waits_for_the_applier_while_clients_are_served(w):
     lock = two.lock("LOCK TABLES test.t READ")
     one.sql("INSERT INTO test.t VALUES (1)")
     number = a1.begin("checkpoint", 1, target=two.name)
-    wait_for("the reason", lambda: has_told(a1, "waits for db-2 to apply"))
+    wait_for("the reason", lambda: has_told(a1, "is waiting for db-2 to apply"))
     one.sql("INSERT INTO test.t VALUES (2)")
     assert a1.all("done")[-1]["id"] < number
     two.sql("KILL " + lock)
