@@ -16,7 +16,7 @@ def test_fresh_cluster_becomes_writable_only_under_a_hold(w):
     agent.run("bootstrap", 1, method="initdb")
     assert os.path.exists(node.data + "/standby.signal")
     done = agent.run("promote", 1, ok=False)
-    assert "hold" in done["error"], done
+    assert "lease is missing" in done["error"], done
     agent.hold(1)
     done = agent.run("promote", 1)
     agent.wait_status(state="running", role="primary", writable=True)
