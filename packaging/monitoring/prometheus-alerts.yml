@@ -84,7 +84,7 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "Commits of {{ $labels.service }} wait for a standby"
+          summary: "Commits of {{ $labels.service }} are blocked; see failoverctl status"
 
       - alert: FailoverdUnprotected
         expr: >-
