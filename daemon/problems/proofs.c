@@ -1,4 +1,6 @@
 /* Problems that the agents' probes show: a proof has failed, or there is no recent one. */
+#include <string.h>
+
 #include "daemon/problems/internal.h"
 
 /* clang-format off */
@@ -58,6 +60,27 @@ static void add_waiting(const struct subject *s, const json_t *service, const js
                        "%s", waits[wait].advice);
 }
 
+/* These are the servers' own words. A message in another language gets the general advice. */
+static bool is_connection_limit(const char *text)
+{
+        static const char *const phrases[] = { "too many clients", "too many connections",
+                                               "connection slots",
+                                               "requested standby connections" };
+
+        for (size_t i = 0; i < sizeof(phrases) / sizeof(phrases[0]); i++)
+                if (strcasestr(text, phrases[i]))
+                        return true;
+        return false;
+}
+
+static void add_connection_limit(const struct subject *s, const char *text)
+{
+        problem_advise(problem_add(s, PROBLEM_CREDENTIALS_FAIL,
+                                   "the master has no free connection for the database on %s: %s",
+                                   s->node, text),
+                       "end idle sessions on the master, or raise its connection limit");
+}
+
 bool problems_of_failed_proofs(const struct subject *s, const json_t *service, const json_t *node,
                                const char *reason)
 {
@@ -71,6 +94,8 @@ bool problems_of_failed_proofs(const struct subject *s, const json_t *service, c
                         continue;
                 if (kind == PROOF_COMMIT && has_text(node, "commits_wait_for"))
                         add_waiting(s, service, node, text);
+                else if (kind == PROOF_CREDENTIALS && is_connection_limit(text))
+                        add_connection_limit(s, text);
                 else
                         problem_add(s, kinds[kind].code, "the database on %s %s%s%s", s->node,
                                     kinds[kind].failure, colon_before(text), text);

@@ -44,6 +44,12 @@ static const char admission_sql[] =
         "  ELSE EXISTS (SELECT FROM unnest(user_name) u WHERE u IN ('all', who) OR u ~ '^[+/]') END"
         " LIMIT 1";
 
+/* Our session overrides this setting, so only the files tell what clients would get. */
+static const char read_only_sql[] =
+        "SELECT 1 FROM (SELECT setting FROM pg_file_settings"
+        "  WHERE lower(name) = 'default_transaction_read_only' ORDER BY seqno DESC LIMIT 1) latest"
+        " WHERE setting ~* '^(on|t|y|1)' AND pg_is_in_recovery()";
+
 static void clearp(PGresult **r)
 {
         PQclear(*r);
@@ -86,8 +92,12 @@ static int check_admission(struct work *w, PGconn *conn, const struct member *m)
 static int check_promotion(struct work *w, PGconn *conn)
 {
         const struct settings *s = w->settings;
-        int r = 0;
+        char found[TEXT_SIZE];
+        int r;
 
+        r = work_ask(w, conn, read_only_sql, found);
+        if (r == 0 && found[0] != '\0')
+                return work_fail(w, "default_transaction_read_only is on in its configuration");
         for (size_t i = 0; r == 0 && i < s->n_members; i++)
                 if (&s->members[i] != settings_self(s))
                         r = check_admission(w, conn, &s->members[i]);

@@ -129,6 +129,19 @@ def master_is_made_read_only(lab, primary, standby):
         yield
 
 
+def standby_would_be_read_only(lab, primary, standby):
+    with set_by_hand(standby, "default_transaction_read_only", "on"):
+        yield
+
+
+def master_has_no_connection_left(lab, primary, standby):
+    primary.sql("ALTER ROLE failoverd CONNECTION LIMIT 0")
+    yield
+    status = primary.ctl("status", check=False)
+    primary.sql("ALTER ROLE failoverd CONNECTION LIMIT -1")
+    check("no free connection" in status and "password" not in status, status)
+
+
 def receiver_hangs(lab, primary, standby):
     with stopped([int(standby.sql("SELECT pid FROM pg_stat_wal_receiver"))]):
         yield
@@ -157,6 +170,8 @@ INCIDENTS = [
     long(standby_would_reject_replication, "cannot_promote"),
     long(replication_role_may_not_log_in, "credentials_fail"),
     long(master_is_made_read_only, "commit_fails"),
+    long(standby_would_be_read_only, "cannot_promote"),
+    long(master_has_no_connection_left, "credentials_fail"),
     long(receiver_hangs, "standby_stalled"),
     long(replay_hangs, "replay_stalled"),
     long(role_commits_asynchronously, "sync_bypassed"),
