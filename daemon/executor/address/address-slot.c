@@ -39,8 +39,12 @@ static void schedule_announcement(struct address_slot *a, usec_t wait)
 static void announce(struct address_slot *a)
 {
         char text[ADDRESS_SIZE];
-        int r = announcer_send(a->service->executor->announcer, &a->vip);
+        int r;
 
+        /* After a stall, this timer can fire before the release. No gate stops a packet socket. */
+        if (!grip_allows(a->service, a->service->hold.epoch, 0))
+                return;
+        r = announcer_send(a->service->executor->announcer, &a->vip);
         if (r < 0) {
                 log_debug("cannot announce %s now: %s", slot_print(a, text), strerror(-r));
                 schedule_announcement(a, ANNOUNCE_RETRY);
@@ -62,7 +66,7 @@ static void on_announce(evutil_socket_t fd, short what, void *userdata)
 
         (void)fd;
         (void)what;
-        if (a->service->addresses.wanted && a->service->grip == GRIP_HELD)
+        if (a->service->addresses.wanted)
                 announce(a);
 }
 

@@ -7,7 +7,7 @@ import struct
 import pytest
 
 from agents import clock
-from executor.host import LONG_TTL, add_address, catch_up, heard, hold, let_run_out, run
+from executor.host import LONG_TTL, add_address, catch_up, heard, hold, let_run_out, pass_instant, paused, run
 from executor.machine import VIP, addresses, entries, has_address, ip
 from expect import check, now, wait_for
 
@@ -120,6 +120,24 @@ def test_an_address_that_somebody_removes_for_ever_is_put_back_later_each_time(h
     waits = [wait_for("a pause", pause) for _ in range(2)]
     check(host.logged("keeps removing it"), "the journal says why")
     check(waits[0] > 0.99 and waits[1] > 1.99, waits)
+
+
+def test_an_overdue_announcement_is_not_sent_after_the_lease(host):
+    """It would take the clients away from the new master."""
+    neighbour = Neighbour()
+    engine = host.start().accept("engine")
+    hold(engine)
+    add_address(engine)
+    heard(engine, "ack")
+    for seconds in 3, 12, 48:  # a slow machine gets a longer hold
+        demote_at, _ = hold(engine, demote_in=seconds)
+        if heard(engine, "ack"):
+            break
+    with paused(host):
+        pass_instant(demote_at)
+        neighbour.announcements()
+    engine.hear("closed")
+    check(neighbour.announcements() == 0, "the address was announced")
 
 
 def test_link_up_again_and_a_new_mac_are_announced(host):
