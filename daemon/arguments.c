@@ -27,6 +27,7 @@ static const struct arguments_option options[] = {
         { "days",       0,   "N",      FIELD(days),          "with --issue: days until it expires; default: 3650" },
         { "remove-gates", 0, NULL,     FIELD(removes_gates), "remove the nftables tables that a killed failoverd has left,\n"
                                                              "which can block a database's clients, and exit" },
+        { "has-gates",  0,   NULL,     FIELD(finds_gates),   "exit with status 0 if there are such tables, and 1 if not" },
         { "engine",     0,   NULL,     FIELD(is_engine),     "internal: run as the unprivileged engine" },
         { "version",    0,   NULL,     FIELD(wants_version), "print the version" },
         { "help",       'h', NULL,     FIELD(wants_help),    "print this help" },
@@ -62,7 +63,7 @@ static void print_option(const struct arguments_option *o, FILE *file)
 static void print_usage(FILE *file)
 {
         fputs("usage: failoverd [-c FILE] [--join TOKEN | --restore BACKUP | --init-ca | --replace-ca | --issue NAME]\n"
-              "       failoverd --remove-gates\n"
+              "       failoverd --remove-gates | --has-gates\n"
               "\n"
               "Runs this machine's part of a failover cluster in the foreground.\n"
               "\n",
@@ -115,7 +116,7 @@ static void take(const struct arguments_option *o, struct arguments *arguments)
 int arguments_count_tasks(const struct arguments *a)
 {
         return !!a->join + !!a->restore + !!a->issue + a->inits_ca + a->replaces_ca +
-               a->removes_gates;
+               a->removes_gates + a->finds_gates;
 }
 
 int arguments_parse(int argc, char **argv, struct arguments *ret)

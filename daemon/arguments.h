@@ -13,6 +13,7 @@ struct arguments {
         bool inits_ca;
         bool replaces_ca;
         bool removes_gates;
+        bool finds_gates;
         bool is_engine;
         bool wants_version;
         bool wants_help;

@@ -110,6 +110,8 @@ int main(int argc, char **argv)
                 return status;
         if (arguments.removes_gates)
                 return gates_remove_all();
+        if (arguments.finds_gates)
+                return gates_exist() ? EXIT_SUCCESS : EXIT_FAILURE;
         path = realpath(arguments.config, NULL); /* the engine starts in another directory */
         if (!path) {
                 log_unreadable(arguments.config, errno);

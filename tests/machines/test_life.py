@@ -116,6 +116,23 @@ def test_stop_hands_over(pair):
     equal(after.name, standby.name, "the master")
 
 
+@pytest.mark.long
+@pytest.mark.own_lab
+def test_removal_does_not_reopen_a_former_master(pair):
+    """All of failoverd has died there, and only the gate keeps clients from the database."""
+    primary, standby = pair.wait_whole()
+    since = now()
+    primary.write("/etc/systemd/system/failoverd.service.d/dead.conf", "[Service]\nRestart=no\n")
+    primary.run("systemctl", "daemon-reload")
+    primary.run("sh", "-c", "pids=$(pgrep ^failoverd); kill -STOP $pids; kill -KILL $pids; true")
+    pair.wait_for_writes(since + pair.ttl)
+    said = primary.run("apt-get", "remove", "-y", "-q", "failoverd", check=False)
+    check("may still accept writes" in said, said)
+    after, _ = pair.judge(since, moves=1)
+    equal(after.name, standby.name, "the master")
+    primary.run("apt-get", "remove", "-y", "-q", "failoverd")
+
+
 @pytest.mark.own_lab
 def test_removal_and_purge(pair):
     """Removed from the master, it hands over first, and keeps what it has promised to the others. Removed from the last

@@ -158,6 +158,22 @@ static bool is_any_gate(const char *name, void *userdata)
         return gate_name_is_valid(name);
 }
 
+static bool note_gate(const char *name, void *userdata)
+{
+        *(bool *)userdata |= gate_name_is_valid(name);
+        return false; /* so the sweep removes nothing */
+}
+
+bool gates_exist(void)
+{
+        _cleanup_(netlink_filter_freep) struct netlink_filter *filter = NULL;
+        bool found = false;
+
+        if (netlink_filter_new(&filter) == 0)
+                (void)netlink_gates_sweep(filter, note_gate, &found); /* see the prototype */
+        return found;
+}
+
 int gates_remove_all(void)
 {
         _cleanup_(netlink_filter_freep) struct netlink_filter *filter = NULL;

@@ -29,5 +29,8 @@ void gates_check(struct executor *x);
 
 void gates_close(struct executor *x);
 
+/* "failoverd --has-gates". False if the kernel cannot be asked. */
+bool gates_exist(void);
+
 /* "failoverd --remove-gates". Returns the exit status. */
 int gates_remove_all(void);

@@ -185,7 +185,9 @@ def test_a_flushed_or_outdated_ruleset_is_corrected(host, server):
     of_another_boot = neighbor.replace(boot, "%08x" % (int(boot, 16) ^ 1))
     nft("-f", "-", text="".join(saved.replace(name, n) for n in (name, of_another_boot, neighbor, "failoverd-mine")))
     wait_for("the outdated gates to go", lambda: tables() == {neighbor, "failoverd-mine"})
+    equal(subprocess.call([host.build / "failoverd", "--has-gates"]), 0, "the status of --has-gates")
     subprocess.run([host.build / "failoverd", "--remove-gates"], check=True)
+    equal(subprocess.call([host.build / "failoverd", "--has-gates"]), 1, "the status of --has-gates without any")
     equal(tables(), {"failoverd-mine"}, "the tables after --remove-gates")
 
 
