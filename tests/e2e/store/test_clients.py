@@ -17,7 +17,7 @@ from storelab import API, Etcd, Store, StoreLab, ask
 with contextlib.suppress(ImportError):  # the tests that need it are skipped then
     import etcd
 
-ENVIRONMENT = dict(os.environ, ETCDCTL_API="2", LC_ALL="C.UTF-8")
+ENVIRONMENT = {"PATH": os.environ["PATH"], "ETCDCTL_API": "2", "LC_ALL": "C.UTF-8"}  # and no proxy
 PATIENT = ("--timeout", "%ds" % LIMIT, "--total-timeout", "%ds" % LIMIT)
 
 needs_etcdctl = pytest.mark.needs("etcd-client")
