@@ -64,6 +64,7 @@ def test_a_stopped_agent_is_replaced_and_told_the_hold(host):
     engine = host.start().accept("engine")
     agent = ready_agent(host)
     status(agent)
+    engine.hear("status")  # so its hello has arrived
     _, close_by = hold(engine)
     agent.hear("hold")
     agent.say(type="ack", epoch=5, close_by=close_by, ok=True)
