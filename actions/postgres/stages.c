@@ -113,6 +113,9 @@ const char *stages_take_args(const struct agent *a, struct step *s, const json_t
 void stages_end_step(struct agent *a, struct step *s)
 {
         process_cancel(s->notes->command);
+        /* An idle session that outlived its step would hide that new ones are refused. */
+        if (session_is_free(a->server->background))
+                session_reset(a->server->background);
         if (!s->notes->asking)
                 return;
         /* A query under way would answer to the next step. */

@@ -144,6 +144,18 @@ def test_refused_session_is_named(w):
     agent.run("checkpoint", 1)
 
 
+def test_checkpoint_leaves_no_session_behind(w):
+    node, agent, _ = w.primary()
+    for _ in range(2):  # the first may follow the promotion's own checkpoint
+        agent.run("checkpoint", 1)
+    os.kill(agent.process.pid, signal.SIGSTOP)  # or the next periodic check would close it
+    try:
+        wait_for("the end of the session", lambda: node.sql(
+            "SELECT count(*) FROM pg_stat_activity WHERE query = 'CHECKPOINT'") == "0")
+    finally:
+        os.kill(agent.process.pid, signal.SIGCONT)
+
+
 def test_socket_that_is_gone_is_named(w):
     """As when somebody clears /run: no order waits for it without end."""
     node, agent, _ = w.primary()
