@@ -4,6 +4,7 @@
 #include "daemon/api/monitoring/metrics.h"
 #include "daemon/gossip/gossip.h"
 #include "daemon/problems/problems.h"
+#include "election/base/gate-state.h"
 #include "election/base/version.h"
 
 static const struct tally *tally_of(const struct series *s)
@@ -61,6 +62,15 @@ static void put_role(const struct series *s)
 static void put_fence(const struct series *s)
 {
         series_put(s, !has_word(s->object, "state", "fenced"));
+}
+
+static void put_gate(const struct series *s)
+{
+        if (!json_object_get(s->object, "gate"))
+                return;
+        for (enum gate_state state = GATE_ON; state < GATE_STATES; state++)
+                series_put_for(s, "state", gate_state_name(state),
+                               has_word(s->object, "gate", gate_state_name(state)));
 }
 
 static void put_vip(const struct series *s)
@@ -370,6 +380,8 @@ const struct metric metrics_own[] = {
           "1 for this node's role in the service, 0 for the other roles." },
         { "failoverd_fence_result", OF_SELF, NULL, put_fence,
           "0 while this node cannot verify that it has released the service, otherwise 1." },
+        { "failoverd_gate_state", OF_SELF, NULL, put_gate,
+          "1 for the state of the kernel's gate on this node: on, off, unavailable, failing." },
         { "failoverd_vip_present", OF_SELF, NULL, put_vip,
           "1 if the service's virtual IPs are set on this node." },
         { "failoverd_eip_owner_match", OF_SELF, NULL, put_elastic_match,
