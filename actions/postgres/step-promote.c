@@ -267,7 +267,7 @@ static enum progress checkpoint_ask(struct agent *a, struct step *s)
 /* An error in the files is told while the server runs, which will not start with it. */
 static enum progress checkpoint_look(struct agent *a, struct step *s)
 {
-        return s->notes->before_restart ? stage_work(a, s, work_check_conf) : STEP_NEXT;
+        return s->notes->before_restart ? stage_work(a, s, work_check_restart) : STEP_NEXT;
 }
 
 static step_stage *const checkpoint_stages[] = { checkpoint_look, checkpoint_ask, NULL };

@@ -15,6 +15,7 @@ struct idle_mark {
         char conditions[40]; /* a hash of its settings and standbys; empty: there was no commit */
 };
 
+#define WORK_WOULD_NOT_START "the server would not start with these configuration files: "
 #define WORK_REPLAY_PAUSED "replay is paused: SELECT pg_wal_replay_resume()"
 
 /* Why a job has failed, where that tells what can help. */
@@ -82,6 +83,7 @@ work_job work_guard_plainly; /* the same by a file that is no link */
 work_job work_guard_notes; /* what is needed when others have started it then */
 work_job work_start; /* starts the server as a standby */
 work_job work_check_conf; /* whether a server would start with the files as they are now */
+work_job work_check_restart; /* the same, and what only a running server can find in them */
 work_job work_explain; /* fails with the reason why the server ended */
 work_job work_find_end; /* where the WAL ends behind order.lsn, into control.recovery_end */
 work_job work_restart; /* starts the server as the primary that it was */

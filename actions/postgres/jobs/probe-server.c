@@ -74,6 +74,22 @@ static int check_settings(struct work *w, PGconn *conn)
         return r < 0 || text[0] == '\0' ? r : work_fail(w, "%s", text);
 }
 
+/* A server that does not answer our questions may need the restart for just that reason. */
+int work_check_restart(struct work *w)
+{
+        _cleanup_(finishp) PGconn *conn = NULL;
+        char flaw[TEXT_SIZE];
+        int r = work_check_conf(w);
+
+        if (r < 0)
+                return r;
+        if (work_connect_locally(w, NULL, NULL, &conn) == 0 &&
+            work_ask(w, conn, flaws_sql, flaw) == 0 && flaw[0] != '\0')
+                return work_fail(w, WORK_WOULD_NOT_START "%s", flaw);
+        w->error[0] = '\0';
+        return 0;
+}
+
 static int check_admission(struct work *w, PGconn *conn, const struct member *m)
 {
         _cleanup_(freep) char *user = text_sql_quote(w->settings->replication_user);

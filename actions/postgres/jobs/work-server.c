@@ -197,7 +197,7 @@ int work_check_conf(struct work *w)
         if (!why)
                 return r;
         why += strlen("LOG:  ");
-        return work_fail(w, "the server would not start with these configuration files: %.*s",
+        return work_fail(w, WORK_WOULD_NOT_START "%.*s",
                          (int)strcspn(why, "\n"), why);
 }
 

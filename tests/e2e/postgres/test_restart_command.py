@@ -82,8 +82,12 @@ def test_error_in_the_files_closes_nothing(lab):
         check("nothing was shut down: the server would not start with these configuration files: "
               "invalid value for parameter" in said,
               said)
-        equal(node.postmaster(), server, "the server")
         set_in_file(node, "max_connections = " + connections)
+        set_in_file(node, "shared_preload_libraries = 'not_installed'")
+        said = restart(node, wanted=1)
+        check("nothing was shut down" in said and "library not_installed" in said, said)
+        equal(node.postmaster(), server, "the server")
+        set_in_file(node, "shared_preload_libraries = ''")
         restart(node)
         equal(node.sql("SHOW max_connections"), connections)
 
