@@ -52,14 +52,21 @@ static json_t *escapes_json(const struct api *a, const struct api_target *t,
         return list;
 }
 
+/*
+ * In a switchover the standbys lose their master, and the record names the old one until the new
+ * one has written its own. Nobody commits in that time, so nobody waits.
+ */
 static bool lacks_standbys(const struct api_target *t, const struct node_service_view *v)
 {
         unsigned n = 0;
 
+        if (v->lease == FAILOVER_LEASE_FREE || v->holder != v->sync.master ||
+            v->reports[v->holder].state != FAILOVER_MASTER)
+                return false;
         for (node_id id = 1; id <= (node_id)MEMBERS_MAX; id++)
                 n += node_set_has(v->sync.order.standbys, id) && is_heard(t, &v->reports[id]) &&
                      v->reports[id].streaming && v->reports[id].upstream == v->sync.master;
-        return v->lease != FAILOVER_LEASE_FREE && n < v->sync.order.number;
+        return n < v->sync.order.number;
 }
 
 /* sync goes on with the standbys that are left. */

@@ -3,10 +3,12 @@
 The table has one file for each kind of lab, test_incidents*.py, so that workers can share it. An incident is a
 generator: it causes the fault, yields, and repairs it. It yields the member to ask, unless that is the master."""
 
+import collections
 import contextlib
 import json
 import os
 import re
+import threading
 from pathlib import Path
 
 import pytest
@@ -21,6 +23,33 @@ NAMED_WITHIN = float(os.environ.get("NAMED_WITHIN", "inf"))
 
 def get(node, path):
     return run(*node.inside("curl", "-s", "--noproxy", "*", "http://127.0.0.1:4001" + path), check=False)
+
+
+Sighting = collections.namedtuple("Sighting", "asked answered member problem")
+
+
+class Watcher(threading.Thread):
+    """Polls one member's list of problems. A member that does not answer counts as a problem."""
+
+    def __init__(self, member, poll):
+        super().__init__(daemon=True)
+        self.member, self.poll, self.over = member, poll, threading.Event()
+        self.polls, self.sightings = 0, []
+        self.start()
+
+    def run(self):
+        while not self.over.wait(self.poll):
+            asked = now()
+            try:
+                problems = json.loads(get(self.member, "/v1/status"))["problems"]
+            except Exception as error:  # a thread that dies would see nothing
+                problems = [{"code": "no answer", "node": None, "text": repr(error)}]
+            self.polls += 1
+            self.sightings += [Sighting(asked, now(), self.member.name, problem) for problem in problems]
+
+    def end(self):
+        self.over.set()
+        self.join()
 
 
 def codes_in_status(node):

@@ -1,10 +1,8 @@
 """Load and planned switchovers raise no problem but those of the switchovers themselves."""
 
 import collections
-import json
 import os
 import re
-import threading
 import time
 
 import pytest
@@ -12,7 +10,7 @@ import pytest
 from expect import check, equal, now, run, wait_for
 from harness.labs import shared_lab
 from lab import PORT, SERVICE, VIP
-from monitoring.incidents import get, wait_quiet
+from monitoring.incidents import Watcher, wait_quiet
 from scripts.scriptlab import ScriptLab
 
 pytestmark = [pytest.mark.long, pytest.mark.own_lab, pytest.mark.needs("postgresql-common", "curl")]
@@ -42,37 +40,12 @@ ALLOWED = {
 }
 
 Switchover = collections.namedtuple("Switchover", "began ended old new")
-Sighting = collections.namedtuple("Sighting", "asked answered member problem")
 
 
 @shared_lab(on_disk=True)
 def lab(build):
     with ScriptLab(build) as lab:
         yield lab.start_pair()
-
-
-class Watcher(threading.Thread):
-    """Polls one member's list of problems. A member that does not answer counts as a problem."""
-
-    def __init__(self, member):
-        super().__init__(daemon=True)
-        self.member, self.over = member, threading.Event()
-        self.polls, self.sightings = 0, []
-        self.start()
-
-    def run(self):
-        while not self.over.wait(POLL):
-            asked = now()
-            try:
-                problems = json.loads(get(self.member, "/v1/status"))["problems"]
-            except Exception as error:  # a thread that dies would see nothing
-                problems = [{"code": "no answer", "node": None, "text": repr(error)}]
-            self.polls += 1
-            self.sightings += [Sighting(asked, now(), self.member.name, problem) for problem in problems]
-
-    def end(self):
-        self.over.set()
-        self.join()
 
 
 class Bench:
@@ -118,7 +91,7 @@ def test_only_the_switchovers_raise_problems(lab):
     bench = Bench(lab)
     for node in lab.nodes.values():
         wait_quiet(node)
-    watchers = [Watcher(node) for node in lab.nodes.values()]
+    watchers = [Watcher(node, POLL) for node in lab.nodes.values()]
     began, switchovers = now(), []
     old, new = lab.wait_whole()
     for i in range(1, SWITCHOVERS + 1):

@@ -11,9 +11,10 @@ import pytest
 
 from expect import check, equal, kill_pids, wait_for
 from harness.labs import shared_lab
-from lab import SERVICE
-from monitoring.incidents import POLL, added, get, live_through, table, wait_commits_wait, wait_quiet
+from lab import PORT, SERVICE
+from monitoring.incidents import POLL, Watcher, added, get, live_through, table, wait_commits_wait, wait_quiet
 from monitoring.watched import configured, paused, stopped
+from pairlab import firewall
 from scripts.scriptlab import ScriptLab, write
 
 pytestmark = pytest.mark.needs("postgresql-common", "curl")
@@ -197,6 +198,21 @@ def test_a_cancelled_test_commit_neither_passes_nor_counts_as_a_clients(lab):
         log = Path("/proc/%d/fd/2" % primary.postmaster()).read_text()
         check("ready to accept" in log and "canceling wait" not in log, log)
     wait_quiet(primary)
+
+
+@pytest.mark.long
+def test_a_synchronous_switchover_blocks_no_commits(lab):
+    with configured(lab, "replication = sync"):
+        for _ in range(3):
+            standby = lab.wait_whole()[1]
+            wait_for("synchronous commits", lambda: "commits wait for" in lab.witness.ctl("status", check=False),
+                     poll=POLL)
+            wait_quiet(lab.witness)
+            watcher = Watcher(lab.witness, poll=0)
+            lab.witness.ctl("switchover", SERVICE, "--to", standby.name)
+            wait_quiet(lab.witness)
+            watcher.end()
+            equal([s.problem["text"] for s in watcher.sightings if s.problem["code"] == "commits_blocked"], [])
 
 
 def commit_evidence(primary):
