@@ -48,8 +48,13 @@ json_t *problems_can_failover(const json_t *list, const json_t *service)
         answer = json_deep_copy(prospect);
         if (!problem)
                 return answer;
-        /* If it said no already, its reason has the details of each standby. */
-        if (!is_false(prospect, "possible") || json_is_null(possible))
+        if (problem_is(problem, PROBLEM_REJOINING))
+                (void)json_object_set_new(
+                        answer, "reason",
+                        json_sprintf("%s is still rejoining, which normally takes a few seconds",
+                                     text_at(problem, "node")));
+        else if (!is_false(prospect, "possible") || json_is_null(possible))
+                /* If it said no already, its reason has the details of each standby. */
                 (void)json_object_set(answer, "reason", json_object_get(problem, "text"));
         (void)json_object_update_new(answer,
                                      json_pack("{s:o, s:n, s:O}", "possible", possible, "successor",

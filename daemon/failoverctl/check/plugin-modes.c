@@ -146,8 +146,10 @@ static void judge_prospect(struct plugin *p, const json_t *service)
                 plugin_find(p, state, "%s (%" PRId64 " ready)", ctl_string(answer, "reason"), n);
                 return;
         }
-        plugin_find(p, PLUGIN_CRITICAL, "%s", ctl_string(answer, "reason"));
-        plugin_add_code(p, PLUGIN_CRITICAL, answer);
+        /* That follows each switchover, and becomes cannot_fail_over if it lasts. */
+        state = problem_is(answer, PROBLEM_REJOINING) ? PLUGIN_WARNING : PLUGIN_CRITICAL;
+        plugin_find(p, state, "%s", ctl_string(answer, "reason"));
+        plugin_add_code(p, state, answer);
 }
 
 static void judge_standby_lag(struct plugin *p, const json_t *node)
