@@ -69,6 +69,8 @@ static void put_proof(struct buffer *b, enum proof_kind kind, const struct proof
         buffer_put_u64(&blob, p->age);
         buffer_put_u64(&blob, p->ttl);
         buffer_put_string(&blob, p->text);
+        if (p->is_server_full)
+                buffer_put_u8(&blob, true);
         buffer_put_u8(b, EXTENSION_PROOF);
         buffer_put_blob(b, blob.bytes, blob.n);
         buffer_done(&blob);
@@ -88,6 +90,7 @@ static void get_proof(struct reader *r, struct proof ret[static PROOF_KINDS])
         p.age = reader_get_u64(&blob);
         p.ttl = reader_get_u64(&blob);
         reader_get_string(&blob, p.text, sizeof(p.text));
+        p.is_server_full = blob.n > 0 && reader_get_u8(&blob);
         r->failed |= blob.failed;
         if (kind >= PROOF_KINDS || state >= PROOF_STATES)
                 return;

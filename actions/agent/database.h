@@ -68,6 +68,7 @@ struct database {
         void (*look)(struct agent *a);
         void (*tend)(struct agent *a); /* behind that: what has time; or NULL */
         const struct task_kind *tasks[TASKS_MAX]; /* run after tend(), in this order */
+        unsigned more_proofs; /* a bit for each kind after PROOF_PROMOTION that it gives */
         enum role (*role)(const struct agent *a);
         /* zero where that is not known */
         void (*position)(const struct agent *a, struct position *ret);

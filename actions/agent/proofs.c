@@ -1,8 +1,6 @@
 /* Keeps the last result of each probe, and decides when a failure has lasted long enough. */
 #include "actions/agent/proofs.h"
 
-#include <stdio.h>
-
 #include "actions/agent/agent.h"
 #include "election/base/charset.h"
 
@@ -16,7 +14,7 @@ static bool applies(const struct agent *a, enum proof_kind kind)
 
         if (a->watch.state != WATCH_ALIVE || a->watch.foreign || role == ROLE_UNKNOWN)
                 return false;
-        return kind == PROOF_SETTINGS || (kind == PROOF_COMMIT) == (role == ROLE_PRIMARY);
+        return proof_applies(kind, role == ROLE_PRIMARY);
 }
 
 void proof_forget(struct agent *a, enum proof_kind kind)
@@ -56,7 +54,7 @@ static void note(struct agent *a, enum proof_kind kind, const struct proof *resu
 
 static void note_text(struct agent *a, enum proof_kind kind, struct proof result, const char *text)
 {
-        snprintf(result.text, sizeof(result.text), "%s", text);
+        proof_set_text(&result, text);
         note(a, kind, &result);
 }
 
@@ -73,6 +71,16 @@ void proof_fail(struct agent *a, enum proof_kind kind, const char *text)
 void proof_deny(struct agent *a, enum proof_kind kind, const char *text)
 {
         note_text(a, kind, (struct proof){ .state = PROOF_DENIED }, text);
+}
+
+void proof_skip(struct agent *a, enum proof_kind kind, const char *text)
+{
+        note_text(a, kind, (struct proof){ .state = PROOF_UNPROVED }, text);
+}
+
+void proof_replay_is_delayed(struct agent *a, const char *text)
+{
+        note_text(a, PROOF_REPLAY, (struct proof){ .state = PROOF_DELAYED }, text);
 }
 
 void proof_commit_waits(struct agent *a, enum commit_wait wait, const char *text)
@@ -136,11 +144,17 @@ static json_t *proof_json(const struct agent *a, enum proof_kind kind)
         usec_t interval = kind == PROOF_COMMIT ? PROOF_COMMIT_INTERVAL : PROOF_INTERVAL;
         usec_t ttl = interval + SLACK + 2 * a->settings.health_interval;
 
-        return json_pack("{s:s, s:I, s:I, s:s, s:s*}", "state", proof_state_names[p->state], "at",
-                         (json_int_t)a->proofs.at[kind].usec, "until",
+        return json_pack("{s:s, s:I, s:I, s:s, s:s*, s:o*}", "state", proof_state_names[p->state],
+                         "at", (json_int_t)a->proofs.at[kind].usec, "until",
                          (json_int_t)instant_after(a->proofs.at[kind], ttl).usec, "text", p->text,
                          "waits_for",
-                         p->wait != COMMIT_WAIT_NONE ? commit_wait_names[p->wait] : NULL);
+                         p->wait != COMMIT_WAIT_NONE ? commit_wait_names[p->wait] : NULL,
+                         "server_full", p->is_server_full ? json_true() : NULL);
+}
+
+static bool is_offered(const struct agent *a, enum proof_kind kind)
+{
+        return kind <= PROOF_PROMOTION || (a->database->more_proofs & 1U << kind);
 }
 
 json_t *proofs_json(struct agent *a)
@@ -148,6 +162,8 @@ json_t *proofs_json(struct agent *a)
         json_t *all = json_object();
 
         for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++) {
+                if (!is_offered(a, kind))
+                        continue;
                 if (!applies(a, kind) || a->proofs.list[kind].state == PROOF_NOT_OFFERED)
                         proof_forget(a, kind);
                 (void)json_object_set_new(all, proof_kind_names[kind],

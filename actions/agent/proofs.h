@@ -22,6 +22,8 @@ struct proofs {
 void proof_pass(struct agent *a, enum proof_kind kind, const char *text);
 void proof_fail(struct agent *a, enum proof_kind kind, const char *text);
 void proof_deny(struct agent *a, enum proof_kind kind, const char *text);
+void proof_skip(struct agent *a, enum proof_kind kind, const char *text);
+void proof_replay_is_delayed(struct agent *a, const char *text);
 void proof_commit_waits(struct agent *a, enum commit_wait wait, const char *text);
 /* The last result no longer says anything. */
 void proof_forget(struct agent *a, enum proof_kind kind);

@@ -171,8 +171,8 @@ void work_prove(struct work *w, enum proof_kind kind, int r, const char *text)
         struct proof *p = &w->proofs[kind];
 
         p->state = r < 0 ? PROOF_FAILED : PROOF_PASSED;
-        snprintf(p->text, sizeof(p->text), "%.*s", PROOF_TEXT_SIZE - 1, r < 0 ? w->error : text);
-        p->text[strcspn(p->text, "\n")] = '\0';
+        p->is_server_full = r < 0 && w->is_server_full;
+        proof_set_text(p, r < 0 ? w->error : text);
 }
 
 static void print_json(json_t *object)

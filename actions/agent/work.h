@@ -54,6 +54,7 @@ struct work {
         bool diverged;
         char error[TEXT_SIZE];
         struct findings *found;
+        bool is_server_full; /* the last login failed for lack of a free connection */
         struct proof *proofs; /* PROOF_KINDS of them */
         void (*on_output)(const char *bytes); /* what a program says, as it comes; or NULL */
 };

@@ -34,6 +34,7 @@ static enum refusal refusal_of_code(const char *code)
                 /* object_not_in_prerequisite_state: datallowconn is false */
                 { "55000", REFUSAL_DATABASE },
                 { "28", REFUSAL_ACCESS }, /* invalid_authorization_specification */
+                { "53300", REFUSAL_FULL }, /* too_many_connections */
                 { "57P03", REFUSAL_NONE }, /* cannot_connect_now */
         };
 

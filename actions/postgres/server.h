@@ -14,6 +14,7 @@
 #include "actions/postgres/probe.h"
 #include "actions/postgres/readers.h"
 #include "actions/postgres/receivers.h"
+#include "actions/postgres/replay.h"
 #include "actions/postgres/session.h"
 #include "actions/postgres/shutdown.h"
 #include "actions/postgres/tasks/access.h"

@@ -41,6 +41,7 @@ enum column {
         COLUMN_PAUSED,
         COLUMN_HAS_MORE,
         COLUMN_IS_DELAYED,
+        COLUMN_SENDER_IS_SILENT,
         COLUMN_VERSION,
         COLUMN_COUNT,
 };
@@ -72,6 +73,9 @@ const char view_sql[] =
         "   WHERE wait_event IN ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream'))"
         " END,"
         " current_setting('recovery_min_apply_delay') <> '0',"
+        /* After half of this timeout, a receiver asks its sender for a sign of life. */
+        " now() - w.last_msg_receipt_time > interval '2 s' +"
+        "  nullif(current_setting('wal_receiver_timeout'), '0')::interval / 2,"
         " current_setting('server_version_num') FROM pg_stat_get_wal_receiver() w";
 
 static const char *text_of(const PGresult *result, enum column column)
@@ -140,6 +144,8 @@ static void take_standby(struct agent *a, const PGresult *result)
         v->has_archive = is_true(result, COLUMN_HAS_ARCHIVE);
         v->paused = is_true(result, COLUMN_PAUSED);
         v->is_delayed = is_true(result, COLUMN_IS_DELAYED);
+        v->pings_sender = *text_of(result, COLUMN_SENDER_IS_SILENT) != '\0';
+        v->sender_is_silent = is_true(result, COLUMN_SENDER_IS_SILENT);
         v->has_more = is_true(result, COLUMN_HAS_MORE);
         v->frozen = is_true(result, COLUMN_FROZEN) && !v->receiver;
         snprintf(v->upstream, sizeof(v->upstream), "%s", text_of(result, COLUMN_SENDER_HOST));
@@ -219,7 +225,7 @@ static void on_answer(const PGresult *result, int error, const char *why, void *
         else
                 judge(a, true, "");
         if (ok)
-                replay_look(a);
+                standby_look(a);
         status_send(a, false);
         step_poll(a);
         if (ok && a->server->pulse.hurry)

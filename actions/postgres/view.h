@@ -14,6 +14,8 @@ struct view {
         bool streaming;
         uint32_t streamer; /* process of the receiver that says that it streams, or 0 */
         struct instant streams_since;
+        bool pings_sender; /* the receiver does, when nothing arrives */
+        bool sender_is_silent; /* for longer than such a ping takes */
         bool has_archive; /* WAL may come from there, too */
         bool frozen;
         bool paused; /* replay is, by hand or because a setting is too low */

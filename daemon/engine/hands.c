@@ -297,7 +297,8 @@ static void read_proof(const json_t *proof, struct proof *ret)
         ret->wait = waits_for ? index_of(waits_for, commit_wait_names, COMMIT_WAIT_UNKNOWN) : COMMIT_WAIT_NONE;
         ret->age = instant_until(clock_now(), at);
         ret->ttl = instant_until(until, at);
-        (void)snprintf(ret->text, sizeof(ret->text), "%s", text ? text : ""); /* may be cut */
+        ret->is_server_full = message_is_true(proof, "server_full");
+        proof_set_text(ret, text ? text : "");
 }
 
 static void read_status(const struct conf *conf, const json_t *message,

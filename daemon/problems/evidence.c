@@ -88,7 +88,7 @@ static void add_proofs(const struct subject *s, const json_t *service, const jso
 {
         for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++) {
                 const char *name = proof_kind_names[kind];
-                const json_t *proof = json_object_get(json_object_get(node, "proofs"), name);
+                const json_t *proof = proof_at(node, kind);
                 bool is_missing = is_word(proof, "state", "denied") ||
                                   (proof_is_old(proof) && !is_word(proof, "state", "failed"));
 

@@ -29,11 +29,12 @@ void problems_of_disk_space(const struct subject *s, const json_t *disk, const c
 /* Returns whether one of the node's failed proofs says the same as @reason. */
 bool problems_of_failed_proofs(const struct subject *s, const json_t *service, const json_t *node,
                                const char *reason);
+void problems_of_delay(const struct subject *s, const json_t *service, const json_t *node);
 void problems_of_missing_proofs(const struct subject *s, const json_t *node);
 void problems_of_replication(const struct subject *s, const json_t *replication);
 
-/* Whether a node in that role has to give the proof, if its agent offers it. */
-bool proof_applies(enum proof_kind kind, bool is_master);
+/* NULL if the member or its agent knows nothing of it. */
+const json_t *proof_at(const json_t *node, enum proof_kind kind);
 /* For an entry of a node's "proofs". */
 bool proof_is_old(const json_t *proof);
 

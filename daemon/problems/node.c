@@ -85,12 +85,27 @@ static void judge_checks(const struct subject *s, const json_t *node)
                     text_at(checks, "problem"));
 }
 
-static void judge_standby(const struct subject *s, const json_t *node)
+static void add_divergence(const struct subject *s, const json_t *service, const json_t *node)
 {
+        json_t *problem = problem_add(s, PROBLEM_DIVERGED, "%s has diverged from the master: %s",
+                                      s->node, text_at(node, "divergence"));
+
+        if (is_true(node, "other_timeline"))
+                problem_advise(problem, "failoverd rejoins it %s",
+                               is_true(service, "paused")
+                                       ? "when you resume the service"
+                                       : "by itself; if this lasts, read the journal on that node");
+}
+
+static void judge_standby(const struct subject *s, const json_t *service, const json_t *node)
+{
+        bool is_stall_said = is_word(proof_at(node, PROOF_RECEIVER), "state", "failed");
+
         if (has_text(node, "divergence"))
-                problem_add(s, PROBLEM_DIVERGED, "%s has diverged from the master: %s", s->node,
-                            text_at(node, "divergence"));
-        if (is_true(node, "streaming") && number_at(node, "lag_ms") > STALL_MAX_MSEC &&
+                add_divergence(s, service, node);
+        problems_of_delay(s, service, node);
+        if (!is_stall_said && is_true(node, "streaming") &&
+            number_at(node, "lag_ms") > STALL_MAX_MSEC &&
             number_at(node, "still_ms") > STALL_MAX_MSEC)
                 problem_add(
                         s, PROBLEM_STANDBY_STALLED,
@@ -209,7 +224,7 @@ void problems_of_node(const struct subject *s, const json_t *service, const json
                             s->service);
                 return;
         }
-        judge_standby(s, node);
+        judge_standby(s, service, node);
         if (judge_obstacle(s, node) || is_word(node, "divergence", reason))
                 reason = ""; /* it has been said */
         if (!is_true(service, "database"))

@@ -70,6 +70,9 @@ static const struct {
         [PROBLEM_REPLAY_STALLED]      = { "replay_stalled",      WARNING,  "resume it, or end the session that is in its way" },
         [PROBLEM_CANNOT_PROMOTE]      = { "cannot_promote",      WARNING,  "run \"failoverctl preflight\" there" },
         [PROBLEM_STANDBY_STALLED]     = { "standby_stalled",     WARNING,  "check the network, and read the database's log on that node" },
+        [PROBLEM_STANDBY_CLOSED]      = { "standby_closed",      WARNING,  "check the standby's firewall, listen address and access rules, and the password file on the master" },
+        [PROBLEM_REPLAY_DELAYED]      = { "replay_delayed",      WARNING,  "remove the cause of the delay, or give a standby that keeps up a higher priority" },
+        [PROBLEM_CONNECTIONS_FULL]    = { "connections_full",    WARNING,  "end idle sessions on that database, or raise its connection limit" },
         [PROBLEM_EVIDENCE_PENDING]    = { "evidence_pending",    NOTICE,   "wait a few seconds" },
         [PROBLEM_EVIDENCE_MISSING]    = { "evidence_missing",    WARNING,  "check whether that database still answers new connections" },
 };

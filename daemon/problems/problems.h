@@ -67,6 +67,9 @@ enum problem_code {
         PROBLEM_REPLAY_STALLED,
         PROBLEM_CANNOT_PROMOTE,
         PROBLEM_STANDBY_STALLED,
+        PROBLEM_STANDBY_CLOSED,
+        PROBLEM_REPLAY_DELAYED,
+        PROBLEM_CONNECTIONS_FULL,
         PROBLEM_EVIDENCE_PENDING,
         PROBLEM_EVIDENCE_MISSING,
         PROBLEM_CODES,
@@ -115,4 +118,5 @@ json_t *problems_can_failover(const json_t *list, const json_t *service);
 
 /* For an entry of a service's "nodes". */
 bool problems_node_has(const json_t *node, enum condition condition);
+bool problems_node_is_delayed(const json_t *node);
 bool problems_node_is_silent(const json_t *service, const json_t *node);

@@ -13,6 +13,8 @@ static const struct {
         [PROOF_CREDENTIALS] = { PROBLEM_CREDENTIALS_FAIL, "could not rejoin the master",  "can log in to the master" },
         [PROOF_REPLAY]      = { PROBLEM_REPLAY_STALLED,   "does not apply what it receives", "applies what it receives" },
         [PROOF_PROMOTION]   = { PROBLEM_CANNOT_PROMOTE,   "is not ready for a promotion", "could be promoted" },
+        [PROOF_STANDBYS]    = { PROBLEM_STANDBY_CLOSED,   "could not follow a standby after a switchover", "can log in to its standbys" },
+        [PROOF_RECEIVER]    = { PROBLEM_STANDBY_STALLED,  "hears nothing from the master", "hears from the master" },
 };
 
 static const struct {
@@ -25,9 +27,9 @@ static const struct {
 };
 /* clang-format on */
 
-bool proof_applies(enum proof_kind kind, bool is_master)
+const json_t *proof_at(const json_t *node, enum proof_kind kind)
 {
-        return kind == PROOF_SETTINGS || (kind == PROOF_COMMIT) == is_master;
+        return json_object_get(json_object_get(node, "proofs"), proof_kind_names[kind]);
 }
 
 bool proof_is_old(const json_t *proof)
@@ -38,9 +40,7 @@ bool proof_is_old(const json_t *proof)
 /* NULL if it does not apply, or if the member or its agent knows nothing of it. */
 static const json_t *proof_of(const struct subject *s, const json_t *node, enum proof_kind kind)
 {
-        return proof_applies(kind, s->is_master)
-                       ? json_object_get(json_object_get(node, "proofs"), proof_kind_names[kind])
-                       : NULL;
+        return proof_applies(kind, s->is_master) ? proof_at(node, kind) : NULL;
 }
 
 static void add_waiting(const struct subject *s, const json_t *service, const json_t *node,
@@ -60,25 +60,32 @@ static void add_waiting(const struct subject *s, const json_t *service, const js
                        "%s", waits[wait].advice);
 }
 
-/* These are the servers' own words. A message in another language gets the general advice. */
-static bool is_connection_limit(const char *text)
+/* If even the test commit finds no connection, clients surely find none. */
+static void add_full(const struct subject *s, enum proof_kind kind, const char *text)
 {
-        static const char *const phrases[] = { "too many clients", "too many connections",
-                                               "connection slots",
-                                               "requested standby connections" };
+        json_t *problem = problem_add(s, PROBLEM_CONNECTIONS_FULL,
+                                      "a probe on %s finds no free connection%s%s", s->node,
+                                      colon_before(text), text);
 
-        for (size_t i = 0; i < sizeof(phrases) / sizeof(phrases[0]); i++)
-                if (strcasestr(text, phrases[i]))
-                        return true;
-        return false;
+        if (kind == PROOF_COMMIT)
+                problem_escalate(problem);
 }
 
-static void add_connection_limit(const struct subject *s, const char *text)
+static bool is_up(const json_t *service, const json_t *node)
 {
-        problem_advise(problem_add(s, PROBLEM_CREDENTIALS_FAIL,
-                                   "the master has no free connection for the database on %s: %s",
-                                   s->node, text),
-                       "end idle sessions on the master, or raise its connection limit");
+        return !problems_node_is_silent(service, node) && is_true(node, "healthy");
+}
+
+/* The master goes on trying a standby that has died, until it drops the connection. */
+static bool may_be_standbys_death(const json_t *service)
+{
+        const json_t *node;
+        size_t i;
+
+        json_array_foreach(json_object_get(service, "nodes"), i, node)
+                if (is_true(node, "streaming") && !is_up(service, node))
+                        return true;
+        return false;
 }
 
 bool problems_of_failed_proofs(const struct subject *s, const json_t *service, const json_t *node,
@@ -92,16 +99,50 @@ bool problems_of_failed_proofs(const struct subject *s, const json_t *service, c
 
                 if (!is_word(proof, "state", "failed"))
                         continue;
+                if (kind == PROOF_STANDBYS && may_be_standbys_death(service))
+                        continue;
                 if (kind == PROOF_COMMIT && has_text(node, "commits_wait_for"))
                         add_waiting(s, service, node, text);
-                else if (kind == PROOF_CREDENTIALS && is_connection_limit(text))
-                        add_connection_limit(s, text);
+                else if (is_true(proof, "server_full"))
+                        add_full(s, kind, text);
                 else
                         problem_add(s, kinds[kind].code, "the database on %s %s%s%s", s->node,
                                     kinds[kind].failure, colon_before(text), text);
                 has_said_reason |= strcmp(text, reason) == 0;
         }
         return has_said_reason;
+}
+
+bool problems_node_is_delayed(const json_t *node)
+{
+        return is_word(proof_at(node, PROOF_REPLAY), "state", "delayed");
+}
+
+/*
+ * Standbys are ranked by what they have received, which is mostly the same, and then by priority.
+ * The successor of the moment is no guide: under load it changes with each report.
+ */
+static bool has_better_standby(const json_t *service, const json_t *delayed)
+{
+        const json_t *node;
+        size_t i;
+
+        json_array_foreach(json_object_get(service, "nodes"), i, node)
+                if (is_true(node, "streaming") && is_up(service, node) &&
+                    !problems_node_is_delayed(node) &&
+                    number_at(node, "priority") > number_at(delayed, "priority"))
+                        return true;
+        return false;
+}
+
+void problems_of_delay(const struct subject *s, const json_t *service, const json_t *node)
+{
+        const char *text = text_at(proof_of(s, node, PROOF_REPLAY), "text");
+
+        if (!s->is_master && problems_node_is_delayed(node) && !has_better_standby(service, node))
+                problem_add(s, PROBLEM_REPLAY_DELAYED,
+                            "a failover to %s would have to wait for its delayed replay%s%s",
+                            s->node, colon_before(text), text);
 }
 
 /* One problem for the node: its probes mostly lack a result for the same reason. */

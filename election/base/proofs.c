@@ -1,14 +1,39 @@
-/* The names of proofs and their results. */
+/* The names of proofs, whom they apply to, and their texts. */
 #include "election/base/proofs.h"
 
+#include <stdio.h>
+#include <string.h>
+
 const char *const proof_kind_names[PROOF_KINDS] = {
-        "commit", "settings", "credentials", "replay", "promotion",
+        "commit", "settings", "credentials", "replay", "promotion", "standbys", "receiver",
 };
 
 const char *const proof_state_names[PROOF_STATES] = {
-        "none", "pending", "passed", "failed", "denied", "unproved",
+        "none", "pending", "passed", "failed", "denied", "unproved", "delayed",
 };
 
 const char *const commit_wait_names[COMMIT_WAITS] = {
         "nothing", "standby", "disk", "lock", "unknown",
 };
+
+bool proof_applies(enum proof_kind kind, bool is_master)
+{
+        bool is_for_master = kind == PROOF_COMMIT || kind == PROOF_STANDBYS;
+
+        return kind == PROOF_SETTINGS || is_for_master == is_master;
+}
+
+void proof_set_text(struct proof *p, const char *text)
+{
+        size_t n = strcspn(text, "\n");
+        const char *ellipsis = "";
+
+        if (n >= sizeof(p->text)) {
+                size_t room = sizeof(p->text) - sizeof("...");
+                const char *space = memrchr(text, ' ', room + 1);
+
+                n = space ? (size_t)(space - text) : room;
+                ellipsis = "...";
+        }
+        (void)snprintf(p->text, sizeof(p->text), "%.*s%s", (int)n, text, ellipsis);
+}

@@ -4,9 +4,11 @@
  */
 #pragma once
 
+#include <stdbool.h>
+
 #include "election/base/time.h"
 
-enum { PROOF_TEXT_SIZE = 160 };
+enum { PROOF_TEXT_SIZE = 160 }; /* a format: members reject a longer text */
 
 /* Members send the numbers of these three enums to each other, so they are a format. */
 enum proof_kind {
@@ -15,6 +17,8 @@ enum proof_kind {
         PROOF_CREDENTIALS, /* a standby can log in to the master, to replicate and to be rebuilt */
         PROOF_REPLAY, /* a standby applies what it receives */
         PROOF_PROMOTION, /* a standby has what a promotion needs */
+        PROOF_STANDBYS, /* the master can log in to its standbys, as it must after a switchover */
+        PROOF_RECEIVER, /* a standby hears from the master, even if that is idle */
         PROOF_KINDS,
 };
 
@@ -25,6 +29,7 @@ enum proof_state {
         PROOF_FAILED,
         PROOF_DENIED, /* the database does not let the agent run the probe */
         PROOF_UNPROVED, /* the probe is left out on purpose */
+        PROOF_DELAYED, /* of PROOF_REPLAY: it works, but is far behind */
         PROOF_STATES,
 };
 
@@ -44,7 +49,14 @@ struct proof {
         usec_t age; /* of the result, or of the wait for one, when its carrier was made */
         usec_t ttl; /* at this age it counts as missing */
         char text[PROOF_TEXT_SIZE];
+        bool is_server_full; /* it has failed because a server had no free connection */
 };
+
+/* Whether a node in that role has to give the proof, if its agent offers it. */
+bool proof_applies(enum proof_kind kind, bool is_master);
+
+/* Takes the first line of @text. One that is too long ends with a whole word and "...". */
+void proof_set_text(struct proof *p, const char *text);
 
 /* The names in the agent protocol and in the status. */
 extern const char *const proof_kind_names[PROOF_KINDS];

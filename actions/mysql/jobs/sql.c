@@ -1,6 +1,7 @@
 /* The blocking half of the library, for jobs: the agent kills one that takes too long. */
 #include "actions/mysql/jobs/sql.h"
 
+#include <mysqld_error.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -20,6 +21,12 @@ const struct dialect *sql_dialect(MYSQL *m)
         return dialect_of(mysql_get_server_info(m));
 }
 
+static bool is_connection_limit(unsigned error)
+{
+        return error == ER_CON_COUNT_ERROR || error == ER_TOO_MANY_USER_CONNECTIONS ||
+               error == ER_USER_LIMIT_REACHED;
+}
+
 static int connect_to(struct work *w, const char *whom, const char *host, const char *user,
                       const char *password, unsigned port, const char *socket, unsigned answer,
                       MYSQL **ret)
@@ -30,8 +37,11 @@ static int connect_to(struct work *w, const char *whom, const char *host, const 
         if (!m || mysql_options(m, MYSQL_OPT_CONNECT_TIMEOUT, &connect) != 0 ||
             mysql_options(m, MYSQL_OPT_READ_TIMEOUT, &answer) != 0)
                 return work_fail(w, "out of memory for a connection");
-        if (!mysql_real_connect(m, host, user, password, NULL, port, socket, 0))
+        w->is_server_full = false;
+        if (!mysql_real_connect(m, host, user, password, NULL, port, socket, 0)) {
+                w->is_server_full = is_connection_limit(mysql_errno(m));
                 return work_fail(w, "cannot connect to %s: %s", whom, mysql_error(m));
+        }
         if (!sql_dialect(m))
                 return work_fail(w, "%s has version %s: " DIALECTS, whom, mysql_get_server_info(m));
         *ret = TAKE_PTR(m);

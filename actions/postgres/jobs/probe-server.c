@@ -50,6 +50,9 @@ static const char read_only_sql[] =
         "  WHERE lower(name) = 'default_transaction_read_only' ORDER BY seqno DESC LIMIT 1) latest"
         " WHERE setting ~* '^(on|t|y|1)' AND pg_is_in_recovery()";
 
+static const char streaming_sql[] =
+        "SELECT application_name FROM pg_stat_replication WHERE state = 'streaming'";
+
 static void clearp(PGresult **r)
 {
         PQclear(*r);
@@ -153,13 +156,57 @@ static int check_rewind_rights(struct work *w)
                          w->settings->replication_user, w->order.primary.name);
 }
 
-int work_probe_credentials(struct work *w)
+/* What a standby of order.primary needs. */
+static int check_logins(struct work *w)
 {
         int r = source_try_replication(w);
 
-        if (r == 0)
-                r = check_rewind_rights(w);
-        work_prove(w, PROOF_CREDENTIALS, r,
+        return r < 0 ? r : check_rewind_rights(w);
+}
+
+int work_probe_credentials(struct work *w)
+{
+        work_prove(w, PROOF_CREDENTIALS, check_logins(w),
                    "this standby can log in to the master for replication and for pg_rewind");
+        return 0;
+}
+
+static bool lists(const PGresult *names, const char *name)
+{
+        for (int i = 0; i < PQntuples(names); i++)
+                if (strcmp(PQgetvalue(names, i, 0), name) == 0)
+                        return true;
+        return false;
+}
+
+/* A standby that does not stream has a problem of its own, and may well be closed. */
+int work_probe_standbys(struct work *w)
+{
+        const struct settings *s = w->settings;
+        _cleanup_(finishp) PGconn *conn = NULL;
+        _cleanup_(clearp) PGresult *streaming = NULL;
+        unsigned n_tried = 0;
+        int r;
+
+        r = work_connect_locally(w, NULL, NULL, &conn);
+        if (r < 0)
+                return r;
+        streaming = PQexec(conn, streaming_sql);
+        if (PQresultStatus(streaming) != PGRES_TUPLES_OK)
+                return work_fail(w, "%s", PQerrorMessage(conn));
+        PQfinish(TAKE_PTR(conn));
+
+        for (size_t i = 0; r == 0 && i < s->n_members; i++) {
+                if (&s->members[i] == settings_self(s) || !lists(streaming, s->members[i].name))
+                        continue;
+                w->order.primary = s->members[i];
+                r = check_logins(w);
+                n_tried++;
+        }
+        work_prove(w, PROOF_STANDBYS, r,
+                   n_tried > 0 ? "the master can log in to each standby that streams from it"
+                               : "no standby streams from the master");
+        if (n_tried == 0)
+                w->proofs[PROOF_STANDBYS].state = PROOF_UNPROVED;
         return 0;
 }

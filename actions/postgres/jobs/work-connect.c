@@ -67,6 +67,16 @@ static PGconn *connect_verbosely(const char *conninfo)
         return conn;
 }
 
+/* libpq begins with the server's address, which is of no interest once that has answered. */
+static const char *reason_of(const PGconn *conn, enum refusal refusal, const char *message)
+{
+        const char *answer = strstr(message, " failed: ");
+
+        if (conn && PQstatus(conn) != CONNECTION_BAD)
+                return "no answer in time";
+        return answer && refusal != REFUSAL_NONE ? answer + strlen(" failed: ") : message;
+}
+
 int work_connect(struct work *w, const char *whom, const char *conninfo, const char *dbname,
                  enum refusal *ret_refusal, PGconn **ret)
 {
@@ -78,6 +88,7 @@ int work_connect(struct work *w, const char *whom, const char *conninfo, const c
         buffer_put_text(&whole, conninfo);
         text_conninfo_put(&whole, "dbname", dbname);
         buffer_put_u8(&whole, '\0');
+        w->is_server_full = false;
         conn = connect_verbosely((const char *)whole.bytes);
         if (conn && PQstatus(conn) == CONNECTION_OK) {
                 PQsetNoticeProcessor(conn, ignore_notice, NULL);
@@ -85,12 +96,13 @@ int work_connect(struct work *w, const char *whom, const char *conninfo, const c
                 return 0;
         }
         refusal = refusal_read(conn, why);
+        w->is_server_full = refusal == REFUSAL_FULL;
         if (ret_refusal)
                 *ret_refusal = refusal;
         if (refusal == REFUSAL_ACCESS)
                 passfile_describe_flaw(w->settings, flaw);
-        return work_fail(w, "cannot connect to %s: %.180s%s%s", whom,
-                         why[0] ? why : "no answer in time", flaw[0] ? "; " : "", flaw);
+        return work_fail(w, "cannot connect to %s: %.180s%s%s", whom, reason_of(conn, refusal, why),
+                         flaw[0] ? "; " : "", flaw);
 }
 
 static int find_database(struct work *w, const char *whom, const char *conninfo,

@@ -72,7 +72,8 @@ static bool is_due(const struct agent *a)
 
         if (a->closing.active || a->watch.state != WATCH_ALIVE || a->watch.foreign)
                 return false;
-        return (refused && session_refusal(refused) != REFUSAL_OTHER) ||
+        return (refused && session_refusal(refused) != REFUSAL_OTHER &&
+                session_refusal(refused) != REFUSAL_FULL) ||
                (a->server->access.is_wanted && !a->step && a->server->view.known);
 }
 

@@ -1,9 +1,10 @@
-/* When the probes run, and the one proof that needs no job. */
+/* When the probes run, and the proofs that need no job. */
 #include "actions/postgres/tasks/proofs.h"
 
 #include "actions/postgres/server.h"
 
-#define STANDS_STILL (5 * USEC_PER_SEC)
+/* Shorter than the others: behind a firewall, a failure takes two connect timeouts to count. */
+#define STANDBYS_INTERVAL (5 * USEC_PER_SEC)
 
 /*
  * While WAL is written, a disk that does not answer counts only as slow. If pg_wal is on another
@@ -67,29 +68,52 @@ const struct task_kind credentials_probe = {
         .on_done = proofs_take,
 };
 
-/*
- * What was received may end in the middle of a record, which cannot be replayed yet. So replay is
- * stuck only if still more has arrived since it fell behind.
- */
-void replay_look(struct agent *a)
+static bool may_visit_standbys(const struct agent *a)
 {
-        const struct view *v = &a->server->view;
-        struct replay *r = &a->server->replay;
+        return proofs_may_probe(a) && server_role(a) == ROLE_PRIMARY;
+}
 
-        if (r->replayed != v->replayed || r->received == 0)
-                *r = (struct replay){ .replayed = v->replayed,
-                                      .received = v->lsn > v->replayed ? v->lsn : 0,
-                                      .since = v->asked };
+const struct task_kind standbys_probe = {
+        .job = work_probe_standbys,
+        .interval = STANDBYS_INTERVAL,
+        .limit = PROOF_LIMIT,
+        .is_due = may_visit_standbys,
+        .on_done = proofs_take,
+};
+
+static void judge_receiver(struct agent *a, const struct view *v)
+{
+        if (!v->streaming)
+                proof_forget(a, PROOF_RECEIVER);
+        else if (!v->pings_sender)
+                proof_skip(a, PROOF_RECEIVER, "wal_receiver_timeout is 0");
+        else if (v->sender_is_silent)
+                proof_fail(a, PROOF_RECEIVER, "its WAL receiver gets neither WAL nor keepalives");
+        else
+                proof_pass(a, PROOF_RECEIVER, "this standby hears from the master");
+}
+
+static void judge_replay(struct agent *a, const struct view *v)
+{
+        const struct replay_sample sample = { v->lsn, v->replayed, v->asked };
+        enum replay_pace pace = replay_judge(&a->server->replay, &sample);
+
         if (v->paused)
                 proof_fail(a, PROOF_REPLAY, WORK_REPLAY_PAUSED);
         else if (v->is_delayed)
-                proof_pass(a, PROOF_REPLAY,
-                           "replay is not paused; recovery_min_apply_delay delays it");
-        else if (r->received == 0 || v->lsn == r->received ||
-                 !instant_reached(instant_after(r->since, STANDS_STILL), v->asked))
-                proof_pass(a, PROOF_REPLAY, "this standby replays the WAL that it receives");
-        else
+                proof_replay_is_delayed(a, "recovery_min_apply_delay is set");
+        else if (pace == REPLAY_STANDS_STILL)
                 proof_fail(
                         a, PROOF_REPLAY,
                         "WAL arrives, but is not replayed; a query on the standby can delay replay for up to max_standby_streaming_delay");
+        else if (pace == REPLAY_IS_BEHIND)
+                proof_replay_is_delayed(a, "WAL is replayed more than 10 s after it arrives");
+        else
+                proof_pass(a, PROOF_REPLAY, "this standby replays the WAL that it receives");
+}
+
+void standby_look(struct agent *a)
+{
+        judge_receiver(a, &a->server->view);
+        judge_replay(a, &a->server->view);
 }

@@ -3,14 +3,7 @@
 
 #include "actions/agent/agent.h"
 
-/* How replay gets on. */
-struct replay {
-        uint64_t replayed;
-        uint64_t received; /* when replay was first seen behind at that position, or 0 */
-        struct instant since;
-};
+extern const struct task_kind commit_probe, server_probe, credentials_probe, standbys_probe;
 
-extern const struct task_kind commit_probe, server_probe, credentials_probe;
-
-/* Judges a standby's replay by the answer that has just come. */
-void replay_look(struct agent *a);
+/* Judges a standby's receiver and replay by the answer that has just come. */
+void standby_look(struct agent *a);

@@ -11,6 +11,16 @@ static void set(json_t *o, const char *key, json_t *value)
         (void)json_object_set_new(o, key, value); /* without a value there is no key */
 }
 
+/* Such a database is an old master, or has missed a promotion. failoverd rejoins it. */
+static bool is_on_other_timeline(const struct failover_report *r,
+                                 const struct failover_report *master)
+{
+        return position_is_known(&r->position) && position_is_known(&master->position) &&
+               position_compare(&r->position, &master->position, NULL) == POSITION_DIVERGED &&
+               r->n_errant == 0 && !r->streaming &&
+               !(r->conditions & (CONDITION_REJOINING | CONDITION_AHEAD));
+}
+
 /* What @r has that @master never had, in words; or null. */
 static json_t *divergence_json(const struct failover_report *r,
                                const struct failover_report *master)
@@ -25,8 +35,7 @@ static json_t *divergence_json(const struct failover_report *r,
                 return json_null();
         if (relation == POSITION_OTHER_SYSTEM)
                 return json_string("its database is not a copy of the master's");
-        if (relation == POSITION_DIVERGED && !r->streaming &&
-            !(r->conditions & CONDITION_REJOINING))
+        if (is_on_other_timeline(r, master))
                 return json_sprintf("it is on timeline %" PRIu64 ", the master on %" PRIu64,
                                     r->position.timeline, master->position.timeline);
         return json_null();
@@ -49,6 +58,7 @@ static void add_to_standby(json_t *node, const struct tally *tally,
         uint64_t lag;
 
         set(node, "divergence", divergence_json(r, master));
+        set(node, "other_timeline", json_boolean(is_on_other_timeline(r, master)));
         set(node, "still_ms", api_json_msec(instant_until(r->heard, tally->standstills[id].since)));
         if (api_lag(v, id, &lag) && lag <= master->position.lsn)
                 set(node, "lag_ms",
@@ -64,11 +74,12 @@ static json_t *proofs_json(const struct failover_report *r, struct instant now)
 
                 if (p->state != PROOF_NOT_OFFERED)
                         set(all, proof_kind_names[kind],
-                            json_pack("{s:s, s:o, s:o, s:o}", "state", proof_state_names[p->state],
-                                      "age_ms",
+                            json_pack("{s:s, s:o, s:o, s:o, s:o*}", "state",
+                                      proof_state_names[p->state], "age_ms",
                                       api_json_msec(p->age + instant_until(now, r->heard)),
                                       "ttl_ms", api_json_msec(p->ttl), "text",
-                                      api_json_string(p->text)));
+                                      api_json_string(p->text), "server_full",
+                                      p->is_server_full ? json_true() : NULL));
         }
         return all;
 }

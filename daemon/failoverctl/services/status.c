@@ -130,8 +130,9 @@ static void put_database(struct ctl_cell *row, const json_t *service, const json
         if (ctl_has(node, "lag") && !is_holder(service, node))
                 ctl_cell(&row[6], CTL_PLAIN, "%s", print_lag(node, lag));
         if (ctl_bool(node, "streaming"))
-                ctl_cell(&row[7], CTL_PLAIN, "streams from %s",
-                         ctl_has(node, "upstream") ? ctl_string(node, "upstream") : "somewhere");
+                ctl_cell(&row[7], CTL_PLAIN, "streams from %s%s",
+                         ctl_has(node, "upstream") ? ctl_string(node, "upstream") : "somewhere",
+                         problems_node_is_delayed(node) ? ", replay delayed" : "");
         else if (ctl_has(node, "commits_wait_for"))
                 ctl_cell(&row[7], CTL_RED, "commits wait");
         else if (is_holder(service, node) && ctl_bool(node, "writable") &&

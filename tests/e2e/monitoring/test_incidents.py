@@ -153,6 +153,37 @@ def replay_hangs(lab, primary, standby):
         yield
 
 
+def receiver_hangs_without_test_commits(lab, primary, standby):
+    write(primary.conf, lab.configuration(primary).replace(lab.max_loss, "0"))
+    primary.ctl("reload")
+    wait_for("the probe to be left out", lambda: commit_evidence(primary)["state"] == "unproved", poll=POLL)
+    with stopped([int(standby.sql("SELECT pid FROM pg_stat_wal_receiver"))]):
+        yield
+        wait_for("the receiver's own evidence", lambda: "keepalives" in primary.ctl("status", check=False), poll=POLL)
+    write(primary.conf, lab.configuration(primary))
+    primary.ctl("reload")
+
+
+def replay_is_delayed(lab, primary, standby):
+    with set_by_hand(standby, "recovery_min_apply_delay", "1h"):
+        yield
+        check(re.search(r" standby .* replay delayed$", primary.ctl("status", check=False), re.M), "the table")
+
+
+def standby_is_behind_a_firewall(lab, primary, standby):
+    firewall(standby, "input ip saddr %s tcp dport %d drop" % (primary.address, PORT))
+    yield
+    for command in (["status"], ["preflight", SERVICE]):
+        said = primary.ctl(*command, check=False)
+        check("cannot connect to %s: no answer in time" % standby.name in said, said)
+    firewall(standby)
+
+
+def master_has_no_password_for_the_standby(lab, primary, standby):
+    with hba_begins_with(standby, "host replication all %s/32 scram-sha-256" % primary.address):
+        yield
+
+
 def long(incident, codes):
     return pytest.param(incident, codes, marks=pytest.mark.long)
 
@@ -172,7 +203,11 @@ INCIDENTS = [
     long(replication_role_may_not_log_in, "credentials_fail"),
     long(master_is_made_read_only, "commit_fails"),
     long(standby_would_be_read_only, "cannot_promote"),
-    long(master_has_no_connection_left, "credentials_fail"),
+    long(master_has_no_connection_left, "connections_full"),
+    long(standby_is_behind_a_firewall, "standby_closed"),
+    long(master_has_no_password_for_the_standby, "standby_closed"),
+    long(replay_is_delayed, "replay_delayed"),
+    long(receiver_hangs_without_test_commits, "standby_stalled"),
     long(receiver_hangs, "standby_stalled"),
     long(replay_hangs, "replay_stalled"),
     long(role_commits_asynchronously, "sync_bypassed"),
@@ -266,7 +301,7 @@ def test_each_piece_of_evidence_is_shown_with_its_age(lab):
     text = lab.witness.ctl("status", "--verbose")
     served = {(e["node"], e["kind"]): e["state"] for e in json.loads(get(lab.witness, "/v1/status"))["evidence"]}
     for node, kinds in ((lab.witness, "member"), (primary, "commit settings addresses"),
-                        (standby, "settings credentials replay promotion position")):
+                        (standby, "settings credentials receiver replay promotion position")):
         for kind in kinds.split():
             check(re.search(r" %s +%s +passed +[\d.]+ s " % (node.name, kind), text), text)
             equal(served[node.name, kind], "passed")

@@ -28,6 +28,10 @@ static const char healthy[] =
 #define NO_STANDBY "'can_failover': {'possible': false, 'candidates': 0}"
 
 #define PROOF(kind, state, age_ms) "'proofs': {'" kind "': {'state': '" state "', 'age_ms': " #age_ms ", 'ttl_ms': 15000, 'text': 'x'}}"
+#define FULL(kind) "'proofs': {'" kind "': {'state': 'failed', 'server_full': true}}"
+#define DELAYED_AND_C(keys) \
+        "'nodes': [{'node': 'b', 'known': true, 'database': 'running', 'healthy': true, 'streaming': true, 'priority': 1, " PROOF("replay", "delayed", 0) "}," \
+        "          {'node': 'c', 'known': true, 'database': 'running', 'healthy': true, " keys "}]"
 #define WAITS(cause) PROOF("commit", "failed", 0) ", 'writable': false, 'commits_wait_for': '" cause "'"
 
 /* The keys to replace in each part. A problem is written CODE@NODE, with "!" if critical and "?" for a notice. */
@@ -120,6 +124,16 @@ static const struct example {
         { "replay_stalled@b",        .standby = PROOF("replay", "failed", 0) ", 'reason': 'x'" },
         { "replay_stalled@b database_warning@b", .standby = PROOF("replay", "failed", 0) ", 'reason': 'y'" },
         { "standby_stalled@b",       .standby = "'lag_ms': 8001, 'still_ms': 8001" },
+        { "standby_stalled@b",       .standby = PROOF("receiver", "failed", 0) },
+        { "standby_stalled@b",       .standby = PROOF("receiver", "failed", 0) ", 'lag_ms': 8001, 'still_ms': 8001" },
+        { "standby_closed@a",        .master = PROOF("standbys", "failed", 0) },
+        { "node_silent@b",           .master = PROOF("standbys", "failed", 0), .standby = "'age_ms': 3001" },
+        { "replay_delayed@b",        .standby = PROOF("replay", "delayed", 0) },
+        { "replay_delayed@b",        .service = DELAYED_AND_C("'streaming': true, 'priority': 1") },
+        { "",                        .service = DELAYED_AND_C("'streaming': true, 'priority': 2") },
+        { "replay_delayed@b not_streaming@c", .service = DELAYED_AND_C("'priority': 2") },
+        { "connections_full@b",      .standby = FULL("credentials") },
+        { "connections_full@a!",     .master = FULL("commit") },
         { "",                        .standby = "'lag_ms': 10000, 'still_ms': 8000" },
         { "",                        .standby = "'lag_ms': 0, 'still_ms': 600000" },
         { "",                        .master = PROOF("commit", "passed", 15000) },
@@ -403,6 +417,34 @@ static void can_failover_follows_the_list(void **state)
         }
 }
 
+static void a_rejoining_standby_is_named_as_the_obstacle(void **state)
+{
+        const struct example e = { .service = NO_STANDBY,
+                                   .standby = "'conditions': ['rejoining']" };
+        json_auto_t *status = status_in(&e), *problems = problems_find(status);
+        json_auto_t *answer = problems_can_failover(
+                problems, json_array_get(json_object_get(status, "services"), 0));
+
+        (void)state;
+        assert_true(json_is_false(json_object_get(answer, "possible")));
+        assert_true(problem_is(answer, PROBLEM_REJOINING));
+        assert_non_null(strstr(json_string_value(json_object_get(answer, "reason")),
+                               "b is still rejoining"));
+}
+
+static void only_a_divergence_that_stays_calls_for_a_clone(void **state)
+{
+        json_auto_t *stays = problems_in(&(struct example){ .standby = "'divergence': 'x'" });
+        json_auto_t *passes = problems_in(
+                &(struct example){ .standby = "'divergence': 'x', 'other_timeline': true" });
+
+        (void)state;
+        assert_non_null(strstr(
+                json_string_value(json_object_get(json_array_get(stays, 0), "advice")), "clone"));
+        assert_null(strstr(json_string_value(json_object_get(json_array_get(passes, 0), "advice")),
+                           "clone"));
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -414,6 +456,8 @@ int main(void)
                 cmocka_unit_test(alerts_name_only_codes_that_exist),
                 cmocka_unit_test(alerts_about_the_present_select_from_the_list),
                 cmocka_unit_test(can_failover_follows_the_list),
+                cmocka_unit_test(a_rejoining_standby_is_named_as_the_obstacle),
+                cmocka_unit_test(only_a_divergence_that_stays_calls_for_a_clone),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -167,7 +167,7 @@ static void report_survives_the_wire(void **state)
 
 static void proofs_survive_the_wire(void **state)
 {
-        const struct proof sent = { PROOF_FAILED, COMMIT_WAIT_LOCK, 3, 15, "a backup" };
+        const struct proof sent = { PROOF_FAILED, COMMIT_WAIT_LOCK, 3, 15, "a backup", true };
         struct failover_report report = { .proofs[PROOF_COMMIT] = sent }, back;
         const struct proof *got = &back.proofs[PROOF_COMMIT];
         struct buffer b = { 0 };
@@ -184,6 +184,7 @@ static void proofs_survive_the_wire(void **state)
         assert_true(got->state == sent.state && got->wait == sent.wait);
         assert_true(got->age == sent.age && got->ttl == sent.ttl);
         assert_string_equal(got->text, sent.text);
+        assert_true(got->is_server_full && !back.proofs[PROOF_REPLAY].is_server_full);
         assert_int_equal(back.proofs[PROOF_SETTINGS].state, PROOF_NOT_OFFERED);
         assert_int_equal(back.proofs[PROOF_REPLAY].wait, COMMIT_WAIT_UNKNOWN);
         buffer_done(&b);

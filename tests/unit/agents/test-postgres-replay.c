@@ -1,0 +1,80 @@
+/* The pace of a standby's replay, from one sample a second. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "actions/postgres/replay.h"
+
+static enum replay_pace look(struct replay *r, uint64_t second, uint64_t received,
+                             uint64_t replayed)
+{
+        const struct replay_sample s = { received, replayed, { second * USEC_PER_SEC } };
+
+        return replay_judge(r, &s);
+}
+
+static void replay_that_is_always_a_little_behind_keeps_up(void **state)
+{
+        struct replay r = { 0 };
+
+        (void)state;
+        for (uint64_t t = 10; t < 100; t++)
+                assert_int_equal(look(&r, t, t, t - 9), REPLAY_KEEPS_UP);
+}
+
+static void replay_that_is_far_behind_stays_so_until_it_has_caught_up(void **state)
+{
+        struct replay r = { 0 };
+
+        (void)state;
+        for (uint64_t t = 20; t < 100; t++)
+                assert_int_equal(look(&r, t, t, t - 15),
+                                 t < 30 ? REPLAY_KEEPS_UP : REPLAY_IS_BEHIND);
+        assert_int_equal(look(&r, 100, 100, 100), REPLAY_KEEPS_UP);
+}
+
+static void a_backlog_counts_while_the_master_is_idle(void **state)
+{
+        struct replay r = { 0 };
+
+        (void)state;
+        for (uint64_t t = 1; t < 30; t++)
+                assert_int_equal(look(&r, t, 1000, t), t < 11 ? REPLAY_KEEPS_UP : REPLAY_IS_BEHIND);
+}
+
+static void half_a_record_is_no_backlog(void **state)
+{
+        struct replay r = { 0 };
+
+        (void)state;
+        for (uint64_t t = 1; t < 60; t++)
+                assert_int_equal(look(&r, t, 110, 100), REPLAY_KEEPS_UP);
+        assert_int_equal(look(&r, 60, 130, 120), REPLAY_KEEPS_UP);
+}
+
+static void replay_stands_still_once_more_has_arrived(void **state)
+{
+        struct replay r = { 0 };
+
+        (void)state;
+        for (uint64_t t = 1; t < 30; t++)
+                assert_int_equal(look(&r, t, 100 + t, 100),
+                                 t < 6 ? REPLAY_KEEPS_UP : REPLAY_STANDS_STILL);
+        assert_int_equal(look(&r, 30, 130, 130), REPLAY_KEEPS_UP);
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test(replay_that_is_always_a_little_behind_keeps_up),
+                cmocka_unit_test(replay_that_is_far_behind_stays_so_until_it_has_caught_up),
+                cmocka_unit_test(a_backlog_counts_while_the_master_is_idle),
+                cmocka_unit_test(half_a_record_is_no_backlog),
+                cmocka_unit_test(replay_stands_still_once_more_has_arrived),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}
