@@ -23,7 +23,6 @@ static void no_such_gossip(struct api *a, struct http_request *r)
 #define ANY         { 0, NULL }
 #define GET         { BIT(GET), "GET" }
 #define POST        { BIT(POST), "POST" }
-#define NOT_POST    { ~(BIT(POST) | BIT(OPTIONS)), "GET" }
 #define GET_HEAD    { BIT(GET) | BIT(HEAD), "GET,HEAD" }
 #define GET_OPTIONS { BIT(GET) | BIT(HEAD) | BIT(OPTIONS), "GET,HEAD,OPTIONS" }
 #define GET_POST    { BIT(GET) | BIT(HEAD) | BIT(POST), "GET,HEAD,POST" }
@@ -92,10 +91,10 @@ const struct route routes[] = {
         { SERVICE "/bootstrap",     POST,        ASK(READ),    ORDER(ADMIN),   .order = DO(BOOTSTRAP) },
         { SERVICE "+",              ANY,         UNKNOWN,      UNKNOWN,        .form = not_found },
 
-        { "/v1/gossip",             NOT_POST,    ASK(READ),    CLOSED,         .gossip = api_gossip_state },
-        { "/v1/gossip/members",     NOT_POST,    ASK(READ),    CLOSED,         .gossip = api_gossip_members },
-        { "/v1/gossip/rtt",         NOT_POST,    ASK(READ),    CLOSED,         .gossip = api_gossip_rtt },
-        { "/v1/gossip/monitor",     NOT_POST,    ASK(READ),    CLOSED,         .gossip = api_gossip_monitor },
+        { "/v1/gossip",             GET_HEAD,    ASK(READ),    CLOSED,         .gossip = api_gossip_state },
+        { "/v1/gossip/members",     GET_HEAD,    ASK(READ),    CLOSED,         .gossip = api_gossip_members },
+        { "/v1/gossip/rtt",         GET_HEAD,    ASK(READ),    CLOSED,         .gossip = api_gossip_rtt },
+        { "/v1/gossip/monitor",     GET_HEAD,    ASK(READ),    CLOSED,         .gossip = api_gossip_monitor },
         { "/v1/gossip/event",       POST,        ASK(READ),    ORDER(OPERATE), .gossip = api_gossip_event },
         { "/v1/gossip/query",       POST,        ASK(READ),    ORDER(OPERATE), .gossip = api_gossip_query },
         { "/v1/gossip/tags",        POST,        ASK(READ),    ORDER(OPERATE), .gossip = api_gossip_tags },

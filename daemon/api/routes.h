@@ -7,8 +7,7 @@ struct route {
         /* "?" is one part of a path, "+" is all that is below, and a final "/" is optional. */
         const char *pattern;
         struct {
-                unsigned
-                        mask; /* a bit for each enum http_method; 0: the handler checks the method */
+                unsigned mask; /* a bit for each enum http_method; 0: the handler checks */
                 const char *allow; /* the header of a 405 */
         } methods;
         struct demand read; /* of GET, HEAD and OPTIONS */

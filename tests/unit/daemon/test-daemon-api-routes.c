@@ -107,6 +107,18 @@ static void every_route_needs_its_right(void **state)
         test_free(is_covered);
 }
 
+static void a_route_that_only_reads_serves_no_method_that_changes(void **state)
+{
+        (void)state;
+        for (const struct route *r = routes; r < routes + n_routes; r++) {
+                for (enum http_method m = HTTP_GET; m <= HTTP_OTHER; m++) {
+                        if (r->change.kind == DEMAND_UNKNOWN_METHOD && http_method_changes(m) &&
+                            r->methods.mask & 1U << m)
+                                fail_msg("%s serves %s", r->pattern, http_method_name(m));
+                }
+        }
+}
+
 static void options_is_open_where_its_answer_is_empty(void **state)
 {
         (void)state;
@@ -141,6 +153,7 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(every_route_needs_its_right),
+                cmocka_unit_test(a_route_that_only_reads_serves_no_method_that_changes),
                 cmocka_unit_test(options_is_open_where_its_answer_is_empty),
                 cmocka_unit_test(wildcards_give_their_parts),
         };
