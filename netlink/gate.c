@@ -334,7 +334,8 @@ int netlink_filter_probe(struct netlink_filter *f)
 struct search {
         netlink_name_fn *matches;
         void *userdata;
-        char *name; /* the first match, or empty */
+        const char *after;
+        char *name; /* the first match that sorts after that, or empty */
 };
 
 static int take_table(const struct nlmsghdr *header, void *userdata)
@@ -343,7 +344,8 @@ static int take_table(const struct nlmsghdr *header, void *userdata)
         const char *name = nft_table_of(header);
         struct search *s = userdata;
 
-        if (name && !s->name[0] && strlen(name) < GATE_NAME_SIZE &&
+        if (name && strlen(name) < GATE_NAME_SIZE && strcmp(name, s->after) > 0 &&
+            (!s->name[0] || strcmp(name, s->name) < 0) &&
             (body->nfgen_family == NFPROTO_INET || body->nfgen_family == NFPROTO_ARP) &&
             s->matches(name, s->userdata))
                 (void)snprintf(s->name, GATE_NAME_SIZE, "%s", name); /* fits */
@@ -377,11 +379,14 @@ static int reset_if_closed(struct netlink_filter *f, struct netlink_gate *g)
         return r == -EOPNOTSUPP || r == -ENOENT ? 0 : r;
 }
 
+/* Goes by name, so that a gate which a running executor restores is not found again. */
 int netlink_gates_sweep(struct netlink_filter *f, netlink_name_fn *matches, void *userdata)
 {
+        char last[GATE_NAME_SIZE] = "";
+
         for (int n = 0; n < SWEEP_MAX; n++) {
                 struct netlink_gate g = { 0 };
-                int r = find_table(f, &(struct search){ matches, userdata, g.name });
+                int r = find_table(f, &(struct search){ matches, userdata, last, g.name });
 
                 if (r == 0 && !g.name[0])
                         return n;
@@ -391,6 +396,7 @@ int netlink_gates_sweep(struct netlink_filter *f, netlink_name_fn *matches, void
                         r = netlink_gate_remove(f, g.name);
                 if (r < 0)
                         return r;
+                memcpy(last, g.name, sizeof(last));
         }
         return -E2BIG;
 }

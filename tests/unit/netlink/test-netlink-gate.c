@@ -498,6 +498,34 @@ static void sweep_resets_clients_only_behind_a_closed_gate(void **state)
         assert_int_equal(netlink_gate_renew(lab->filter, &lab->gate, LONG), 0);
 }
 
+/* Acts as an executor that restores "gate1" before the sweep has come to "gate2". */
+static bool restores_the_first(const char *name, void *userdata)
+{
+        static const struct netlink_gate first = { .name = "gate1" };
+        struct netlink_filter **executor = userdata;
+
+        if (*executor && strcmp(name, "gate2") == 0) {
+                assert_int_equal(netlink_gate_set(*executor, &first, LONG), 0);
+                netlink_filter_free(TAKE_PTR(*executor));
+        }
+        return is_ours(name, NULL);
+}
+
+static void sweep_counts_a_restored_gate_once(void **state)
+{
+        struct lab *lab = *state;
+        struct netlink_filter *executor;
+
+        lab->gate = (struct netlink_gate){ .name = "gate1" };
+        set_gate(lab, LONG);
+        lab->gate = (struct netlink_gate){ .name = "gate2" };
+        set_gate(lab, LONG);
+        assert_int_equal(netlink_filter_new(&executor), 0);
+        assert_int_equal(netlink_gates_sweep(lab->filter, restores_the_first, &executor), 2);
+        assert_null(executor);
+        assert_int_equal(netlink_gates_sweep(lab->filter, is_ours, NULL), 1);
+}
+
 static void only_changes_by_others_to_our_tables_count(void **state)
 {
         static const char *const changes[] = {
@@ -541,6 +569,7 @@ int main(void)
                 TEST(answer_that_was_held_back_never_arrives),
                 TEST(closed_gate_does_not_answer_for_a_virtual_ip),
                 TEST(sweep_resets_clients_only_behind_a_closed_gate),
+                TEST(sweep_counts_a_restored_gate_once),
                 TEST(only_changes_by_others_to_our_tables_count),
         };
 
