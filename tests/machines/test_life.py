@@ -146,6 +146,7 @@ def test_removal_and_purge(pair):
     said = primary.run("apt-get", "purge", "-y", "-q", "failoverd")
     check("/var/lib/failoverd remains" in said, said)
     check(not os.path.exists(primary.root + "/etc/failoverd"), "the configuration is still there")
+    check("failoverd" not in primary.run("ls", "/run").split(), "/run/failoverd is still there")
     check(os.path.exists(primary.root + "/var/lib/failoverd/raft"), "the log is gone")
 
     said = standby.run("apt-get", "remove", "-y", "-q", "failoverd")
