@@ -23,7 +23,6 @@
 enum {
         NODE_MESSAGE_BYTES_MAX = RAFT_ENTRY_BYTES_MAX + 64 * 1024,
         NODE_REQUESTS_MAX = 4096, /* client requests that wait for an answer */
-        NODE_TEXT_SIZE = 256, /* bytes of a text from outside, with the final NUL */
         NODE_SNAPSHOT_PART_MAX = 256 * 1024, /* bytes of a snapshot in one message */
 };
 

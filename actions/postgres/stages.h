@@ -12,7 +12,6 @@ struct notes {
         bool answered;
         int query_error;
         struct process *command; /* pg_ctl promote */
-        bool command_over;
         struct instant looked; /* a view that was asked for earlier is an old one */
         unsigned quiet; /* answers in a row that say the same */
         unsigned attempts; /* of rejoining */

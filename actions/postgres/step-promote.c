@@ -20,7 +20,6 @@ static void on_command(const struct process_result *result, void *userdata)
         struct agent *a = userdata;
 
         a->step->notes->command = NULL;
-        a->step->notes->command_over = true;
         if (result->exit_code != 0)
                 (void)step_fail(a->step, "pg_ctl promote: %s", result->output);
         step_poll(a);

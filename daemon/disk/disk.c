@@ -194,7 +194,6 @@ static void tell(struct disk *d, uint64_t generation, int r, usec_t took)
         }
         d->progress.error = r;
         d->progress.n_syncs++;
-        d->progress.sync_last = took;
         if (took > d->progress.sync_max)
                 d->progress.sync_max = took;
         tell_loop(d);

@@ -53,8 +53,7 @@ struct disk_progress {
          */
         int space_error;
         uint64_t n_syncs; /* since the start */
-        usec_t sync_last; /* how long the last write and sync took */
-        usec_t sync_max; /* the longest since disk_completed() was called last */
+        usec_t sync_max; /* the longest write and sync since disk_completed() was called last */
 };
 
 /* How far the disk has come, and makes disk_fd() quiet until there is more. */

@@ -125,11 +125,6 @@ void wal_record_put_seeded(struct buffer *b, uint32_t seed, const struct wal_rec
                 buffer_put(b, padding, pad);
 }
 
-void wal_record_put(struct buffer *b, uint64_t salt, const struct wal_record *record)
-{
-        wal_record_put_seeded(b, wal_salt_seed(salt), record);
-}
-
 bool wal_record_header_parse(uint64_t salt, const uint8_t *bytes, size_t n, struct wal_record *ret)
 {
         struct reader r = reader_of(bytes, n);

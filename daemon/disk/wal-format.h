@@ -99,12 +99,9 @@ void wal_segment_header_put(struct buffer *b, const struct wal_segment_header *h
 /* Returns 0, -EBADMSG (damaged) or -EPROTONOSUPPORT (of a newer version). */
 int wal_segment_header_parse(const uint8_t *bytes, size_t n, struct wal_segment_header *ret);
 
-void wal_record_put(struct buffer *b, uint64_t salt, const struct wal_record *record);
-
 /* What the checksums of a segment start from, made of its salt once. */
 uint32_t wal_salt_seed(uint64_t salt);
 
-/* As wal_record_put(), with the seed at hand. */
 void wal_record_put_seeded(struct buffer *b, uint32_t seed, const struct wal_record *record);
 
 /*

@@ -40,13 +40,11 @@ enum {
 
 /* Error codes of etcd's v2 API that mean something to a command. */
 enum {
-        CTL_ERROR_KEY_NOT_FOUND = 100,
         CTL_ERROR_KEY_EXISTS = 105,
         CTL_ERROR_PARAMETER_FIRST = 201, /* from here to the last: the question is wrong */
         CTL_ERROR_PARAMETER_LAST = 212,
         CTL_ERROR_RAFT = 300,
         CTL_ERROR_ELECTION = 301,
-        CTL_ERROR_CLEARED = 400,
         CTL_ERROR_HISTORY = 401,
 };
 

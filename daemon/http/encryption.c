@@ -2,7 +2,6 @@
  * TLS on the port that also serves the clear: the first byte tells. Limits on connections, input
  * and output count as without it; handshakes have their own.
  */
-#include <errno.h>
 #include <sys/socket.h>
 #include <utlist.h>
 

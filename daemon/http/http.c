@@ -22,11 +22,6 @@
 #define ACCEPT_FULL_MAX 8 /* the same where each takes the place of another */
 #define ACCEPT_TLS_MAX (2 * USEC_PER_MSEC) /* the same as a time, where each may cost a handshake */
 
-size_t http_connections(const struct http *h)
-{
-        return h->n_connections;
-}
-
 /* Room. */
 
 bool http_may_keep(const struct http_request *r)

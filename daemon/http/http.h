@@ -100,8 +100,6 @@ void http_listen_also(struct http *h, const struct endpoint *at, size_t n);
 void http_free(struct http *h);
 DEFINE_CLEANUP(struct http *, http_free)
 
-size_t http_connections(const struct http *h);
-
 /* Clients may use TLS whenever @tls, which outlives @h, is ready. */
 void http_use_tls(struct http *h, struct tls *tls);
 bool http_is_encrypted(const struct http_request *r);

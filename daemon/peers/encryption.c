@@ -3,7 +3,6 @@
  * frames inside of it are the same as without.
  */
 #include <assert.h>
-#include <errno.h>
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>
 #include <stdio.h>

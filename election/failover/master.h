@@ -18,5 +18,3 @@ const struct master_rule *master_rule_at(size_t i);
 
 /* The rule for @event in @state, or NULL: then nothing happens. */
 const struct master_rule *master_rule_for(enum failover_state state, enum master_event event);
-
-const char *master_event_name(enum master_event e);

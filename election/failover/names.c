@@ -1,6 +1,5 @@
-/* The names under which people and programs meet states, steps and events. */
+/* The names under which people and programs meet states and steps. */
 #include "election/failover/failover.h"
-#include "election/failover/master.h"
 
 static const char *name_of(const char *const *names, size_t n, size_t i)
 {
@@ -139,40 +138,4 @@ const char *failover_bootstrap_name(enum failover_bootstrap b)
         };
 
         return NAME_OF(names, b);
-}
-
-const char *master_event_name(enum master_event e)
-{
-        static const char *const names[] = {
-                [MASTER_LEASE_FREE] = "lease_free",
-                [MASTER_LEASE_OURS] = "lease_ours",
-                [MASTER_LEASE_EARLIER] = "lease_earlier",
-                [MASTER_LEASE_THEIRS] = "lease_theirs",
-                [MASTER_LEASE_ENDED] = "lease_ended",
-                [MASTER_CHOSEN] = "chosen",
-                [MASTER_STEPS_DONE] = "steps_done",
-                [MASTER_STEPS_FAILED] = "steps_failed",
-                [MASTER_DATABASE_LOST] = "database_lost",
-                [MASTER_NOT_PRIMARY] = "not_primary",
-                [MASTER_RECOVERY_LONG] = "recovery_long",
-                [MASTER_DATABASE_READ_ONLY] = "database_read_only",
-                [MASTER_DATABASE_RESTARTABLE] = "database_restartable",
-                [MASTER_ORDERED] = "ordered",
-                [MASTER_DRAINED] = "drained",
-                [MASTER_STOPPED] = "stopped",
-                [MASTER_RESTART_ORDERED] = "restart_ordered",
-                [MASTER_OUTDATED] = "outdated",
-                [MASTER_UNADDRESSED] = "unaddressed",
-                [MASTER_UNHEALTHY] = "unhealthy",
-                [MASTER_TARGET_LOST] = "target_lost",
-                [MASTER_VETOED] = "vetoed",
-                [MASTER_TARGET_READY] = "target_ready",
-                [MASTER_CHECKPOINT_LATE] = "checkpoint_late",
-                [MASTER_CLOSE_LATE] = "close_late",
-                [MASTER_CLOSED] = "closed",
-                [MASTER_UNPROVED] = "unproved",
-                [MASTER_TIMED_OUT] = "timed_out",
-        };
-
-        return NAME_OF(names, e);
 }

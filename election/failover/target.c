@@ -1,7 +1,6 @@
 /* To whom a master can hand over without losing anything, and what is in the way. */
 #include <stdarg.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "election/failover/failover-internal.h"
 

@@ -16,18 +16,17 @@ enum {
 struct layout {
         unsigned flags; /* that may be set */
         bool log_index, log_term, commit, round, hint, entries;
-        const char *name;
 };
 
 /* clang-format off */
 static const struct layout layouts[] = {
-        [RAFT_PRE_VOTE]       = { .log_index = true, .log_term = true, .name = "pre-vote" },
-        [RAFT_PRE_VOTE_REPLY] = { .flags = FLAG_GRANTED, .name = "pre-vote reply" },
-        [RAFT_VOTE]           = { .flags = FLAG_TRANSFER, .log_index = true, .log_term = true, .name = "vote" },
-        [RAFT_VOTE_REPLY]     = { .flags = FLAG_GRANTED, .name = "vote reply" },
-        [RAFT_APPEND]         = { .flags = FLAG_QUIET, .log_index = true, .log_term = true, .commit = true, .round = true, .entries = true, .name = "append" },
-        [RAFT_APPEND_REPLY]   = { .flags = FLAG_GRANTED | FLAG_TRANSFER, .log_index = true, .round = true, .hint = true, .name = "append reply" },
-        [RAFT_TIMEOUT_NOW]    = { .log_index = true, .log_term = true, .name = "timeout now" },
+        [RAFT_PRE_VOTE]       = { .log_index = true, .log_term = true },
+        [RAFT_PRE_VOTE_REPLY] = { .flags = FLAG_GRANTED },
+        [RAFT_VOTE]           = { .flags = FLAG_TRANSFER, .log_index = true, .log_term = true },
+        [RAFT_VOTE_REPLY]     = { .flags = FLAG_GRANTED },
+        [RAFT_APPEND]         = { .flags = FLAG_QUIET, .log_index = true, .log_term = true, .commit = true, .round = true, .entries = true },
+        [RAFT_APPEND_REPLY]   = { .flags = FLAG_GRANTED | FLAG_TRANSFER, .log_index = true, .round = true, .hint = true },
+        [RAFT_TIMEOUT_NOW]    = { .log_index = true, .log_term = true },
 };
 /* clang-format on */
 
@@ -196,9 +195,4 @@ bool raft_message_decode(struct reader *r, struct raft_entry *entries, struct ra
         m.entries = m.n_entries > 0 ? entries : NULL;
         *ret = m;
         return true;
-}
-
-const char *raft_message_name(enum raft_message_type type)
-{
-        return (unsigned)type < N_TYPES ? layouts[type].name : "unknown";
 }

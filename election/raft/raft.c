@@ -441,34 +441,3 @@ const char *raft_role_name(enum raft_role role)
         }
         return "unknown";
 }
-
-const char *raft_refusal_name(enum raft_refusal refusal)
-{
-        switch (refusal) {
-        case RAFT_NOT_LEADER:
-                return "not the leader";
-        case RAFT_TRANSFERRING:
-                return "leadership is being transferred";
-        case RAFT_LOG_FULL:
-                return "too many entries are waiting to be committed";
-        case RAFT_NOT_READY:
-                return "no entry of this term is committed yet";
-        case RAFT_TOO_LARGE:
-                return "the command is too large";
-        case RAFT_BAD_TARGET:
-                return "no other voter";
-        case RAFT_BAD_COMMAND:
-                return "not a command";
-        case RAFT_CHANGE_PENDING:
-                return "the last change of the members is not committed yet";
-        case RAFT_BAD_CHANGE:
-                return "only one voter at a time can be added or removed, and one must remain";
-        case RAFT_NOT_CAUGHT_UP:
-                return "the new voter has not caught up with the log yet";
-        case RAFT_NO_QUORUM:
-                return "too few of the remaining voters answer";
-        case RAFT_OLD_SNAPSHOT:
-                return "the log has moved beyond the snapshot";
-        }
-        return "unknown";
-}

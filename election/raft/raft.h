@@ -351,5 +351,3 @@ void raft_message_encode(const struct raft_message *m, struct buffer *b);
 bool raft_message_decode(struct reader *r, struct raft_entry *entries, struct raft_message *ret);
 
 const char *raft_role_name(enum raft_role role);
-const char *raft_message_name(enum raft_message_type type);
-const char *raft_refusal_name(enum raft_refusal refusal);

@@ -418,24 +418,3 @@ bool store_command_is_clients(const uint8_t *bytes, size_t n)
         return store_command_peek(bytes, n) == STORE_KEY &&
                (n <= KEY_FLAGS_AT || !(bytes[KEY_FLAGS_AT] & FLAG_SYSTEM));
 }
-
-const char *store_command_name(enum store_command_type type)
-{
-        switch (type) {
-        case STORE_KEY:
-                return "key";
-        case STORE_ACQUIRE:
-                return "acquire";
-        case STORE_RENEW:
-                return "renew";
-        case STORE_RELEASE:
-                return "release";
-        case STORE_CLOSE:
-                return "close";
-        case STORE_EXPIRE:
-                return "expire";
-        case STORE_FENCED:
-                return "fenced";
-        }
-        return "unknown";
-}

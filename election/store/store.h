@@ -485,4 +485,3 @@ struct store_stats store_stats(const struct store *s);
 
 const char *store_error_message(enum store_error error);
 const char *store_action_name(enum store_action action);
-const char *store_command_name(enum store_command_type type);

@@ -46,7 +46,7 @@ static void put_records(struct buffer *b, struct reader *r)
                 (void)reader_get_u8(r); /* so that it ends even without a payload */
                 record.seq += what & 8 ? reader_get_u8(r) : 0;
                 record.batch = (uint16_t)(record.batch + (what & 16 ? reader_get_u8(r) : 0));
-                wal_record_put(b, SALT, &record);
+                wal_record_put_seeded(b, wal_salt_seed(SALT), &record);
                 if (what & 32 && b->n > 0)
                         b->bytes[b->n - 1 - reader_get_u8(r) % 8] ^= 1;
                 seq = record.seq + 1;

@@ -8,7 +8,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "daemon/base/journal.h"
 #include "daemon/executor/address/address-slot.h"
 #include "daemon/executor/address/address.h"
 #include "daemon/executor/internal.h"

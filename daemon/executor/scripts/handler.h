@@ -16,7 +16,6 @@
 #include "election/base/cleanup.h"
 
 enum {
-        HANDLER_OUTPUT_MAX = CHILD_OUTPUT_MAX, /* bytes of output that are kept: the last ones */
         HANDLER_WAITING_MAX = 64, /* runs of one handler that wait */
         HANDLERS_WAITING_BYTES_MAX = 4 * 1024 * 1024, /* of all messages that wait */
         HANDLERS_RUNNING_MAX = 8, /* handlers that run at a time */

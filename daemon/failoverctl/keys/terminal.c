@@ -1,7 +1,6 @@
 /* Job control; see terminal.h, and "Implementing a Shell" in the manual of the GNU C library. */
 #include "daemon/failoverctl/keys/terminal.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stddef.h>

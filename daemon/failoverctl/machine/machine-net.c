@@ -1,5 +1,4 @@
 /* Addresses and interfaces: our own address, and a place for those of the services. */
-#include <arpa/inet.h>
 #include <ifaddrs.h>
 #include <net/if.h>
 #include <string.h>

@@ -9,7 +9,6 @@
 
 enum {
         MSGPACK_DEPTH_MAX = 8, /* of what is skipped */
-        MSGPACK_FIELDS_MAX = 16, /* in one table */
 };
 
 /* Writing. */

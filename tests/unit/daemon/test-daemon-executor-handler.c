@@ -218,7 +218,7 @@ static void bytes_of_any_kind_come_back_as_they_went(void **state)
         for (size_t n = 0; n < 4; n++)
                 assert_output(f, n, "\0\xff\x01", n);
         assert_text(f, 4, "grün\r");
-        assert_output(f, 5, bytes + sizeof(bytes) - HANDLER_OUTPUT_MAX, HANDLER_OUTPUT_MAX);
+        assert_output(f, 5, bytes + sizeof(bytes) - CHILD_OUTPUT_MAX, CHILD_OUTPUT_MAX);
 }
 
 /* Each run takes the lock for a while: two at a time would fail. */

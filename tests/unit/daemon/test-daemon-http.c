@@ -17,7 +17,7 @@
 #include <cmocka.h>
 #include <event2/event.h>
 
-#include "daemon/http/http.h"
+#include "daemon/http/internal.h"
 #include "tests/lib/deadline.h"
 #include "tests/lib/namespace.h"
 #include "tests/lib/skip.h"
@@ -245,7 +245,7 @@ static void who_hangs_up_is_gone(void **state)
                          0);
         hang_up(f, fd); /* a reset */
         WAIT_FOR(f, f->n_gone == 2);
-        assert_int_equal(http_connections(f->http), 0);
+        assert_int_equal(f->http->n_connections, 0);
 }
 
 static void who_closes_only_its_side_gets_its_answers(void **state)
@@ -267,7 +267,7 @@ static void who_closes_only_its_side_gets_its_answers(void **state)
         assert_non_null(strstr(f->answer, "done"));
         assert_non_null(strstr(f->answer, "/next"));
         assert_int_equal(f->n_served, 2);
-        assert_int_equal(http_connections(f->http), 0);
+        assert_int_equal(f->http->n_connections, 0);
 }
 
 static void a_stream_goes_out_as_it_comes(void **state)
@@ -300,7 +300,7 @@ static void a_reader_that_does_not_read_is_cut_off(void **state)
                 turn(f);
         }
         assert_int_equal(f->n_gone, 1);
-        assert_int_equal(http_connections(f->http), 0);
+        assert_int_equal(f->http->n_connections, 0);
 }
 
 static void send_piece(struct http_request *r)
@@ -369,7 +369,7 @@ static void what_is_refused_is_told_before_the_end(void **state)
                 send_text(fd, "a part of the body that nobody reads\n");
         WAIT_FOR(f, has_answer(f, fd, "413 Request Entity Too Large\n"));
         hang_up(f, fd);
-        WAIT_FOR(f, http_connections(f->http) == 0);
+        WAIT_FOR(f, f->http->n_connections == 0);
         assert_int_equal(f->n_served, 0);
 }
 
@@ -412,11 +412,11 @@ static void who_is_silent_makes_room_and_who_waits_does_not(void **state)
         silent = connect_client(f);
         for (int i = 2; i < FEW; i++)
                 (void)connect_client(f);
-        WAIT_FOR(f, http_connections(f->http) == FEW);
+        WAIT_FOR(f, f->http->n_connections == FEW);
         last = connect_client(f);
         send_text(last, "GET /health HTTP/1.1\r\nHost: h\r\n\r\n");
         WAIT_FOR(f, has_answer(f, last, "/health"));
-        assert_int_equal(http_connections(f->http), FEW);
+        assert_int_equal(f->http->n_connections, FEW);
         assert_true(take(f, silent));
         assert_false(take(f, waiting));
         assert_int_equal(f->n_gone, 0);

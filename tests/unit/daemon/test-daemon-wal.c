@@ -847,7 +847,7 @@ static void put_old_batch(struct buffer *b, const struct wal_segment_header *hea
         for (size_t i = 0; i < 3; i++) {
                 records[i].seq = (*seq)++;
                 records[i].batch = batch;
-                wal_record_put(b, header->salt, &records[i]);
+                wal_record_put_seeded(b, wal_salt_seed(header->salt), &records[i]);
         }
 }
 

@@ -14,6 +14,37 @@
 
 #define MISSING_RULES "tests/unit/failover/failover-pairs-without-a-rule.txt"
 
+static const char *const event_names[MASTER_EVENTS] = {
+        [MASTER_LEASE_FREE] = "lease_free",
+        [MASTER_LEASE_OURS] = "lease_ours",
+        [MASTER_LEASE_EARLIER] = "lease_earlier",
+        [MASTER_LEASE_THEIRS] = "lease_theirs",
+        [MASTER_LEASE_ENDED] = "lease_ended",
+        [MASTER_CHOSEN] = "chosen",
+        [MASTER_STEPS_DONE] = "steps_done",
+        [MASTER_STEPS_FAILED] = "steps_failed",
+        [MASTER_DATABASE_LOST] = "database_lost",
+        [MASTER_NOT_PRIMARY] = "not_primary",
+        [MASTER_RECOVERY_LONG] = "recovery_long",
+        [MASTER_DATABASE_READ_ONLY] = "database_read_only",
+        [MASTER_DATABASE_RESTARTABLE] = "database_restartable",
+        [MASTER_ORDERED] = "ordered",
+        [MASTER_DRAINED] = "drained",
+        [MASTER_STOPPED] = "stopped",
+        [MASTER_RESTART_ORDERED] = "restart_ordered",
+        [MASTER_OUTDATED] = "outdated",
+        [MASTER_UNADDRESSED] = "unaddressed",
+        [MASTER_UNHEALTHY] = "unhealthy",
+        [MASTER_TARGET_LOST] = "target_lost",
+        [MASTER_VETOED] = "vetoed",
+        [MASTER_TARGET_READY] = "target_ready",
+        [MASTER_CHECKPOINT_LATE] = "checkpoint_late",
+        [MASTER_CLOSE_LATE] = "close_late",
+        [MASTER_CLOSED] = "closed",
+        [MASTER_UNPROVED] = "unproved",
+        [MASTER_TIMED_OUT] = "timed_out",
+};
+
 static bool may_serve_writes(enum failover_state s)
 {
         return s == FAILOVER_PROMOTING || s == FAILOVER_MASTER || s == FAILOVER_SWITCHING ||
@@ -44,7 +75,7 @@ static void pairs_without_a_rule_are_listed(void **state)
                         if (master_rule_for(s, e))
                                 continue;
                         (void)snprintf(expected, sizeof(expected), "%s %s\n",
-                                       failover_state_name(s), master_event_name(e));
+                                       failover_state_name(s), event_names[e]);
                         assert_non_null(fgets(line, sizeof(line), file));
                         assert_string_equal(line, expected);
                 }

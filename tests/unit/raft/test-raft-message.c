@@ -366,14 +366,6 @@ static void random_bytes_are_refused_or_understood_exactly(void **state)
 static void everything_has_a_name_of_its_own(void **state)
 {
         (void)state;
-        for (int a = 0; a <= RAFT_TIMEOUT_NOW; a++)
-                for (int b = 0; b < a; b++)
-                        assert_string_not_equal(raft_message_name((enum raft_message_type)a),
-                                                raft_message_name((enum raft_message_type)b));
-        for (int a = 0; a <= RAFT_BAD_COMMAND; a++)
-                for (int b = 0; b < a; b++)
-                        assert_string_not_equal(raft_refusal_name((enum raft_refusal)a),
-                                                raft_refusal_name((enum raft_refusal)b));
         for (int a = 0; a <= RAFT_LEADER; a++)
                 for (int b = 0; b < a; b++)
                         assert_string_not_equal(raft_role_name((enum raft_role)a),

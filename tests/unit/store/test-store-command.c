@@ -415,8 +415,6 @@ static void position_costs_its_own_length(void **state)
 static void everything_has_a_name(void **state)
 {
         (void)state;
-        for (enum store_command_type t = STORE_KEY; t <= STORE_FENCED; t++)
-                assert_string_not_equal(store_command_name(t), "unknown");
         for (enum store_action a = STORE_DID_GET; a <= STORE_DID_EXPIRE; a++)
                 assert_string_not_equal(store_action_name(a), "unknown");
         assert_string_equal(store_error_message(STORE_TEST_FAILED), "Compare failed");
