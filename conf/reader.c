@@ -142,8 +142,12 @@ __attribute__((format(printf, 2, 0))) static void on_error(cfg_t *cfg, const cha
                        message);
 }
 
-int option_parse(const struct conf_option *option, void *object, const char *value,
-                 const char *file, unsigned line, struct conf_complaint *ret_complaint)
+/*
+ * Reads @value into the option of @object, with plain characters in the place of typographic ones if it is nothing
+ * otherwise. Returns 0, or -EINVAL with a complaint about @file and @line.
+ */
+static int option_parse(const struct conf_option *option, void *object, const char *value,
+                        const char *file, unsigned line, struct conf_complaint *ret_complaint)
 {
         const struct conf_type *type = option->type;
         char found[QUOTED_SIZE], range[RANGE_SIZE], plain[CONF_VALUE_MAX + 1];

@@ -25,10 +25,3 @@ struct file_reader {
  * Returns 0, or -EINVAL with a complaint.
  */
 int file_reader_read(struct file_reader *reader, const char *path, const struct buffer *text);
-
-/*
- * Reads @value into the option of @object, with plain characters in the place of typographic ones if it is nothing
- * otherwise. Returns 0, or -EINVAL with a complaint about @file and @line.
- */
-int option_parse(const struct conf_option *option, void *object, const char *value,
-                 const char *file, unsigned line, struct conf_complaint *ret_complaint);

@@ -52,9 +52,6 @@ void wal_segment_name(uint64_t number, char *ret);
 /* Adds a record to what is written next: type, flags, term, index and payload are the caller's. */
 void wal_put_record(struct wal *w, const struct wal_record *record);
 
-/* Gives up what was laid out of the next segment. */
-void wal_drop_spare(struct wal *w);
-
 /*
  * Takes up what there is of the next segment: what was laid out before, also by an earlier process, or a
  * segment that nobody needs any more.

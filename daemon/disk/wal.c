@@ -253,7 +253,8 @@ static int open_spare(struct wal *w)
         return 0;
 }
 
-void wal_drop_spare(struct wal *w)
+/* Gives up what was laid out of the next segment. */
+static void wal_drop_spare(struct wal *w)
 {
         if (w->spare_fd < 0)
                 return;

@@ -214,12 +214,6 @@ enum ctl_exit ctl_main(int argc, char **argv);
 #define CTL_RUN_DIR_USUAL "/run/failoverd"
 #define CTL_CONFIG_DEFAULT "/etc/failoverd/failoverd.conf"
 
-/*
- * Reads into @c->conf the configuration that the command line names, or if that is refused, the one with which
- * failoverd runs here. Returns false after a complaint.
- */
-bool ctl_load_conf(struct ctl *c);
-
 /* Asking. */
 
 struct ctl_answer {

@@ -189,8 +189,8 @@ char *public_key_print(const EVP_PKEY *key)
         return bio_text(bio);
 }
 
-void digest_print(const uint8_t digest[static SHA256_DIGEST_LENGTH],
-                  char ret[static DIGEST_TEXT_SIZE])
+static void digest_print(const uint8_t digest[static SHA256_DIGEST_LENGTH],
+                         char ret[static DIGEST_TEXT_SIZE])
 {
         must_succeed(OPENSSL_buf2hexstr_ex(ret, DIGEST_TEXT_SIZE, NULL, digest,
                                            SHA256_DIGEST_LENGTH, '\0'));

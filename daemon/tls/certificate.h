@@ -58,6 +58,3 @@ bool certificate_has_name(X509 *c, const char *name);
 bool certificate_is_for_members(X509 *c);
 /* When the first one of @chain expires, in seconds since 1970. */
 int64_t certificates_expire(const STACK_OF(X509) * chain);
-
-void digest_print(const uint8_t digest[static SHA256_DIGEST_LENGTH],
-                  char ret[static DIGEST_TEXT_SIZE]);

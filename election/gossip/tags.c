@@ -32,7 +32,8 @@ static const char *put_text(char **at, struct raw text)
         return begin;
 }
 
-void tags_decode_map(struct reader *r, struct tags *ret)
+/* A map from text to text, as it is encoded, into tags. */
+static void tags_decode_map(struct reader *r, struct tags *ret)
 {
         struct tags t = { .n = msgpack_get_map(r) };
         size_t n_text = r->n + 2 * t.n; /* each NUL takes the place of a head at least */

@@ -13,6 +13,4 @@ void tags_done(struct tags *t);
 void tags_decode(struct raw meta, struct tags *ret);
 /* False if they are more than fits. */
 bool tags_encode(const struct gossip_tag *tags, size_t n, struct buffer *b);
-/* A map from text to text, as it is encoded, into tags. */
-void tags_decode_map(struct reader *r, struct tags *ret);
 void tags_put_map(struct buffer *b, const struct gossip_tag *tags, size_t n);

@@ -168,7 +168,8 @@ bool lease_fenced(struct lease_table *t, const struct store_command *c, struct s
         return true;
 }
 
-bool lease_is_due(const struct store_lease *l, struct instant now)
+/* Whether the lease is held, and its TTL has passed since the note of its last renewal. */
+static bool lease_is_due(const struct store_lease *l, struct instant now)
 {
         return l->state != STORE_LEASE_FREE &&
                instant_reached(instant_after(l->noted, l->ttl), now);

@@ -36,8 +36,6 @@ bool lease_close(struct lease_table *t, const struct store_command *c);
 bool lease_expire(struct lease_table *t, const struct store_expiry *expiry, struct store_entry e);
 bool lease_fenced(struct lease_table *t, const struct store_command *c, struct store_entry e);
 
-/* Whether the lease is held, and its TTL has passed since the note of its last renewal. */
-bool lease_is_due(const struct store_lease *l, struct instant now);
 /* At most @max leases that are due; returns how many. */
 size_t lease_list_due(const struct lease_table *t, struct instant now, struct store_expiry *ret,
                       size_t max);

@@ -19,7 +19,8 @@
  * FNV-1a of 64 bits (draft-eastlake-fnv, section 2) over the cluster's id and the member's id, little
  * end first, and the member's name. It is never 0.
  */
-uint64_t api_member_etcd_id(uint64_t cluster_id, node_id id, const char *name)
+/* The 64-bit id by which etcd's clients know a member: the same on all members, and for good. */
+static uint64_t api_member_etcd_id(uint64_t cluster_id, node_id id, const char *name)
 {
         uint64_t hash = UINT64_C(0xcbf29ce484222325);
         const uint64_t prime = UINT64_C(0x100000001b3);

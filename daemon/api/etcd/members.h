@@ -18,8 +18,6 @@ struct api_member {
 /* All members, ordered by the ids that etcd's clients see. Returns how many. */
 size_t api_members(const struct api *a, struct api_member ret[static MEMBERS_MAX]);
 
-/* The 64-bit id by which etcd's clients know a member: the same on all members, and for good. */
-uint64_t api_member_etcd_id(uint64_t cluster_id, node_id id, const char *name);
 void api_member_id_print(uint64_t etcd_id, char ret[static API_MEMBER_ID_SIZE]);
 
 /* The member list has changed: those who are gone are remembered, as far as there is room. */

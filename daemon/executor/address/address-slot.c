@@ -18,7 +18,8 @@
 #define KERNEL_HASTE (600 * USEC_PER_MSEC) /* it takes an address up to half a second early */
 #define ANNOUNCE_RETRY (200 * USEC_PER_MSEC) /* when one could not be sent */
 
-uint32_t slot_lifetime(const struct service *s)
+/* Whole seconds that the kernel may keep an address: never longer than the lease if it has one. */
+static uint32_t slot_lifetime(const struct service *s)
 {
         usec_t left = instant_until(s->hold.close_by, clock_now());
 

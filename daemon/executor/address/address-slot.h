@@ -78,9 +78,6 @@ static inline bool addresses_are_served(const struct service *s)
 int slot_new(struct service *s, const struct conf_vip *conf, struct address_slot **ret);
 void slot_free(struct address_slot *a);
 
-/* Whole seconds that the kernel may keep an address: never longer than the lease if it has one. */
-uint32_t slot_lifetime(const struct service *s);
-
 /*
  * Without a name in the configuration it is the interface whose network has the address now. The one
  * of before stays known if there is none, and is good enough while the address is served: it may be its

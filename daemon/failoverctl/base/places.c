@@ -8,7 +8,11 @@
 
 #define API_PORT_DEFAULT 4001
 
-bool ctl_load_conf(struct ctl *c)
+/*
+ * Reads into @c->conf the configuration that the command line names, or if that is refused, the one with which
+ * failoverd runs here. Returns false after a complaint.
+ */
+static bool ctl_load_conf(struct ctl *c)
 {
         struct conf_complaint complaint, ignored;
         int r = conf_load(c->options.config, &c->conf, &complaint);

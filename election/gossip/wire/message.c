@@ -206,7 +206,8 @@ bool message_address(struct raw bytes, struct address *ret)
         return true;
 }
 
-bool message_versions_are_good(struct raw versions)
+/* Whether @versions can be worked with: of 6 bytes and in order. */
+static bool message_versions_are_good(struct raw versions)
 {
         return versions.n >= VERSIONS_SIZE && versions.bytes[0] > 0 && versions.bytes[1] > 0 &&
                versions.bytes[0] <= versions.bytes[1];

@@ -193,5 +193,3 @@ void message_encode_conflict(struct buffer *b,
 
 /* An address of 4 bytes, or of 16 which may hold one of 4. False: it is none. */
 bool message_address(struct raw bytes, struct address *ret);
-/* Whether @versions can be worked with: of 6 bytes and in order. */
-bool message_versions_are_good(struct raw versions);
