@@ -4,7 +4,6 @@
 #include <event2/event.h>
 #include <pthread.h>
 #include <semaphore.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
@@ -12,6 +11,7 @@
 #include <unistd.h>
 
 #include "election/base/memory.h"
+#include "system/thread.h"
 
 struct worker {
         struct event_base *base;
@@ -64,18 +64,13 @@ static void on_readable(evutil_socket_t fd, short what, void *userdata)
 /* What fails is tried again with the next job. */
 static bool start(struct worker *w)
 {
-        sigset_t all, before;
-
         if (w->fd < 0)
                 w->fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
         if (w->fd >= 0 && !w->readable)
                 w->readable = event_new(w->base, w->fd, EV_READ | EV_PERSIST, on_readable, w);
         if (!w->readable || event_add(w->readable, NULL) < 0)
                 return false;
-        (void)sigfillset(&all); /* signals are the loop's; none of these calls can fail */
-        (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-        w->has_thread = pthread_create(&w->thread, NULL, work, w) == 0;
-        (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+        w->has_thread = thread_start(work, w, &w->thread) == 0;
         return w->has_thread;
 }
 

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -12,6 +11,7 @@
 
 #include "election/base/memory.h"
 #include "system/clock.h"
+#include "system/thread.h"
 
 static struct result probe_file(const struct probe *p)
 {
@@ -40,17 +40,11 @@ static void *work(void *userdata)
         return NULL;
 }
 
-/* Signals are for the loop. */
 static int start_thread(struct probe *p)
 {
-        sigset_t all, before;
         pthread_t thread;
-        int r;
+        int r = thread_start(work, p, &thread);
 
-        (void)sigfillset(&all); /* none of these can fail */
-        (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-        r = -pthread_create(&thread, NULL, work, p);
-        (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
         if (r == 0)
                 (void)pthread_detach(thread);
         return r;

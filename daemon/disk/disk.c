@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <poll.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
@@ -13,6 +12,7 @@
 
 #include "election/base/memory.h"
 #include "system/clock.h"
+#include "system/thread.h"
 
 enum {
         WRITE_BYTES_MAX = WAL_WRITE_MAX - (64 << 10), /* of one write, without its frame */
@@ -350,22 +350,6 @@ static void disk_free(struct disk *d)
         free(d);
 }
 
-static int start_thread(struct disk *d)
-{
-        sigset_t all, before;
-        int r, back;
-
-        if (sigfillset(&all) < 0)
-                return -errno;
-        r = pthread_sigmask(SIG_SETMASK, &all, &before);
-        if (r != 0)
-                return -r;
-        r = pthread_create(&d->thread, NULL, run, d);
-        back = pthread_sigmask(SIG_SETMASK, &before, NULL);
-        assert(back == 0);
-        return -r;
-}
-
 int disk_start(struct wal *w, struct disk **ret)
 {
         struct disk *d = must_alloc(1, sizeof(*d));
@@ -379,7 +363,7 @@ int disk_start(struct wal *w, struct disk **ret)
         if (r == 0)
                 r = -pthread_mutex_init(&d->lock, NULL);
         if (r == 0)
-                r = start_thread(d);
+                r = thread_start(run, d, &d->thread);
         if (r < 0) {
                 disk_free(d);
                 return r;

@@ -5,13 +5,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "election/base/memory.h"
+#include "system/thread.h"
 
 struct queue {
         struct snapshots_job *first;
@@ -247,21 +247,6 @@ static void *run(void *userdata)
         return NULL;
 }
 
-static int start_thread(struct snapshots_thread *t)
-{
-        sigset_t all, before;
-        int r, back;
-
-        (void)sigfillset(&all); /* cannot fail */
-        r = pthread_sigmask(SIG_SETMASK, &all, &before);
-        if (r != 0)
-                return -r;
-        r = pthread_create(&t->thread, NULL, run, t);
-        back = pthread_sigmask(SIG_SETMASK, &before, NULL);
-        assert(back == 0);
-        return -r;
-}
-
 static void thread_done(struct snapshots_thread *t)
 {
         queue_done(&t->todo);
@@ -291,7 +276,7 @@ int snapshots_thread_new(int dir_fd, struct snapshots_thread **ret)
         if (r == 0)
                 r = -pthread_cond_init(&t->has_work, NULL);
         if (r == 0)
-                r = start_thread(t);
+                r = thread_start(run, t, &t->thread);
         if (r < 0) {
                 thread_done(t);
                 return r;

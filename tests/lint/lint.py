@@ -61,7 +61,7 @@ LIBRARIES = {
     "linux/rtnetlink": ["netlink"],
     "confuse.h": ["conf"],
     "systemd/": ["checks", "executor", "failoverctl"],
-    "pthread.h": ["checks", "disk", "access"],
+    "pthread.h": ["system", "checks", "disk", "access"],
     "openssl/": ["access", "cloud", "ground", "tls", "pool"],
     "utlist.h": ["store", "gossip", "http", "pool", "api"],
     "pcre2.h": ["gossip"],
