@@ -34,72 +34,58 @@ void engine_requests_done(struct engine *e)
         }
 }
 
-static struct waiter *wait_for(struct engine *e, engine_answer *answer_cb, void *userdata)
+/* Feeds @event as a new request. Returns its number, or 0 if no more can wait. */
+static uint64_t submit(struct engine *e, struct node_event *event, engine_answer *answer_cb,
+                       void *userdata)
 {
         struct waiter *w;
 
         if (HASH_COUNT(e->waiters) >= ENGINE_REQUESTS_MAX)
-                return NULL;
+                return 0;
         w = calloc(1, sizeof(*w));
         if (!w)
-                return NULL;
-        w->request = ++e->n_requests;
+                return 0;
+        w->request = event->request = ++e->n_requests;
         w->answer = answer_cb;
         w->userdata = userdata;
         HASH_ADD(hh, e->waiters, request, sizeof(w->request), w);
-        return w;
+        engine_feed(e, event); /* may answer, and free @w */
+        return event->request;
 }
 
 uint64_t engine_write(struct engine *e, const struct store_key_command *key,
                       engine_answer *answer_cb, void *userdata)
 {
-        struct waiter *w = wait_for(e, answer_cb, userdata);
-        uint64_t request = w ? w->request : 0;
+        struct node_event event = { .type = NODE_WRITE, .key = key };
 
-        if (w)
-                engine_feed(e, &(struct node_event){
-                                       .type = NODE_WRITE, .request = request, .key = key });
-        return request;
+        return submit(e, &event, answer_cb, userdata);
 }
 
 uint64_t engine_read(struct engine *e, engine_answer *answer_cb, void *userdata)
 {
-        struct waiter *w = wait_for(e, answer_cb, userdata);
-        uint64_t request = w ? w->request : 0;
-
-        if (w)
-                engine_feed(e, &(struct node_event){ .type = NODE_READ, .request = request });
-        return request;
+        return submit(e, &(struct node_event){ .type = NODE_READ }, answer_cb, userdata);
 }
 
 uint64_t engine_change(struct engine *e, const struct node_change *change, engine_answer *answer_cb,
                        void *userdata)
 {
-        struct waiter *w = wait_for(e, answer_cb, userdata);
-        uint64_t request = w ? w->request : 0;
+        struct node_event event = { .type = NODE_CHANGE, .change = change };
 
-        if (w)
-                engine_feed(e, &(struct node_event){
-                                       .type = NODE_CHANGE, .request = request, .change = change });
-        return request;
+        return submit(e, &event, answer_cb, userdata);
 }
 
 uint64_t engine_order(struct engine *e, const struct engine_order *order, engine_answer *answer_cb,
                       void *userdata)
 {
-        struct waiter *w = wait_for(e, answer_cb, userdata);
-        uint64_t request = w ? w->request : 0;
+        struct node_event event = { .type = NODE_ORDER,
+                                    .order = order->order,
+                                    .service = order->service,
+                                    .target = order->target,
+                                    .bootstrap = order->bootstrap,
+                                    .drain = order->drain,
+                                    .length = order->length };
 
-        if (w)
-                engine_feed(e, &(struct node_event){ .type = NODE_ORDER,
-                                                     .request = request,
-                                                     .order = order->order,
-                                                     .service = order->service,
-                                                     .target = order->target,
-                                                     .bootstrap = order->bootstrap,
-                                                     .drain = order->drain,
-                                                     .length = order->length });
-        return request;
+        return submit(e, &event, answer_cb, userdata);
 }
 
 void engine_forget(struct engine *e, uint64_t request)
