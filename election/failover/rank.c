@@ -31,12 +31,6 @@ bool rank_is_fresh(const struct failover_config *c, const struct failover_view *
         return r->known && !instant_reached(instant_after(r->heard, age_max), v->now);
 }
 
-/* The operator takes it, whatever may be lost. */
-static bool is_forced(const struct failover_view *v, node_id node)
-{
-        return order_is_current(v, FAILOVER_ORDER_FAILOVER) && v->order.target == node;
-}
-
 /* Whether it may be lost that @loss is missing of what the last master had. */
 static bool loss_fits(const struct failover_config *c, const struct failover_view *v, uint64_t loss,
                       struct failover_verdict *ret)
@@ -54,7 +48,7 @@ static bool loss_fits(const struct failover_config *c, const struct failover_vie
 static bool data_fit(const struct failover_config *c, const struct failover_view *v,
                      const struct failover_report *r, struct failover_verdict *ret)
 {
-        bool forced = is_forced(v, ret->node);
+        bool forced = order_forces(v, ret->node);
         uint64_t loss;
 
         if (!v->has_recorded)
@@ -88,7 +82,7 @@ static bool database_fit(const struct failover_view *v, const struct failover_re
         if (r->role != FAILOVER_ROLE_STANDBY)
                 return reject(ret, "its database is a %s, not a standby",
                               failover_database_role_name(r->role));
-        if (!r->healthy && !(is_forced(v, ret->node) && (r->conditions & CONDITION_AHEAD)))
+        if (!r->healthy && !(order_forces(v, ret->node) && (r->conditions & CONDITION_AHEAD)))
                 return reject(ret, "its database is not healthy%s%s", r->reason[0] ? ": " : "",
                               r->reason);
         return true;
@@ -102,7 +96,7 @@ static bool is_red(const struct failover_report *r)
 /* Red checks take the service from nobody but for a green node: not by way of a lease that ran out, either. */
 static bool may_be_red(const struct failover_view *v, node_id node)
 {
-        return node == v->holder || (v->lease == FAILOVER_LEASE_FREE && node == v->reserved_for) || is_forced(v, node);
+        return node == v->holder || (v->lease == FAILOVER_LEASE_FREE && node == v->reserved_for) || order_forces(v, node);
 }
 
 static bool fit(const struct failover_config *c, const struct failover_view *v,
@@ -131,7 +125,7 @@ static bool fit(const struct failover_config *c, const struct failover_view *v,
 static bool has_all_commits(const struct failover_config *c, const struct failover_view *v,
                             struct failover_verdict *ret)
 {
-        return !c->has_database || !sync_exists(&v->sync) || is_forced(v, ret->node) || v->reserved_for == ret->node ||
+        return !c->has_database || !sync_exists(&v->sync) || order_forces(v, ret->node) || v->reserved_for == ret->node ||
                quorum_admits(c, v, ret->node, ret->reason);
 }
 
