@@ -155,71 +155,63 @@ static void write_record(const struct log_fields *fields, const char *text)
                 write_to_stderr(&f, text);
 }
 
-static void format_text(char *ret, int r, const char *format, va_list ap)
+static void write_formatted(const struct log_fields *fields, int r, const char *format, va_list ap)
 {
-        int n = vsnprintf(ret, LOG_LINE_MAX, format, ap);
+        char text[LOG_LINE_MAX];
+        int n = vsnprintf(text, LOG_LINE_MAX, format, ap);
 
         if (n < 0)
-                ret[n = 0] = '\0';
+                text[n = 0] = '\0';
         if (r < 0 && n < LOG_LINE_MAX)
-                (void)snprintf(ret + n, LOG_LINE_MAX - (size_t)n, ": %s", strerror(-r));
+                (void)snprintf(text + n, LOG_LINE_MAX - (size_t)n, ": %s", strerror(-r));
+        write_record(fields, text);
 }
 
 int log_error(int r, const char *format, ...)
 {
-        char text[LOG_LINE_MAX];
         va_list ap;
 
         va_start(ap, format);
-        format_text(text, r, format, ap);
+        write_formatted(&(struct log_fields){ .priority = LOG_ERR }, r, format, ap);
         va_end(ap);
-        write_record(&(struct log_fields){ .priority = LOG_ERR }, text);
         return r;
 }
 
 int log_warning(int r, const char *format, ...)
 {
-        char text[LOG_LINE_MAX];
         va_list ap;
 
         va_start(ap, format);
-        format_text(text, r, format, ap);
+        write_formatted(&(struct log_fields){ .priority = LOG_WARNING }, r, format, ap);
         va_end(ap);
-        write_record(&(struct log_fields){ .priority = LOG_WARNING }, text);
         return r;
 }
 
 void log_info(const char *format, ...)
 {
-        char text[LOG_LINE_MAX];
         va_list ap;
 
         va_start(ap, format);
-        format_text(text, 0, format, ap);
+        write_formatted(&(struct log_fields){ .priority = LOG_INFO }, 0, format, ap);
         va_end(ap);
-        write_record(&(struct log_fields){ .priority = LOG_INFO }, text);
 }
 
 void log_debug(const char *format, ...)
 {
-        char text[LOG_LINE_MAX];
         va_list ap;
 
         if (is_dropped(LOG_DEBUG))
                 return;
         va_start(ap, format);
-        format_text(text, 0, format, ap);
+        write_formatted(&(struct log_fields){ .priority = LOG_DEBUG }, 0, format, ap);
         va_end(ap);
-        write_record(&(struct log_fields){ .priority = LOG_DEBUG }, text);
 }
 
 void log_event(const struct log_fields *fields, const char *format, ...)
 {
-        char text[LOG_LINE_MAX];
         va_list ap;
 
         va_start(ap, format);
-        format_text(text, 0, format, ap);
+        write_formatted(fields, 0, format, ap);
         va_end(ap);
-        write_record(fields, text);
 }
