@@ -16,9 +16,3 @@ struct describe_names {
 /* One sentence about @note into @ret, without a full stop. */
 void describe_note(const struct node_note *note, const struct describe_names *names, char *ret,
                    size_t size);
-
-/* One sentence about @event, and about @effect. */
-void describe_event(const struct node_event *event, const struct describe_names *names, char *ret,
-                    size_t size);
-void describe_effect(const struct node_effect *effect, const struct describe_names *names,
-                     char *ret, size_t size);

@@ -149,7 +149,8 @@ static void carry_out(struct story *s, const struct node_effect *e)
 {
         static const struct describe_names names = { .n_services = 0 };
 
-        describe_effect(e, &names, s->words, sizeof(s->words));
+        if (e->type == NODE_NOTE)
+                describe_note(&e->note, &names, s->words, sizeof(s->words));
         switch (e->type) {
         case NODE_PERSIST:
                 check_persist(s, &e->persist);

@@ -3,8 +3,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "election/describe.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/words.h"
 
 static const char *const member_names[MEMBERS_MAX + 1] = {
         NULL, "n1", "n2", "n3", "n4", "n5", "n6", "n7", "n8", "n9",

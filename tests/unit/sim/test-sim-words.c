@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "election/describe.h"
+#include "tests/sim/words.h"
 
 enum { TEXT_SIZE = 512, TEXTS_MAX = 64 };
 
