@@ -202,7 +202,7 @@ static int judge_copies(struct work *w, PGconn *conn, const PGresult *survey)
                 " WHEN synced IS NULL THEN 'not copied yet'"
                 " WHEN NOT synced THEN 'another slot has its name'"
                 " WHEN invalidation_reason IS NOT NULL THEN 'invalidated, ' || invalidation_reason"
-                " WHEN temporary THEN 'its subscriber has to read on first'"
+                " WHEN temporary THEN 'its subscriber has to read more changes first'"
                 " WHEN theirs.confirmed_flush_lsn > pg_last_wal_receive_lsn() THEN 'its subscriber is ahead'"
                 " WHEN current_setting('primary_slot_name') <> ALL($2) THEN 'not in synchronized_standby_slots'"
                 " END, temporary AND theirs.active"
