@@ -84,7 +84,7 @@ const struct conf_section conf_sections[] = {
           .meaning = "Gossip detects failed nodes, and carries events and queries. Agents of HashiCorp's serf can join the same pool." },
         { "handler", .parent = "gossip", .is_titled = true, LIST(conf_gossip, handlers, conf_handler, "handlers"),
           .complete = complete_handler, .check = check_handler,
-          .meaning = "A command that runs when an event occurs; see [handlers.md](handlers.md). Handlers for the same event run in the order in which they are written." },
+          .meaning = "A command that runs when an event occurs; see [handlers.md](handlers.md). Handlers for the same event can run at the same time." },
 };
 
 const struct conf_option conf_options[] = {
@@ -226,7 +226,7 @@ const struct conf_option conf_options[] = {
         { "postgres", "rejoin", &type_rejoin, POSTGRES(rejoin), BY_RELOAD, .defaults = { "rewind,clone" },
           .meaning = "How a former master becomes a standby again: with pg_rewind (rewind), with a new base backup (clone), with the first of these that works (rewind,clone), or by hand (manual)." },
         { "postgres", "keep_diverged", &type_bool, POSTGRES(keep_diverged), BY_RELOAD, .defaults = { "true" },
-          .meaning = "Whether to keep the old data directory under another name when the database is cloned again." },
+          .meaning = "Whether to keep what a rejoin discards: the old data directory after a clone, and the evidence of lost transactions." },
 
         { "mysql", "data_dir", &type_path, MYSQL(database.data_dir), BY_STANDBY, .defaults = { "/var/lib/mysql" },
           .meaning = "The data directory of the database." },
@@ -267,7 +267,7 @@ const struct conf_option conf_options[] = {
         { "mysql", "rejoin", &type_mysql_rejoin, MYSQL(rejoin), BY_RELOAD, .defaults = { "clone" },
           .meaning = "How a former master rejoins if it has transactions that the new master lacks: it is cloned again (clone), undoes them (flashback, MariaDB only), tries these in turn (flashback,clone), or waits for an operator (manual)." },
         { "mysql", "keep_diverged", &type_bool, MYSQL(keep_diverged), BY_RELOAD, .defaults = { "true" },
-          .meaning = "Whether to keep the old data directory under another name when the database is cloned again." },
+          .meaning = "Whether to keep what a rejoin discards: the old data directory after a clone, and the evidence of lost transactions." },
 
         { "mysql_cluster", "user", &type_name, MYSQL_CLUSTER(database.user), BY_RESTART, .defaults = { "mysql" },
           .meaning = "The system user that monitors the server. The server must accept an account with the same name through its socket." },
@@ -375,7 +375,7 @@ const struct conf_option conf_options[] = {
         { "hook", "timeout", &type_duration, HOOK(timeout), BY_RELOAD, RANGE(MSEC(100), SEC(600)), .defaults = { "10s" },
           .meaning = "How long the command may run before it is killed and counts as failed." },
         { "hook", "must_succeed", &type_bool, HOOK(must_succeed), BY_RELOAD, .defaults = { "false" },
-          .meaning = "If true, a failed before_demote or before_promote hook cancels the change, and a failed after_demote or after_promote hook is retried." },
+          .meaning = "If true, a failed before_demote hook cancels the switchover, unless the node is failing or stopping. A failed before_promote hook cancels the promotion. A failed after_demote or after_promote hook is retried." },
 
         { "gossip", "enabled", &type_bool, GOSSIP(enabled), BY_RESTART, .defaults = { "true" },
           .meaning = "Whether this node takes part in gossip. Without gossip, a failover still works, but takes longer." },
