@@ -35,6 +35,8 @@ void sync_take(struct agent *a, const json_t *order)
                 if (name && name_is_valid(name))
                         snprintf(wanted.standbys[wanted.n_standbys++], NAME_SIZE, "%s", name);
         }
+        if (a->sync.wanted.id == 0 && wanted.id != 0)
+                tasks_yield_to_sync(a);
         a->sync.wanted = wanted;
 }
 

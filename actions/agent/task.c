@@ -87,3 +87,10 @@ void tasks_forget(struct agent *a)
                 if (!a->tasks[i].kind->outlives_server)
                         task_reset(a, a->tasks[i].kind);
 }
+
+void tasks_yield_to_sync(struct agent *a)
+{
+        for (size_t i = 0; i < TASKS_MAX && a->tasks[i].kind; i++)
+                if (a->tasks[i].kind->yields_to_sync)
+                        task_reset(a, a->tasks[i].kind);
+}

@@ -22,6 +22,7 @@ struct task_kind {
         usec_t interval; /* from the end of one run to the start of the next */
         usec_t limit; /* then the child is killed */
         bool outlives_server; /* otherwise it is reset when a server appears or ends */
+        bool yields_to_sync; /* it is reset by the first order of synchronous replication */
 
         /* All of these may be NULL. */
         void (*watch)(struct agent *a, struct task *t); /* at each tick, even during a run */
@@ -38,6 +39,8 @@ void tasks_done(struct agent *a);
 void tasks_look(struct agent *a);
 /* A server has appeared or ended. */
 void tasks_forget(struct agent *a);
+/* The first order of synchronous replication has come. Children that run already do not know it. */
+void tasks_yield_to_sync(struct agent *a);
 
 /* @kind must be in the database's table. */
 struct task *task_of(struct agent *a, const struct task_kind *kind);

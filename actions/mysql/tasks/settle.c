@@ -46,6 +46,7 @@ const struct task_kind settle_task = {
         .interval = 10 * USEC_PER_SEC,
         .limit = 60 * USEC_PER_SEC,
         .outlives_server = true,
+        .yields_to_sync = true, /* without an order, it may turn semi-synchronous replication off */
         .watch = watch,
         .is_due = is_due,
         .prepare = prepare,

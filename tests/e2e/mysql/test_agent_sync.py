@@ -2,9 +2,10 @@
 
 import os
 import signal
+from pathlib import Path
 
 from agents import closed_at
-from expect import LIMIT, wait_for
+from expect import LIMIT, kill_pids, wait_for
 from mysql.servers import POLL, has_told, on_both, on_mariadb
 from mysql.steps import kill, wait_reason
 
@@ -42,6 +43,26 @@ def test_commits_wait_as_the_order_says(w):
     clients = jam(one, [5])
     order(a1, {"id": 2, "number": 0})
     assert acknowledged(clients)
+
+
+@on_both
+def test_job_from_before_the_order_does_not_undo_it(w):
+    """Without an order, the master's periodic job turns semi-synchronous replication off if no standby uses it."""
+    def jobs():
+        return set(Path("/proc/{0}/task/{0}/children".format(agent.process.pid)).read_text().split()) - {str(server)}
+
+    node, agent, _ = w.primary()
+    server = node.server()
+    os.kill(server, signal.SIGSTOP)  # so that the job cannot finish
+    agent.send(node.hello())  # makes it due
+    agent.wait_reports(3)
+    early = jobs()
+    kill_pids(early, signal.SIGSTOP)
+    os.kill(server, signal.SIGCONT)
+    order(agent, STRICT)
+    kill_pids(early, signal.SIGCONT)
+    wait_for("the end of those jobs", lambda: not early & jobs())
+    assert node.sql("SELECT @@rpl_semi_sync_%s_enabled" % ("source" if w.is_mysql else "master")) == "1"
 
 
 @on_both
