@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "actions/postgres/formats/text.h"
 #include "actions/postgres/jobs/work-files.h"
@@ -197,6 +198,16 @@ int work_review_limits(struct work *w, const char *dir)
         return *lines == '\0' ? 0 : rewrite_limits(w, path, before, keep_for_primary, kept);
 }
 
+/* pg_stat_file() would cut the time off at whole seconds. @usec counts from 1970. */
+static bool was_written_before(const char *path, int64_t usec)
+{
+        struct stat st;
+
+        if (stat(path, &st) < 0)
+                return false;
+        return st.st_mtim.tv_sec * INT64_C(1000000) + st.st_mtim.tv_nsec / 1000 < usec;
+}
+
 /*
  * What the files but ours say of a limit, if the server has been started since they say so: else nobody has meant it
  * to count yet.
@@ -204,16 +215,20 @@ int work_review_limits(struct work *w, const char *dir)
 static int ask_own(struct work *w, PGconn *conn, const char *name, unsigned *ret)
 {
         static const char sql[] =
-                "SELECT setting FROM (SELECT setting, sourcefile FROM pg_file_settings WHERE lower(name) = $1"
+                "SELECT setting, sourcefile, (extract(epoch FROM pg_postmaster_start_time()) * 1e6)::int8"
+                " FROM (SELECT setting, sourcefile FROM pg_file_settings WHERE lower(name) = $1"
                 "  AND sourcefile NOT LIKE '%/" WORK_REPLICATION_CONF
                 "' ORDER BY seqno DESC LIMIT 1) AS f"
-                " WHERE setting <> current_setting($1)"
-                " AND (pg_stat_file(sourcefile)).modification < pg_postmaster_start_time()";
+                " WHERE setting <> current_setting($1)";
         _cleanup_(clearp) PGresult *result = PQexecParams(conn, sql, 1, NULL, &name, NULL, NULL, 0);
 
         if (PQresultStatus(result) != PGRES_TUPLES_OK)
                 return work_fail(w, "the server reports: %.180s", PQresultErrorMessage(result));
-        *ret = PQntuples(result) == 1 ? (unsigned)strtoul(PQgetvalue(result, 0, 0), NULL, 10) : 0;
+        *ret = 0;
+        if (PQntuples(result) == 1 &&
+            was_written_before(PQgetvalue(result, 0, 1),
+                               strtoll(PQgetvalue(result, 0, 2), NULL, 10)))
+                *ret = (unsigned)strtoul(PQgetvalue(result, 0, 0), NULL, 10);
         return 0;
 }
 

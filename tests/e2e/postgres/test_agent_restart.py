@@ -9,8 +9,8 @@ from postgres.situations import own_settings, raise_on_primary
 
 
 def restart_by_hand(node):
-    """As somebody does it who knows nothing of failoverd; a server that takes no writes yet is good enough for him."""
-    command = node.inside(BIN + "/pg_ctl", "-D", node.data, "-l", node.state + "/by-hand.log", "-w", "restart")
+    """Does not wait for the start: the agent may restart the server again before pg_ctl has seen it ready."""
+    command = node.inside(BIN + "/pg_ctl", "-D", node.data, "-l", node.state + "/by-hand.log", "-W", "restart")
     subprocess.run(command, cwd="/", check=True, stdout=subprocess.DEVNULL)
 
 
@@ -75,6 +75,12 @@ def test_standby_restarted_by_others_takes_over_the_files(w):
         a2.run("start", 1, primary=one.member())
     wait_for("as much as the primary has", lambda: limit(two) == "150")
     own_settings(two, "max_connections = 170")
+    # An edit in the same second as the start is no reason for the agent to restart it. A pause makes it check.
+    server, started = two.postmaster(), float(two.sql("SELECT extract(epoch FROM pg_postmaster_start_time())"))
+    os.utime(two.data + "/postgresql.conf", (started + 0.001, started + 0.001))
+    two.sql("SELECT pg_wal_replay_pause()")
+    wait_for("the check", lambda: a2.logged("replay is paused") or two.postmaster() != server)
+    assert not a2.logged("the configuration files set 170") and two.postmaster() == server
     restart_by_hand(two)
     wait_for("what its files say", lambda: limit(two) == "170")
     a2.wait_status(healthy=True, streaming=True, reason="")
