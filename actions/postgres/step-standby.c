@@ -163,6 +163,17 @@ static enum progress ask_with_names(struct agent *a, struct step *s, const char 
         return stage_ask(a, s, a->server->acting, (const char *)sql.bytes);
 }
 
+/* On a standby the periodic round creates and advances the same slots, and one of the two would fail. */
+static enum progress slots_await_round(struct agent *a, struct step *s)
+{
+        const struct session *round = a->server->background;
+
+        (void)s;
+        if (a->server->view.in_recovery && session_is_connected(round) && !session_is_free(round))
+                return STEP_WAIT;
+        return STEP_NEXT;
+}
+
 static enum progress slots_create(struct agent *a, struct step *s)
 {
         return ask_with_names(a, s,
@@ -188,7 +199,7 @@ static enum progress slots_advance(struct agent *a, struct step *s)
                               "");
 }
 
-static step_stage *const slots_stages[] = { slots_create, slots_advance, NULL };
+static step_stage *const slots_stages[] = { slots_await_round, slots_create, slots_advance, NULL };
 
 const struct step_kind step_slots = {
         .stages = slots_stages,
