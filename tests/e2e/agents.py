@@ -1,6 +1,7 @@
 """PostgreSQL agents, each with a server of its own, and the protocol that they speak (docs/agent-protocol.md).
 
 As root: the agents run as user postgres, in a temporary directory, on loopback ports."""
+import collections
 import contextlib
 import glob
 import json
@@ -21,6 +22,7 @@ BIN = os.environ.get("PG_BIN", "/usr/lib/postgresql/%d/bin" % VERSION)
 USER = "postgres"
 STEP_SECONDS = 180  # for which a step is waited for
 FOR_EVER = 3600  # seconds of a hold or a deadline that outlasts every test
+PORTS_GIVEN = collections.deque(maxlen=100)
 
 
 def clock():
@@ -31,9 +33,14 @@ def clock():
 
 
 def free_port():
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return s.getsockname()[1]
+    """None of the recent ones: the kernel may offer a port again until its server has started."""
+    while True:
+        with socket.socket() as s:
+            s.bind(("127.0.0.1", 0))
+            port = s.getsockname()[1]
+        if port not in PORTS_GIVEN:
+            PORTS_GIVEN.append(port)
+            return port
 
 
 def processes_in(directory, programs=None):
