@@ -192,6 +192,7 @@ def test_full_disk_gets_no_copy(w):
     # By the step itself, or by the look at the disk, whichever comes first.
     assert "free in" in done["error"] or "is full" in done["error"], done
     assert not copies(a1)
+    a1.wait_status(disk="refuses")  # or "well" could be from before the disk was full
     os.unlink(filler)
     a1.wait_status(disk="well")
     a1.run("rejoin", 2, primary=two.member())

@@ -29,8 +29,8 @@ def test_standby_gets_settings_of_its_primary(w):
 
 def test_own_higher_settings_stay(w):
     one, a1, two, a2 = w.pair()
-    raise_on_primary(one, a1, max_connections=150)
     own_settings(two, "max_connections = 180")
+    raise_on_primary(one, a1, max_connections=150)
     if VERSION < 14:
         a2.wait_status(state="down")
         a2.run("start", 1, primary=one.member())
@@ -165,6 +165,7 @@ def icu_of_another_version(w):
 def test_library_that_sorts_in_another_way_is_named(w, monkeypatch):
     one, _, two, a2 = w.pair()
     one.sql('CREATE TABLE names (name text COLLATE "de-x-icu" PRIMARY KEY)')
+    w.caught_up(one, two)
     a2.run("demote", 1, mode="fast")
     a2.end()
     with monkeypatch.context() as patch:

@@ -51,12 +51,13 @@ def node_command(node, program, *args):
 def test_preflight_finds_what_a_pair_lacks(w):
     """And changes nothing, on the primary as well as on the standby."""
     assert not missing(w.nodes[0]), missing(w.nodes[0])
-    one, _, two, _ = w.pair()
+    one, a1, two, _ = w.pair()
     for node in w.nodes:
         found = ask(node, "preflight", primary=one.member())
         assert not [line for line in found if line["verdict"] == "missing"], found
         for member in w.nodes:
             assert any("log in to %s from here" % member.name in line["text"] for line in found), found
+    a1.kill()  # it would restore the privilege
     one.sql("REVOKE EXECUTE ON FUNCTION pg_read_binary_file(text) FROM replicator")
     found = missing(two, primary=one.member())
     assert len(found) == 1 and "pg_rewind needs" in found[0], found

@@ -31,7 +31,7 @@ def test_slot_without_a_member_is_dropped(w):
     agent.run("slots", 1)
     wait_for("the end of the slot", lambda: "failoverd_gone" not in slots_of(one))
     assert len(slots_of(one)) == 2 and "backup" in slots_of(one), slots_of(one)
-    said = [m["text"] for m in agent.all("log") if "failoverd_gone" in m["text"]]
+    said = [m["text"] for m in wait_for("the agent to say so", lambda: agent.logged("failoverd_gone"))]
     assert said == ["dropped slot failoverd_gone: it belongs to no member"], said
 
 

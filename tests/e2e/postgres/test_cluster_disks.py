@@ -6,7 +6,7 @@ import os
 
 import pytest
 
-from expect import check, equal, now, run, wait_for
+from expect import check, now, run, wait_for
 from harness.labs import shared_lab
 from lab import SERVICE, Lab
 from loopdisk import LoopDisk
@@ -162,4 +162,4 @@ def test_when_all_disks_are_full_the_service_recovers_by_itself(lab):
         for disk in lab.disks.values():
             disk.empty()
     after, _ = lab.wait_whole()
-    equal(primary_answers(after)[0], "200")
+    wait_for("the health check", lambda: primary_answers(after)[0] == "200", poll=0.1)

@@ -46,7 +46,7 @@ def epoch(lab):
 
 
 def test_primary_is_restarted(lab):
-    primary, _ = lab.wait_whole()
+    primary, standby = lab.wait_whole()
     before = epoch(lab)
     connections = more_connections(lab)
     set_in_file(primary, "max_connections = " + connections)
@@ -59,6 +59,8 @@ def test_primary_is_restarted(lab):
     client.stop()
     equal(lab.missing(client.acks()), [], "writes that are gone")
     equal(primary.sql("SHOW max_connections"), connections)
+    # The standby streams again before its agent restarts it with the new limit.
+    wait_for("the standby's restart", lambda: standby.sql("SHOW max_connections", check=False) == connections, poll=0.1)
     equal(lab.wait_whole()[0].name, primary.name, "the primary")
     equal(epoch(lab), before, "the epoch")
 
