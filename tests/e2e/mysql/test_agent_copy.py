@@ -202,7 +202,9 @@ def test_server_that_needs_what_was_purged_is_copied(w):
     insert(one, 2)
     wait_for("the end of the standby's connection, which keeps the old log", lambda: one.sql(
         "SELECT count(*) FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'") == "0", poll=POLL)
-    one.sql("PURGE BINARY LOGS TO '%s'" % one.sql("SHOW BINARY LOGS").splitlines()[-1].split()[0])
+    purge = "PURGE BINARY LOGS TO '%s'; SHOW BINARY LOGS" % one.sql("SHOW BINARY LOGS").splitlines()[-1].split()[0]
+    # MariaDB also keeps it until a background thread has written a binlog checkpoint.
+    wait_for("the old log to go", lambda: len(one.sql(purge).splitlines()) == 1, poll=POLL)
     a2.send(two.hello(rejoin="manual"))
     done = a2.run("rejoin", 1, ok=False, primary=one.member())
     assert "db1 no longer has the binary log that" in done["error"] and "failoverctl clone" in done["error"], done

@@ -95,6 +95,7 @@ def test_preflight_finds_what_a_pair_lacks(w):
     assert one.sql(position) == written
     # On loopback, all come from the same address.
     one.sql("REVOKE REPLICATION SLAVE ON *.* FROM 'replicator'@'%s'" % one.address)
+    w.caught_up(one, two)
     found = missing(two, primary=one.member())
     assert found == ["replicator lacks privileges on %s: REPLICATION SLAVE" % node.name for node in w.nodes], found
     with open(w.passfile, "w", encoding="ascii") as file:

@@ -8,7 +8,7 @@ import time
 import pytest
 
 from agents import closed_at
-from expect import LIMIT, wait_for
+from expect import LIMIT, kill_pids, wait_for
 from harness.selection import databases
 from mysql.servers import has_told, on_both, on_mariadb, on_mysql
 from mysql.steps import WRITE
@@ -104,9 +104,9 @@ def test_server_of_others_at_the_same_time_costs_no_copy(w):
             agent.wait_status(state="running", role="standby", streaming=True)
             assert not [m for m in agent.all("log") if "new copy" in m["text"]]
         finally:
-            for pid in two.processes():
-                if pid != agent.status()["postmaster"]:  # it waits for the lock, and would be the next one
-                    os.kill(pid, signal.SIGKILL)
+            server = agent.status()["postmaster"]
+            kill_pids(set(two.processes()) - {server})  # it waits for the lock, and would be the next one
+        wait_for("one server to be left", lambda: two.processes() == [server])
     other.kill()
     other.wait()
 
@@ -137,7 +137,9 @@ def test_what_keeps_clients_from_writing_is_told(w):
     node.sql("SET GLOBAL max_connections = 10")
     for _ in range(15):
         node.client("SELECT sleep(600)")
-    wait_for("the reason", lambda: "Too many connections" in agent.status()["reason"])
+    # Further clients take the connection that a job of the agent may have held meanwhile.
+    wait_for("the reason", lambda: node.client("SELECT sleep(600)")
+             and "Too many connections" in agent.status()["reason"], poll=1)
     assert agent.status()["healthy"]
 
 

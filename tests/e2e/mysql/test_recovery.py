@@ -45,10 +45,10 @@ def test_standby_that_somebody_has_written_to_does_not_take_over(lab):
 
     def verdict():
         lines = primary.ctl("why-not", SERVICE, check=False).split("\n")
-        return next((line for line in lines if line.startswith(standby.name) and "not eligible" in line), None)
+        return next((line for line in lines if line.startswith(standby.name) and "not eligible" in line), "")
 
-    reason = wait_for("the reason", verdict, poll=POLL)
-    check("GTID" in reason or "transaction" in reason, reason)
+    # Until its first attempt to rejoin has failed, the reason is "rejoining".
+    wait_for("the reason", lambda: re.search("GTID|transaction", verdict()), poll=POLL)
     check("refused" in primary.ctl("switchover", SERVICE, check=False), "it was to take over all the same")
     standby.ctl("clone", SERVICE)
     reconfigure(standby, lab.configuration(standby))
