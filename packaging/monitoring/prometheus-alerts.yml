@@ -127,15 +127,27 @@ groups:
         annotations:
           summary: "Service {{ $labels.service }} is still paused"
 
-      # Every problem that has no alert of its own, including those of later versions.
+      # Every critical problem that has no critical alert of its own, including those of later versions.
+      - alert: FailoverdCriticalProblem
+        expr: >-
+          max by (cluster, service, node, code) (failoverd_problem{severity="critical",
+          code!~"no_quorum|log_disk|database_disk|two_masters|fenced|no_master|cannot_fail_over|commits_blocked",
+          code!~"address|elastic_ip"}
+          and on (instance, cluster) failoverd_raft_has_leader == 1
+          or failoverd_problem{code="removed"})
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "Critical problem {{ $labels.code }} in {{ $labels.cluster }}; see failoverctl status"
+
+      # Likewise every warning.
       - alert: FailoverdProblem
         expr: >-
-          max by (cluster, service, node, code) (failoverd_problem{severity!="notice",
+          max by (cluster, service, node, code) (failoverd_problem{severity="warning",
           code!~"no_quorum|not_voting|member_unreachable|member_silent|log_disk|database_disk|two_masters|fenced",
           code!~"no_master|paused|cannot_fail_over|commits_blocked|unprotected|sync_bypassed|standby_lags|diverged",
           code!~"database_down|database_unhealthy|check_failing|check_ignored|disk_low|clock_offset"}
-          and on (instance, cluster) failoverd_raft_has_leader == 1
-          or failoverd_problem{code="removed"})
+          and on (instance, cluster) failoverd_raft_has_leader == 1)
         for: 5m
         labels: {severity: warning}
         annotations:
