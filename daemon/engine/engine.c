@@ -574,6 +574,7 @@ static void on_hello(struct engine *e, json_t *message)
                 log_info("service %s: the executor still holds lease %" PRIu64,
                          e->conf->services[adopted[i].service]->name, adopted[i].epoch);
         engine_marks_read(e, message);
+        engine_vitals_greeted(e, message);
         e->home = (struct endpoint){ self->address, self->raft_port };
         r = engine_node_start(e, adopted, n);
         if (r == 0)

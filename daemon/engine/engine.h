@@ -80,6 +80,8 @@ bool engine_foresee(const struct engine *e, size_t service, struct failover_pros
 uint64_t engine_hook_failures(const struct engine *e, size_t service, enum failover_step step);
 /* The last "status" message about @service on this machine, or NULL. */
 const json_t *engine_agent_status(const struct engine *e, size_t service);
+/* When failoverd, at its start, found the database serving past its lease; or INSTANT_NEVER. */
+struct instant engine_found_serving(const struct engine *e, size_t service);
 bool engine_is_disk_full(const struct engine *e);
 /* By how much the loop was late, at most, in the last minute. */
 usec_t engine_longest_stall(const struct engine *e);

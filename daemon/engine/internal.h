@@ -35,6 +35,7 @@ struct engine_vitals {
         usec_t stalls[ENGINE_STALL_SECONDS]; /* the longest of each second: a ring */
         size_t second;
         uint64_t n_hooks_failed[SERVICES_MAX][FAILOVER_STEPS];
+        struct instant found_serving[SERVICES_MAX];
 };
 
 /* Whether a service could fail over, as an event for handlers. */
@@ -196,6 +197,7 @@ void engine_handlers_joined(struct engine *e);
 /* vitals.c */
 
 /* The executor's @message was read as @event. */
+void engine_vitals_greeted(struct engine *e, const json_t *hello);
 void engine_vitals_heard(struct engine *e, const struct node_event *event, json_t *message);
 void engine_vitals_timer_ended(struct engine *e);
 void engine_vitals_second(struct engine *e);

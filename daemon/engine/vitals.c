@@ -4,6 +4,7 @@
 #include "daemon/engine/internal.h"
 #include "daemon/gossip/gossip.h"
 #include "system/clock.h"
+#include "system/link.h"
 
 /*
  * A process that stands still keeps its connections. The leader misses its answers; followers do
@@ -54,6 +55,19 @@ bool engine_foresee(const struct engine *e, size_t service, struct failover_pros
                 voters.is_up[members->voters[i]] = engine_is_up(e, members->voters[i]);
         node_foresee(e->node, service, clock_now(), &voters, ret);
         return true;
+}
+
+void engine_vitals_greeted(struct engine *e, const json_t *hello)
+{
+        for (size_t i = 0; i < e->conf->n_services; i++)
+                (void)message_get_u64(json_object_get(hello, "found_serving"),
+                                      e->conf->services[i]->name,
+                                      &e->vitals.found_serving[i].usec); /* or it was not */
+}
+
+struct instant engine_found_serving(const struct engine *e, size_t service)
+{
+        return e->vitals.found_serving[service];
 }
 
 void engine_vitals_heard(struct engine *e, const struct node_event *event, json_t *message)

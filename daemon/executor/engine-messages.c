@@ -46,12 +46,24 @@ static json_t *holds_of(const struct executor *x)
         return holds;
 }
 
+static json_t *found_serving_of(const struct executor *x)
+{
+        json_t *instants = json_object();
+
+        for (size_t i = 0; i < x->n_services; i++)
+                if (x->services[i].found_serving.usec != INSTANT_NEVER.usec)
+                        (void)json_object_set_new(
+                                instants, x->services[i].conf->name,
+                                json_integer((json_int_t)x->services[i].found_serving.usec));
+        return instants;
+}
+
 /* All that a new engine must know. */
 void engine_greet(struct executor *x)
 {
-        executor_tell_engine(x,
-                             json_pack("{s:s, s:s, s:o, s:O}", "type", "hello", "boot_id",
-                                       x->boot_id, "holds", holds_of(x), "received", x->received));
+        executor_tell_engine(x, json_pack("{s:s, s:s, s:o, s:O, s:o}", "type", "hello", "boot_id",
+                                          x->boot_id, "holds", holds_of(x), "received", x->received,
+                                          "found_serving", found_serving_of(x)));
         for (size_t i = 0; i < x->n_services; i++) {
                 struct service *s = &x->services[i];
 

@@ -339,6 +339,8 @@ void grip_adopt(struct service *s)
         case HOLD_FILE_OVER:
                 s->epoch_seen = s->hold.epoch;
                 s->grip = GRIP_HELD;
+                if (holdings_are_left_over(s) && holdings_may_serve(s))
+                        s->found_serving = clock_now();
                 continue_letting_go(s);
                 return;
         }

@@ -36,6 +36,7 @@ struct service {
         struct event *timer;
         struct instant alarm; /* what the timer is armed for */
         struct instant letting_go_since;
+        struct instant found_serving; /* at our start, past the end of its hold; or INSTANT_NEVER */
 
         struct holdings holdings; /* all that follows */
         struct service_gate gate;

@@ -120,11 +120,14 @@ static json_t *last_failover_json(const struct tally *t)
                          api_json_string(t->failover_text));
 }
 
-static json_t *splits_json(const struct tally *t, struct instant now)
+/* The executor closes a database that it finds at its start before the engine can see it. */
+static json_t *splits_json(const struct tally *t, struct instant found_serving, struct instant now)
 {
-        return json_pack("{s:o, s:o}", "count", api_json_u64(t->n_splits), "age_ms",
-                         t->n_splits ? api_json_msec(instant_until(now, t->split_at))
-                                     : json_null());
+        uint64_t n = t->n_splits + (found_serving.usec != INSTANT_NEVER.usec);
+        struct instant last = instant_later(t->split_at, found_serving);
+
+        return json_pack("{s:o, s:o}", "count", api_json_u64(n), "age_ms",
+                         n > 0 ? api_json_msec(instant_until(now, last)) : json_null());
 }
 
 static json_t *database_disk_json(const json_t *agent)
@@ -157,7 +160,8 @@ static void add_to_service(struct api *a, size_t index, json_t *status, struct i
         set(service, "held_here", json_boolean(v.holds));
         set(service, "can_failover", prospect_json(a, index));
         set(service, "last_failover", last_failover_json(tally));
-        set(service, "two_masters", splits_json(tally, now));
+        set(service, "two_masters",
+            splits_json(tally, engine_found_serving(a->engine, index), now));
         if (conf->database && agent)
                 set(service, "disk_here", database_disk_json(agent));
         for (size_t i = 0; i < conf->n_members; i++) {

@@ -250,6 +250,21 @@ def test_a_synchronous_switchover_blocks_no_commits(lab):
             equal([s.problem["text"] for s in watcher.sightings if s.problem["code"] == "commits_blocked"], [])
 
 
+@pytest.mark.long
+@pytest.mark.own_lab
+def test_a_master_that_outlived_failoverd_counts_as_a_second_one(lab):
+    primary, standby = lab.wait_whole()
+    ours = set(primary.pids()) - set(primary.database_pids())
+    kill_pids(ours, signal.SIGSTOP)  # so that none reacts to the end of another
+    kill_pids(ours)
+    wait_for("a second master", standby.is_primary, poll=POLL)
+    check(primary.is_primary(), "the old master was shut down")
+    primary.start()
+    lab.wait_whole()
+    said = primary.ctl("check", "two-masters", check=False)
+    check(said.startswith("FAILOVERD CRITICAL") and "incidents=1c" in said, said)
+
+
 def commit_evidence(primary):
     return next(e for e in json.loads(get(primary, "/v1/status"))["evidence"] if e["kind"] == "commit")
 
