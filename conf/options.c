@@ -79,7 +79,7 @@ const struct conf_section conf_sections[] = {
           .meaning = "Tests whether this node is able to run the service. Set one of plugin, tcp, http, file and unit; see [checks.md](checks.md)." },
         { "hook", .parent = "service", .is_titled = true, LIST(conf_service, hooks, conf_hook, "hooks in a service"),
           .complete = complete_hook, .check = check_hook,
-          .meaning = "A command that runs as a step of each change of master; see [hooks.md](hooks.md). Hooks with the same value of on run in the order in which they are written." },
+          .meaning = "A command that runs as a step of each change of master; see [hooks.md](hooks.md). Hooks at the same point run in the order in which they are written." },
         { "gossip", INSIDE(conf, gossip), .complete = complete_gossip, .check = check_gossip,
           .meaning = "Gossip detects failed nodes, and carries events and queries. Agents of HashiCorp's serf can join the same pool." },
         { "handler", .parent = "gossip", .is_titled = true, LIST(conf_gossip, handlers, conf_handler, "handlers"),
