@@ -108,6 +108,10 @@ struct database {
         work_job *grants; /* prints the statements that make our accounts; or NULL */
         work_job *preflight; /* tells what the service lacks here, and changes nothing; or NULL */
 
+        /* --- Proofs (proofs.h) */
+
+        work_job *probe_credentials; /* logs in to order.primary, the standby's upstream */
+
         /* --- The disk (disk.h) */
 
         const char *log_name; /* for people */

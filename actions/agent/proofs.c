@@ -119,7 +119,7 @@ static bool has_upstream(const struct agent *a)
 }
 
 /* The next upstream may be another server. */
-void proofs_watch_upstream(struct agent *a, struct task *t)
+static void watch_upstream(struct agent *a, struct task *t)
 {
         if (has_upstream(a))
                 return;
@@ -127,16 +127,31 @@ void proofs_watch_upstream(struct agent *a, struct task *t)
         proof_forget(a, PROOF_CREDENTIALS);
 }
 
-bool proofs_may_log_in(const struct agent *a)
+static bool may_log_in(const struct agent *a)
 {
         return proofs_may_probe(a) && has_upstream(a);
 }
 
-void proofs_prepare_login(struct agent *a, struct work_order *order, struct details *details)
+static void prepare_login(struct agent *a, struct work_order *order, struct details *details)
 {
         (void)details;
         order->has_primary = a->database->find_upstream(a, &order->primary);
 }
+
+static int log_in(struct work *w)
+{
+        return w->database->probe_credentials(w);
+}
+
+const struct task_kind credentials_probe = {
+        .job = log_in,
+        .interval = PROOF_INTERVAL,
+        .limit = PROOF_LIMIT,
+        .watch = watch_upstream,
+        .is_due = may_log_in,
+        .prepare = prepare_login,
+        .on_done = proofs_take,
+};
 
 static json_t *proof_json(const struct agent *a, enum proof_kind kind)
 {

@@ -35,7 +35,5 @@ json_t *proofs_json(struct agent *a);
 bool proofs_may_probe(const struct agent *a);
 void proofs_take(struct agent *a, struct task *t, const struct work_result *result);
 
-/* The same for PROOF_CREDENTIALS, whose job gets the standby's upstream as order.primary. */
-void proofs_watch_upstream(struct agent *a, struct task *t);
-bool proofs_may_log_in(const struct agent *a);
-void proofs_prepare_login(struct agent *a, struct work_order *order, struct details *details);
+/* The row for PROOF_CREDENTIALS. It runs the database's probe_credentials. */
+extern const struct task_kind credentials_probe;

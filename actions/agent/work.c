@@ -46,7 +46,8 @@ static int run_job(void *arg)
         const struct agent *a = j->agent;
         struct settings settings = a->settings;
         struct proof proofs[PROOF_KINDS] = { 0 };
-        struct work w = { .settings = &settings,
+        struct work w = { .database = a->database,
+                          .settings = &settings,
                           .proofs = proofs,
                           .environment = a->database->environment,
                           .order = *j->order,

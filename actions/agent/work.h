@@ -18,6 +18,7 @@
 #include "system/process.h"
 
 struct agent;
+struct database;
 struct details; /* the database's own part of an order, and of a result */
 struct findings;
 struct task;
@@ -45,6 +46,7 @@ struct work_result {
 
 /* The child's side. */
 struct work {
+        const struct database *database;
         const struct settings *settings; /* as they are here and now */
         /* variables of the programs that it runs, NULL at the end; or NULL */
         const char *const *environment;

@@ -196,6 +196,8 @@ const struct database mysql = {
         .grants = work_grants,
         .preflight = work_preflight,
 
+        .probe_credentials = work_probe_credentials,
+
         .log_name = "the binary log",
         .scratch_name = "failoverd.tmp",
         .find_log = find_log,

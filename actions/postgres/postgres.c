@@ -171,6 +171,8 @@ const struct database postgres = {
         .grants = work_grants,
         .preflight = work_preflight,
 
+        .probe_credentials = work_probe_credentials,
+
         .log_name = "pg_wal",
         .scratch_name = "pgsql_tmp.failoverd",
         .find_log = server_find_log,

@@ -25,16 +25,6 @@ const struct task_kind server_probe = {
         .on_done = on_done,
 };
 
-const struct task_kind credentials_probe = {
-        .job = work_probe_credentials,
-        .interval = PROOF_INTERVAL,
-        .limit = PROOF_LIMIT,
-        .watch = proofs_watch_upstream,
-        .is_due = proofs_may_log_in,
-        .prepare = proofs_prepare_login,
-        .on_done = proofs_take,
-};
-
 void replay_look(struct agent *a)
 {
         const struct view *v = &a->server->view;

@@ -3,7 +3,7 @@
 
 #include "actions/agent/agent.h"
 
-extern const struct task_kind server_probe, credentials_probe;
+extern const struct task_kind server_probe;
 
 /* Judges a standby's applier by the answer that has just come. */
 void replay_look(struct agent *a);

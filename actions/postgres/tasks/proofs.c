@@ -58,16 +58,6 @@ const struct task_kind server_probe = {
         .on_done = proofs_take,
 };
 
-const struct task_kind credentials_probe = {
-        .job = work_probe_credentials,
-        .interval = PROOF_INTERVAL,
-        .limit = PROOF_LIMIT,
-        .watch = proofs_watch_upstream,
-        .is_due = proofs_may_log_in,
-        .prepare = proofs_prepare_login,
-        .on_done = proofs_take,
-};
-
 static bool may_visit_standbys(const struct agent *a)
 {
         return proofs_may_probe(a) && server_role(a) == ROLE_PRIMARY;
