@@ -9,6 +9,12 @@
 #define EXAMPLES "/usr/share/doc/failoverd/examples/" /* of option files */
 #define DIALECTS "failoverd supports MariaDB 10.5 or later and MySQL 8.0.26 or later"
 
+/*
+ * The first statement of each connection. With the server's defaults, a write could stay
+ * uncommitted, a kept connection could read one snapshot for ever, and a COMMIT could disconnect.
+ */
+#define SESSION_SETUP "SET SESSION autocommit = ON, completion_type = 'NO_CHAIN'"
+
 /* The columns of state_sql. */
 enum state_column {
         STATE_IS_READ_ONLY,

@@ -1,6 +1,7 @@
 /* Columns by name, and sets of GTIDs. */
 #include "actions/mysql/rows.h"
 
+#include <errno.h>
 #include <string.h>
 
 const char *rows_text(MYSQL_RES *result, MYSQL_ROW row, const char *name)
@@ -11,6 +12,19 @@ const char *rows_text(MYSQL_RES *result, MYSQL_ROW row, const char *name)
                 if (strcmp(fields[i].name, name) == 0)
                         return row[i] ? row[i] : "";
         return "";
+}
+
+/* MariaDB 12 has turned the boolean into an enum, and answers with its names. */
+int rows_parse_read_only(const char *value)
+{
+        static const char *const closed[] = { "1", "ON", "NO_LOCK", "NO_LOCK_NO_ADMIN" };
+
+        if (strcmp(value, "0") == 0 || strcmp(value, "OFF") == 0)
+                return 0;
+        for (size_t i = 0; i < sizeof(closed) / sizeof(closed[0]); i++)
+                if (strcmp(value, closed[i]) == 0)
+                        return 1;
+        return -EPROTO;
 }
 
 const char *rows_find_filter(MYSQL_RES *result, MYSQL_ROW row)

@@ -276,6 +276,7 @@ void session_ensure(struct session *s)
                 return;
         s->mysql = mysql_init(NULL);
         if (!s->mysql || mysql_options(s->mysql, MYSQL_OPT_NONBLOCK, 0) != 0 ||
+            mysql_options(s->mysql, MYSQL_INIT_COMMAND, SESSION_SETUP) != 0 ||
             event_add(s->timeout, &tv) < 0) {
                 drop(s);
                 return;

@@ -217,12 +217,20 @@ static void on_state(MYSQL_RES *result, int error, const char *why, void *userda
         MYSQL_ROW row = result && mysql_num_fields(result) == STATE_COLUMNS
                                 ? mysql_fetch_row(result)
                                 : NULL;
+        const char *read_only = row && row[STATE_IS_READ_ONLY] ? row[STATE_IS_READ_ONLY] : "";
+        int r = rows_parse_read_only(read_only);
+        char text[TEXT_SIZE];
 
         if (!row) {
                 finish(a, error < 0 ? error : -EPROTO, why);
                 return;
         }
-        v->is_read_only = strcmp(row[STATE_IS_READ_ONLY] ? row[STATE_IS_READ_ONLY] : "", "0") != 0;
+        if (r < 0) {
+                snprintf(text, sizeof(text), ROWS_UNKNOWN_READ_ONLY, read_only);
+                finish(a, r, text);
+                return;
+        }
+        v->is_read_only = r > 0;
         rows_add_gtids(&v->gtids, row[STATE_WRITTEN] ? row[STATE_WRITTEN] : "");
         snprintf(v->log_index, sizeof(v->log_index), "%s",
                  row[STATE_LOG_INDEX] ? row[STATE_LOG_INDEX] : "");

@@ -8,6 +8,7 @@
 
 #include "actions/mysql/jobs/password.h"
 #include "actions/mysql/own-settings.h"
+#include "actions/mysql/rows.h"
 #include "election/base/cleanup.h"
 
 enum {
@@ -35,6 +36,7 @@ static int connect_to(struct work *w, const char *whom, const char *host, const 
         unsigned connect = CONNECT_SECONDS;
 
         if (!m || mysql_options(m, MYSQL_OPT_CONNECT_TIMEOUT, &connect) != 0 ||
+            mysql_options(m, MYSQL_INIT_COMMAND, SESSION_SETUP) != 0 ||
             mysql_options(m, MYSQL_OPT_READ_TIMEOUT, &answer) != 0)
                 return work_fail(w, "out of memory for a connection");
         w->is_server_full = false;
@@ -126,6 +128,20 @@ int sql_get(struct work *w, MYSQL *m, const char *sql, char *ret, size_t size)
                 return r;
         row = result ? mysql_fetch_row(result) : NULL;
         snprintf(ret, size, "%s", row && row[0] ? row[0] : "");
+        return 0;
+}
+
+int sql_is_read_only(struct work *w, MYSQL *m, bool *ret)
+{
+        char value[NAME_SIZE];
+        int r = sql_get(w, m, "SELECT @@global.read_only", value, sizeof(value));
+
+        if (r < 0)
+                return r;
+        r = rows_parse_read_only(value);
+        if (r < 0)
+                return work_fail(w, ROWS_UNKNOWN_READ_ONLY, value);
+        *ret = r > 0;
         return 0;
 }
 

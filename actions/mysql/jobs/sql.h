@@ -47,6 +47,9 @@ int sql_open_for_us(struct work *w, MYSQL *m);
 /* The first column of the first row, or "" if there is none, into @ret of @size bytes. */
 int sql_get(struct work *w, MYSQL *m, const char *sql, char *ret, size_t size);
 
+/* Fails the job if the answer is unknown. */
+int sql_is_read_only(struct work *w, MYSQL *m, bool *ret);
+
 /* All rows. */
 int sql_query(struct work *w, MYSQL *m, const char *sql, MYSQL_RES **ret);
 

@@ -14,7 +14,7 @@
 
 int survey_server(struct work *w, MYSQL *m, struct survey_answer *ret)
 {
-        char is_standby[8], origin[NAME_SIZE];
+        char origin[NAME_SIZE];
         struct replica replica;
         int r;
 
@@ -27,10 +27,9 @@ int survey_server(struct work *w, MYSQL *m, struct survey_answer *ret)
         if (r == 0)
                 r = sql_get(w, m, sql_dialect(m)->origin_sql, origin, sizeof(origin));
         if (r == 0)
-                r = sql_get(w, m, "SELECT @@global.read_only", is_standby, sizeof(is_standby));
+                r = sql_is_read_only(w, m, &ret->is_standby);
         if (r < 0)
                 return r;
-        ret->is_standby = strcmp(is_standby, "0") != 0;
         ret->receives = replica.is_connected;
         ret->applies = replica.applies && !replica.is_delayed;
         ret->received = ret->applied;

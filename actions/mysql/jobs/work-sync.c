@@ -134,17 +134,16 @@ int work_synchronize(struct work *w)
 {
         bool has_waited = w->sync_found.number > 0;
         _cleanup_(sql_closep) MYSQL *m = NULL;
-        char is_standby[8];
+        bool is_standby;
         int r;
 
         w->sync_found = (struct sync_found){ .id = w->sync_found.id };
         r = sql_connect_here(w, &m);
         if (r == 0)
-                r = sql_get(w, m, "SELECT @@global.read_only", is_standby, sizeof(is_standby));
+                r = sql_is_read_only(w, m, &is_standby);
         if (r != 0)
                 return r;
         if (w->sync->id == 0)
                 return semi_sync_end(w, m); /* the option files count again */
-        return strcmp(is_standby, "0") == 0 ? synchronize_master(w, m, has_waited)
-                                            : synchronize_standby(w, m);
+        return is_standby ? synchronize_standby(w, m) : synchronize_master(w, m, has_waited);
 }

@@ -5,8 +5,9 @@ import signal
 
 from agents import free_port
 from expect import wait_for
+from harness.selection import databases
 from mysql.servers import has_told, on_both
-from mysql.steps import keep_writing
+from mysql.steps import fail_over, keep_writing
 
 
 @on_both
@@ -39,6 +40,19 @@ def test_read_only_that_does_not_return_is_not_trusted(w):
     done = agent.done(number)
     assert done["ok"] and done["lsn"] == 0 and not node.processes(), done
     assert has_told(agent, "has not confirmed read_only")
+
+
+@databases(long=["mariadb", "mysql"])
+def test_sessions_ignore_the_servers_defaults_for_commits(w):
+    one, a1, two, a2 = w.pair()
+    two.sql("SET GLOBAL autocommit = OFF, GLOBAL completion_type = 'RELEASE'")
+    sessions = "SELECT id FROM information_schema.processlist WHERE user = 'mysql' AND id != connection_id()"
+    for session in two.sql(sessions).split():
+        two.sql("KILL " + session, ok=False)  # it may have ended by itself
+    fail_over(one, a1, two, a2)
+    assert two.sql("SELECT max(epoch) FROM failoverd.masterships") == "2"
+    a2.wait_status(timeline=2, writable=True, healthy=True)
+    wait_for("a test write", lambda: a2.status()["proofs"]["commit"]["state"] == "passed")
 
 
 @on_both

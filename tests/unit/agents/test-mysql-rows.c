@@ -1,0 +1,39 @@
+/* Reading what a server answers. */
+#include <errno.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "actions/mysql/rows.h"
+
+static void read_only_is_understood_as_a_number_and_as_a_name(void **state)
+{
+        (void)state;
+        assert_int_equal(rows_parse_read_only("0"), 0);
+        assert_int_equal(rows_parse_read_only("OFF"), 0);
+        assert_int_equal(rows_parse_read_only("1"), 1);
+        assert_int_equal(rows_parse_read_only("ON"), 1);
+        assert_int_equal(rows_parse_read_only("NO_LOCK"), 1);
+        assert_int_equal(rows_parse_read_only("NO_LOCK_NO_ADMIN"), 1);
+}
+
+static void unknown_answer_is_not_read_only(void **state)
+{
+        (void)state;
+        assert_int_equal(rows_parse_read_only(""), -EPROTO);
+        assert_int_equal(rows_parse_read_only("2"), -EPROTO);
+        assert_int_equal(rows_parse_read_only("ONLY_TEMPORARY"), -EPROTO);
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test(read_only_is_understood_as_a_number_and_as_a_name),
+                cmocka_unit_test(unknown_answer_is_not_read_only),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}
