@@ -38,6 +38,9 @@ static const struct dialect dialects[] = {
                 .all_applied = "Slave has read all relay log",
                 .relay_file = "Relay_Log_File",
                 .relay_place = "Relay_Log_Pos",
+                .source_place = "Read_Master_Log_Pos",
+                .heartbeats = "Slave_received_heartbeats",
+                .heartbeat_period = "Slave_heartbeat_period",
                 .all_sent = "Master has sent all binlog to slave",
 
                 .close = "SET GLOBAL read_only = ON",
@@ -123,6 +126,13 @@ static const struct dialect dialects[] = {
                 .all_applied = "Replica has read all relay log",
                 .relay_file = "Relay_Log_File",
                 .relay_place = "Relay_Log_Pos",
+                .source_place = "Read_Source_Log_Pos",
+                .heartbeats = "heartbeats",
+                .heartbeat_period = "period",
+                .heartbeat_sql = "SELECT count_received_heartbeats AS heartbeats, heartbeat_interval AS period"
+                                 " FROM performance_schema.replication_connection_status"
+                                 " JOIN performance_schema.replication_connection_configuration USING (channel_name)"
+                                 " WHERE channel_name = ''",
                 .all_sent = "Source has sent all binlog to replica",
 
                 .close = "SET GLOBAL super_read_only = ON",

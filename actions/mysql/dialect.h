@@ -67,6 +67,9 @@ struct dialect {
         /* a column, and what is in it when nothing is left to apply */
         const char *applier_state, *all_applied;
         const char *relay_file, *relay_place; /* where the applier is */
+        const char *source_place; /* where the receiver is, in its source's log file */
+        const char *heartbeats, *heartbeat_period;
+        const char *heartbeat_sql; /* has those two columns; NULL: sources_sql does */
         const char *all_sent; /* the state of a connection that has sent a standby everything */
 
         /* Statements. */

@@ -197,6 +197,7 @@ const struct database mysql = {
         .preflight = work_preflight,
 
         .probe_credentials = work_probe_credentials,
+        .more_proofs = 1U << PROOF_RECEIVER,
 
         .log_name = "the binary log",
         .scratch_name = "failoverd.tmp",

@@ -43,6 +43,11 @@ static const struct right mariadb_flashback[] = {
         { .names = NULL },
 };
 
+/* What dialect.heartbeat_sql reads. */
+#define MYSQL_HEARTBEATS \
+        { .names = "SELECT (channel_name, count_received_heartbeats)", .on = "performance_schema.replication_connection_status" }, \
+        { .names = "SELECT (channel_name, heartbeat_interval)",        .on = "performance_schema.replication_connection_configuration" }
+
 static const struct right mysql_agent[] = {
         { .names = "SYSTEM_VARIABLES_ADMIN",   .on = "*.*" }, /* opens and closes the server */
         { .names = "CONNECTION_ADMIN",         .on = "*.*" }, /* writes into a closed one, and ends clients before a switchover */
@@ -56,6 +61,7 @@ static const struct right mysql_agent[] = {
         { .names = "SET_ANY_DEFINER, ALLOW_NONEXISTENT_DEFINER", .on = "*.*", .since = 80200 },
         { .names = "CREATE, SELECT, INSERT, UPDATE, DELETE", .on = SCHEMA ".*" },
         { .names = "SELECT (User, Host)",      .on = "mysql.user" }, /* whether the members have their accounts */
+        MYSQL_HEARTBEATS,
         { .names = NULL },
 };
 
@@ -69,6 +75,7 @@ static const struct right mysql_members[] = {
 
 static const struct right mysql_monitor[] = {
         { .names = "SERVICE_CONNECTION_ADMIN", .on = "*.*" }, /* admin_port */
+        MYSQL_HEARTBEATS,
         { .names = NULL },
 };
 

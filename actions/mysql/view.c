@@ -106,6 +106,7 @@ static void finish(struct agent *a, int error, const char *why)
                 remember(a, v);
                 look_at_applier(a, v);
                 replay_look(a);
+                receiver_look(a);
                 probe_prove(a);
         }
         if (a->watch.stopped)
@@ -133,8 +134,31 @@ static void on_waiting(MYSQL_RES *result, int error, const char *why, void *user
         while (result && (row = mysql_fetch_row(result)) && row[0] && row[1])
                 if (strstr(row[0], "_clients"))
                         v->lacks_standby = strtoul(row[1], NULL, 10) < a->sync.found.number;
+                else if (strstr(row[0], "_status"))
+                        v->is_semi_sync = strcmp(row[1], "ON") == 0;
                 else
                         v->waits_for_standby |= strtoul(row[1], NULL, 10) > 0;
+        finish(a, error == -EPROTO ? 0 : error, why);
+}
+
+static void take_heartbeat(struct view *v, const struct dialect *d, MYSQL_RES *result,
+                           MYSQL_ROW row)
+{
+        double seconds = strtod(rows_text(result, row, d->heartbeat_period), NULL);
+
+        v->heartbeat.count = strtoull(rows_text(result, row, d->heartbeats), NULL, 10);
+        v->heartbeat.period = (usec_t)(seconds * USEC_PER_SEC);
+}
+
+static void on_heartbeat(MYSQL_RES *result, int error, const char *why, void *userdata)
+{
+        struct agent *a = userdata;
+        struct view *v = &a->server->pulse.next;
+        MYSQL_ROW row = result ? mysql_fetch_row(result) : NULL;
+
+        if (row)
+                take_heartbeat(v, session_dialect(a->server->watching), result, row);
+        snprintf(v->heartbeat_refusal, sizeof(v->heartbeat_refusal), "%s", why);
         finish(a, error == -EPROTO ? 0 : error, why);
 }
 
@@ -142,6 +166,7 @@ static void on_waiting(MYSQL_RES *result, int error, const char *why, void *user
 static void on_identity(MYSQL_RES *result, int error, const char *why, void *userdata)
 {
         struct agent *a = userdata;
+        const struct dialect *d = session_dialect(a->server->watching); /* NULL if it was lost */
         struct view *v = &a->server->pulse.next;
         MYSQL_ROW row = result ? mysql_fetch_row(result) : NULL;
 
@@ -154,8 +179,11 @@ static void on_identity(MYSQL_RES *result, int error, const char *why, void *use
                 ask(a,
                     "SHOW GLOBAL STATUS WHERE variable_name IN ('Rpl_semi_sync_master_wait_sessions',"
                     " 'Rpl_semi_sync_source_wait_sessions', 'Rpl_semi_sync_master_clients',"
-                    " 'Rpl_semi_sync_source_clients')",
+                    " 'Rpl_semi_sync_source_clients', 'Rpl_semi_sync_master_status',"
+                    " 'Rpl_semi_sync_source_status')",
                     on_waiting);
+        else if (d && d->heartbeat_sql && v->is_read_only && v->receives)
+                ask(a, d->heartbeat_sql, on_heartbeat);
         else
                 finish(a, error == -EPROTO ? 0 : error, why);
 }
@@ -180,6 +208,9 @@ static void take_source(struct view *v, const struct dialect *d, MYSQL_RES *resu
                  rows_text(result, row, d->receiver_error));
         v->has_more = d->keep_received && !v->is_receiver_on &&
                       !strstr(rows_text(result, row, d->applier_state), d->all_applied);
+        v->heartbeat.place = strtoull(rows_text(result, row, d->source_place), NULL, 10);
+        if (!d->heartbeat_sql)
+                take_heartbeat(v, d, result, row);
         v->filter = rows_find_filter(result, row);
         v->is_purged = tells_of_purge(d, v->receiver_error);
         snprintf(v->applier_error, sizeof(v->applier_error), "%s",

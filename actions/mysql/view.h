@@ -2,6 +2,7 @@
 #pragma once
 
 #include "actions/agent/agent.h"
+#include "actions/mysql/heartbeat.h"
 #include "actions/mysql/session.h"
 #include "election/base/gtid.h"
 
@@ -27,10 +28,13 @@ struct view {
         uint16_t upstream_port;
         char receiver_error[TEXT_SIZE];
         char applier_error[TEXT_SIZE];
+        struct heartbeat_sample heartbeat;
+        char heartbeat_refusal[TEXT_SIZE]; /* why the server does not tell its count; or empty */
         char log_index[PATH_SIZE];
         /* a commit does, to be confirmed; asked only while nothing is committed */
         bool waits_for_standby;
         bool lacks_standby; /* the next commit would wait; asked only then, too */
+        bool is_semi_sync; /* commits need an acknowledgement; asked only then, too */
         bool wants_copy; /* another member, of this server */
         const char *filter; /* by which it does not apply all that comes; or NULL */
         unsigned version;
@@ -40,6 +44,7 @@ struct view {
 struct pulse {
         struct event *retry; /* the next try to connect to a server that starts */
         struct view next; /* the answers so far of the look under way */
+        struct heartbeat heartbeat;
         char excuse[TEXT_SIZE]; /* what is wrong with a master that counts as well all the same */
         bool late; /* the last question took too long */
         bool hurry; /* looks again as soon as the session is free */

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "actions/mysql/heartbeat.h"
 #include "actions/mysql/jobs/clients.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/jobs/password.h"
@@ -15,9 +16,7 @@
 #include "actions/mysql/tables.h"
 #include "system/io.h"
 
-/* Seconds; a primary that has vanished is noticed behind the second one. */
-#define HEARTBEAT "1"
-#define NETWORK_TIMEOUT "4"
+#define NETWORK_TIMEOUT "4" /* seconds of silence, after which the receiver connects again */
 
 static bool runs(const struct dialect *d, MYSQL_RES *result, MYSQL_ROW row)
 {
@@ -42,7 +41,7 @@ static void take(const struct dialect *d, MYSQL_RES *result, MYSQL_ROW row, stru
                                       strlen(d->all_applied)) == 0;
         snprintf(ret->source_file, sizeof(ret->source_file), "%s",
                  rows_text(result, row, "Master_Log_File"));
-        ret->source_place = strtoul(rows_text(result, row, "Read_Master_Log_Pos"), NULL, 10);
+        ret->source_place = strtoul(rows_text(result, row, d->source_place), NULL, 10);
         snprintf(ret->relay.file, sizeof(ret->relay.file), "%s",
                  rows_text(result, row, d->relay_file));
         ret->relay.offset = strtoull(rows_text(result, row, d->relay_place), NULL, 10);
@@ -110,9 +109,10 @@ static int change_source(struct work *w, MYSQL *m, const struct member *p, const
         r = sql_run(
                 w, m,
                 "%s TO %s_host = '%s', %s_port = %u, %s_user = '%s', %s_password = %s, %s_connect_retry = 1,"
-                " %s_heartbeat_period = " HEARTBEAT ", %s%s%s",
+                " %s_heartbeat_period = %d, %s%s%s",
                 d->change_source, d->source, p->address, d->source, p->port, d->source,
-                w->settings->replication_user, d->source, quoted, d->source, d->source, options,
+                w->settings->replication_user, d->source, quoted, d->source, d->source,
+                HEARTBEAT_PERIOD_SECONDS, options,
                 password[0] == '\0' && d->without_password ? d->without_password : "",
                 d->our_channel);
         return r < 0 ? r : sync_source_file(w);

@@ -134,21 +134,36 @@ static bool is_late(struct instant begun)
 
 /*
  * Our write does not pass through semi-synchronous replication, since it is not in the binary log.
- * The commits of clients do. Without any, the standbys that would acknowledge one are counted.
+ * Only the commits of clients show that acknowledgements arrive.
  */
+static void note_write(struct agent *a)
+{
+        struct instant stale = instant_after(a->server->probe.advanced, PROOF_COMMIT_INTERVAL);
+
+        if (!a->server->view.is_semi_sync)
+                proof_pass(a, PROOF_COMMIT, "a test write committed, outside of the binary log");
+        else if (instant_reached(stale, clock_now()))
+                proof_skip(a, PROOF_COMMIT,
+                           "no client commits, so no acknowledgement is tested; a test write "
+                           "committed locally, and semi-synchronous standbys are connected");
+}
+
 void probe_prove(struct agent *a)
 {
         const struct view *v = &a->server->view;
         struct probe *p = &a->server->probe;
         bool disk_is_late = a->disk.writer && is_late(a->disk.begun);
+        bool has_advanced = p->lsn != 0 && v->lsn != p->lsn;
 
+        if (has_advanced)
+                p->advanced = v->asked;
         if (v->waits_for_standby)
                 proof_commit_waits(a, COMMIT_WAIT_STANDBY,
                                    "no semi-synchronous standby acknowledges them");
         else if (v->lacks_standby)
                 proof_commit_waits(a, COMMIT_WAIT_STANDBY,
                                    "too few semi-synchronous standbys are connected");
-        else if (p->lsn != 0 && v->lsn != p->lsn)
+        else if (has_advanced)
                 proof_pass(a, PROOF_COMMIT, "clients are committing transactions");
         else if (is_under_way(p) && is_late(p->begun))
                 proof_commit_waits(a, disk_is_late ? COMMIT_WAIT_DISK : COMMIT_WAIT_UNKNOWN,
@@ -161,11 +176,7 @@ void probe_prove(struct agent *a)
         else if (p->refusal != 0)
                 proof_fail(a, PROOF_COMMIT, p->refusal_text);
         else if (p->has_committed)
-                proof_pass(
-                        a, PROOF_COMMIT,
-                        a->sync.found.number > 0
-                                ? "a test write committed locally, and semi-synchronous standbys are connected"
-                                : "a test write committed, outside of the binary log");
+                note_write(a);
         p->has_committed = false;
 }
 

@@ -11,6 +11,7 @@ struct probe {
         struct instant
                 excused; /* the master was last known to commit, or to wait for a good reason */
         uint64_t lsn; /* how far it was then */
+        struct instant advanced; /* a client last committed */
         char error[TEXT_SIZE]; /* why the last write has failed */
         bool has_committed; /* since probe_prove() last looked */
         unsigned refusal; /* of the last write, even for a good reason; or 0 */

@@ -1,4 +1,4 @@
-/* When the probes run, and the one proof that needs no job. */
+/* When the probes run, and the proofs that need no job. */
 #include "actions/mysql/tasks/proofs.h"
 
 #include "actions/mysql/server.h"
@@ -39,4 +39,43 @@ void replay_look(struct agent *a)
         else
                 proof_pass(a, PROOF_REPLAY,
                            "this standby applies the transactions that it receives");
+}
+
+static void judge_heartbeat(struct agent *a)
+{
+        const struct view *v = &a->server->view;
+
+        switch (heartbeat_judge(&a->server->pulse.heartbeat, &v->heartbeat, v->asked)) {
+        case HEARTBEAT_HEARD:
+                proof_pass(a, PROOF_RECEIVER,
+                           "this standby receives the master's heartbeats or transactions");
+                break;
+        case HEARTBEAT_AWAITED:
+                break;
+        case HEARTBEAT_RARE:
+                proof_skip(a, PROOF_RECEIVER,
+                           "the master is idle, and heartbeats are rare or off; "
+                           "\"failoverctl restart\" on this standby sets one a second");
+                break;
+        case HEARTBEAT_LOST:
+                proof_fail(a, PROOF_RECEIVER,
+                           "it is connected, but receives neither transactions nor heartbeats");
+                break;
+        }
+}
+
+/* The silence goes on across reconnections, or a receiver that times out would never fail. */
+void receiver_look(struct agent *a)
+{
+        const struct view *v = &a->server->view;
+        bool had_passed = a->proofs.list[PROOF_RECEIVER].state == PROOF_PASSED;
+
+        if (!v->is_receiver_on)
+                a->server->pulse.heartbeat = (struct heartbeat){ 0 };
+        if (!v->is_receiver_on || (!v->receives && had_passed))
+                proof_forget(a, PROOF_RECEIVER);
+        else if (v->heartbeat_refusal[0] != '\0')
+                proof_deny(a, PROOF_RECEIVER, v->heartbeat_refusal);
+        else if (v->receives)
+                judge_heartbeat(a);
 }

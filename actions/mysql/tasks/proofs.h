@@ -7,3 +7,6 @@ extern const struct task_kind server_probe;
 
 /* Judges a standby's applier by the answer that has just come. */
 void replay_look(struct agent *a);
+
+/* The same for its receiver. */
+void receiver_look(struct agent *a);

@@ -1,14 +1,18 @@
 """Incidents of MariaDB and MySQL; see incidents.py."""
 
 import contextlib
+import ctypes
+import json
+import os
 
 import pytest
 
 from databases import lab_class  # noqa: F401
-from expect import check, wait_for
+from expect import check, equal, run, wait_for
 from harness.labs import shared_lab
 from harness.selection import databases
-from monitoring.incidents import POLL, added, live_through, table, wait_commits_wait
+from lab import SERVICE
+from monitoring.incidents import POLL, added, get, live_through, table, wait_commits_wait, wait_quiet
 
 pytestmark = pytest.mark.needs("curl")
 
@@ -27,6 +31,61 @@ def locked(node, statement):
     session = wait_for("the lock", lambda: node.sql(sleeper), poll=POLL)
     yield
     node.sql("KILL " + session)
+
+
+def is_mysql(node):
+    return "MariaDB" not in node.sql("SELECT version()")
+
+
+@contextlib.contextmanager
+def thread_stopped(node, state):
+    """The one thread of the server that is in this state. A signal would stop them all."""
+    seize, interrupt, detach, all_children = 0x4206, 0x4207, 17, 0x40000000
+    question = ("SELECT thread_os_id FROM performance_schema.threads WHERE processlist_state LIKE '%s'"
+                if is_mysql(node) else "SELECT tid FROM information_schema.processlist WHERE state LIKE '%s'")
+    thread = int(wait_for("the thread", lambda: node.sql(question % state), poll=POLL))
+
+    def ptrace(request):
+        check(ctypes.CDLL(None).ptrace(request, thread, None, None) == 0, "ptrace(%#x)" % request)
+
+    ptrace(seize)
+    ptrace(interrupt)
+    os.waitpid(thread, all_children)
+    try:
+        yield
+    finally:
+        ptrace(detach)
+
+
+@contextlib.contextmanager
+def dropped(node, rule):
+    """Packets that arrive at the node."""
+    run(*node.inside("nft", "add table ip cut; add chain ip cut input { type filter hook input priority 0; };"
+                     " add rule ip cut input %s drop" % rule))
+    yield
+    run(*node.inside("nft", "delete table ip cut"))
+
+
+def change_source(standby, option, value):
+    change = "CHANGE REPLICATION SOURCE TO source" if is_mysql(standby) else "CHANGE MASTER TO master"
+    standby.sql("STOP REPLICA; %s_%s = %d; START REPLICA" % (change, option, value))
+
+
+@contextlib.contextmanager
+def patient(standby):
+    """With the servers' own default, the receiver does not give up a silent connection for a minute."""
+    def set_timeout(seconds):
+        standby.sql("SET GLOBAL %s_net_timeout = %d" % ("replica" if is_mysql(standby) else "slave", seconds))
+        change_source(standby, "heartbeat_period", 1)
+
+    set_timeout(60)
+    wait_quiet(standby)
+    yield
+    set_timeout(4)
+
+
+def evidence(node, kind):
+    return next(e["state"] for e in json.loads(get(node, "/v1/status"))["evidence"] if e["kind"] == kind)
 
 
 def standbys_options_have_a_typo(lab, master, standby):
@@ -72,6 +131,22 @@ def applier_is_stopped(lab, master, standby):
     standby.sql("START REPLICA SQL_THREAD")
 
 
+def receiver_of_an_idle_pair_hangs(lab, master, standby):
+    with thread_stopped(standby, "Waiting for % to send event"):
+        yield
+
+
+def idle_masters_packets_are_lost(lab, master, standby):
+    with dropped(standby, "ip saddr %s tcp sport 3306" % master.address):
+        yield
+
+
+def idle_standbys_packets_are_lost(lab, master, standby):
+    """The master's heartbeats stop too, because TCP gets no acknowledgement for them."""
+    with patient(standby), dropped(master, "ip saddr %s tcp dport 3306" % standby.address):
+        yield
+
+
 INCIDENTS = [
     (standbys_options_have_a_typo, "settings_invalid"),
     (master_has_a_global_read_lock, "commits_blocked"),
@@ -80,6 +155,9 @@ INCIDENTS = [
     pytest.param(table_of_the_test_write_is_missing, "evidence_missing", marks=pytest.mark.long),
     pytest.param(applier_waits_for_a_lock, "replay_stalled", marks=pytest.mark.long),
     pytest.param(applier_is_stopped, "replay_stalled", marks=pytest.mark.long),
+    pytest.param(receiver_of_an_idle_pair_hangs, "standby_stalled", marks=pytest.mark.long),
+    pytest.param(idle_masters_packets_are_lost, "not_streaming", marks=pytest.mark.long),
+    pytest.param(idle_standbys_packets_are_lost, "standby_stalled", marks=pytest.mark.long),
 ]
 
 
@@ -87,3 +165,15 @@ INCIDENTS = [
 @databases("mariadb", long=["mysql"])
 def test_all_name_the_problem_until_it_is_repaired(lab, incident, codes, record_property):
     live_through(lab, incident, codes, record_property)
+
+
+@databases(long=["mariadb", "mysql"])
+def test_standby_without_heartbeats_is_unproved(lab):
+    master, standby = lab.wait_whole()
+    change_source(standby, "heartbeat_period", 0)
+    standby.sql("SET GLOBAL %s_net_timeout = 60; STOP REPLICA; START REPLICA"
+                % ("replica" if is_mysql(standby) else "slave"))
+    wait_for("no proof", lambda: evidence(master, "receiver") == "unproved", poll=POLL)
+    standby.ctl("restart", SERVICE)
+    wait_quiet(master)
+    equal(evidence(master, "receiver"), "passed")

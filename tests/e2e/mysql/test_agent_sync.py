@@ -6,6 +6,7 @@ from pathlib import Path
 
 from agents import closed_at
 from expect import LIMIT, kill_pids, wait_for
+from harness.selection import databases
 from mysql.servers import POLL, has_told, on_both, on_mariadb
 from mysql.steps import kill, wait_reason
 
@@ -43,6 +44,19 @@ def test_commits_wait_as_the_order_says(w):
     clients = jam(one, [5])
     order(a1, {"id": 2, "number": 0})
     assert acknowledged(clients)
+
+
+@databases(long=["mariadb", "mysql"])
+def test_only_a_clients_commit_proves_that_acknowledgements_arrive(w):
+    def state():
+        return a1.status()["proofs"]["commit"]["state"]
+
+    one, a1, _, a2 = w.pair()
+    order(a2, STRICT)
+    order(a1, STRICT)
+    wait_for("no proof", lambda: state() == "unproved")
+    one.sql("INSERT INTO test.t VALUES (1)")
+    wait_for("a proof", lambda: state() == "passed")
 
 
 @on_both

@@ -38,7 +38,7 @@ int preflight_find_missing(struct work *w, MYSQL *m, const struct right *rights,
         for (; r == 0 && (rights = right_for(rights, version)); rights++) {
                 char names[128], *rest = names, *name;
 
-                /* One to columns is in none of these lists, and whoever lacks it lacks others, too. */
+                /* One to columns is in none of these lists. Its lack shows where it is used. */
                 if (strchr(rights->names, '('))
                         continue;
                 snprintf(names, sizeof(names), "%s", rights->names);
