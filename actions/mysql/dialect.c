@@ -38,6 +38,7 @@ static const struct dialect dialects[] = {
                 .all_applied = "Slave has read all relay log",
                 .relay_file = "Relay_Log_File",
                 .relay_place = "Relay_Log_Pos",
+                .source_file = "Master_Log_File",
                 .source_place = "Read_Master_Log_Pos",
                 .heartbeats = "Slave_received_heartbeats",
                 .heartbeat_period = "Slave_heartbeat_period",
@@ -67,7 +68,6 @@ static const struct dialect dialects[] = {
                 /* A receiver that stops first tries to take leave of its source, which may be dead. */
                 .keep_acknowledged = "SET GLOBAL sync_relay_log = 1, GLOBAL sync_relay_log_info = 1,"
                                      " GLOBAL rpl_semi_sync_slave_kill_conn_timeout = 1",
-                .loses_acknowledgements = true,
 
                 /* Directories in a data directory are databases; these are there while a copy is made, and until it
                    replicates. */
@@ -126,6 +126,7 @@ static const struct dialect dialects[] = {
                 .all_applied = "Replica has read all relay log",
                 .relay_file = "Relay_Log_File",
                 .relay_place = "Relay_Log_Pos",
+                .source_file = "Source_Log_File",
                 .source_place = "Read_Source_Log_Pos",
                 .heartbeats = "heartbeats",
                 .heartbeat_period = "period",

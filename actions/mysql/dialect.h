@@ -67,7 +67,7 @@ struct dialect {
         /* a column, and what is in it when nothing is left to apply */
         const char *applier_state, *all_applied;
         const char *relay_file, *relay_place; /* where the applier is */
-        const char *source_place; /* where the receiver is, in its source's log file */
+        const char *source_file, *source_place; /* where the receiver is, in its source's log */
         const char *heartbeats, *heartbeat_period;
         const char *heartbeat_sql; /* has those two columns; NULL: sources_sql does */
         const char *all_sent; /* the state of a connection that has sent a standby everything */
@@ -106,8 +106,6 @@ struct dialect {
         const char *standby_count; /* the option for how many a commit waits for; NULL: one */
         const char *keep_acknowledged; /* a statement: what a standby acknowledges is on its disk */
         const char *end_waits; /* lets the commits through that wait now; NULL: KILL QUERY does */
-        /* a standby that connects again does not repeat its last one */
-        bool loses_acknowledgements;
 
         /* The program, and its option files. */
         const char *start_args[START_ARGS_MAX]; /* closed, and following nobody */

@@ -40,7 +40,7 @@ static void take(const struct dialect *d, MYSQL_RES *result, MYSQL_ROW row, stru
         ret->is_all_applied = strncmp(rows_text(result, row, d->applier_state), d->all_applied,
                                       strlen(d->all_applied)) == 0;
         snprintf(ret->source_file, sizeof(ret->source_file), "%s",
-                 rows_text(result, row, "Master_Log_File"));
+                 rows_text(result, row, d->source_file));
         ret->source_place = strtoul(rows_text(result, row, d->source_place), NULL, 10);
         snprintf(ret->relay.file, sizeof(ret->relay.file), "%s",
                  rows_text(result, row, d->relay_file));

@@ -22,7 +22,7 @@ struct replica {
         char received[GTID_TEXT_SIZE];
         bool is_all_applied; /* while it applies: it has read all that is here */
         struct relay_place relay; /* of the applier */
-        char source_file[TEXT_SIZE]; /* MariaDB: the receiver has all of its source's log up to */
+        char source_file[TEXT_SIZE]; /* the receiver has all of its source's log up to */
         unsigned long source_place;
         char error[TEXT_SIZE]; /* why nothing is applied */
 };

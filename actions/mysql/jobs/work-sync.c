@@ -76,11 +76,14 @@ static int synchronize_master(struct work *w, MYSQL *m, bool has_waited)
 /* --- A standby */
 
 /* A source takes the place from which a semi-synchronous replica asks for its log as acknowledged. */
-static void ask_for_log(MYSQL *there, const struct replica *here)
+static void ask_for_log(struct work *w, MYSQL *there, const struct replica *here,
+                        unsigned server_id)
 {
         MARIADB_RPL *rpl = mariadb_rpl_init(there);
 
-        if (rpl && mysql_query(there, "SET @rpl_semi_sync_slave = 1") == 0 &&
+        if (rpl &&
+            sql_run(w, there, "SET @rpl_semi_sync_%s = 1", sql_dialect(there)->replica) == 0 &&
+            mariadb_rpl_optionsv(rpl, MARIADB_RPL_SERVER_ID, server_id) == 0 &&
             mariadb_rpl_optionsv(rpl, MARIADB_RPL_FILENAME, here->source_file,
                                  strlen(here->source_file)) == 0 &&
             mariadb_rpl_optionsv(rpl, MARIADB_RPL_START, here->source_place) == 0 &&
@@ -91,19 +94,30 @@ static void ask_for_log(MYSQL *there, const struct replica *here)
 }
 
 /*
- * A commit whose acknowledgement was lost with a connection waits for that of a later one, and the
- * later ones wait behind it. A source that cannot be reached has nothing to hear.
+ * A standby that connects again by GTIDs does not acknowledge what it already has. A commit whose
+ * acknowledgement was lost then waits for that of a later one, and the later ones wait behind it.
+ * A source that cannot be reached has nothing to hear.
+ *
+ * MySQL counts standbys by server_id, so under any other id this one could count twice. MariaDB
+ * waits for only one, and would disconnect the receiver that has the same id.
  */
-static void repeat_acknowledgement(struct work *w, const struct replica *here)
+static int repeat_acknowledgement(struct work *w, MYSQL *m, const struct replica *here)
 {
         struct member source = { .name = "the master", .port = (uint16_t)here->port };
         _cleanup_(sql_closep) MYSQL *there = NULL;
+        char server_id[16] = "0";
+        int r = 0;
 
         memcpy(source.address, here->host, sizeof(source.address));
-        if (here->source_file[0] != '\0' &&
-            strcmp(here->user, w->settings->replication_user) == 0 &&
-            sql_connect_member(w, &source, &there) == 0 && semi_sync_is_stuck(w, there))
-                ask_for_log(there, here);
+        if (here->source_file[0] == '\0' ||
+            strcmp(here->user, w->settings->replication_user) != 0 ||
+            sql_connect_member(w, &source, &there) < 0 || !semi_sync_is_stuck(w, there))
+                return 0;
+        if (sql_dialect(m)->standby_count)
+                r = sql_get(w, m, "SELECT @@global.server_id", server_id, sizeof(server_id));
+        if (r == 0)
+                ask_for_log(w, there, here, (unsigned)strtoul(server_id, NULL, 10));
+        return r;
 }
 
 static int synchronize_standby(struct work *w, MYSQL *m)
@@ -125,9 +139,7 @@ static int synchronize_standby(struct work *w, MYSQL *m)
                 r = replica_run(w, m, "STOP REPLICA IO_THREAD");
                 return r < 0 ? r : replica_run(w, m, "START REPLICA IO_THREAD");
         }
-        if (acknowledges && d->loses_acknowledgements)
-                repeat_acknowledgement(w, &here);
-        return 0;
+        return acknowledges ? repeat_acknowledgement(w, m, &here) : 0;
 }
 
 int work_synchronize(struct work *w)

@@ -7,7 +7,7 @@ from pathlib import Path
 from agents import closed_at
 from expect import LIMIT, kill_pids, wait_for
 from harness.selection import databases
-from mysql.servers import POLL, has_told, on_both, on_mariadb
+from mysql.servers import POLL, has_told, on_both, on_mariadb, on_mysql
 from mysql.steps import kill, wait_reason
 
 STRICT = {"id": 1, "number": 1, "standbys": ["db-2"]}
@@ -43,6 +43,23 @@ def test_commits_wait_as_the_order_says(w):
     a2.run("freeze", 1, sync=STRICT)
     clients = jam(one, [5])
     order(a1, {"id": 2, "number": 0})
+    assert acknowledged(clients)
+
+
+@on_mysql
+def test_repeated_acknowledgements_count_once_for_each_standby(w):
+    def repeats():
+        return int(one.sql("SELECT count(*) FROM mysql.general_log WHERE command_type = 'Binlog Dump'"))
+
+    one, two, three = w.trio()
+    both = {"id": 1, "number": 2, "standbys": [two.name, three.name]}
+    one.sql("SET GLOBAL log_output = 'TABLE', GLOBAL general_log = ON")
+    order(two.agent, both)
+    order(one.agent, both)
+    clients = jam(one, [1])
+    wait_for("two repeats by the first standby", lambda: repeats() >= 2, poll=POLL)
+    assert clients[0].poll() is None
+    order(three.agent, both)
     assert acknowledged(clients)
 
 
