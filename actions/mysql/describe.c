@@ -82,7 +82,8 @@ static void describe_reason(const struct agent *a, struct status *s)
                 server_applier_trouble(a),
                 v->receiver_error,
                 a->server->pulse.excuse,
-                server_role(a) == ROLE_PRIMARY ? a->server->settle_warning : ""
+                server_role(a) == ROLE_PRIMARY ? a->server->settle_warning : "",
+                a->server->log_filter.warning,
         };
 
         for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]) && s->reason[0] == '\0'; i++)

@@ -208,6 +208,13 @@ const struct dialect *dialect_of_program(const char *output)
         return version && sscanf(version, " Ver %63s", word) == 1 ? dialect_of(word) : NULL;
 }
 
+const char *dialect_log_filters_sql(const char *version)
+{
+        return strstr(version, "MariaDB") || dialect_version_number(version) < 80200
+                       ? "SHOW MASTER STATUS"
+                       : "SHOW BINARY LOG STATUS";
+}
+
 unsigned dialect_version_number(const char *version)
 {
         unsigned major = 0, minor = 0, patch = 0;

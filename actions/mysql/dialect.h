@@ -138,5 +138,8 @@ const struct dialect *dialect_of(const char *version);
 /* By the first line that the program prints: "mysqld  Ver 9.6.0 for Linux on x86_64". */
 const struct dialect *dialect_of_program(const char *output);
 
+/* The statement whose row has the filters of the binary log. MySQL 8.2 has renamed it. */
+const char *dialect_log_filters_sql(const char *version);
+
 /* "10.11.6-MariaDB-1" is 101106. */
 unsigned dialect_version_number(const char *version);

@@ -174,7 +174,7 @@ const struct database mysql = {
 
         .look = look,
         .tend = tend,
-        .tasks = { &admin_port_task, &jam_task, &copies_task, &settle_task, &veto_task, &server_probe, &credentials_probe },
+        .tasks = { &admin_port_task, &jam_task, &copies_task, &settle_task, &veto_task, &log_filter_task, &server_probe, &credentials_probe },
         .role = server_role,
         .position = server_position,
         .find_upstream = server_find_upstream,

@@ -4,6 +4,8 @@
 #include <errno.h>
 #include <string.h>
 
+#define IGNORED_IDS "Replicate_Ignore_Server_Ids"
+
 const char *rows_text(MYSQL_RES *result, MYSQL_ROW row, const char *name)
 {
         const MYSQL_FIELD *fields = mysql_fetch_fields(result);
@@ -27,6 +29,23 @@ int rows_parse_read_only(const char *value)
         return -EPROTO;
 }
 
+bool rows_list_has(const char *list, const char *word)
+{
+        for (size_t n; (n = strcspn(list, ", ")) > 0; list += n + strspn(list + n, ", "))
+                if (n == strlen(word) && strncmp(list, word, n) == 0)
+                        return true;
+        return false;
+}
+
+/* The ids of retired servers filter out nothing. */
+static bool ignores_source(MYSQL_RES *result, MYSQL_ROW row)
+{
+        const char *ids = rows_text(result, row, IGNORED_IDS);
+
+        return rows_list_has(ids, rows_text(result, row, "Master_Server_Id")) ||
+               rows_list_has(ids, rows_text(result, row, "Source_Server_Id"));
+}
+
 const char *rows_find_filter(MYSQL_RES *result, MYSQL_ROW row)
 {
         static const char *const names[] = {
@@ -40,7 +59,7 @@ const char *rows_find_filter(MYSQL_RES *result, MYSQL_ROW row)
         for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
                 if (*rows_text(result, row, names[i]) != '\0')
                         return names[i];
-        return NULL;
+        return ignores_source(result, row) ? IGNORED_IDS : NULL;
 }
 
 void rows_add_gtids(struct gtid_set *set, const char *text)

@@ -2,16 +2,21 @@
 #pragma once
 
 #include <mysql.h>
+#include <stdbool.h>
 
 #include "election/base/gtid.h"
 
-#define ROWS_UNKNOWN_READ_ONLY "the server reports read_only = '%.40s', which failoverd does not know"
+#define ROWS_UNKNOWN_READ_ONLY                                                                     \
+        "the server reports read_only = '%.40s', which failoverd does not know"
 
 /* The value of the column that is called @name; empty if there is none, or it is null. */
 const char *rows_text(MYSQL_RES *result, MYSQL_ROW row, const char *name);
 
 /* By a value of read_only: 1 if the server is closed, 0 if it is open, or -EPROTO if it is unknown. */
 int rows_parse_read_only(const char *value);
+
+/* Whether @word is in a list like "1, 22, 3". */
+bool rows_list_has(const char *list, const char *word);
 
 /* The first column of a replica's status by which it leaves out or moves changes; or NULL. */
 const char *rows_find_filter(MYSQL_RES *result, MYSQL_ROW row);

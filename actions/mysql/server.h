@@ -9,6 +9,7 @@
 #include "actions/mysql/session.h"
 #include "actions/mysql/tasks/admin-port.h"
 #include "actions/mysql/tasks/jam.h"
+#include "actions/mysql/tasks/log-filter.h"
 #include "actions/mysql/tasks/login.h"
 #include "actions/mysql/tasks/probe.h"
 #include "actions/mysql/tasks/proofs.h"
@@ -34,6 +35,7 @@ struct server {
         struct probe probe;
         struct veto veto;
         struct jam jam;
+        struct log_filter log_filter;
         uint32_t good_files; /* see struct findings */
         bool is_quiet; /* it has ended all writing in good order */
         struct last_seen last;

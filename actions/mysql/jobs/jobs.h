@@ -42,6 +42,7 @@ struct findings {
         unsigned long max_connections; /* see jam.h */
         uint32_t good_files; /* the checksum of option files that were found to load, or 0 */
         struct admin_login admin;
+        char log_filter[NAME_SIZE]; /* see log-filter.h */
         char log_index[PATH_SIZE];
 };
 

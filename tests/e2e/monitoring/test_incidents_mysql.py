@@ -68,7 +68,7 @@ def dropped(node, rule):
 
 def change_source(standby, option, value):
     change = "CHANGE REPLICATION SOURCE TO source" if is_mysql(standby) else "CHANGE MASTER TO master"
-    standby.sql("STOP REPLICA; %s_%s = %d; START REPLICA" % (change, option, value))
+    standby.sql("STOP REPLICA; %s_%s = %s; START REPLICA" % (change, option, value))
 
 
 @contextlib.contextmanager
@@ -147,6 +147,22 @@ def idle_standbys_packets_are_lost(lab, master, standby):
         yield
 
 
+def standby_filters_a_database(lab, master, standby):
+    change = ("CHANGE REPLICATION FILTER replicate_ignore_db = (%s)" if is_mysql(standby) else
+              "SET GLOBAL replicate_ignore_db = '%s'")
+    standby.sql("STOP REPLICA; %s; START REPLICA" % (change % "shop"))
+    yield
+    standby.sql("STOP REPLICA; %s; START REPLICA" % (change % ""))
+
+
+def binary_log_filters_a_database(lab, master, standby):
+    with added(standby.dir + "/my.cnf", after="binlog_ignore_db = shop\n"):
+        standby.ctl("restart", SERVICE)
+    yield
+    check("Binlog_Ignore_DB" in master.ctl("status", check=False), "the filter is not named")
+    standby.ctl("restart", SERVICE)
+
+
 INCIDENTS = [
     (standbys_options_have_a_typo, "settings_invalid"),
     (master_has_a_global_read_lock, "commits_blocked"),
@@ -158,6 +174,8 @@ INCIDENTS = [
     pytest.param(receiver_of_an_idle_pair_hangs, "standby_stalled", marks=pytest.mark.long),
     pytest.param(idle_masters_packets_are_lost, "not_streaming", marks=pytest.mark.long),
     pytest.param(idle_standbys_packets_are_lost, "standby_stalled", marks=pytest.mark.long),
+    pytest.param(standby_filters_a_database, "database_unhealthy", marks=pytest.mark.long),
+    pytest.param(binary_log_filters_a_database, "database_warning", marks=pytest.mark.long),
 ]
 
 

@@ -5,8 +5,9 @@ import signal
 import subprocess
 
 from expect import LIMIT, wait_for
+from harness.selection import databases
 from mysql.servers import POLL, has_told, on_both
-from mysql.steps import kill
+from mysql.steps import kill, wait_reason
 
 ROWS = 5
 
@@ -116,6 +117,16 @@ def test_standby_with_a_filter_cannot_take_over(w):
                              "remove it, then run failoverctl clone")
     two.sql("STOP REPLICA; %s; START REPLICA" % (change % ""))
     agent.wait_status(healthy=True)
+
+
+@databases(long=["mariadb"])
+def test_standby_that_ignores_its_masters_id_cannot_take_over(w):
+    one, _, two, agent = w.pair()
+    change = "STOP SLAVE; CHANGE MASTER TO ignore_server_ids = (%s); START SLAVE"
+    two.sql(change % ("5, " + one.sql("SELECT @@server_id")))
+    wait_reason(agent, "Replicate_Ignore_Server_Ids filters out", healthy=False)
+    two.sql(change % "5")
+    agent.wait_status(healthy=True, streaming=True)
 
 
 @on_both

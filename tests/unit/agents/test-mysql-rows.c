@@ -28,11 +28,23 @@ static void unknown_answer_is_not_read_only(void **state)
         assert_int_equal(rows_parse_read_only("ONLY_TEMPORARY"), -EPROTO);
 }
 
+static void list_has_only_whole_words(void **state)
+{
+        (void)state;
+        assert_true(rows_list_has("7", "7"));
+        assert_true(rows_list_has("1, 22, 3", "22"));
+        assert_true(rows_list_has("1, 22, 3", "3"));
+        assert_false(rows_list_has("1, 22, 3", "2"));
+        assert_false(rows_list_has("1, 22, 3", ""));
+        assert_false(rows_list_has("", ""));
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(read_only_is_understood_as_a_number_and_as_a_name),
                 cmocka_unit_test(unknown_answer_is_not_read_only),
+                cmocka_unit_test(list_has_only_whole_words),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
