@@ -25,7 +25,7 @@ ROOMS = {
     "conf": ("conf", ["conf.h"], ["base", "system"]),
     "cloud": ("actions/cloud", [], ["system", "base"]),
     "agent": ("actions/agent", ["jobs/advice.h", "agent.h", "attempts.h", "cluster.h", "jobs/evidence.h", "loss.h",
-                                "jobs/place.h", "settings.h", "jobs/swap.h", "work.h"], ["system", "base"]),
+                                "jobs/place.h", "replay.h", "settings.h", "jobs/swap.h", "work.h"], ["system", "base"]),
     "postgres": ("actions/postgres", [], ["agent", "system", "base"]),
     "mysql": ("actions/mysql", [], ["agent", "system", "base"]),
     "ground": ("daemon/base", None, ["base", "system"]),
