@@ -66,6 +66,8 @@ const char *server_applier_trouble(const struct agent *a)
                 return VIEW_DISCARDED;
         if (!v->applies)
                 return "its SQL thread is stopped, so received transactions are not applied";
+        if (v->is_delayed)
+                return "";
         return instant_reached(instant_after(a->server->applied_at, PATIENCE), v->asked)
                        ? "its SQL thread makes no progress: a client may be holding a lock"
                        : "";

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "actions/agent/agent.h"
+#include "actions/agent/replay.h"
 #include "actions/mysql/heartbeat.h"
 #include "actions/mysql/session.h"
 #include "election/base/gtid.h"
@@ -14,6 +15,7 @@ struct view {
         bool receives; /* connected to its source */
         bool is_receiver_on; /* the same, or tries to */
         bool applies;
+        bool is_delayed; /* on purpose */
         bool has_more; /* in its relay log than it has told since its start, perhaps */
         /* the source has not kept what this server needs next, or has never had it */
         bool is_purged;
@@ -45,6 +47,7 @@ struct pulse {
         struct event *retry; /* the next try to connect to a server that starts */
         struct view next; /* the answers so far of the look under way */
         struct heartbeat heartbeat;
+        struct replay replay;
         char excuse[TEXT_SIZE]; /* what is wrong with a master that counts as well all the same */
         bool late; /* the last question took too long */
         bool hurry; /* looks again as soon as the session is free */

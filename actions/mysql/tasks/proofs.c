@@ -29,6 +29,8 @@ void replay_look(struct agent *a)
 {
         const struct view *v = &a->server->view;
         const char *trouble = v->applier_error[0] ? v->applier_error : server_applier_trouble(a);
+        const struct replay_sample sample = { v->lsn, v->applied, v->asked };
+        enum replay_pace pace = replay_judge(&a->server->pulse.replay, &sample);
 
         if (v->upstream[0] == '\0')
                 proof_forget(a, PROOF_REPLAY);
@@ -36,6 +38,11 @@ void replay_look(struct agent *a)
                 proof_fail(a, PROOF_REPLAY, trouble);
         else if (!v->applies)
                 proof_fail(a, PROOF_REPLAY, "its SQL thread is stopped");
+        else if (v->is_delayed)
+                proof_replay_is_delayed(a, "MASTER_DELAY or SOURCE_DELAY is set");
+        else if (pace == REPLAY_IS_BEHIND)
+                proof_replay_is_delayed(
+                        a, "transactions are applied more than 10 s after they arrive");
         else
                 proof_pass(a, PROOF_REPLAY,
                            "this standby applies the transactions that it receives");

@@ -131,6 +131,18 @@ def applier_is_stopped(lab, master, standby):
     standby.sql("START REPLICA SQL_THREAD")
 
 
+def standby_is_delayed(lab, master, standby):
+    change_source(standby, "delay", 3600)
+    master.sql("INSERT INTO test.ledger (n) VALUES (2)")
+    yield
+    change_source(standby, "delay", 0)
+
+
+def sender_of_an_idle_pair_hangs(lab, master, standby):
+    with patient(standby), thread_stopped(master, "% has sent all binlog %"):
+        yield
+
+
 def receiver_of_an_idle_pair_hangs(lab, master, standby):
     with thread_stopped(standby, "Waiting for % to send event"):
         yield
@@ -171,6 +183,8 @@ INCIDENTS = [
     pytest.param(table_of_the_test_write_is_missing, "evidence_missing", marks=pytest.mark.long),
     pytest.param(applier_waits_for_a_lock, "replay_stalled", marks=pytest.mark.long),
     pytest.param(applier_is_stopped, "replay_stalled", marks=pytest.mark.long),
+    pytest.param(standby_is_delayed, "replay_delayed", marks=pytest.mark.long),
+    pytest.param(sender_of_an_idle_pair_hangs, "standby_stalled", marks=pytest.mark.long),
     pytest.param(receiver_of_an_idle_pair_hangs, "standby_stalled", marks=pytest.mark.long),
     pytest.param(idle_masters_packets_are_lost, "not_streaming", marks=pytest.mark.long),
     pytest.param(idle_standbys_packets_are_lost, "standby_stalled", marks=pytest.mark.long),
