@@ -111,6 +111,7 @@ struct database {
         /* --- Proofs (proofs.h) */
 
         work_job *probe_credentials; /* logs in to order.primary, the standby's upstream */
+        work_job *probe_standbys; /* on the master: logs in to each standby that streams from it */
 
         /* --- The disk (disk.h) */
 

@@ -7,6 +7,8 @@
 #define PATIENCE (3 * USEC_PER_SEC) /* covers a switchover, or a machine that is busy */
 #define RETRY (500 * USEC_PER_MSEC)
 #define SLACK (10 * USEC_PER_SEC) /* by which a result may be late */
+/* Shorter than the others: behind a firewall, a failure takes two connect timeouts to count. */
+#define STANDBYS_INTERVAL (5 * USEC_PER_SEC)
 
 static bool applies(const struct agent *a, enum proof_kind kind)
 {
@@ -150,6 +152,24 @@ const struct task_kind credentials_probe = {
         .watch = watch_upstream,
         .is_due = may_log_in,
         .prepare = prepare_login,
+        .on_done = proofs_take,
+};
+
+static int visit_standbys(struct work *w)
+{
+        return w->database->probe_standbys(w);
+}
+
+static bool may_visit_standbys(const struct agent *a)
+{
+        return proofs_may_probe(a) && a->database->role(a) == ROLE_PRIMARY;
+}
+
+const struct task_kind standbys_probe = {
+        .job = visit_standbys,
+        .interval = STANDBYS_INTERVAL,
+        .limit = PROOF_LIMIT,
+        .is_due = may_visit_standbys,
         .on_done = proofs_take,
 };
 

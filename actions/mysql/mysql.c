@@ -174,7 +174,8 @@ const struct database mysql = {
 
         .look = look,
         .tend = tend,
-        .tasks = { &admin_port_task, &jam_task, &copies_task, &settle_task, &veto_task, &log_filter_task, &server_probe, &credentials_probe },
+        .tasks = { &admin_port_task, &jam_task, &copies_task, &settle_task, &veto_task, &log_filter_task,
+                   &server_probe, &credentials_probe, &standbys_probe },
         .role = server_role,
         .position = server_position,
         .find_upstream = server_find_upstream,
@@ -197,7 +198,8 @@ const struct database mysql = {
         .preflight = work_preflight,
 
         .probe_credentials = work_probe_credentials,
-        .more_proofs = 1U << PROOF_RECEIVER,
+        .probe_standbys = work_probe_standbys,
+        .more_proofs = 1U << PROOF_STANDBYS | 1U << PROOF_RECEIVER,
 
         .log_name = "the binary log",
         .scratch_name = "failoverd.tmp",

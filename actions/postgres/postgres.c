@@ -172,6 +172,7 @@ const struct database postgres = {
         .preflight = work_preflight,
 
         .probe_credentials = work_probe_credentials,
+        .probe_standbys = work_probe_standbys,
 
         .log_name = "pg_wal",
         .scratch_name = "pgsql_tmp.failoverd",

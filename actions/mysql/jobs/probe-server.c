@@ -1,4 +1,5 @@
 /* Probes for what a running server needs only later: at its next start, promotion or copy. */
+#include <netdb.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -9,6 +10,7 @@
 #include "actions/mysql/jobs/setup/preflight-rights.h"
 #include "election/base/cleanup.h"
 #include "election/base/crc32c.h"
+#include "election/base/endpoint.h"
 #include "system/clock.h"
 
 #define RECHECK (3600 * USEC_PER_SEC) /* of files that seem unchanged */
@@ -117,15 +119,92 @@ int work_probe_server(struct work *w)
         return 0;
 }
 
-int work_probe_credentials(struct work *w)
+/* What a standby of @source needs. */
+static int check_login(struct work *w, const struct member *source)
 {
         _cleanup_(sql_closep) MYSQL *m = NULL;
-        int r = sql_connect_member(w, &w->order.primary, &m);
+        int r = sql_connect_member(w, source, &m);
 
-        if (r == 0)
-                r = check_rights(w, m, sql_dialect(m)->rights->members,
-                                 w->settings->replication_user);
-        work_prove(w, PROOF_CREDENTIALS, r,
+        return r < 0 ? r
+                     : check_rights(w, m, sql_dialect(m)->rights->members,
+                                    w->settings->replication_user);
+}
+
+int work_probe_credentials(struct work *w)
+{
+        work_prove(w, PROOF_CREDENTIALS, check_login(w, &w->order.primary),
                    "this standby can log in to the master, and may replicate and copy");
+        return 0;
+}
+
+/* The server lists a client by its name, unless it has skip_name_resolve. */
+static bool is_host_of(const struct member *member, const char *host)
+{
+        const struct addrinfo hints = { .ai_socktype = SOCK_STREAM };
+        struct addrinfo *list;
+        struct address wanted;
+        bool is_found = false;
+
+        if (address_parse(member->address, &wanted) < 0 ||
+            getaddrinfo(host, NULL, &hints, &list) != 0)
+                return false;
+        for (const struct addrinfo *i = list; i && !is_found; i = i->ai_next) {
+                char text[ADDRESS_SIZE];
+                struct address found;
+
+                is_found = getnameinfo(i->ai_addr, i->ai_addrlen, text, sizeof(text), NULL, 0,
+                                       NI_NUMERICHOST) == 0 &&
+                           address_parse(text, &found) == 0 && address_equal(&found, &wanted);
+        }
+        freeaddrinfo(list);
+        return is_found;
+}
+
+static bool lists(MYSQL_RES *hosts, const struct member *member)
+{
+        MYSQL_ROW row;
+
+        mysql_data_seek(hosts, 0);
+        while ((row = mysql_fetch_row(hosts)))
+                if (row[0] && is_host_of(member, row[0]))
+                        return true;
+        return false;
+}
+
+/* The hosts to which the server sends its log, without their ports. */
+static int list_receivers(struct work *w, MYSQL_RES **ret)
+{
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+        int r = sql_connect_here(w, &m);
+
+        return r < 0 ? r
+                     : sql_query(
+                               w, m,
+                               "SELECT regexp_replace(host, ':[0-9]+$', '') FROM information_schema.processlist"
+                               " WHERE command LIKE 'Binlog Dump%'",
+                               ret);
+}
+
+/* A standby that does not stream has a problem of its own, and may well be closed. */
+int work_probe_standbys(struct work *w)
+{
+        const struct settings *s = w->settings;
+        _cleanup_(sql_freep) MYSQL_RES *hosts = NULL;
+        unsigned n_tried = 0;
+        int r = list_receivers(w, &hosts);
+
+        if (r < 0)
+                return r;
+        for (size_t i = 0; r == 0 && i < s->n_members; i++) {
+                if (&s->members[i] == settings_self(s) || !lists(hosts, &s->members[i]))
+                        continue;
+                r = check_login(w, &s->members[i]);
+                n_tried++;
+        }
+        work_prove(w, PROOF_STANDBYS, r,
+                   n_tried > 0 ? "the master can log in to each standby that streams from it"
+                               : "no standby streams from a member's address");
+        if (n_tried == 0)
+                w->proofs[PROOF_STANDBYS].state = PROOF_UNPROVED;
         return 0;
 }

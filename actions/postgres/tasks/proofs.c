@@ -3,9 +3,6 @@
 
 #include "actions/postgres/server.h"
 
-/* Shorter than the others: behind a firewall, a failure takes two connect timeouts to count. */
-#define STANDBYS_INTERVAL (5 * USEC_PER_SEC)
-
 /*
  * While WAL is written, a disk that does not answer counts only as slow. If pg_wal is on another
  * disk, test commits would keep it so for ever, though every client hangs.
@@ -55,19 +52,6 @@ const struct task_kind server_probe = {
         .interval = PROOF_INTERVAL,
         .limit = PROOF_LIMIT,
         .is_due = proofs_may_probe,
-        .on_done = proofs_take,
-};
-
-static bool may_visit_standbys(const struct agent *a)
-{
-        return proofs_may_probe(a) && server_role(a) == ROLE_PRIMARY;
-}
-
-const struct task_kind standbys_probe = {
-        .job = work_probe_standbys,
-        .interval = STANDBYS_INTERVAL,
-        .limit = PROOF_LIMIT,
-        .is_due = may_visit_standbys,
         .on_done = proofs_take,
 };
 

@@ -131,6 +131,11 @@ def applier_is_stopped(lab, master, standby):
     standby.sql("START REPLICA SQL_THREAD")
 
 
+def standbys_port_is_closed(lab, master, standby):
+    with dropped(standby, "tcp dport 3306"):
+        yield
+
+
 def standby_is_delayed(lab, master, standby):
     change_source(standby, "delay", 3600)
     master.sql("INSERT INTO test.ledger (n) VALUES (2)")
@@ -183,6 +188,7 @@ INCIDENTS = [
     pytest.param(table_of_the_test_write_is_missing, "evidence_missing", marks=pytest.mark.long),
     pytest.param(applier_waits_for_a_lock, "replay_stalled", marks=pytest.mark.long),
     pytest.param(applier_is_stopped, "replay_stalled", marks=pytest.mark.long),
+    pytest.param(standbys_port_is_closed, "standby_closed", marks=pytest.mark.long),
     pytest.param(standby_is_delayed, "replay_delayed", marks=pytest.mark.long),
     pytest.param(sender_of_an_idle_pair_hangs, "standby_stalled", marks=pytest.mark.long),
     pytest.param(receiver_of_an_idle_pair_hangs, "standby_stalled", marks=pytest.mark.long),
