@@ -123,7 +123,7 @@ int work_probe_server(struct work *w)
 static int check_login(struct work *w, const struct member *source)
 {
         _cleanup_(sql_closep) MYSQL *m = NULL;
-        int r = sql_connect_member(w, source, &m);
+        int r = sql_probe_member(w, source, &m);
 
         return r < 0 ? r
                      : check_rights(w, m, sql_dialect(m)->rights->members,

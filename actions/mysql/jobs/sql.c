@@ -13,8 +13,16 @@
 
 enum {
         CONNECT_SECONDS = 5,
+        PROBE_CONNECT_SECONDS =
+                3, /* a failure counts at the second try, and must show within 15 s */
         ANSWER_SECONDS = 10, /* of another machine, which may have vanished */
         STATEMENT_SIZE = 8192,
+};
+
+/* Seconds. */
+struct timeouts {
+        unsigned connect;
+        unsigned answer; /* 0: none */
 };
 
 const struct dialect *sql_dialect(MYSQL *m)
@@ -29,15 +37,14 @@ static bool is_connection_limit(unsigned error)
 }
 
 static int connect_to(struct work *w, const char *whom, const char *host, const char *user,
-                      const char *password, unsigned port, const char *socket, unsigned answer,
-                      MYSQL **ret)
+                      const char *password, unsigned port, const char *socket,
+                      struct timeouts timeouts, MYSQL **ret)
 {
         _cleanup_(sql_closep) MYSQL *m = mysql_init(NULL);
-        unsigned connect = CONNECT_SECONDS;
 
-        if (!m || mysql_options(m, MYSQL_OPT_CONNECT_TIMEOUT, &connect) != 0 ||
+        if (!m || mysql_options(m, MYSQL_OPT_CONNECT_TIMEOUT, &timeouts.connect) != 0 ||
             mysql_options(m, MYSQL_INIT_COMMAND, SESSION_SETUP) != 0 ||
-            mysql_options(m, MYSQL_OPT_READ_TIMEOUT, &answer) != 0)
+            mysql_options(m, MYSQL_OPT_READ_TIMEOUT, &timeouts.answer) != 0)
                 return work_fail(w, "out of memory for a connection");
         w->is_server_full = false;
         if (!mysql_real_connect(m, host, user, password, NULL, port, socket, 0)) {
@@ -52,7 +59,8 @@ static int connect_to(struct work *w, const char *whom, const char *host, const 
 
 int sql_connect_socket(struct work *w, const char *socket, MYSQL **ret)
 {
-        return connect_to(w, "the local server", NULL, w->settings->user, NULL, 0, socket, 0, ret);
+        return connect_to(w, "the local server", NULL, w->settings->user, NULL, 0, socket,
+                          (struct timeouts){ CONNECT_SECONDS, 0 }, ret);
 }
 
 int sql_connect_here(struct work *w, MYSQL **ret)
@@ -64,11 +72,11 @@ int sql_connect_here_within(struct work *w, unsigned seconds, MYSQL **ret)
 {
         const struct settings *s = w->settings;
 
-        return connect_to(w, "the local server", NULL, s->user, NULL, 0, s->own->socket, seconds,
-                          ret);
+        return connect_to(w, "the local server", NULL, s->user, NULL, 0, s->own->socket,
+                          (struct timeouts){ CONNECT_SECONDS, seconds }, ret);
 }
 
-int sql_connect_member(struct work *w, const struct member *m, MYSQL **ret)
+static int connect_member(struct work *w, const struct member *m, unsigned seconds, MYSQL **ret)
 {
         char password[PASSWORD_SIZE];
         int r;
@@ -77,7 +85,17 @@ int sql_connect_member(struct work *w, const struct member *m, MYSQL **ret)
         if (r < 0)
                 return r;
         return connect_to(w, m->name, m->address, w->settings->replication_user, password, m->port,
-                          NULL, ANSWER_SECONDS, ret);
+                          NULL, (struct timeouts){ seconds, ANSWER_SECONDS }, ret);
+}
+
+int sql_connect_member(struct work *w, const struct member *m, MYSQL **ret)
+{
+        return connect_member(w, m, CONNECT_SECONDS, ret);
+}
+
+int sql_probe_member(struct work *w, const struct member *m, MYSQL **ret)
+{
+        return connect_member(w, m, PROBE_CONNECT_SECONDS, ret);
 }
 
 bool sql_wants_tls(const char *error)

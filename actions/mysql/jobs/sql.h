@@ -34,6 +34,9 @@ int sql_connect_socket(struct work *w, const char *socket, MYSQL **ret);
 /* To a member's, as the replication user. */
 int sql_connect_member(struct work *w, const struct member *m, MYSQL **ret);
 
+/* The same for a probe, which gives up sooner. */
+int sql_probe_member(struct work *w, const struct member *m, MYSQL **ret);
+
 /* Whether that has failed with @error because the server takes no connection without TLS. */
 bool sql_wants_tls(const char *error);
 

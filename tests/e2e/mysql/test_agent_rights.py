@@ -51,6 +51,7 @@ def test_printed_rights_are_enough(w):
     one.sql("INSERT INTO test.t VALUES (1)", user="root")
     a2.run("clone", 1, primary=one.member())
     a2.wait_status(state="running", role="standby", streaming=True)
+    wait_for("a heartbeat", lambda: a2.status()["proofs"]["receiver"]["state"] == "passed")
     # A standby gets it disabled.
     one.sql("CREATE EVENT test.later ON SCHEDULE EVERY 1 DAY DO DELETE FROM test.t WHERE id < 0", user="root")
     for epoch, (old, a, new, b) in ((2, (one, a1, two, a2)), (3, (two, a2, one, a1))):
