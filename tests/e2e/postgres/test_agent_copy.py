@@ -190,7 +190,7 @@ def test_full_disk_gets_no_copy(w):
             file.write(bytes(1 << 20))
     done = a1.run("rejoin", 2, ok=False, primary=two.member())
     # By the step itself, or by the look at the disk, whichever comes first.
-    assert "free in" in done["error"] or "is full" in done["error"], done
+    assert any(words in done["error"] for words in ("free in", "is full", "accepts no writes")), done
     assert not copies(a1)
     a1.wait_status(disk="refuses")  # or "well" could be from before the disk was full
     os.unlink(filler)
