@@ -9,6 +9,11 @@
 #define LOOK_INTERVAL (5 * USEC_PER_SEC)
 #define RETRY (500 * USEC_PER_MSEC)
 #define JOB_LIMIT (10 * USEC_PER_SEC)
+/*
+ * The engine repeats its order, or that it has none, while the status has a different id. No order
+ * has this one, so an engine of any version answers it.
+ */
+#define ID_UNKNOWN ((INT64_C(1) << 53) - 1)
 
 bool sync_names(const struct sync_wanted *wanted, const char *name)
 {
@@ -18,10 +23,16 @@ bool sync_names(const struct sync_wanted *wanted, const char *name)
         return false;
 }
 
+bool sync_is_unmanaged(const struct sync_wanted *wanted)
+{
+        return wanted->is_known && wanted->id == 0;
+}
+
 void sync_take(struct agent *a, const json_t *order)
 {
         const json_t *standbys = json_object_get(order, "standbys");
         struct sync_wanted wanted = {
+                .is_known = true,
                 .id = (uint64_t)json_integer_value(json_object_get(order, "id")),
                 .number = (unsigned)json_integer_value(json_object_get(order, "number"))
         };
@@ -35,7 +46,7 @@ void sync_take(struct agent *a, const json_t *order)
                 if (name && name_is_valid(name))
                         snprintf(wanted.standbys[wanted.n_standbys++], NAME_SIZE, "%s", name);
         }
-        if (a->sync.wanted.id == 0 && wanted.id != 0)
+        if (sync_is_unmanaged(&a->sync.wanted) && wanted.id != 0)
                 tasks_yield_to_sync(a);
         a->sync.wanted = wanted;
 }
@@ -116,10 +127,11 @@ void sync_forget(struct agent *a)
 json_t *sync_json(const struct agent *a)
 {
         const struct sync *s = &a->sync;
+        json_int_t id = s->wanted.is_known ? (json_int_t)s->found.id : ID_UNKNOWN;
 
-        if (s->wanted.id == 0 && s->found.id == 0)
+        if (!a->database->synchronize || (sync_is_unmanaged(&s->wanted) && s->found.id == 0))
                 return NULL;
-        return json_pack("{s:I, s:i, s:I, s:s}", "id", (json_int_t)s->found.id, "number",
-                         (int)s->found.number, "lsn", (json_int_t)s->found.lsn, "escape",
+        return json_pack("{s:I, s:i, s:I, s:s}", "id", id, "number", (int)s->found.number, "lsn",
+                         (json_int_t)s->found.lsn, "escape",
                          s->trouble[0] ? s->trouble : s->found.escape);
 }

@@ -16,7 +16,9 @@ struct process;
 
 /* Commits wait for @number of @standbys: for ever if there are fewer, and not at all if it is 0. */
 struct sync_wanted {
-        uint64_t id; /* 0: there is no order, and all this is the administrator's */
+        /* False in a new agent: its server may be under an order that the agent has not heard yet. */
+        bool is_known;
+        uint64_t id; /* 0: no order is known */
         unsigned number;
         /* on a standby its own name, if it is to acknowledge */
         char standbys[MEMBERS_MAX][NAME_SIZE];
@@ -43,6 +45,8 @@ struct sync {
 };
 
 bool sync_names(const struct sync_wanted *wanted, const char *name);
+/* Whether the agent was told that there is no order, so that the administrator's settings apply. */
+bool sync_is_unmanaged(const struct sync_wanted *wanted);
 
 /* The order from now on; NULL is none. */
 void sync_take(struct agent *a, const json_t *order);

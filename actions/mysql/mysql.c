@@ -108,7 +108,7 @@ static bool leave_server(struct agent *a)
 static bool is_shutdown_unsafe(const struct agent *a)
 {
         return a->may_write && !a->server->is_quiet &&
-               (a->sync.wanted.number > 0 || a->sync.found.number > 0 ||
+               (!a->sync.wanted.is_known || a->sync.wanted.number > 0 || a->sync.found.number > 0 ||
                 a->server->view.waits_for_standby);
 }
 

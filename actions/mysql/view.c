@@ -76,9 +76,9 @@ static void look_for_discarded(const struct agent *a, struct view *v)
 {
         const struct view *before = &a->server->view;
 
-        if (a->sync.wanted.id == 0 || !session_dialect(a->server->watching)->keep_received ||
-            !v->is_read_only || v->upstream[0] == '\0' ||
-            strcmp(v->upstream, before->upstream) != 0 ||
+        if (sync_is_unmanaged(&a->sync.wanted) ||
+            !session_dialect(a->server->watching)->keep_received || !v->is_read_only ||
+            v->upstream[0] == '\0' || strcmp(v->upstream, before->upstream) != 0 ||
             v->upstream_port != before->upstream_port || v->timeline > before->timeline)
                 return;
         if (v->lsn >= before->lsn || v->applied < before->applied) /* the latter is a flashback */

@@ -70,7 +70,7 @@ int semi_sync_follow(struct work *w, MYSQL *m, bool is_wanted)
         unsigned long n_standbys;
         int r;
 
-        if (w->sync->id != 0)
+        if (!sync_is_unmanaged(w->sync))
                 return 0;
         r = semi_sync_get_status(w, m, source, "clients", &n_standbys);
         return r < 0 || (n_standbys > 0 && !is_wanted) ? r

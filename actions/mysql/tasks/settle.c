@@ -21,9 +21,10 @@ static void watch(struct agent *a, struct task *t)
         a->server->is_settled = false;
 }
 
+/* The jobs need the order: without one, they may turn semi-synchronous replication off. */
 static bool is_due(const struct agent *a)
 {
-        return is_master(a) && !a->step;
+        return is_master(a) && !a->step && a->sync.wanted.is_known;
 }
 
 static void prepare(struct agent *a, struct work_order *order, struct details *details)
@@ -46,7 +47,7 @@ const struct task_kind settle_task = {
         .interval = 10 * USEC_PER_SEC,
         .limit = 60 * USEC_PER_SEC,
         .outlives_server = true,
-        .yields_to_sync = true, /* without an order, it may turn semi-synchronous replication off */
+        .yields_to_sync = true,
         .watch = watch,
         .is_due = is_due,
         .prepare = prepare,

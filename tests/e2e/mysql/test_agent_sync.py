@@ -4,13 +4,14 @@ import os
 import signal
 from pathlib import Path
 
-from agents import closed_at
+from agents import FOR_EVER, closed_at
 from expect import LIMIT, kill_pids, wait_for
 from harness.selection import databases
 from mysql.servers import POLL, has_told, on_both, on_mariadb, on_mysql
 from mysql.steps import kill, wait_reason
 
 STRICT = {"id": 1, "number": 1, "standbys": ["db-2"]}
+UNKNOWN = 2**53 - 1  # the id that an agent reports until it knows the order
 
 
 def order(agent, sync):
@@ -27,6 +28,22 @@ def jam(node, numbers, user="root"):
 
 def acknowledged(clients):
     return [n for n, client in enumerate(clients) if client.wait(LIMIT) == 0]
+
+
+def jobs_of(node):
+    """The processes of its agent's jobs."""
+    children = Path("/proc/{0}/task/{0}/children".format(node.agent.process.pid)).read_text().split()
+    return set(children) - {str(pid) for pid in node.processes()}
+
+
+def is_semi_sync_on(node):
+    return node.sql("SELECT @@rpl_semi_sync_%s_enabled" % ("source" if node.world.is_mysql else "master")) == "1"
+
+
+def replace_agent(node):
+    """The new agent gets neither a step nor an order, as when the engine is down."""
+    node.agent.kill()
+    return node.start_agent()
 
 
 @on_both
@@ -79,21 +96,64 @@ def test_only_a_clients_commit_proves_that_acknowledgements_arrive(w):
 @on_both
 def test_job_from_before_the_order_does_not_undo_it(w):
     """Without an order, the master's periodic job turns semi-synchronous replication off if no standby uses it."""
-    def jobs():
-        return set(Path("/proc/{0}/task/{0}/children".format(agent.process.pid)).read_text().split()) - {str(server)}
-
     node, agent, _ = w.primary()
     server = node.server()
     os.kill(server, signal.SIGSTOP)  # so that the job cannot finish
     agent.send(node.hello())  # makes it due
     agent.wait_reports(3)
-    early = jobs()
+    early = jobs_of(node)
     kill_pids(early, signal.SIGSTOP)
     os.kill(server, signal.SIGCONT)
     order(agent, STRICT)
     kill_pids(early, signal.SIGCONT)
-    wait_for("the end of those jobs", lambda: not early & jobs())
-    assert node.sql("SELECT @@rpl_semi_sync_%s_enabled" % ("source" if w.is_mysql else "master")) == "1"
+    wait_for("the end of those jobs", lambda: not early & jobs_of(node))
+    assert is_semi_sync_on(node)
+
+
+@on_both
+def test_new_agent_lets_commits_wait_until_it_hears_that_there_is_no_order(w):
+    node, agent, _ = w.primary()
+    order(agent, STRICT)
+    clients = jam(node, [1])
+    agent = replace_agent(node)
+    agent.hold(1)
+    agent.wait_status(role="primary", writable=True)
+    agent.wait_reports(3)  # each job that is due has started
+    started = jobs_of(node)
+    wait_for("the end of those jobs", lambda: not started & jobs_of(node))
+    assert is_semi_sync_on(node) and clients[0].poll() is None
+    assert agent.status()["sync"]["id"] == UNKNOWN
+
+    agent.send({"type": "sync"})
+    assert acknowledged(clients)
+    wait_for("the answer", lambda: "sync" not in agent.status())
+
+
+@databases(long=["mariadb", "mysql"])
+def test_new_agent_kills_a_master_whose_hold_ends(w):
+    """A commit may have begun to wait since the last health check, and a clean shutdown could acknowledge it."""
+    node, agent, _ = w.primary()
+    order(agent, STRICT)
+    agent = replace_agent(node)
+    agent.hold(1)
+    agent.wait_status(role="primary", writable=True)
+    agent.hold_once(1, 0, FOR_EVER * 1000)
+    wait_for("the server's end", lambda: agent.status()["state"] in ("down", "crashed"))
+    assert agent.status()["state"] == "crashed"
+
+
+@databases(long=["mariadb"])
+def test_new_agent_notices_a_discarded_relay_log(w):
+    one, a1, two, a2 = w.pair()
+    order(a1, STRICT)
+    order(a2, STRICT)
+    two.sql("STOP SLAVE SQL_THREAD")
+    one.sql("INSERT INTO test.t VALUES (100)")
+    a2 = replace_agent(two)
+    wait_reason(a2, "its SQL thread is stopped", healthy=True)
+    kill(one)
+    two.sql("STOP SLAVE; START SLAVE")
+    wait_reason(a2, "discarded", healthy=False)
 
 
 @on_both

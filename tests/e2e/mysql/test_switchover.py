@@ -3,10 +3,11 @@
 SWITCHOVERS in the environment says how many times the master moves under load."""
 
 import os
+import signal
 
 import pytest
 
-from expect import check, equal, now, wait_for
+from expect import check, equal, kill_pids, now, wait_for
 from harness.selection import databases
 from lab import SERVICE
 from mysql.pairs import POLL, acknowledged, whole_and_equal
@@ -126,3 +127,15 @@ def test_semi_synchronous_master_does_not_wait_for_itself(lab, database):
         wait_for("commits to wait for the standby", lambda: lab.wait_whole()[0].sql(
             "SELECT @@global.rpl_semi_sync_%s_enabled" % source) == "1", poll=POLL)
     observer.stop()
+
+
+@pytest.mark.own_lab
+@databases(long=["mariadb"])
+def test_new_agent_releases_commits_that_wait_by_the_administrators_setting(lab):
+    """It may do so only after the engine has told it that the service is asynchronous."""
+    master, _ = lab.wait_whole()
+    old = set(master.agents())
+    kill_pids(old, signal.SIGKILL)
+    wait_for("a new agent", lambda: set(master.agents()) - old)
+    master.sql("SET GLOBAL rpl_semi_sync_master_enabled = ON")
+    wait_for("the release", lambda: master.sql("SELECT @@rpl_semi_sync_master_enabled") == "0", poll=POLL)
