@@ -28,13 +28,8 @@ static void engine_kill(struct executor *x, const char *why)
 
 void executor_tell_engine(struct executor *x, json_t *message)
 {
-        int r;
+        int r = supervisor_send(&x->engine.supervisor, message);
 
-        if (!x->engine.supervisor.link) {
-                json_decref(message);
-                return;
-        }
-        r = link_send(x->engine.supervisor.link, message);
         if (r == -EMSGSIZE) {
                 (void)log_error(r, "a message from an agent is too long");
         } else if (r < 0) {

@@ -68,6 +68,18 @@ int supervisor_start(struct supervisor *s, struct child_command command)
         return r;
 }
 
+int supervisor_send(struct supervisor *s, json_t *message)
+{
+        int r;
+
+        if (!s->link) {
+                json_decref(message);
+                return 0;
+        }
+        r = link_send(s->link, message);
+        return r == -EPIPE || r == -ECONNRESET ? 0 : r;
+}
+
 void supervisor_start_later(struct supervisor *s, usec_t pause)
 {
         const struct timeval tv = timeval_of(pause);

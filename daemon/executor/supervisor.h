@@ -31,6 +31,8 @@ void supervisor_done(struct supervisor *s);
 
 /* Sets the descriptor of @command itself. Returns 0 or a negative errno. */
 int supervisor_start(struct supervisor *s, struct child_command command);
+/* As link_send(), but a child that is gone or exiting is no error: its end is reported anyway. */
+int supervisor_send(struct supervisor *s, json_t *message);
 /* Has the loop call @events->due after @pause. */
 void supervisor_start_later(struct supervisor *s, usec_t pause);
 /* The same, but calls it at once if @pause is 0. */

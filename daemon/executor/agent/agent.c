@@ -81,9 +81,7 @@ static void look_whether_calm(struct agent *a)
 
 static void tell(struct agent *a, json_t *message)
 {
-        if (!a->supervisor.link)
-                json_decref(message);
-        else if (link_send(a->supervisor.link, message) < 0)
+        if (supervisor_send(&a->supervisor, message) < 0)
                 agent_kill(a, "it does not read its messages");
 }
 

@@ -54,7 +54,7 @@ static void note(struct elastic_agent *a, const char *state, const char *reason,
 
 static void tell(struct elastic_agent *a, json_t *message)
 {
-        if (link_send(a->supervisor.link, message) < 0)
+        if (supervisor_send(&a->supervisor, message) < 0)
                 child_signal(&a->supervisor.child, SIGKILL);
 }
 

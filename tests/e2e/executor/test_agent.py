@@ -42,8 +42,11 @@ def test_steps_are_passed_on_and_answered_once(host):
 def test_a_step_without_an_agent_ends_at_its_deadline(host):
     host.agent.write_text("#!/bin/sh\nexec sleep 1000\n")
     engine = host.start().accept("engine")
-    run(engine, "position", number=1, within=0.4)
-    done = engine.hear("done", id=1)
+    for number, seconds in enumerate((0.4, 4), 1):  # a step that has expired on its way is refused
+        run(engine, "position", number=number, within=seconds)
+        done = engine.hear("done", id=number)
+        if done["error"] != "its deadline has passed":
+            break
     check(done["error"] == "the agent is not running", done)
 
 
@@ -113,6 +116,28 @@ def test_a_promotion_does_not_wait_for_an_agent_that_cannot_live(host):
     run(engine, "promote")
     done = engine.hear("done", id=1)
     check(not done["ok"] and "times in a row" in done["error"] and "exit status 3" in done["error"], done)
+
+
+EXITING = """#!/usr/bin/python3 -IS
+import json, os, signal, socket
+link = socket.socket(fileno=0)
+link.shutdown(socket.SHUT_RD)
+print(json.dumps({"type": "hello", "protocol": 1}), flush=True)
+print(json.dumps({"type": "status", "state": "down", "pid": os.getpid()}), flush=True)
+signal.pause()
+"""
+
+
+def test_a_message_to_an_exiting_agent_does_not_hide_how_it_ended(host):
+    """This one prolongs the moment in which a send fails, but its end has not been seen yet."""
+    host.agent.write_text(EXITING)
+    engine = host.start().accept("engine")
+    pid = engine.hear("status")["pid"]
+    hold(engine)
+    engine.hear("ack")
+    check(not host.logged("replacing the agent"), "it is blamed for not reading")
+    os.kill(pid, signal.SIGTERM)
+    wait_for("the cause in the journal", lambda: host.logged("has ended (killed by signal 15"))
 
 
 def test_an_agent_that_says_nothing_is_told_apart_from_one_that_crashes(host):
