@@ -115,6 +115,14 @@ bool slot_has_run_out(const struct address_slot *a)
         return instant_reached(a->ends_at, instant_after(clock_now(), KERNEL_HASTE));
 }
 
+static bool has_gone(struct address_slot *a)
+{
+        struct vip_state state;
+
+        return netlink_vip_get(slot_netlink(a), &a->vip, &state) == 0 && !state.present &&
+               !state.foreign;
+}
+
 int slot_connect(struct address_slot *a)
 {
         bool is_connected = true;
@@ -134,7 +142,8 @@ int slot_connect(struct address_slot *a)
         else if (a->has_route)
                 r = netlink_route_remove(slot_netlink(a), &a->vip, a->prefix);
         a->has_route = !is_connected;
-        return r;
+        /* A flush can remove the route's source meanwhile. Its event restores address and route. */
+        return r < 0 && has_gone(a) ? 0 : r;
 }
 
 int slot_put(struct address_slot *a)
