@@ -366,6 +366,8 @@ enum ctl_exit ctl_pause_service(struct ctl *c);
 enum ctl_exit ctl_resume_service(struct ctl *c);
 enum ctl_exit ctl_bootstrap(struct ctl *c);
 enum ctl_exit ctl_clone(struct ctl *c);
+/* Whether an agent has yet to look at its database for the first time, so that its position is unknown. */
+bool ctl_awaits_position(const json_t *service);
 /* Whether the first master may be made @here: no other node's database was in use for longer, or the user wants it. */
 bool ctl_may_be_first(const struct ctl *c, const json_t *service, const char *here);
 enum ctl_exit ctl_restart(struct ctl *c);

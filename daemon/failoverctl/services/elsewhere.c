@@ -41,6 +41,21 @@ static const json_t *find_other(const json_t *service, const char *here)
         return most && written_by(most) > ours + MORE ? most : NULL;
 }
 
+bool ctl_awaits_position(const json_t *service)
+{
+        const json_t *node;
+        size_t i;
+
+        json_array_foreach(json_object_get(service, "nodes"), i, node) {
+                const char *state = ctl_string(node, "database");
+
+                if ((strcmp(state, "unknown") == 0 || strcmp(state, "starting") == 0) &&
+                    ctl_string(node, "reason")[0] == '\0')
+                        return true;
+        }
+        return false;
+}
+
 bool ctl_may_be_first(const struct ctl *c, const json_t *service, const char *here)
 {
         const json_t *other = find_other(service, here);

@@ -23,6 +23,7 @@ struct waiting {
         int64_t epoch; /* of the mastership when it was ordered */
         int64_t before; /* number of the last result, or of the last step, before the order */
         const char *step; /* that carries it out, and may end another one; NULL: any */
+        bool needs_positions; /* of the databases, to compare them before the order */
         char seen[512]; /* states as they were last shown */
         int64_t said; /* number of the agent's last line that was shown */
         bool is_open; /* the cursor stands behind a figure that will be replaced */
@@ -178,7 +179,9 @@ static void await_cluster(struct waiting *w)
                 struct ctl_answer a;
 
                 get_status(w, &a);
-                starts = a.status == 200 && !ctl_bool(json_object_get(a.body, "raft"), "current");
+                starts = a.status == 200 &&
+                         (!ctl_bool(json_object_get(a.body, "raft"), "current") ||
+                          (w->needs_positions && ctl_awaits_position(service_of(a.body, w->service))));
                 ctl_answer_done(&a);
                 if (starts)
                         ctl_pause(POLL_INTERVAL);
@@ -517,6 +520,7 @@ static enum ctl_exit set_up(struct ctl *c, const char *verb, const char *method,
 
         w.timeout = c->options.timeout ? c->options.timeout : SETUP_TIMEOUT;
         w.step = is_done == is_streaming_here ? "clone" : NULL;
+        w.needs_positions = method != NULL;
         await_cluster(&w);
         get_status(&w, &a);
         w.before = step_number(service_of(a.body, w.service));

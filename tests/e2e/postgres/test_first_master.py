@@ -1,12 +1,15 @@
 """The first master is made on the machine that has the data; on the other one, bootstrap refuses. Before and after,
 preflight says what is missing."""
 
+import os
 import subprocess
 
 import pytest
 
 from expect import check, equal, run, wait_for
 from lab import PORT, SERVICE, Lab
+from pairlab import hold_fault, in_background, reported
+from scripts.scriptlab import write
 
 pytestmark = pytest.mark.needs("postgresql-common")
 
@@ -53,6 +56,24 @@ def look_behind(lab):
     status, said = ctl(lab.db2, "preflight")
     equal(status, 1, "the status without a login:\n" + said)
     check("missing  cannot connect to db1" in said and "failoverctl grants" in said, said)
+
+
+@pytest.mark.long
+def test_bootstrap_waits_for_the_position_of_a_database_that_was_just_found(sandbox, build):
+    """Taken for 0, it would be far behind even an empty database."""
+    with Lab(build, profile="cloud") as lab:
+        for node in lab.databases():
+            make_database(lab, node)
+        os.rename(lab.db1.libexec + "/failoverd-postgres", lab.db1.libexec + "/real")
+        write(lab.db1.libexec + "/failoverd-postgres",
+              '#!/bin/sh\ncd "${0%/*}"\nuntil [ -e go ]; do sleep 0.05; done\nexec ./real\n')
+        lab.start()
+        wait_for("db1 to hear of db2", lambda: reported(lab.db1, lab.db2).get("lsn"), poll=0.1)
+        order = in_background(lab.db1, "bootstrap", SERVICE, "--adopt", "--restart")
+        hold_fault(1, until=order.poll)
+        write(lab.db1.libexec + "/go", "")
+        said, _ = order.communicate(timeout=90)
+        equal(order.returncode, 0, said)
 
 
 def test_first_master_is_made_where_the_data_is(sandbox, build):
