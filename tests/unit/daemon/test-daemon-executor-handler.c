@@ -269,13 +269,15 @@ static void a_flood_of_output_ends_with_its_time_and_others_go_on(void **state)
 {
         struct fixture *f = *state;
 
-        add_handler(f, "yes", USEC_PER_SEC / 2);
+        add_handler(f, "yes", USEC_PER_SEC * 1000);
         add_handler(f, "echo hello", USEC_PER_SEC * 5);
+        add_handler(f, "yes", USEC_PER_SEC / 2);
         start_runner(f);
         run(f, 0, 1);
         run(f, 1, 2);
         wait_for_answers(f, 1);
         assert_text(f, 0, "hello\n");
+        run(f, 2, 3);
         wait_for_answers(f, 2);
         assert_int_equal(status_of(f, 1), -1);
         assert_string_equal(message_get_string(f->answers[1], "reason"),
@@ -298,35 +300,12 @@ static bool is_gone(void *userdata)
         return state == 'Z';
 }
 
-static void who_does_not_want_to_end_is_killed_with_all_its_children(void **state)
-{
-        struct fixture *f = *state;
-        char command[TEMPDIR_PATH_SIZE + 128];
-        _cleanup_(freep)
-        char *text = NULL;
-        char *rest;
-        long pid;
-
-        (void)snprintf(command, sizeof(command),
-                       "trap '' TERM; sleep 1000 & echo $! >%s; sleep 1000", f->path);
-        add_handler(f, command, USEC_PER_SEC / 2);
-        start_runner(f);
-        run(f, 0, 1);
-        wait_for_answers(f, 1);
-        assert_int_equal(status_of(f, 0), -1);
-        text = read_whole_file(f->path);
-        pid = strtol(text, &rest, 10);
-        assert_true(pid > 0);
-        assert_true(deadline_wait(is_gone, &pid, WAIT_MSEC));
-}
-
 /* Reads the number that a handler has written; 0: none yet. */
 static bool has_written_pid(void *userdata)
 {
         struct fixture *f = userdata;
         FILE *file;
 
-        assert_true(event_base_loop(f->base, EVLOOP_NONBLOCK) >= 0);
         file = fopen(f->path, "r");
         if (!file)
                 return false;
@@ -334,6 +313,30 @@ static bool has_written_pid(void *userdata)
                 f->pid = 0;
         assert_int_equal(fclose(file), 0);
         return f->pid > 0;
+}
+
+/* Returns when it has written a number. The loop stands still meanwhile, so no timeout can end it before. */
+static void run_until_pid(struct fixture *f, size_t handler, uint64_t id)
+{
+        (void)unlink(f->path); /* if there is one */
+        run(f, handler, id);
+        assert_true(event_base_loop(f->base, EVLOOP_ONCE) >= 0);
+        assert_true(deadline_wait(has_written_pid, f, WAIT_MSEC));
+}
+
+static void who_does_not_want_to_end_is_killed_with_all_its_children(void **state)
+{
+        struct fixture *f = *state;
+        char command[TEMPDIR_PATH_SIZE + 128];
+
+        (void)snprintf(command, sizeof(command),
+                       "trap '' TERM; sleep 1000 & echo $! >%s; sleep 1000", f->path);
+        add_handler(f, command, USEC_PER_SEC / 2);
+        start_runner(f);
+        run_until_pid(f, 0, 1);
+        wait_for_answers(f, 1);
+        assert_int_equal(status_of(f, 0), -1);
+        assert_true(deadline_wait(is_gone, &f->pid, WAIT_MSEC));
 }
 
 /* As when failoverd is stopped: nobody waits for a handler, and none stays. */
@@ -346,8 +349,7 @@ static void who_runs_when_all_ends_is_ended_too(void **state)
                        "trap '' TERM; sleep 1000 & echo $! >%s; sleep 1000", f->path);
         add_handler(f, command, USEC_PER_SEC * 1000);
         start_runner(f);
-        run(f, 0, 1);
-        assert_true(deadline_wait(has_written_pid, f, WAIT_MSEC));
+        run_until_pid(f, 0, 1);
         runner_free(TAKE_PTR(f->runner));
         assert_true(deadline_wait(is_gone, &f->pid, WAIT_MSEC));
 }
@@ -382,19 +384,24 @@ static void no_child_is_left_however_a_handler_ends(void **state)
 static void only_a_background_that_keeps_the_output_is_waited_for(void **state)
 {
         struct fixture *f = *state;
+        char away[TEMPDIR_PATH_SIZE + 64], never[TEMPDIR_PATH_SIZE + 64];
 
-        add_handler(f, "sleep 1 >/dev/null 2>&1 & echo away", USEC_PER_SEC / 4);
+        (void)snprintf(away, sizeof(away), "sleep 60 >/dev/null 2>&1 & echo $! >%s; echo away", f->path);
+        (void)snprintf(never, sizeof(never), "sleep 1000 & echo $PPID >%s", f->path);
+        add_handler(f, away, USEC_PER_SEC * 5);
         add_handler(f, "(sleep 0.05; echo late) & echo early", USEC_PER_SEC * 5);
-        add_handler(f, "sleep 1000 & echo never", USEC_PER_SEC / 4);
+        add_handler(f, never, USEC_PER_SEC / 4);
         start_runner(f);
-        run(f, 0, 0);
+        run_until_pid(f, 0, 0);
         wait_for_answers(f, 1);
+        assert_int_equal(kill((pid_t)f->pid, SIGKILL), 0);
         assert_int_equal(status_of(f, 0), 0);
         assert_text(f, 0, "away\n");
         run(f, 1, 1);
         wait_for_answers(f, 2);
         assert_text(f, 1, "early\nlate\n");
-        run(f, 2, 2);
+        run_until_pid(f, 2, 2);
+        assert_true(deadline_wait(is_gone, &f->pid, WAIT_MSEC)); /* the shell's guard */
         wait_for_answers(f, 3);
         assert_int_equal(status_of(f, 2), -1);
         assert_string_equal(message_get_string(f->answers[2], "reason"),

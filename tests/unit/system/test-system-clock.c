@@ -12,6 +12,7 @@
 #include <poll.h>
 #include <string.h>
 #include <sys/syscall.h>
+#include <sys/timerfd.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -177,6 +178,7 @@ static bool has_fired(void *userdata)
 
 static void timer_comes_early_and_then_in_time(void **state)
 {
+        struct itimerspec left;
         struct instant then;
         unsigned n_rounds = 0;
         uint64_t n;
@@ -186,6 +188,10 @@ static void timer_comes_early_and_then_in_time(void **state)
         kernel.is_played = false;
         fd = clock_timer_new();
         assert_true(fd >= 0);
+        /* Early enough even for a clock that is slewed by a tenth. */
+        assert_int_equal(clock_arm(fd, instant_after(clock_now(), 1000 * USEC_PER_SEC)), 0);
+        assert_int_equal(timerfd_gettime(fd, &left), 0);
+        assert_in_range(left.it_value.tv_sec, 1, 899);
         then = instant_after(clock_now(), 100 * USEC_PER_MSEC);
         while (!instant_reached(then, clock_now())) {
                 assert_int_equal(clock_arm(fd, then), 0);
@@ -193,7 +199,7 @@ static void timer_comes_early_and_then_in_time(void **state)
                 assert_int_equal(read(fd, &n, sizeof(n)), sizeof(n));
                 n_rounds++;
         }
-        assert_true(n_rounds >= 2 && n_rounds < 20);
+        assert_true(n_rounds < 20);
         /* One that has passed fires at once, one that never comes does not. */
         assert_int_equal(clock_arm(fd, INSTANT_NEVER), 0);
         assert_true(deadline_wait(has_fired, &fd, WAIT_MSEC));

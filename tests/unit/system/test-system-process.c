@@ -140,15 +140,27 @@ static void flood_is_cut(void **state)
 
 static void late_program_is_ended_with_its_children(void **state)
 {
-        static const char *const argv[] = { "/bin/sh", "-c",
-                                            "trap '' TERM; sleep 1000 & echo $!; wait; sleep 1000",
-                                            NULL };
+        static const char *const argv[] = {
+                "/bin/sh", "-c",
+                "trap '' TERM; sleep 1000 & echo $!; kill -USR1 $PPID; wait; sleep 1000", NULL
+        };
         struct process_options options = shell(*state, argv, 200 * USEC_PER_MSEC);
         struct run *r = *state;
         uint64_t began = deadline_now_msec();
+        struct process *p;
+        sigset_t ready;
 
+        if (!have_pidfd())
+                skip_because("no pidfd");
         options.grace = 100 * USEC_PER_MSEC;
-        run_to_end(r, &options);
+        assert_int_equal(sigemptyset(&ready) | sigaddset(&ready, SIGUSR1), 0);
+        assert_int_equal(sigprocmask(SIG_BLOCK, &ready, NULL), 0);
+        assert_int_equal(process_start(r->base, &options, &p), 0);
+        /* Without the loop, the timeout cannot come before the trap. */
+        assert_int_equal(sigtimedwait(&ready, NULL, &(struct timespec){ .tv_sec = 30 }), SIGUSR1);
+        assert_int_equal(sigprocmask(SIG_UNBLOCK, &ready, NULL), 0);
+        event_base_dispatch(r->base);
+        assert_true(r->over && r->freed);
         assert_true(r->result.timed_out);
         assert_int_equal(r->result.signal, SIGKILL);
         assert_true(deadline_now_msec() - began >= 250);
