@@ -10,6 +10,7 @@ from addresses.holders import (ADDRESS, HolderLab, holder_of, reaches, start_nod
 from expect import check, equal, run, wait_for
 from harness.labs import shared_lab
 from lab import SERVICE, Follower, Lab
+from pairlab import fit_pair
 
 pytestmark = pytest.mark.own_lab
 
@@ -87,7 +88,7 @@ def test_address_is_given_back_without_a_majority(lab):
 
 def test_database_is_handed_over(pair):
     for number in 1, 2:  # there and back
-        primary, standby = pair.wait_whole()
+        primary, standby = fit_pair(pair)
         client = pair.write_by_address(number * 10 ** 7, patience_msec=5000)
         wait_for("the client's first writes", client.acks)
         said = stop_node(primary)

@@ -314,6 +314,8 @@ def test_at_most_one_of_many_has_the_lock_under_faults(c):
             send_signal(locker.pid, signal.SIGCONT)
         elif kind == "kill guard" and guard:
             send_signal(guard, signal.SIGKILL)
+            # If the next fault hit this failoverctl too, nobody would be left to end what the command has started.
+            wait_for("its failoverctl to end", lambda: locker.poll() is not None)
         elif kind == "stop guard" and guard:
             send_signal(guard, signal.SIGSTOP)
             time.sleep(rng.uniform(0.1, 1))

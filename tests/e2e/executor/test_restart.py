@@ -161,7 +161,7 @@ def test_the_supervisor_starts_it_again(host):
     engine.hear("hello")
     hold(engine)
     add_address(engine)
-    os.kill(int(pidfile.read_text()), signal.SIGKILL)
+    os.kill(int(wait_for("the pid file", pidfile.read_text)), signal.SIGKILL)
     second = host.accept("engine")
     check([h["epoch"] for h in second.hear("hello")["holds"]] == [5], "adopted")
     check(has_address(), "the address stays")

@@ -96,8 +96,6 @@ def test_pause_keeps_everything_as_it_is(lab):
 def test_exit_codes(lab):
     """As the operator's manual promises them, from each node."""
     primary, standby = lab.wait_whole()
-    for node in lab.nodes.values():
-        wait_for("%s to find all well" % node.name, lambda n=node: exit_of(n, "status")[0] == 0, poll=0.2)
     wrong = []
 
     def expect(node, codes, *words):
@@ -106,8 +104,8 @@ def test_exit_codes(lab):
             wrong.append("%s on %s: %d: %s" % (" ".join(words), node.name, status, text.strip()))
 
     for node in lab.nodes.values():
+        wait_for("%s to find all well" % node.name, lambda n=node: exit_of(n, "status")[0] == 0, poll=0.2)
         expect(node, (0,), "who-is-master", SERVICE)
-        expect(node, (0,), "status")
         expect(node, (0,), "history", SERVICE)
         expect(node, (0, 1), "why-not", SERVICE)
         expect(node, (2,), "who-is-master", "nonsense")

@@ -87,6 +87,7 @@ def test_master_started_by_somebody_on_the_standby(lab):
         primary, standby = lab.wait_whole()
         standby.stop()
         kill_pids(standby.processes("agent") + standby.database_pids())
+        wait_for("its port to be free", lambda: "Connection refused" in standby.ask("PING"), poll=0.1)
         start_by_hand(standby, user)
         wait_for("a second writable Redis", lambda: "OK" in standby.ask("SET", "where", "here"), poll=0.1)
         standby.start()

@@ -161,5 +161,6 @@ def test_when_all_disks_are_full_the_service_recovers_by_itself(lab):
     finally:
         for disk in lab.disks.values():
             disk.empty()
-    after, _ = lab.wait_whole()
-    wait_for("the health check", lambda: primary_answers(after)[0] == "200", poll=0.1)
+    # The pair can be whole before the next disk test, which may still move the service.
+    wait_for("a primary that passes the health check", lambda: primary_answers(lab.wait_whole()[0])[0] == "200",
+             poll=0.1)

@@ -292,10 +292,11 @@ def test_full_leader_hands_on_and_reads_go_on(lab):
 
 
 def is_refused(store):
-    """Whether a write through @store is refused for want of room."""
-    status, _, answer = key(store.address, "PUT", "/no", {"value": "room"})
+    """Writes a new key through @store, and returns its name if that is refused for want of room."""
+    name = "/no/%s" % now()
+    status, _, answer = key(store.address, "PUT", name, {"value": "room"})
     check(status in (200, 201, 500), "status %d" % status)
-    return status == 500 and NO_ROOM in answer["cause"]
+    return status == 500 and NO_ROOM in answer["cause"] and name
 
 
 def restart_together(lab):
@@ -362,10 +363,10 @@ def test_full_majority_refuses_writes_and_recovers(lab):
     check(len(reasons) <= 3, "refused because of %s" % reasons)
 
     # As long as none has room, nobody takes a write.
-    wait_for("a clear answer", lambda: is_refused(lab.leader()), poll=0.1)
+    refused = wait_for("a clear answer", lambda: is_refused(lab.leader()), poll=0.1)
     for store in lab.stores:
         equal(key(store.address, "GET", "/known/1?quorum=true")[2]["node"]["value"], "1")
-    equal(key(lab.leader().address, "GET", "/no?quorum=true")[0], 404)
+    equal(key(lab.leader().address, "GET", refused + "?quorum=true")[0], 404)
     were_full = full()
     for store in lab.stores:
         store.free()
