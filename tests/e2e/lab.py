@@ -229,15 +229,16 @@ class Node:
         return found
 
     def agents(self):
-        """Without their jobs, which are forks with the same command line, and come and go."""
-        pids, parents = self.processes("agent"), {}
-        for pid in pids:
+        """Those of the running executor: not their jobs, which are forks with the same command line, nor an agent
+        that has outlived the previous executor."""
+        executors, parents = self.processes("executor"), {}
+        for pid in self.processes("agent"):
             try:
                 with open("/proc/%d/stat" % pid, encoding="ascii") as file:
                     parents[pid] = int(file.read().rsplit(")", 1)[1].split()[1])
             except (FileNotFoundError, ProcessLookupError):
                 continue
-        return [pid for pid, parent in parents.items() if parent not in pids]
+        return [pid for pid, parent in parents.items() if parent in executors]
 
     def postmaster(self):
         try:
