@@ -119,10 +119,14 @@ class Big:
     def snapshot_under_load(self):
         leader = self.lab.leader()
 
+        def index():
+            return int(key(leader.address, "GET", "/last")[1]["X-Etcd-Index"])
+
         def body():
+            before = index()
             load = subprocess.Popen([os.path.join(self.lab.build, "bench", "kv-load"), "put", "16", "10", "100000x100",
                                      *self.targets([leader])], stdout=subprocess.PIPE, text=True)
-            time.sleep(1)
+            wait_for("the writers to be at work", lambda: index() > before + 1000)
             self.backup(leader)
             print("    writers: " + load.communicate()[0].strip())
 
