@@ -4,10 +4,11 @@ Clients write all the time. After each test the cluster is whole without help, n
 databases have never accepted writes at the same time, by one clock."""
 
 import os
+import time
 
 import pytest
 
-from expect import check, equal, now
+from expect import check, equal, now, wait_for
 from machines.pair import MARKS, POSTGRESQL, SERVICE
 
 pytestmark = MARKS
@@ -97,10 +98,12 @@ def test_upgrade_moves_nothing(image, pair):
 
 
 def test_upgrade_of_postgresql(pair):
-    """Its package replaces the programs, and restarts what runs, on the primary as well."""
+    """Its package replaces the programs. failoverd restarts the server some seconds later, after a switchover."""
     for machine in pair.wait_whole():
         since = now()
+        is_restarted = "SELECT pg_postmaster_start_time() > to_timestamp(%f)" % time.time()
         machine.run("sh", "-c", "apt-get install -y -q --reinstall /srv/postgresql-*.deb", timeout=200)
+        wait_for("the restart", lambda: pair.ask(machine, is_restarted) == "t", poll=0.2)
         pair.judge(since, moves=1)
 
 
