@@ -150,10 +150,12 @@ def replace_members(lab, old, new):
 
 
 def nobody_complains(lab):
-    """But about the agents that we have ended."""
+    """But about the agents that we have ended, and about a standby that was slow to return and is fit again."""
+    fit_pair(lab)
+    expected = "the agent of orders has ended|a failover is not possible"
     for node in lab.nodes.values():
         for line in node.log().splitlines():
-            if re.search(r"\] (warning|error|ALARM):", line) and "the agent of orders has ended" not in line:
+            if re.search(r"\] (warning|error|ALARM):", line) and not re.search(expected, line):
                 raise Failure("%s says: %s" % (node.name, line))
 
 
