@@ -157,7 +157,7 @@ const struct conf_option conf_options[] = {
         { "service", "replication", &type_replication, SERVICE(replication), BY_RELOAD, .defaults = { "async" },
           .meaning = "Whether commits wait for standbys: never (async), as long as a standby is available (sync), or always (strict)." },
         { "service", "sync_standbys", &type_standbys, SERVICE(sync_standbys), BY_RELOAD, .defaults = { "1" },
-          .meaning = "How many standbys a commit waits for. With a number N, failoverd chooses N standbys. With ANY N, a commit waits for whichever N standbys answer first." },
+          .meaning = "How many standbys a commit waits for. With a number N, failoverd chooses N standbys. With ANY N, a commit waits for whichever N standbys answer first. MariaDB and MySQL treat N as ANY N, and MariaDB waits for only one standby." },
         { "service", "sync_site", &type_sync_site, SERVICE(sync_site), BY_RELOAD, .defaults = { "any" },
           .meaning = "If set to other, at least one of the standbys that a commit waits for is at a different site from the master." },
         { "service", "max_loss", &type_size, SERVICE(max_loss), BY_RELOAD, RANGE(0, MIB(1024) * 1024),
