@@ -125,6 +125,11 @@ void server_describe(const struct agent *a, struct status *ret)
                         ret->reason, sizeof(ret->reason),
                         "%s filters out some of the master's data: remove it, then run failoverctl clone",
                         v->filter);
+        } else if (v->is_read_only && a->server->filtered.has_gaps && ret->healthy) {
+                ret->healthy = false;
+                snprintf(
+                        ret->reason, sizeof(ret->reason),
+                        "it has replicated through a filter and may lack data: run failoverctl clone");
         }
 }
 

@@ -8,6 +8,7 @@
 #include "actions/mysql/rows.h"
 #include "actions/mysql/session.h"
 #include "actions/mysql/tasks/admin-port.h"
+#include "actions/mysql/tasks/filtered.h"
 #include "actions/mysql/tasks/jam.h"
 #include "actions/mysql/tasks/log-filter.h"
 #include "actions/mysql/tasks/login.h"
@@ -36,6 +37,7 @@ struct server {
         struct veto veto;
         struct jam jam;
         struct log_filter log_filter;
+        struct filtered filtered;
         uint32_t good_files; /* see struct findings */
         bool is_quiet; /* it has ended all writing in good order */
         struct last_seen last;

@@ -43,7 +43,11 @@ static enum progress copy_make(struct agent *a, struct step *s)
 
 static enum progress copy_take(struct agent *a, struct step *s)
 {
-        return stage_work(a, s, work_take);
+        enum progress progress = stage_work(a, s, work_take);
+
+        if (progress == STEP_NEXT)
+                a->server->filtered = (struct filtered){ 0 };
+        return progress;
 }
 
 static enum progress copy_wait(struct agent *a, struct step *s)

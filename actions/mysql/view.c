@@ -105,6 +105,7 @@ static void finish(struct agent *a, int error, const char *why)
                         a->needs_rewind = false;
                 remember(a, v);
                 look_at_applier(a, v);
+                filtered_look(a);
                 replay_look(a);
                 receiver_look(a);
                 probe_prove(a);

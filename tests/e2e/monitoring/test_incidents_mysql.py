@@ -170,6 +170,7 @@ def standby_filters_a_database(lab, master, standby):
     standby.sql("STOP REPLICA; %s; START REPLICA" % (change % "shop"))
     yield
     standby.sql("STOP REPLICA; %s; START REPLICA" % (change % ""))
+    standby.ctl("clone", SERVICE)
 
 
 def binary_log_filters_a_database(lab, master, standby):

@@ -7,9 +7,14 @@ import subprocess
 from expect import LIMIT, wait_for
 from harness.selection import databases
 from mysql.servers import POLL, has_told, on_both
-from mysql.steps import kill, wait_reason
+from mysql.steps import insert, kill, numbers_in, wait_reason
 
 ROWS = 5
+HAS_FILTERED = "it has replicated through a filter"
+
+
+def is_marked(node):
+    return os.path.exists(os.path.join(node.state, "filtered"))
 
 
 def wait_received(one, two):
@@ -115,8 +120,28 @@ def test_standby_with_a_filter_cannot_take_over(w):
     agent.wait_status(healthy=False, streaming=True,
                       reason="Replicate_Ignore_DB filters out some of the master's data: "
                              "remove it, then run failoverctl clone")
+    wait_for("the mark", lambda: is_marked(two))
     two.sql("STOP REPLICA; %s; START REPLICA" % (change % ""))
-    agent.wait_status(healthy=True)
+    wait_reason(agent, HAS_FILTERED, healthy=False)
+
+
+@databases(long=["mariadb", "mysql"])
+def test_standby_that_has_filtered_is_unhealthy_until_it_is_cloned(w):
+    one, _, two, agent = w.pair()
+    change = ("CHANGE REPLICATION FILTER replicate_ignore_db = (%s)" if w.is_mysql else
+              "SET GLOBAL replicate_ignore_db = '%s'")
+    two.sql("STOP REPLICA; %s; START REPLICA" % (change % "test"))
+    wait_for("the mark", lambda: is_marked(two))
+    insert(one, 1)
+    w.caught_up(one, two)
+    kill(two)
+    agent = two.start_agent()
+    agent.wait_status(state="crashed")
+    agent.run("rejoin", 1, primary=one.member())
+    wait_reason(agent, HAS_FILTERED, healthy=False)
+    agent.run("clone", 1, primary=one.member())
+    wait_for("its health", lambda: agent.status()["healthy"])
+    assert numbers_in(two) == [1] and not is_marked(two)
 
 
 @databases(long=["mariadb"])
@@ -125,8 +150,9 @@ def test_standby_that_ignores_its_masters_id_cannot_take_over(w):
     change = "STOP SLAVE; CHANGE MASTER TO ignore_server_ids = (%s); START SLAVE"
     two.sql(change % ("5, " + one.sql("SELECT @@server_id")))
     wait_reason(agent, "Replicate_Ignore_Server_Ids filters out", healthy=False)
+    wait_for("the mark", lambda: is_marked(two))
     two.sql(change % "5")
-    agent.wait_status(healthy=True, streaming=True)
+    wait_reason(agent, HAS_FILTERED, healthy=False)
 
 
 @on_both

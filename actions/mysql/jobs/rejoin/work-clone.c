@@ -17,6 +17,7 @@
 #include "actions/mysql/jobs/rejoin/clone.h"
 #include "actions/mysql/jobs/rejoin/work-clone-receive.h"
 #include "actions/mysql/jobs/replica.h"
+#include "actions/mysql/tasks/filtered.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 #include "system/io.h"
@@ -162,13 +163,20 @@ int work_copy(struct work *w)
 
 int work_take(struct work *w)
 {
+        char mark[PATH_SIZE];
         struct place p;
         int r;
 
         r = place_find(w, &p);
         if (r == 0)
                 r = refuse_server(w, &p);
-        return r < 0 ? r : place_take(w, &p, NULL);
+        if (r == 0)
+                r = place_take(w, &p, NULL);
+        if (r < 0)
+                return r;
+        work_state_path(w, FILTERED_MARK, mark);
+        r = file_remove(mark);
+        return r < 0 ? work_fail_errno(w, r, "cannot remove %s", mark) : 0;
 }
 
 int work_tidy(struct work *w)
