@@ -2,22 +2,55 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/jobs/replica.h"
 #include "actions/mysql/jobs/semi-sync.h"
 #include "election/base/cleanup.h"
+#include "system/clock.h"
+#include "system/files.h"
 
 /* It needs mysql.h before it. */
 #include <mariadb_rpl.h>
 
+enum { NOTE_SECONDS = 600 }; /* for which an event is reported, so that no poll misses it */
+
+#define WAS_OFF_NOTE "semi-sync-was-off" /* in the state directory */
+
+static int check_durability(struct work *w, MYSQL *m)
+{
+        char is_durable[8];
+        int r = sql_get(w, m,
+                        "SELECT @@sync_binlog = 1 AND @@innodb_flush_log_at_trx_commit IN (1, 3)",
+                        is_durable, sizeof(is_durable));
+
+        if (r == 0 && strcmp(is_durable, "1") != 0)
+                snprintf(w->sync_found.escape, TEXT_SIZE,
+                         "commits can be lost in a power failure: "
+                         "set sync_binlog and innodb_flush_log_at_trx_commit to 1");
+        return r;
+}
+
 /* --- The master */
+
+static bool was_off_lately(const struct work *w, bool was_off)
+{
+        char path[PATH_SIZE];
+        struct stat st;
+
+        work_state_path(w, WAS_OFF_NOTE, path);
+        if (was_off)
+                (void)file_write(path, "", 0600); /* else it is reported only this once */
+        return was_off || (stat(path, &st) == 0 &&
+                           (time_t)(clock_wall() / USEC_PER_SEC) < st.st_mtime + NOTE_SECONDS);
+}
 
 /* A source takes the acknowledgement of any replica. */
 static int find_escape(struct work *w, MYSQL *m, bool was_off)
 {
-        char sql[TEXT_SIZE], n_members[16] = "0", is_durable[8] = "",
-                             *escape = w->sync_found.escape;
+        char sql[TEXT_SIZE], n_members[16] = "0", *escape = w->sync_found.escape;
+        bool is_recent = was_off_lately(w, was_off);
         unsigned long n_before, n_after = 0;
         const char *source = sql_dialect(m)->source;
         int r;
@@ -31,21 +64,15 @@ static int find_escape(struct work *w, MYSQL *m, bool was_off)
         if (r == 0)
                 r = semi_sync_get_status(w, m, source, "clients", &n_after);
         if (r == 0)
-                r = sql_get(
-                        w, m,
-                        "SELECT @@sync_binlog = 1 AND @@innodb_flush_log_at_trx_commit IN (1, 3)",
-                        is_durable, sizeof(is_durable));
-        if (r < 0)
+                r = check_durability(w, m);
+        if (r < 0 || escape[0] != '\0')
                 return r;
-        if (was_off)
-                snprintf(escape, TEXT_SIZE,
-                         "semi-synchronous replication was off, and has been turned on again");
-        else if (n_before == n_after && n_after > strtoul(n_members, NULL, 10))
+        if (n_before == n_after && n_after > strtoul(n_members, NULL, 10))
                 snprintf(escape, TEXT_SIZE, "a replica that is not a member acknowledges commits");
-        else if (strcmp(is_durable, "1") != 0)
-                snprintf(escape, TEXT_SIZE,
-                         "commits can be lost in a power failure: "
-                         "set sync_binlog and innodb_flush_log_at_trx_commit to 1");
+        else if (is_recent)
+                snprintf(
+                        escape, TEXT_SIZE,
+                        "semi-synchronous replication was off in the last ten minutes, and is on again");
         else if (w->sync_found.number < w->sync->number)
                 snprintf(escape, TEXT_SIZE, "%s waits for one standby, not for %u",
                          sql_dialect(m)->name, w->sync->number);
@@ -128,6 +155,8 @@ static int synchronize_standby(struct work *w, MYSQL *m)
         int r;
 
         r = semi_sync_acknowledge(w, m);
+        if (r == 0)
+                r = check_durability(w, m);
         if (r == 0)
                 r = replica_read(w, m, &here);
         if (r == 0)

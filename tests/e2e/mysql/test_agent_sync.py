@@ -228,3 +228,16 @@ def test_copy_is_made_while_commits_take_all_connections(w):
     w.caught_up(one, two)
     assert one.sql("CHECKSUM TABLE test.t") == two.sql("CHECKSUM TABLE test.t")
     wait_for("the usual limit", lambda: one.sql("SELECT @@max_connections") == "12", poll=POLL)
+
+
+@databases(long=["mariadb"])
+def test_escapes_of_a_standby_and_of_the_past_are_reported(w):
+    one, a1, two, a2 = w.pair()
+    order(a2, STRICT)
+    order(a1, STRICT)
+    one.sql("SET GLOBAL rpl_semi_sync_master_enabled = OFF")
+    two.sql("SET GLOBAL sync_binlog = 0")
+    wait_for("the standby's escape", lambda: "sync_binlog" in a2.status()["sync"]["escape"])
+    wait_for("the master's escape", lambda: "was off" in a1.status()["sync"]["escape"])
+    order(a1, {**STRICT, "id": STRICT["id"] + 1})  # makes it look again
+    assert "was off" in a1.status()["sync"]["escape"]
