@@ -76,16 +76,20 @@ const char *server_applier_trouble(const struct agent *a)
 static void describe_reason(const struct agent *a, struct status *s)
 {
         const struct view *v = &a->server->view;
+        /* The old master is gone by then, as it should be. */
+        bool takes_over = a->step &&
+                          (a->step->type == TYPE_FREEZE || a->step->type == TYPE_PROMOTE);
         const char *const reasons[] = {
                 a->health.reason,
                 a->disk.reason,
                 v->applier_error,
                 a->server->apply_error,
                 server_applier_trouble(a),
-                v->receiver_error,
+                takes_over ? "" : v->receiver_error,
                 a->server->pulse.excuse,
                 server_role(a) == ROLE_PRIMARY ? a->server->settle_warning : "",
                 a->server->log_filter.warning,
+                a->server->copy_warning,
         };
 
         for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]) && s->reason[0] == '\0'; i++)

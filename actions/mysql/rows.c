@@ -62,6 +62,14 @@ const char *rows_find_filter(MYSQL_RES *result, MYSQL_ROW row)
         return ignores_source(result, row) ? IGNORED_IDS : NULL;
 }
 
+const char *rows_receiver_cause(const char *error)
+{
+        static const char label[] = " message: ";
+        const char *cause = strcasestr(error, label);
+
+        return cause && strstr(error, "connecting to ") ? cause + strlen(label) : error;
+}
+
 void rows_add_gtids(struct gtid_set *set, const char *text)
 {
         char why[GTID_ERROR_SIZE];

@@ -21,5 +21,8 @@ bool rows_list_has(const char *list, const char *word);
 /* The first column of a replica's status by which it leaves out or moves changes; or NULL. */
 const char *rows_find_filter(MYSQL_RES *result, MYSQL_ROW row);
 
+/* A receiver's error without the account and the retry counts that precede a failure to connect. */
+const char *rows_receiver_cause(const char *error);
+
 /* Adds what a server prints as "0-1-5,1-2-7"; nothing if it is not that. */
 void rows_add_gtids(struct gtid_set *set, const char *text);

@@ -47,6 +47,7 @@ struct server {
         bool is_flushed;
         struct gtid_set flushed; /* all that it has then */
         bool is_settled; /* as the master that it is now */
+        char copy_warning[TEXT_SIZE]; /* see struct findings */
         char settle_warning[TEXT_SIZE];
         char applier_warning[TEXT_SIZE]; /* why a standby does not apply what comes */
         /* why it could not be promoted; until its applier runs again */

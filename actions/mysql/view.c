@@ -207,7 +207,7 @@ static void take_source(struct view *v, const struct dialect *d, MYSQL_RES *resu
         v->is_delayed = strtoul(rows_text(result, row, "SQL_Delay"), NULL, 10) > 0;
         rows_add_gtids(&v->gtids, rows_text(result, row, d->received));
         snprintf(v->receiver_error, sizeof(v->receiver_error), "%s",
-                 rows_text(result, row, d->receiver_error));
+                 rows_receiver_cause(rows_text(result, row, d->receiver_error)));
         v->has_more = d->keep_received && !v->is_receiver_on &&
                       !strstr(rows_text(result, row, d->applier_state), d->all_applied);
         v->heartbeat.place = strtoull(rows_text(result, row, d->source_place), NULL, 10);

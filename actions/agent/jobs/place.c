@@ -6,14 +6,18 @@
 #include <glob.h>
 #include <inttypes.h>
 #include <libgen.h>
+#include <linux/magic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "actions/agent/jobs/swap.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
+#include "system/io.h"
 
 /* A mount point, or a directory in one that belongs to root. */
 static bool must_stay(const char *data)
@@ -66,6 +70,52 @@ int place_clear(struct work *w, const struct place *p)
         }
         globfree(&found);
         return r;
+}
+
+/* Nothing moves, because @p->made is not empty. overlayfs refuses a lower directory before that. */
+static bool is_pinned(const struct place *p, const char *path)
+{
+        return rename(path, p->made) < 0 && errno == EXDEV;
+}
+
+static bool has_pinned_entry(const struct place *p)
+{
+        _cleanup_(closedirp) DIR *d = opendir(p->data);
+        char path[SWAP_PATH_SIZE + 256];
+        struct dirent *entry;
+
+        while (d && (entry = readdir(d))) {
+                snprintf(path, sizeof(path), "%s/%s", p->data, entry->d_name);
+                if (swap_moves(entry->d_name, "") && is_pinned(p, path))
+                        return true;
+        }
+        return false;
+}
+
+int place_check(struct work *w, const struct place *p)
+{
+        char filler[PATH_SIZE + 80];
+        struct statfs fs;
+        bool is_stuck;
+        int r;
+
+        if (statfs(p->data, &fs) < 0 || fs.f_type != OVERLAYFS_SUPER_MAGIC ||
+            dir_is_free(p->data) == 1)
+                return 0;
+        snprintf(filler, sizeof(filler), "%s/filler", p->made);
+        if (mkdir(p->made, 0700) < 0 || mkdir(filler, 0700) < 0)
+                return work_fail_errno(w, -errno, "cannot create %s", filler);
+        is_stuck = p->stays ? has_pinned_entry(p) : is_pinned(p, p->data);
+        r = dir_remove(p->made);
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot remove %s", p->made);
+        if (is_stuck)
+                return work_fail(
+                        w,
+                        "a clone cannot replace %.100s, which is in a lower layer of overlayfs: "
+                        "move the data directory to a volume",
+                        p->data);
+        return 0;
 }
 
 /* --- Taking it */

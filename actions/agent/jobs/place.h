@@ -30,6 +30,9 @@ int place_find(struct work *w, struct place *ret);
 /* Removes copies that were never finished. */
 int place_clear(struct work *w, const struct place *p);
 
+/* Fails if a copy could not take the place. After place_clear(); a server may be running. */
+int place_check(struct work *w, const struct place *p);
+
 /* Lets the copy in @p->made take the place, and then @rest, unless that is NULL. */
 int place_take(struct work *w, const struct place *p, place_rest *rest);
 

@@ -27,7 +27,7 @@ static bool exists(const char *dir, const char *name)
 }
 
 /* The root of a file system has a directory for what fsck finds, which nobody may move. */
-static bool is_moved(const char *name, const char *prefix)
+bool swap_moves(const char *name, const char *prefix)
 {
         return strcmp(name, ".") != 0 && strcmp(name, "..") != 0 &&
                strcmp(name, "lost+found") != 0 &&
@@ -57,7 +57,7 @@ static int move_entries(const char *from, const char *to, const char *prefix)
                         return errno == ENOENT ? 0 : -errno;
                 n_moved = 0;
                 while ((entry = readdir(d))) {
-                        if (!is_moved(entry->d_name, prefix))
+                        if (!swap_moves(entry->d_name, prefix))
                                 continue;
                         snprintf(source, sizeof(source), "%s/%s", from, entry->d_name);
                         snprintf(target, sizeof(target), "%s/%s", to, entry->d_name);

@@ -17,6 +17,9 @@ enum { SWAP_PATH_SIZE = 1024 + 64 };
 /* @dir/@name */
 void swap_path(const char *dir, const char *name, char ret[static SWAP_PATH_SIZE]);
 
+/* Whether swap_content() moves the entry @name. */
+bool swap_moves(const char *name, const char *prefix);
+
 /* What is in SWAP_NEW takes the place of the entries of @dir that begin with @prefix, which are put aside. */
 int swap_content(const char *dir, const char *prefix);
 

@@ -43,6 +43,7 @@ struct findings {
         uint32_t good_files; /* the checksum of option files that were found to load, or 0 */
         struct admin_login admin;
         char log_filter[NAME_SIZE]; /* see log-filter.h */
+        char copy_warning[TEXT_SIZE]; /* why no clone could be sent or received; or empty */
         char log_index[PATH_SIZE];
 };
 

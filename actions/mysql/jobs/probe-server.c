@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/jobs/option-files.h"
@@ -45,7 +46,7 @@ static int load_options(struct work *w, MYSQL *m)
         if (o.flaw[0] != '\0')
                 return work_fail(w, "%s", o.flaw);
         if (o.missing)
-                return work_fail(w, "%s is missing in the option files", o.missing);
+                return work_fail(w, "failoverd needs %s in the option files", o.missing);
         r = options_validate(w, o.dialect);
         return r < 0 && is_option_of_plugin(w, m) ? 0 : r;
 }
@@ -104,6 +105,20 @@ static int check_promotion(struct work *w, MYSQL *m)
         return check_rights(w, m, sql_dialect(m)->rights->agent, w->settings->user);
 }
 
+static void check_copy_programs(struct work *w, const struct dialect *d)
+{
+        char path[PATH_SIZE + 32];
+
+        for (size_t i = 0; i < COPY_PROGRAMS_MAX && d->copy_programs[i]; i++) {
+                snprintf(path, sizeof(path), "%s/%s", w->settings->bin_dir, d->copy_programs[i]);
+                if (access(path, X_OK) < 0)
+                        snprintf(
+                                w->found->copy_warning, sizeof(w->found->copy_warning),
+                                "cannot execute %.150s, which is needed to rejoin after a failover",
+                                path);
+        }
+}
+
 int work_probe_server(struct work *w)
 {
         _cleanup_(sql_closep) MYSQL *m = NULL;
@@ -112,6 +127,8 @@ int work_probe_server(struct work *w)
         if (r == 0)
                 work_prove(w, PROOF_SETTINGS, check_settings(w, m),
                            "the option files load, and their plugins exist");
+        if (r == 0 && w->settings->may_clone)
+                check_copy_programs(w, sql_dialect(m));
         if (r == 0 && w->order.details->is_for_promotion)
                 r = check_promotion(w, m);
         work_prove(w, PROOF_PROMOTION, r,

@@ -1,9 +1,11 @@
 /* The blocking half of the library, for jobs: the agent kills one that takes too long. */
 #include "actions/mysql/jobs/sql.h"
 
+#include <errno.h>
 #include <mysqld_error.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "actions/mysql/jobs/password.h"
@@ -36,6 +38,24 @@ static bool is_connection_limit(unsigned error)
                error == ER_USER_LIMIT_REACHED;
 }
 
+/* The library gives only the errno, and a stale EINPROGRESS if the attempt failed before its timeout. */
+static const char *explain(const char *error)
+{
+        const char *number = strrchr(error, '(');
+
+        if (!number || !strstr(error, "Can't connect to server on"))
+                return "";
+        switch (strtol(number + 1, NULL, 10)) {
+        case ETIMEDOUT:
+                return ", timed out";
+        case EINPROGRESS:
+        case ECONNREFUSED:
+                return ", refused or unreachable";
+        default:
+                return "";
+        }
+}
+
 static int connect_to(struct work *w, const char *whom, const char *host, const char *user,
                       const char *password, unsigned port, const char *socket,
                       struct timeouts timeouts, MYSQL **ret)
@@ -49,7 +69,8 @@ static int connect_to(struct work *w, const char *whom, const char *host, const 
         w->is_server_full = false;
         if (!mysql_real_connect(m, host, user, password, NULL, port, socket, 0)) {
                 w->is_server_full = is_connection_limit(mysql_errno(m));
-                return work_fail(w, "cannot connect to %s: %s", whom, mysql_error(m));
+                return work_fail(w, "cannot connect to %s: %s%s", whom, mysql_error(m),
+                                 explain(mysql_error(m)));
         }
         if (!sql_dialect(m))
                 return work_fail(w, "%s has version %s: " DIALECTS, whom, mysql_get_server_info(m));

@@ -13,6 +13,7 @@ static void prepare(struct agent *a, struct work_order *order, struct details *d
 static void on_done(struct agent *a, struct task *t, const struct work_result *result)
 {
         a->server->good_files = result->found->good_files;
+        agent_warn(a, a->server->copy_warning, result->found->copy_warning);
         proofs_take(a, t, result);
 }
 

@@ -9,8 +9,9 @@ import socket
 import subprocess
 
 from expect import LIMIT, run, wait_for
+from harness.selection import databases
 from mysql.servers import POLL, logs, on_both, on_mariadb
-from mysql.steps import evidence_of, fail_over, insert, numbers_in
+from mysql.steps import evidence_of, fail_over, insert, numbers_in, wait_reason
 
 
 @contextlib.contextmanager
@@ -279,3 +280,43 @@ def test_copy_that_fails_costs_nothing(w):
 
     a2.run("clone", 1, primary=one.member())
     w.caught_up(one, two)
+
+
+@databases(long=["mariadb"])
+def test_clone_on_overlayfs_is_refused_while_the_server_runs(w):
+    one, a1, _ = w.primary()
+    a1.run("slots", 1)
+    two, layers = w.nodes[1], os.path.join(w.dir, "layers")
+    two.sow()
+    os.rename(two.data, two.data + ".image")
+    for folder in (two.data, layers):
+        os.mkdir(folder)
+    with disk_at(layers, "500m"):
+        run("install", "-d", "-o", w.user, "-g", w.user, layers + "/upper", layers + "/work")
+        run("mount", "-t", "overlay", "-o", "lowerdir={0}.image,upperdir={1}/upper,workdir={1}/work,redirect_dir=off"
+            .format(two.data, layers), "overlay", two.data)
+        try:
+            a2 = two.start_agent()
+            a2.wait_status(state="down")
+            a2.run("rejoin", 1, primary=one.member())
+            server = two.server()
+            done = a2.run("clone", 1, primary=one.member(), ok=False)
+            assert "lower layer of overlayfs" in done["error"], done
+            insert(one, 1)
+            w.caught_up(one, two)
+            assert two.server() == server
+        finally:
+            run("umount", "-l", two.data)
+
+
+@databases(long=["mariadb"])
+def test_unusable_backup_program_is_a_warning(w):
+    w.bin = os.path.join(w.dir, "bin")
+    os.mkdir(w.bin)
+    for path in glob.glob("/usr/bin/mariadb*") + ["/usr/bin/mbstream", "/usr/sbin/mariadbd"]:
+        if not path.endswith("-backup"):
+            os.symlink(path, os.path.join(w.bin, os.path.basename(path)))
+    _, agent, _ = w.primary()
+    wait_reason(agent, "/mariadb-backup, which is needed", healthy=True)
+    os.symlink("/usr/bin/mariadb-backup", w.bin + "/mariadb-backup")
+    wait_for("its end", lambda: agent.status()["reason"] == "")

@@ -157,6 +157,8 @@ int work_copy(struct work *w)
         if (r == 0)
                 r = place_clear(w, &p);
         if (r == 0)
+                r = place_check(w, &p);
+        if (r == 0)
                 r = stop_acknowledging(w);
         return r < 0 ? r : make(w, there, &p);
 }

@@ -32,7 +32,7 @@ static void tell_failure(struct work *w, const struct dialect *d, const struct m
                 advice_find(verdict, NULL, "%s; %s", w->error,
                             is_primary
                                     ? "check its bind_address, and firewalls between the machines"
-                                    : "this is expected if no server is running there yet");
+                                    : "if its server is running, check bind_address and firewalls");
         else if (sql_wants_tls(w->error))
                 advice_find(VERDICT_MISSING, NULL,
                             "%s has require_secure_transport, but members connect without TLS: "

@@ -225,7 +225,8 @@ static void look_at_copy_port(struct work *w)
                 return;
         }
         (void)close(fd); /* nobody has used it */
-        advice_find(VERDICT_OK, NULL, "port %u is free to receive a clone", port);
+        advice_find(VERDICT_OK, NULL,
+                    "port %u is free to receive a clone; firewalls were not tested", port);
 }
 
 int work_preflight(struct work *w)
