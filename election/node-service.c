@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "election/base/words.h"
 #include "election/node-internal.h"
 
 static bool get_position(const struct store_lease *l, struct failover_position *ret)
@@ -39,13 +40,8 @@ static bool is_unhealthy(const struct node_service *s)
 /* Transactions of its own come first: they are the cause of most that a standby then complains about. */
 static void put_reason(struct failover_report *r, const char *errant, const char *reason)
 {
-        size_t n = strlen(errant);
-
-        memcpy(r->reason, errant, n + 1);
-        if (n > 0 && reason[0] != '\0')
-                n += (size_t)snprintf(r->reason + n, sizeof(r->reason) - n, "; ");
-        if (n < sizeof(r->reason))
-                (void)snprintf(r->reason + n, sizeof(r->reason) - n, "%s", reason);
+        words_print(r->reason, sizeof(r->reason), "%s%s%s", errant,
+                    errant[0] && reason[0] ? "; " : "", reason);
 }
 
 /* A switchover waits for a node that is rejoining, so that counts only if nothing else is in the way. */
@@ -503,7 +499,7 @@ static void note_step_ended(struct node *n, const struct node_event *event)
         note->ok = event->ok;
         note->took = n->now.usec - s->step_started.usec;
         if (event->text)
-                (void)snprintf(note->text, sizeof(note->text), "%s", event->text);
+                words_print(note->text, sizeof(note->text), "%s", event->text);
         if (brings_up(note->step))
                 (void)snprintf(s->why_apart, sizeof(s->why_apart), "%s", event->ok ? "" : note->text);
 }
@@ -564,7 +560,7 @@ static void got_addresses(struct node *n, const struct node_event *event)
                 send_report(n, event->service);
                 return;
         }
-        (void)snprintf(problem, sizeof(problem), "%s", event->text ? event->text : "");
+        words_print(problem, sizeof(problem), "%s", event->text ? event->text : "");
         changed = strcmp(problem, s->address_problem) != 0;
         s->addresses = event->ok;
         memcpy(s->address_problem, problem, sizeof(problem));

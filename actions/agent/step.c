@@ -9,6 +9,7 @@
 
 #include "actions/agent/agent.h"
 #include "election/base/charset.h"
+#include "election/base/words.h"
 
 #define POLL_INTERVAL (10 * USEC_PER_MSEC)
 
@@ -46,7 +47,7 @@ enum progress step_fail(struct step *s, const char *format, ...)
         va_list args;
 
         va_start(args, format);
-        vsnprintf(s->error, sizeof(s->error), format, args);
+        words_vprint(s->error, sizeof(s->error), format, args);
         va_end(args);
         return STEP_FAILED;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "actions/agent/agent.h"
+#include "election/base/words.h"
 
 #define LOOK_INTERVAL (5 * USEC_PER_SEC)
 #define RETRY (500 * USEC_PER_MSEC)
@@ -74,8 +75,8 @@ static void on_done(struct agent *a, const struct work_result *result)
         if (result->ok)
                 take_answer(a, &result->sync);
         else
-                snprintf(trouble, sizeof(trouble), "cannot verify synchronous replication: %.200s",
-                         result->error);
+                words_print(trouble, sizeof(trouble), "cannot verify synchronous replication: %s",
+                            result->error);
         agent_warn(a, s->trouble, trouble);
         status_send(a, true);
         sync_look(a);

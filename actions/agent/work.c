@@ -13,6 +13,7 @@
 
 #include "actions/agent/agent.h"
 #include "election/base/charset.h"
+#include "election/base/words.h"
 #include "system/clock.h"
 
 enum {
@@ -149,7 +150,7 @@ int work_fail(struct work *w, const char *format, ...)
         va_list args;
 
         va_start(args, format);
-        vsnprintf(w->error, sizeof(w->error), format, args);
+        words_vprint(w->error, sizeof(w->error), format, args);
         va_end(args);
         charset_make_plain(w->error);
         return -EIO;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "daemon/base/journal.h"
+#include "election/base/words.h"
 #include "system/clock.h"
 
 static json_int_t integer(uint64_t value)
@@ -251,7 +252,7 @@ static void read_elastic(const json_t *message, struct failover_elastic *ret)
         while (ret->state < FAILOVER_ELASTIC_UNKNOWN && (!state || strcmp(state, failover_elastic_name(ret->state)) != 0))
                 ret->state++;
         ret->is_stuck = message_is_true(message, "stuck");
-        (void)snprintf(ret->reason, sizeof(ret->reason), "%s", reason ? reason : ""); /* may be cut */
+        words_print(ret->reason, sizeof(ret->reason), "%s", reason ? reason : "");
 }
 
 /* An agent that says nothing of it has no opinion. */
@@ -271,7 +272,7 @@ static void read_sync(const json_t *sync, struct node_database_status *ret)
         (void)message_get_u64(sync, "lsn", &ret->sync.lsn);
         (void)message_get_u64(sync, "number", &number);
         ret->sync.number = number < MEMBERS_MAX ? (unsigned)number : 0;
-        (void)snprintf(ret->escape, sizeof(ret->escape), "%s", escape ? escape : "");
+        words_print(ret->escape, sizeof(ret->escape), "%s", escape ? escape : "");
 }
 
 /* Returns @n if @name is not among the @n @names. */
@@ -328,10 +329,9 @@ static void read_status(const struct conf *conf, const json_t *message,
         for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++)
                 read_proof(json_object_get(json_object_get(message, "proofs"), proof_kind_names[kind]), &ret->proofs[kind]);
         if (reason && reason[0] != '\0')
-                (void)strncpy(ret->reason, reason, sizeof(ret->reason) - 1);
+                words_print(ret->reason, sizeof(ret->reason), "%s", reason);
         else if (gtid_error[0] != '\0')
-                (void)snprintf(ret->reason, sizeof(ret->reason), "its agent sent an invalid gtid: %.*s",
-                               (int)sizeof(ret->reason) - 40, gtid_error);
+                words_print(ret->reason, sizeof(ret->reason), "its agent sent an invalid gtid: %s", gtid_error);
 }
 
 bool hands_read_event(const struct conf *conf, const char *type, json_t *message,

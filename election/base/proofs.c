@@ -1,8 +1,9 @@
 /* The names of proofs, whom they apply to, and their texts. */
 #include "election/base/proofs.h"
 
-#include <stdio.h>
 #include <string.h>
+
+#include "election/base/words.h"
 
 const char *const proof_kind_names[PROOF_KINDS] = {
         "commit", "settings", "credentials", "replay", "promotion", "standbys", "receiver",
@@ -25,15 +26,5 @@ bool proof_applies(enum proof_kind kind, bool is_master)
 
 void proof_set_text(struct proof *p, const char *text)
 {
-        size_t n = strcspn(text, "\n");
-        const char *ellipsis = "";
-
-        if (n >= sizeof(p->text)) {
-                size_t room = sizeof(p->text) - sizeof("...");
-                const char *space = memrchr(text, ' ', room + 1);
-
-                n = space ? (size_t)(space - text) : room;
-                ellipsis = "...";
-        }
-        (void)snprintf(p->text, sizeof(p->text), "%.*s%s", (int)n, text, ellipsis);
+        words_print(p->text, sizeof(p->text), "%.*s", (int)strcspn(text, "\n"), text);
 }

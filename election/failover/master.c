@@ -11,6 +11,7 @@
 
 #include "election/base/memory.h"
 #include "election/base/outcome.h"
+#include "election/base/words.h"
 #include "election/failover/failover-internal.h"
 #include "election/failover/observed.h"
 #include "election/failover/master.h"
@@ -36,7 +37,7 @@ __attribute__((format(printf, 3, 4))) static void set_cause(struct failover *f, 
 
         f->cause_code = code;
         va_start(ap, format);
-        (void)vsnprintf(f->cause, sizeof(f->cause), format, ap);
+        words_vprint(f->cause, sizeof(f->cause), format, ap);
         va_end(ap);
 }
 
@@ -103,7 +104,7 @@ __attribute__((format(printf, 4, 5))) static void end_order(struct failover *f,
         va_list ap;
 
         va_start(ap, format);
-        (void)vsnprintf(why, sizeof(why), format, ap);
+        words_vprint(why, sizeof(why), format, ap);
         va_end(ap);
         f->order_answered = v->order.id;
         e->ok = outcome == OUTCOME_DONE;
@@ -149,7 +150,7 @@ __attribute__((format(printf, 2, 3))) static void set_stays(struct failover *f, 
         va_list ap;
 
         va_start(ap, format);
-        (void)vsnprintf(f->stays, sizeof(f->stays), format, ap);
+        words_vprint(f->stays, sizeof(f->stays), format, ap);
         va_end(ap);
 }
 
@@ -375,7 +376,7 @@ void failover_text(struct failover_effect *e, const char *format, ...)
         va_list ap;
 
         va_start(ap, format);
-        (void)vsnprintf(e->text, sizeof(e->text), format, ap);
+        words_vprint(e->text, sizeof(e->text), format, ap);
         va_end(ap);
 }
 
@@ -390,7 +391,7 @@ void failover_note(struct failover *f, const char *format, ...)
         va_list ap;
 
         va_start(ap, format);
-        (void)vsnprintf(e->text, sizeof(e->text), format, ap);
+        words_vprint(e->text, sizeof(e->text), format, ap);
         va_end(ap);
 }
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "election/base/words.h"
 #include "election/failover/failover-internal.h"
 
 /* Appends to the reason, as far as there is room. */
@@ -13,7 +14,7 @@ __attribute__((format(printf, 2, 3))) static void explain(struct failover_prospe
         va_list ap;
 
         va_start(ap, format);
-        (void)vsnprintf(p->reason + n, sizeof(p->reason) - n, format, ap);
+        words_vprint(p->reason + n, sizeof(p->reason) - n, format, ap);
         va_end(ap);
 }
 

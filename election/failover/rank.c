@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "election/base/words.h"
 #include "election/failover/failover-internal.h"
 #include "election/failover/observed.h"
 
@@ -16,7 +17,7 @@ __attribute__((format(printf, 2, 3))) static bool reject(struct failover_verdict
         va_list ap;
 
         va_start(ap, format);
-        (void)vsnprintf(v->reason, sizeof(v->reason), format, ap);
+        words_vprint(v->reason, sizeof(v->reason), format, ap);
         va_end(ap);
         return false;
 }

@@ -2,6 +2,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "election/base/words.h"
 #include "election/failover/failover-internal.h"
 
 __attribute__((format(printf, 2, 3))) static bool object(char *ret_why_not, const char *format, ...)
@@ -9,7 +10,7 @@ __attribute__((format(printf, 2, 3))) static bool object(char *ret_why_not, cons
         va_list ap;
 
         va_start(ap, format);
-        (void)vsnprintf(ret_why_not, FAILOVER_REASON_SIZE, format, ap);
+        words_vprint(ret_why_not, FAILOVER_REASON_SIZE, format, ap);
         va_end(ap);
         return false;
 }

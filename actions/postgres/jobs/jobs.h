@@ -15,7 +15,7 @@ struct idle_mark {
         char conditions[40]; /* a hash of its settings and standbys; empty: there was no commit */
 };
 
-#define WORK_WOULD_NOT_START "the server would not start with these configuration files: "
+#define WORK_WOULD_NOT_START "the server would not start: "
 #define WORK_REPLAY_PAUSED "replay is paused: SELECT pg_wal_replay_resume()"
 
 /* Why a job has failed, where that tells what can help. */

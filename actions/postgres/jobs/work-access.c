@@ -110,7 +110,7 @@ static int give_rights(struct work *w, PGconn *conn)
         buffer_put_u8(&b, '\0');
         result = PQexec(conn, (const char *)b.bytes);
         if (PQresultStatus(result) != PGRES_COMMAND_OK)
-                return work_fail(w, "cannot grant %s its privileges: %.180s",
+                return work_fail(w, "cannot grant %s its privileges: %s",
                                  w->settings->replication_user, PQresultErrorMessage(result));
         work_log("info", "restored the privileges of %s in the database %s",
                  w->settings->replication_user, w->settings->own->dbname);
@@ -128,7 +128,7 @@ static int ask(struct work *w, PGconn *conn, PGresult **ret)
         PQclear(*ret);
         *ret = result;
         if (PQresultStatus(result) != PGRES_TUPLES_OK)
-                return work_fail(w, "cannot read the privileges from the server: %.180s",
+                return work_fail(w, "cannot read the privileges from the server: %s",
                                  PQresultErrorMessage(result));
         return 0;
 }
@@ -172,7 +172,7 @@ static int renew_hba(struct work *w, PGconn *conn)
         work_log("info", "%s now lets the current members connect", hba);
         result = PQexec(conn, "SELECT pg_reload_conf()");
         if (PQresultStatus(result) != PGRES_TUPLES_OK)
-                return work_fail(w, "cannot reload %s: %.180s", hba, PQerrorMessage(conn));
+                return work_fail(w, "cannot reload %s: %s", hba, PQerrorMessage(conn));
         return 0;
 }
 

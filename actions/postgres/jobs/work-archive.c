@@ -550,6 +550,6 @@ int work_archive(struct work *w)
         names_read(p.kept, &l);
         n = count_kept(&l);
         memcpy(why, w->error, sizeof(why));
-        return work_fail(w, "%u WAL files are waiting for the archive in %.100s: %.120s", n, p.kept,
+        return work_fail(w, "%u WAL files are waiting for the archive in %.100s: %s", n, p.kept,
                          why);
 }

@@ -117,7 +117,7 @@ static int find_database(struct work *w, const char *whom, const char *conninfo,
                 return r;
         result = PQexec(conn, "SELECT " WORK_DATABASE_SQL);
         if (PQresultStatus(result) != PGRES_TUPLES_OK)
-                return work_fail(w, "cannot list the databases of %s: %.150s", whom,
+                return work_fail(w, "cannot list the databases of %s: %s", whom,
                                  PQresultErrorMessage(result));
         snprintf(ret, DBNAME_SIZE, "%s", PQgetvalue(result, 0, 0));
         return 0;

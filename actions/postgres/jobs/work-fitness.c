@@ -84,7 +84,7 @@ static int ask(struct work *w, PGconn *conn, const char *sql, PGresult **ret)
         *ret = PQexec(conn, sql);
         if (PQresultStatus(*ret) == PGRES_TUPLES_OK)
                 return 0;
-        return work_fail(w, "the server reports: %.180s", PQresultErrorMessage(*ret));
+        return work_fail(w, "the server reports: %s", PQresultErrorMessage(*ret));
 }
 
 static int look_at_database(struct work *w, const char *name, struct uses *uses)

@@ -223,7 +223,7 @@ static int ask_own(struct work *w, PGconn *conn, const char *name, unsigned *ret
         _cleanup_(clearp) PGresult *result = PQexecParams(conn, sql, 1, NULL, &name, NULL, NULL, 0);
 
         if (PQresultStatus(result) != PGRES_TUPLES_OK)
-                return work_fail(w, "the server reports: %.180s", PQresultErrorMessage(result));
+                return work_fail(w, "the server reports: %s", PQresultErrorMessage(result));
         *ret = 0;
         if (PQntuples(result) == 1 &&
             was_written_before(PQgetvalue(result, 0, 1),

@@ -183,7 +183,7 @@ int work_explain(struct work *w)
                 return work_fail(w, "the server exited during startup; the next start will show why, or see %.150s",
                                  log);
         find_reason(log, 0, reason);
-        return explain_room(w, work_fail(w, "the server exited during startup: %.200s", reason));
+        return explain_room(w, work_fail(w, "the server exited during startup: %s", reason));
 }
 
 /* What is wrong with the files stands in front of the refusal to start with them. */

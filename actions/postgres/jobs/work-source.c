@@ -64,7 +64,7 @@ static int ask(struct work *w, PGconn *conn, const char *sql, int n_fields, PGre
 
         if (PQresultStatus(result) != PGRES_TUPLES_OK || PQntuples(result) < 1 ||
             PQnfields(result) < n_fields)
-                return work_fail(w, "%s answered %.20s with: %.150s", w->order.primary.name, sql,
+                return work_fail(w, "%s answered %.20s with: %s", w->order.primary.name, sql,
                                  PQresultErrorMessage(result));
         *ret = TAKE_PTR(result);
         return 0;
@@ -191,7 +191,7 @@ static int make_slot(struct work *w, struct source *s, const char *slot)
         state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
         if (state && strcmp(state, "42710") == 0)
                 return 0; /* duplicate_object: it is there */
-        return work_fail(w, "cannot create slot %s on %s: %.150s", slot, w->order.primary.name,
+        return work_fail(w, "cannot create slot %s on %s: %s", slot, w->order.primary.name,
                          PQresultErrorMessage(result));
 }
 

@@ -81,9 +81,7 @@ def test_error_in_the_files_closes_nothing(lab):
         server = node.postmaster()
         set_in_file(node, "max_connections = many")
         said = restart(node, wanted=1)
-        check("nothing was shut down: the server would not start with these configuration files: "
-              "invalid value for parameter" in said,
-              said)
+        check("nothing was shut down: the server would not start: invalid value for parameter" in said, said)
         set_in_file(node, "max_connections = " + connections)
         set_in_file(node, "shared_preload_libraries = 'not_installed'")
         said = restart(node, wanted=1)

@@ -70,7 +70,7 @@ static int run_sql_running(struct work *w, PGconn *conn, const char *sql)
         PGresult *result = PQexec(conn, sql);
 
         if (PQresultStatus(result) != PGRES_COMMAND_OK)
-                return work_fail(w, "cannot create the role: %.180s", PQresultErrorMessage(result));
+                return work_fail(w, "cannot create the role: %s", PQresultErrorMessage(result));
         return 0;
 }
 

@@ -1,0 +1,11 @@
+/* Texts for people in buffers of a fixed size. */
+#pragma once
+
+#include <stdarg.h>
+#include <stddef.h>
+
+/* Like snprintf(), but a text that does not fit ends with a whole word and "...". */
+void words_print(char *ret, size_t size, const char *format, ...)
+        __attribute__((format(printf, 3, 4)));
+void words_vprint(char *ret, size_t size, const char *format, va_list args)
+        __attribute__((format(printf, 3, 0)));
