@@ -112,7 +112,8 @@ enum progress step_close(struct agent *a, struct step *s, enum close_mode mode)
         /* The last fifth is for killing what does not end by itself. */
         kill_at = instant_after(now, mode == CLOSE_IMMEDIATE ? left / 2 : left - left / 5);
         immediate_at = instant_after(now, left / 2);
-        closing_begin(a, mode, immediate_at, kill_at, s->name);
+        closing_begin(a, mode, immediate_at, kill_at,
+                      s->type == TYPE_DEMOTE ? "failoverd asked for it" : s->name);
         a->closing.renews = s->type == TYPE_OWN;
         return STEP_WAIT;
 }

@@ -55,10 +55,17 @@ static void describe_stopped(const struct agent *a, struct status *s)
 static void describe_reason(const struct agent *a, struct status *s)
 {
         const char *const reasons[] = {
-                recovery_trouble(a),        a->health.reason,           a->disk.reason,
-                access_trouble(a),          a->sync.found.delay,        a->server->fitness.text,
-                a->server->slots_warning,   a->server->archive_warning, a->server->archive.warning,
+                recovery_trouble(a),
+                a->health.reason,
+                a->disk.reason,
+                access_trouble(a),
+                a->sync.found.delay,
+                a->server->fitness.text,
+                a->server->slots_warning,
+                a->server->archive_warning,
+                a->server->archive.warning,
                 a->server->logical.warning,
+                a->server->programs_warning,
         };
 
         for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]) && s->reason[0] == '\0'; i++)

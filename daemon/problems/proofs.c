@@ -63,9 +63,13 @@ static void add_waiting(const struct subject *s, const json_t *service, const js
 /* If even the test commit finds no connection, clients surely find none. */
 static void add_full(const struct subject *s, enum proof_kind kind, const char *text)
 {
-        json_t *problem = problem_add(s, PROBLEM_CONNECTIONS_FULL,
-                                      "a probe on %s finds no free connection%s%s", s->node,
-                                      colon_before(text), text);
+        const char *full = kind == PROOF_CREDENTIALS ? "the master"
+                           : kind == PROOF_STANDBYS  ? "a standby"
+                                                     : s->node;
+        json_t *problem = problem_add(
+                s, PROBLEM_CONNECTIONS_FULL,
+                "the database on %s has no free connection for a probe from %s%s%s", full, s->node,
+                colon_before(text), text);
 
         if (kind == PROOF_COMMIT)
                 problem_escalate(problem);

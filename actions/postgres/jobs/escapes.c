@@ -68,7 +68,8 @@ static void add_note(const struct work *w, char escape[static TEXT_SIZE])
         if (stat(path, &st) == 0 &&
             (time_t)(clock_wall() / USEC_PER_SEC) < st.st_mtime + NOTE_SECONDS &&
             file_read(path, &text) == 0)
-                snprintf(escape + n, TEXT_SIZE - n, "%s%s", n > 0 ? "; " : "", text);
+                snprintf(escape + n, TEXT_SIZE - n, "%s%s (shown for %d minutes)",
+                         n > 0 ? "; " : "", text, NOTE_SECONDS / 60);
 }
 
 /* Where the last look has ended; this one ends at the end of @log. The first one reads nothing. */

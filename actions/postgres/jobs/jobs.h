@@ -54,7 +54,7 @@ struct findings {
         bool wal_waits; /* for the archive, or for a later look; nothing is wrong */
         /* our file keeps the server from what others have set and restarted it for */
         bool limits_hidden;
-        char doubt[TEXT_SIZE]; /* what speaks against a takeover by this standby */
+        char doubt[TEXT_SIZE]; /* what speaks against a takeover by this server, or its rejoin */
         struct logical_findings logical;
         struct idle_mark idle;
         char unit[NAME_SIZE]; /* of Debian's service for it: VERSION-NAME, or empty */

@@ -2,20 +2,26 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "actions/postgres/formats/text.h"
 #include "actions/postgres/jobs/work-access.h"
 #include "actions/postgres/jobs/work-local.h"
 #include "actions/postgres/jobs/work-source.h"
 #include "election/base/cleanup.h"
+#include "election/base/words.h"
 
 enum { SQL_SIZE = 2048 };
 
+/* The value that each setting in the files would have after a restart. */
+#define WITH_FILES                                                                                 \
+        "WITH files AS (SELECT DISTINCT ON (lower(name)) lower(name) AS name, setting"             \
+        "  FROM pg_file_settings ORDER BY lower(name), seqno DESC)"
+
 /* What "postgres -C" does not look at. A line of pg_hba.conf that has a type is only warned about. */
-static const char flaws_sql[] =
-        "WITH files AS (SELECT DISTINCT ON (lower(name)) lower(name) AS name, setting"
-        "  FROM pg_file_settings ORDER BY lower(name), seqno DESC),"
-        " libraries AS (SELECT l, CASE WHEN l ~ '/' THEN replace(l, '$libdir', c.setting)"
+static const char flaws_sql[] = WITH_FILES
+        ", libraries AS (SELECT l, CASE WHEN l ~ '/' THEN replace(l, '$libdir', c.setting)"
         "   WHEN current_setting('dynamic_library_path') = '$libdir' THEN c.setting || '/' || l END AS path"
         "  FROM files f, pg_config() c, unnest(string_to_array(f.setting, ',')) word, btrim(word, ' \"') l"
         "  WHERE f.name = 'shared_preload_libraries' AND c.name = 'PKGLIBDIR' AND l <> '')"
@@ -27,8 +33,16 @@ static const char flaws_sql[] =
         "   FROM unnest('{ssl_cert_file,ssl_key_file,ssl_ca_file}'::text[]) name LEFT JOIN files USING (name)"
         "   WHERE EXISTS (SELECT FROM files WHERE name = 'ssl' AND setting ~* '^(on|t|y|1)') OFFSET 0) ssl"
         "  WHERE path IS NOT NULL AND (pg_stat_file(path, true)).size IS NULL"
+        " UNION ALL SELECT 'wal_level = minimal allows neither replication nor archiving' FROM files"
+        "  WHERE name = 'wal_level' AND lower(setting) = 'minimal'"
+        "  AND (NOT EXISTS (SELECT FROM files WHERE name = 'max_wal_senders' AND setting = '0')"
+        "   OR EXISTS (SELECT FROM files WHERE name = 'archive_mode' AND setting ~* '^(on|a|t|y|1)'))"
         " UNION ALL SELECT format('pg_hba.conf, line %s: %s', line_number, error)"
         "  FROM pg_hba_file_rules WHERE type IS NULL";
+
+static const char key_sql[] = WITH_FILES
+        " SELECT coalesce((SELECT setting FROM files WHERE name = 'ssl_key_file'), current_setting('ssl_key_file'))"
+        " FROM files WHERE name = 'ssl' AND setting ~* '^(on|t|y|1)'";
 
 /*
  * The method of the first line of pg_hba.conf for a member's replication. Host names, groups and
@@ -63,6 +77,31 @@ static void finishp(PGconn **c)
         PQfinish(*c);
 }
 
+/* PostgreSQL refuses a TLS key that others can access, except that root's key may be readable by its group. */
+static int find_open_key(struct work *w, PGconn *conn, char ret[static TEXT_SIZE])
+{
+        char name[TEXT_SIZE], path[PATH_SIZE + TEXT_SIZE];
+        struct stat st;
+        int r = work_ask(w, conn, key_sql, name);
+
+        if (r < 0 || name[0] == '\0')
+                return r;
+        snprintf(path, sizeof(path), "%s/%s", name[0] == '/' ? "" : w->settings->data_dir, name);
+        if (stat(path, &st) == 0 && (st.st_mode & (st.st_uid == 0 ? 0037 : 0077)))
+                words_print(ret, TEXT_SIZE,
+                            "ssl_key_file has group or world access; run: chmod %s %s",
+                            st.st_uid == 0 ? "640" : "600", name[0] == '/' ? name : path);
+        return 0;
+}
+
+/* @ret is empty if there is none. */
+static int find_flaw(struct work *w, PGconn *conn, char ret[static TEXT_SIZE])
+{
+        int r = work_ask(w, conn, flaws_sql, ret);
+
+        return r < 0 || ret[0] != '\0' ? r : find_open_key(w, conn, ret);
+}
+
 /* The view also has an error for a change that merely needs a restart, so the program decides. */
 static int check_settings(struct work *w, PGconn *conn)
 {
@@ -73,7 +112,7 @@ static int check_settings(struct work *w, PGconn *conn)
         if (r == 0 && text[0] != '\0')
                 r = work_check_conf(w);
         if (r == 0)
-                r = work_ask(w, conn, flaws_sql, text);
+                r = find_flaw(w, conn, text);
         return r < 0 || text[0] == '\0' ? r : work_fail(w, "%s", text);
 }
 
@@ -86,8 +125,8 @@ int work_check_restart(struct work *w)
 
         if (r < 0)
                 return r;
-        if (work_connect_locally(w, NULL, NULL, &conn) == 0 &&
-            work_ask(w, conn, flaws_sql, flaw) == 0 && flaw[0] != '\0')
+        if (work_connect_locally(w, NULL, NULL, &conn) == 0 && find_flaw(w, conn, flaw) == 0 &&
+            flaw[0] != '\0')
                 return work_fail(w, WORK_WOULD_NOT_START "%s", flaw);
         w->error[0] = '\0';
         return 0;
@@ -123,6 +162,16 @@ static int check_promotion(struct work *w, PGconn *conn)
         return r;
 }
 
+static void check_program(struct work *w, const char *program)
+{
+        char path[PATH_SIZE + 32];
+
+        snprintf(path, sizeof(path), "%s/%s", w->settings->bin_dir, program);
+        if (access(path, X_OK) < 0)
+                words_print(w->found->doubt, sizeof(w->found->doubt),
+                            "cannot execute %s, which is needed to rejoin after a failover", path);
+}
+
 int work_probe_server(struct work *w)
 {
         _cleanup_(finishp) PGconn *conn = NULL;
@@ -135,6 +184,10 @@ int work_probe_server(struct work *w)
         }
         work_prove(w, PROOF_PROMOTION, r,
                    "failoverd can log in, and the members could replicate from here");
+        if (w->settings->may_clone)
+                check_program(w, "pg_basebackup");
+        if (w->settings->may_rewind)
+                check_program(w, "pg_rewind");
         return 0;
 }
 

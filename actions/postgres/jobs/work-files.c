@@ -365,7 +365,7 @@ int work_write_sync_conf(struct work *w, const char *text)
         return write_if_new(w, includer, (const char *)b.bytes);
 }
 
-int work_include_conf(struct work *w, const char *dir)
+int work_restore_includes(struct work *w, const char *dir)
 {
         const struct settings *s = w->settings;
         bool inside = s->own->config_file[0] == '\0' ||
@@ -395,7 +395,14 @@ int work_include_conf(struct work *w, const char *dir)
         r = file_write(path, (const char *)b.bytes, 0600);
         if (r < 0)
                 return work_fail_errno(w, r, "cannot write %s", path);
-        return 0;
+        return 1;
+}
+
+int work_include_conf(struct work *w, const char *dir)
+{
+        int r = work_restore_includes(w, dir);
+
+        return r < 0 ? r : 0;
 }
 
 /* --- Who may connect */

@@ -69,6 +69,8 @@ int work_write_sync_conf(struct work *w, const char *text);
 
 /* Makes the server's configuration include ours at its end. */
 int work_include_conf(struct work *w, const char *dir);
+/* The same, but returns 1 if the lines were missing. */
+int work_restore_includes(struct work *w, const char *dir);
 
 /* Puts the lines that let the members connect at the top of @path, a pg_hba.conf. */
 int work_write_hba(struct work *w, const char *path);

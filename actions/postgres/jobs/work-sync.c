@@ -10,6 +10,7 @@
 #include "actions/postgres/jobs/work-files.h"
 #include "actions/postgres/jobs/work-local.h"
 #include "election/base/cleanup.h"
+#include "system/clock.h"
 #include "system/files.h"
 #include "system/proc.h"
 
@@ -78,15 +79,31 @@ static int connect_and_compare(struct work *w, const char *value, PGconn **conn)
         return r < 0 ? r : now && strcmp(now, value) == 0;
 }
 
+static void note_repair(struct work *w, const char *damage)
+{
+        char text[TEXT_SIZE], time[WALL_TEXT_SIZE];
+
+        snprintf(text, sizeof(text), "another program or user %s; repaired at %s", damage,
+                 clock_print_wall(clock_wall(), time));
+        escapes_note(w, text);
+}
+
 static int change(struct work *w, const char *value, PGconn **conn)
 {
-        int r = reload(w, *conn);
+        int r = work_restore_includes(w, w->settings->data_dir);
 
+        if (r < 0)
+                return r;
+        if (r > 0 || w->sync_found.id == w->sync->id)
+                note_repair(w, r > 0 ? "removed failoverd's includes from postgresql.conf"
+                                     : "changed " SETTING);
+        r = reload(w, *conn);
         while (r == 0 && (r = connect_and_compare(w, value, conn)) == 0)
                 if (!work_wait(w))
-                        return work_fail(w, "the server has not applied the new " SETTING
-                                            ": see pg_file_settings for a later "
-                                            "line that sets it, or for an error");
+                        return work_fail(
+                                w,
+                                "the server ignores the new " SETTING
+                                ": postgresql.conf must load, and end with failoverd's includes");
         return r < 0 ? r : 0;
 }
 
@@ -190,8 +207,6 @@ int work_synchronize(struct work *w)
                 return r;
         is_changed = r == 0;
         escapes_begin(w, conn);
-        if (is_changed && w->sync_found.id == w->sync->id)
-                escapes_note(w, "another program or user changed " SETTING ", which was restored");
         r = is_changed ? change(w, value, &conn) : 0;
         if (r == 0 && w->sync->number > 0 && !has_waited)
                 r = await_checkpointer(w, conn);

@@ -112,9 +112,11 @@ static void take_archive(struct agent *a, const PGresult *result)
         char text[TEXT_SIZE] = "";
 
         if (PQntuples(result) > 0)
-                snprintf(text, sizeof(text),
-                         "no WAL was archived for %s min: %s files are waiting for archive_command",
-                         PQgetvalue(result, 0, 0), PQgetvalue(result, 0, 1));
+                snprintf(
+                        text, sizeof(text),
+                        "no WAL was archived for %s min: %s files are waiting for archive_command; "
+                        "see its errors in the server's log, and repair it before pg_wal fills up",
+                        PQgetvalue(result, 0, 0), PQgetvalue(result, 0, 1));
         agent_warn(a, a->server->archive_warning, text);
 }
 

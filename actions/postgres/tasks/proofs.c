@@ -47,12 +47,19 @@ const struct task_kind commit_probe = {
         .forget = forget_commit,
 };
 
+static void on_server(struct agent *a, struct task *t, const struct work_result *result)
+{
+        if (result->ok)
+                agent_warn(a, a->server->programs_warning, result->found->doubt);
+        proofs_take(a, t, result);
+}
+
 const struct task_kind server_probe = {
         .job = work_probe_server,
         .interval = PROOF_INTERVAL,
         .limit = PROOF_LIMIT,
         .is_due = proofs_may_probe,
-        .on_done = proofs_take,
+        .on_done = on_server,
 };
 
 static void judge_receiver(struct agent *a, const struct view *v)

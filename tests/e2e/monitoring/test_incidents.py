@@ -97,6 +97,25 @@ def masters_library_is_missing(lab, primary, standby):
         yield
 
 
+def standbys_wal_level_is_minimal(lab, primary, standby):
+    with added(standby.data_dir + "/postgresql.auto.conf", after="wal_level = minimal\n"):
+        yield
+        said = standby.ctl("restart", SERVICE, check=False)
+        check("nothing was shut down" in said and "wal_level = minimal" in said, said)
+
+
+def standbys_tls_key_is_public(lab, primary, standby):
+    key = Path(standby.data_dir, "public.key")
+    key.touch()
+    key.chmod(0o666)
+    settings = "ssl = on\nssl_cert_file = 'public.key'\nssl_key_file = 'public.key'\n"
+    with added(standby.sql("SHOW config_file"), after=settings):
+        yield
+        said = standby.ctl("restart", SERVICE, check=False)
+        check("nothing was shut down" in said and "group or world access" in said, said)
+    key.unlink()
+
+
 def standbys_hba_is_broken(lab, primary, standby):
     with added(standby.sql("SHOW hba_file"), after="host all all 10.0.0.0/8 scram\n"):
         yield
@@ -198,6 +217,8 @@ INCIDENTS = [
     (master_rejects_replication, "credentials_fail"),
     (synchronous_standby_does_not_exist, "commits_blocked"),
     long(masters_library_is_missing, "settings_invalid"),
+    long(standbys_wal_level_is_minimal, "settings_invalid"),
+    long(standbys_tls_key_is_public, "settings_invalid"),
     long(standbys_hba_is_broken, "settings_invalid"),
     long(standby_would_reject_replication, "cannot_promote"),
     long(replication_role_may_not_log_in, "credentials_fail"),
@@ -233,6 +254,20 @@ def test_a_cancelled_test_commit_neither_passes_nor_counts_as_a_clients(lab):
         log = Path("/proc/%d/fd/2" % primary.postmaster()).read_text()
         check("ready to accept" in log and "canceling wait" not in log, log)
     wait_quiet(primary)
+
+
+@pytest.mark.long
+@pytest.mark.own_lab
+def test_the_master_gets_its_include_lines_back(lab):
+    primary = lab.wait_whole()[0]
+    with configured(lab, "replication = sync"):
+        wait_for("synchronous commits", lambda: "commits wait for" in primary.ctl("status", check=False), poll=POLL)
+        conf = Path(primary.sql("SHOW config_file"))
+        conf.write_text(re.sub(r"(?m)^include_if_exists.*failoverd.*\n", "", conf.read_text()))
+        primary.sql("SELECT pg_reload_conf()")
+        said = re.compile(r"removed failoverd's includes from postgresql.conf; repaired at .* 10 minutes\)")
+        wait_for("the event", lambda: said.search(primary.ctl("status", check=False)), poll=POLL)
+        check(primary.sql("SHOW synchronous_standby_names"), "commits wait for no standby")
 
 
 @pytest.mark.long

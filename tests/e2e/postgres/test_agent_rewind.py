@@ -4,7 +4,10 @@ import os
 import shutil
 import signal
 
+import pytest
+
 from agents import BIN, USER, clock
+from expect import wait_for
 from postgres.situations import copies, diverged, follows, own_folder
 
 
@@ -177,6 +180,21 @@ def programs_with_a_rewind_that_is_cut_off(w):
         file.write(CUT_OFF)
     os.chmod(path + "/pg_rewind", 0o755)
     return path
+
+
+@pytest.mark.long
+def test_a_pg_rewind_that_cannot_be_executed_is_reported_in_advance(w):
+    node, agent, _ = w.primary()
+    agent.run("demote", 1, mode="fast")
+    agent.end()
+    programs = programs_with_a_rewind_that_is_cut_off(w)
+    os.chmod(programs + "/pg_rewind", 0o644)
+    agent = node.start_agent(bin_dir=programs)
+    agent.hold(1)
+    agent.run("restart", 1)
+    wait_for("a warning", lambda: "cannot execute %s/pg_rewind" % programs in agent.status()["reason"])
+    os.chmod(programs + "/pg_rewind", 0o755)
+    wait_for("its end", lambda: agent.status()["reason"] == "")
 
 
 def test_half_a_rewind_is_never_started_where_no_copy_is_allowed(w):

@@ -60,11 +60,11 @@ static void tell_failure(struct work *w, const struct member *m, enum refusal re
         char command[TEXT_SIZE];
 
         if (refusal == REFUSAL_NONE)
-                advice_find(
-                        verdict, NULL, "%s; %s", w->error,
-                        is_primary
-                                ? "check its listen_addresses, and firewalls between the machines"
-                                : "this is expected if no server is running there yet");
+                advice_find(verdict, NULL, "%s; %scheck its listen_addresses and the firewall",
+                            w->error,
+                            is_primary || m == settings_self(w->settings)
+                                    ? ""
+                                    : "if a server is running there, ");
         else if (w->order.has_primary)
                 advice_find_failure(w, verdict, print_grants(w, command, sizeof(command)));
         else
