@@ -60,7 +60,9 @@ static void add_to_standby(json_t *node, const struct tally *tally,
         set(node, "divergence", divergence_json(r, master));
         set(node, "other_timeline", json_boolean(is_on_other_timeline(r, master)));
         set(node, "still_ms", api_json_msec(instant_until(r->heard, tally->standstills[id].since)));
-        if (api_lag(v, id, &lag) && lag <= master->position.lsn)
+        /* A stopped database reports its last checkpoint, not what it has received. */
+        if (r->database == FAILOVER_DATABASE_RUNNING && api_lag(v, id, &lag) &&
+            lag <= master->position.lsn)
                 set(node, "lag_ms",
                     api_json_msec(trail_lag(&tally->trail, master->position.lsn - lag, r->heard)));
 }

@@ -38,7 +38,10 @@ static void print_loss(const json_t *loss, const char *indent)
         int64_t amount = ctl_number(loss, "amount");
         char text[32];
 
-        printf("%sA failover to %s would lose ", indent, ctl_string(loss, "node"));
+        if (json_is_false(json_object_get(loss, "eligible")))
+                printf("%s%s cannot take over now. It lacks ", indent, ctl_string(loss, "node"));
+        else
+                printf("%sA failover to %s would lose ", indent, ctl_string(loss, "node"));
         if (ctl_bool(loss, "promised")) {
                 printf("no acknowledged commit.\n");
                 return;
@@ -54,7 +57,9 @@ static void print_loss(const json_t *loss, const char *indent)
 
 void ctl_print_replication(const json_t *service, const char *indent)
 {
-        print_promise(json_object_get(service, "replication"), indent);
+        /* Without a master there are no commits. The answer to why-not has no such key. */
+        if (!json_is_null(json_object_get(service, "holder")))
+                print_promise(json_object_get(service, "replication"), indent);
         if (ctl_has(service, "possible_loss"))
                 print_loss(json_object_get(service, "possible_loss"), indent);
 }

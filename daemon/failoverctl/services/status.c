@@ -127,7 +127,8 @@ static void put_database(struct ctl_cell *row, const json_t *service, const json
         if (ctl_number(node, "timeline") > 0)
                 ctl_cell(&row[4], CTL_PLAIN, "%" PRId64, ctl_number(node, "timeline"));
         ctl_cell(&row[5], CTL_PLAIN, "%s", ctl_string(node, "lsn"));
-        if (ctl_has(node, "lag") && !is_holder(service, node))
+        if (ctl_has(node, "lag") && !is_holder(service, node) &&
+            strcmp(ctl_string(node, "database"), "running") == 0)
                 ctl_cell(&row[6], CTL_PLAIN, "%s", print_lag(node, lag));
         if (ctl_bool(node, "streaming"))
                 ctl_cell(&row[7], CTL_PLAIN, "streams from %s%s",
@@ -230,10 +231,23 @@ static void print_checks(const struct ctl *c, const json_t *checks)
         ctl_table_done(&t);
 }
 
+static bool has_gtids(const json_t *service)
+{
+        const json_t *node;
+        size_t i;
+
+        json_array_foreach(json_object_get(service, "nodes"), i, node)
+                if (json_object_get(node, "gtid"))
+                        return true;
+        return false;
+}
+
 static void print_service(const struct ctl *c, const json_t *service, bool is_known)
 {
-        static const char *const headings[] = { "NODE",     "STATE", "DATABASE", "ROLE",
-                                                "TIMELINE", "LSN",   "LAG",      "" };
+        const char *era = has_gtids(service) ? "EPOCH" : "TIMELINE";
+        const char *position = has_gtids(service) ? "TRANSACTIONS" : "LSN";
+        const char *const headings[] = { "NODE", "STATE",  "DATABASE", "ROLE",
+                                         era,    position, "LAG",      "ACTIVITY" };
         bool has_database = ctl_bool(service, "database");
         struct ctl_table t = { 0 };
         const json_t *node;
