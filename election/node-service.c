@@ -57,7 +57,7 @@ static unsigned conditions_of(const struct node_service *s)
                 conditions |= CONDITION_AHEAD;
         if (conditions == 0 && failover_is_rejoining(s->failover, &s->view))
                 conditions |= CONDITION_REJOINING;
-        return conditions;
+        return conditions | failover_planned(s->failover, &s->view);
 }
 
 static void own_report(struct node *n, struct node_service *s)

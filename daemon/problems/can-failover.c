@@ -48,6 +48,8 @@ json_t *problems_can_failover(const json_t *list, const json_t *service)
         answer = json_deep_copy(prospect);
         if (!problem)
                 return answer;
+        if (problem_is_planned(problem))
+                (void)json_object_set_new(answer, "planned", json_true());
         if (problem_is(problem, PROBLEM_REJOINING))
                 (void)json_object_set_new(
                         answer, "reason",

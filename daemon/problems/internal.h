@@ -32,6 +32,8 @@ bool problems_of_failed_proofs(const struct subject *s, const json_t *service, c
 void problems_of_delay(const struct subject *s, const json_t *service, const json_t *node);
 void problems_of_missing_proofs(const struct subject *s, const json_t *node);
 void problems_of_replication(const struct subject *s, const json_t *replication);
+/* Lowers the severity of problems that are in the list already. */
+void problems_excuse_planned_work(const struct subject *s, const json_t *service);
 
 /* NULL if the member or its agent knows nothing of it. */
 const json_t *proof_at(const json_t *node, enum proof_kind kind);

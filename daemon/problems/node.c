@@ -122,6 +122,10 @@ static void add_not_serving(const struct subject *s, const json_t *node, const c
         if (is_word(node, "state", "promoting"))
                 problem_add(s, PROBLEM_MASTER_NOT_SERVING, "%s is not the master yet%s%s", s->node,
                             colon_before(reason), reason);
+        else if (is_word(node, "state", "switching") && is_true(node, "may_write"))
+                problem_add(s, PROBLEM_HANDOVER_PENDING,
+                            "%s is preparing to hand over service %s, and is still writable%s%s",
+                            s->node, s->service, colon_before(reason), reason);
         else
                 problem_add(s, PROBLEM_MASTER_NOT_SERVING,
                             "%s holds the lease of service %s, but its state is %s%s%s", s->node,

@@ -32,6 +32,7 @@ static const struct {
         [PROBLEM_FENCED]              = { "fenced",              CRITICAL, "disconnect that machine from its clients, or power it off" },
         [PROBLEM_NO_MASTER]           = { "no_master",           CRITICAL, "check that failoverd is up on the nodes of the service" },
         [PROBLEM_MASTER_NOT_SERVING]  = { "master_not_serving",  CRITICAL, "if this lasts, read the journal on that node" },
+        [PROBLEM_HANDOVER_PENDING]    = { "handover_pending",    WARNING,  "if this lasts, read the journal on that node" },
         [PROBLEM_PAUSED]              = { "paused",              WARNING,  "resume it when the maintenance is over" },
         [PROBLEM_CANNOT_FAIL_OVER]    = { "cannot_fail_over",    CRITICAL, "repair the standby or bring back the missing member" },
         [PROBLEM_NODE_SILENT]         = { "node_silent",         BY_ROLE,  "check that failoverd is up there and has this service" },

@@ -30,6 +30,7 @@ enum problem_code {
         PROBLEM_FENCED,
         PROBLEM_NO_MASTER,
         PROBLEM_MASTER_NOT_SERVING,
+        PROBLEM_HANDOVER_PENDING,
         PROBLEM_PAUSED,
         PROBLEM_CANNOT_FAIL_OVER,
         PROBLEM_NODE_SILENT,
@@ -104,6 +105,8 @@ const char *problem_code_name(enum problem_code code);
 const char *problem_severity_name(enum problem_severity severity);
 
 bool problem_is(const json_t *problem, enum problem_code code);
+/* Whether it is a notice only because a restart or a switchover causes it. */
+bool problem_is_planned(const json_t *problem);
 /* A severity of a later version counts as a warning. */
 enum problem_severity problem_severity(const json_t *problem);
 

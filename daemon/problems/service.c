@@ -177,4 +177,5 @@ void problems_of_service(json_t *list, const json_t *status, const json_t *servi
         }
         judge_nodes(&s, service, here.node);
         problems_of_replication(&s, json_object_get(service, "replication"));
+        problems_excuse_planned_work(&s, service);
 }

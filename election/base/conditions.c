@@ -41,6 +41,10 @@ const char *condition_name(enum condition condition)
                 return "hook_failed";
         case CONDITION_CHECK_WARNS:
                 return "check_warns";
+        case CONDITION_RESTART:
+                return "restart";
+        case CONDITION_SWITCHOVER:
+                return "switchover";
         }
         return "unknown";
 }

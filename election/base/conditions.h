@@ -11,7 +11,9 @@ enum condition {
         CONDITION_ADDRESS = 1 << 3, /* it does not have the virtual IPs, or could not take them */
         CONDITION_HOOK_FAILED = 1 << 4,
         CONDITION_CHECK_WARNS = 1 << 5, /* a check passes, but keeps returning WARNING */
-        CONDITION_LAST = CONDITION_CHECK_WARNS,
+        CONDITION_RESTART = 1 << 6, /* an operator's restart of its database is running normally */
+        CONDITION_SWITCHOVER = 1 << 7, /* likewise a switchover away from it */
+        CONDITION_LAST = CONDITION_SWITCHOVER,
 };
 
 /*

@@ -169,6 +169,9 @@ struct failover {
         bool is_ordered; /* the hand-over under way: somebody waits for its end */
         enum restart_stage restart;
         struct instant restart_closing; /* since when the database is missed for it */
+        unsigned planned; /* see failover_planned() */
+        uint64_t planned_epoch;
+        struct instant planned_since;
         char stays[FAILOVER_REASON_SIZE]; /* why the last drain left it here */
         struct failover_position closed; /* where the clean stop of a switchover ended */
         struct instant closed_at; /* when that was known */
@@ -306,6 +309,10 @@ struct instant hooks_begin(struct failover *f, const struct failover_view *v,
 /* before_promote has failed: others have their turn. */
 void hooks_bar(struct failover *f, const struct failover_view *v, const char *why);
 void hooks_look(struct failover *f, const struct failover_view *v);
+
+/* planned.c: what monitoring is told about an operator's restart or switchover. */
+void planned_begin(struct failover *f, const struct failover_view *v, unsigned condition);
+void planned_look(struct failover *f, const struct failover_view *v);
 
 /* restart.c: the operator's restart of the database of this node, whatever that is. */
 void restart_begin(struct failover *f, const struct failover_view *v);

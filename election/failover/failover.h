@@ -429,6 +429,8 @@ uint64_t failover_errant(const struct failover *f, const char **ret_text);
 
 /* Whether CONDITION_REJOINING is the case. */
 bool failover_is_rejoining(const struct failover *f, const struct failover_view *view);
+/* CONDITION_RESTART, CONDITION_SWITCHOVER or 0. */
+unsigned failover_planned(const struct failover *f, const struct failover_view *v);
 /* Why the database of this node cannot be restarted now, or NULL. Valid until the next call. */
 const char *failover_restart_objection(const struct failover *f, const struct failover_view *view);
 /* Whether nothing of the service may be serving here. */

@@ -69,7 +69,8 @@ static void campaign(struct failover *f, const struct failover_view *v)
         else if (v->expired)
                 set_cause(f, FAILOVER_CAUSE_EXPIRED, CHANGE_LEASE_OF "%s expired", last);
         else
-                set_cause(f, FAILOVER_CAUSE_RELEASED, "%s" CHANGE_RELEASED, last);
+                set_cause(f, FAILOVER_CAUSE_RELEASED, "%s" CHANGE_RELEASED "%s", last,
+                          v->reports[v->holder].yielded == FAILOVER_CAUSE_UNHEALTHY ? " after its database failed" : "");
         f->began = v->freed_at.usec ? v->freed_at : v->now;
         sync_campaign(f, v);
         failover_add(f, FAILOVER_CAMPAIGN);
@@ -174,6 +175,7 @@ static void hand_over(struct failover *f, const struct failover_view *v)
 {
         f->began = v->now;
         f->closed = (struct failover_position){ 0 };
+        planned_begin(f, v, f->is_ordered ? CONDITION_SWITCHOVER : 0);
         plan_handover(f, v);
         set_deadline(f, v, FAILOVER_STEP_LIMIT);
         if (is_stopping(f, v))
@@ -429,8 +431,10 @@ static void move(struct failover *f, const struct failover_view *v, const struct
                 rule->action(f, v);
         f->state = rule->next;
         f->since = v->now;
-        if (f->state == FAILOVER_MASTER)
+        if (f->state == FAILOVER_MASTER || f->state == FAILOVER_PROMOTING)
                 f->yielded = FAILOVER_CAUSE_NONE;
+        if (rule->event == MASTER_DATABASE_LOST || rule->event == MASTER_RECOVERY_LONG)
+                f->yielded = FAILOVER_CAUSE_UNHEALTHY;
         failover_add(f, FAILOVER_REPORT);
 }
 
@@ -1075,6 +1079,7 @@ void failover_step(struct failover *f, const struct failover_event *event,
                 break;
         }
         look(f, view);
+        planned_look(f, view);
         *ret = (struct failover_effects){ .list = f->effects, .n = f->n_effects };
 }
 

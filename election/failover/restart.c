@@ -69,8 +69,10 @@ static struct failover_effect *end(struct failover *f, const char *text)
 
 void restart_fail(struct failover *f, const char *text)
 {
-        if (f->restart != RESTART_NONE)
-                (void)end(f, text);
+        if (f->restart == RESTART_NONE)
+                return;
+        (void)end(f, text);
+        f->planned = 0;
 }
 
 static void succeed(struct failover *f, const struct failover_view *v, const char *who)
@@ -108,6 +110,7 @@ static void close_standby(struct failover *f, const struct failover_view *v)
 {
         f->restart = RESTART_CLOSING;
         f->restart_closing = v->now;
+        planned_begin(f, v, CONDITION_RESTART);
         care_run(f, v, FAILOVER_STEP_DEMOTE, FAILOVER_STEP_LIMIT, NODE_NOBODY);
         f->effects[f->n_effects - 1].mode = FAILOVER_MODE_FAST;
 }
@@ -136,6 +139,7 @@ void restart_close(struct failover *f, const struct failover_view *v)
 {
         f->restart = RESTART_CLOSING;
         f->restart_closing = v->now;
+        planned_begin(f, v, CONDITION_RESTART);
         plan_renewal(f, v);
 }
 

@@ -146,8 +146,10 @@ static void judge_prospect(struct plugin *p, const json_t *service)
                 plugin_find(p, state, "%s (%" PRId64 " ready)", ctl_string(answer, "reason"), n);
                 return;
         }
-        /* That follows each switchover, and becomes cannot_fail_over if it lasts. */
-        state = problem_is(answer, PROBLEM_REJOINING) ? PLUGIN_WARNING : PLUGIN_CRITICAL;
+        /* These come with each switchover, and become critical if they last. */
+        state = problem_is(answer, PROBLEM_REJOINING) || problem_is_planned(answer)
+                        ? PLUGIN_WARNING
+                        : PLUGIN_CRITICAL;
         plugin_find(p, state, "%s", ctl_string(answer, "reason"));
         plugin_add_code(p, state, answer);
 }
@@ -156,10 +158,15 @@ static void judge_standby_lag(struct plugin *p, const json_t *node)
 {
         const char *name = ctl_string(node, "node"), *reason = ctl_string(node, "reason");
         const char *unit = ctl_has(node, "gtid") ? "transactions" : "bytes";
+        const json_t *rejoin = problem_of(p, node, CODE(REJOINING));
         double behind = seconds(ctl_number(node, "lag_ms"));
         char label[2 * NAME_SIZE];
         enum plugin_state state;
 
+        if (!ctl_has(node, "lag_ms") && rejoin) {
+                report(p, state_of(rejoin), rejoin);
+                return;
+        }
         if (!ctl_has(node, "lag_ms")) {
                 plugin_find(p, PLUGIN_UNKNOWN, "%s reports no position to compare%s%s", name,
                             reason[0] ? ": " : "", reason);
@@ -196,7 +203,9 @@ static void judge_addresses_of_master(struct plugin *p, const json_t *node, uint
         /* A holder that does not serve always has a problem, but often that of its database. */
         if (!problem && !is(node, "state", "master"))
                 problem = problem_of(p, node, ANY_CODE);
-        if (problem)
+        if (problem_is_planned(problem) || problem_is(problem, PROBLEM_HANDOVER_PENDING))
+                report(p, PLUGIN_WARNING, problem);
+        else if (problem)
                 report(p, PLUGIN_CRITICAL, problem);
         else
                 plugin_find(p, if_well, "%s has the addresses", ctl_string(node, "node"));

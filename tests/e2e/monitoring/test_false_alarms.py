@@ -27,6 +27,7 @@ HEARD = 1  # until every member has the nodes' reports
 REJOINED = 15  # until the old master is a standby
 PROBED = 5  # until a node in a new role has the first results of its probes
 ALLOWED = {
+    ("handover_pending", "old"): HEARD,
     ("master_not_serving", "old"): HEARD,
     ("master_not_serving", "new"): HEARD,
     ("no_master", None): HEARD,

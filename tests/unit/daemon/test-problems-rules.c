@@ -26,6 +26,9 @@ static const char healthy[] =
         "              'streaming': true, 'conditions': []}]}]}";
 
 #define NO_STANDBY "'can_failover': {'possible': false, 'candidates': 0}"
+#define RESTART "'conditions': ['restart']"
+#define SWITCHED "'conditions': ['switchover']"
+#define SWITCHING SWITCHED ", 'state': 'switching'"
 
 #define PROOF(kind, state, age_ms) "'proofs': {'" kind "': {'state': '" state "', 'age_ms': " #age_ms ", 'ttl_ms': 15000, 'text': 'x'}}"
 #define FULL(kind) "'proofs': {'" kind "': {'state': 'failed', 'server_full': true}}"
@@ -144,6 +147,28 @@ static const struct example {
         { "evidence_pending@b?",     .standby = "'checks': {'state': 'undecided'}" },
         { "not_streaming@b",         .standby = PROOF("credentials", "pending", 15001) ", 'streaming': false" },
         { "",                        .master = PROOF("replay", "failed", 0), .standby = PROOF("commit", "pending", 15001) },
+
+        /* Planned work excuses only what it causes. */
+        { "handover_pending@a?",     .master = SWITCHING ", 'may_write': true" },
+        { "handover_pending@a",      .master = "'state': 'switching', 'may_write': true" },
+        { "master_not_serving@a!",   .master = "'state': 'switching', 'may_write': false" },
+        { "database_down@a?",        .master = SWITCHING ", 'database': 'stopping'" },
+        { "database_down@a!",        .master = SWITCHING ", 'database': 'hung'" },
+        { "no_master?",              .service = "'holder': null, 'addresses_here': false", .master = SWITCHING ", 'streaming': true" },
+        { "master_not_serving@a? cannot_fail_over?", .service = NO_STANDBY, .master = "'state': 'promoting'", .standby = SWITCHED },
+        { "master_not_serving@a!",   .master = "'state': 'demoting'", .standby = SWITCHED },
+        { "database_down@a!",        .master = "'database': 'down'", .standby = SWITCHED },
+        { "node_silent@b cannot_fail_over!", .service = NO_STANDBY, .standby = SWITCHED ", 'age_ms': 3001" },
+        { "database_down@a?",        .master = RESTART ", 'state': 'restarting', 'database': 'down'" },
+        { "database_down@a!",        .master = RESTART ", 'database': 'down'" },
+        { "database_unhealthy@a?",   .master = RESTART ", 'healthy': false" },
+        { "database_unhealthy@a!",   .master = RESTART ", 'healthy': false, 'reason': 'x'" },
+        { "cannot_fail_over? commits_blocked?", .service = NO_STANDBY ", 'replication': {'waits': true}", .standby = RESTART },
+        { "cannot_fail_over! commits_blocked!", .service = NO_STANDBY ", 'replication': {'waits': true}", .master = RESTART },
+        { "rejoining@b? commits_blocked?", .service = "'replication': {'waits': true}", .master = RESTART, .standby = "'conditions': ['rejoining'], 'streaming': false" },
+        { "cannot_fail_over!",       .service = "'can_failover': {'possible': false}", .standby = RESTART },
+        { "commits_blocked@a!",      .master = WAITS("lock"), .standby = RESTART },
+        { "no_master!",              .service = "'holder': null, 'addresses_here': false", .master = "'streaming': true", .standby = RESTART },
 
         /* The wording decides nothing, unless the daemon is too old to list conditions. */
         { "database_warning@b",      .standby = "'reason': 'address already in use'" },

@@ -624,6 +624,51 @@ static void pass(struct world *w, usec_t length)
         look(w);
 }
 
+static void switchover_counts_as_planned_until_it_hangs_or_fails(void **state)
+{
+        struct world w;
+
+        (void)state;
+        make_master(&w);
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100 };
+        look(&w);
+        assert_int_equal(failover_planned(w.f, &w.view), CONDITION_SWITCHOVER);
+        w.view.now = instant_after(w.view.now, 10 * USEC_PER_SEC);
+        w.view.demote_at = instant_after(w.view.now, USEC_PER_SEC);
+        w.view.reports[1].heard = w.view.reports[2].heard = w.view.now;
+        end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
+        assert_int_equal(failover_state(w.f), FAILOVER_SWITCHING);
+        assert_int_equal(failover_planned(w.f, &w.view), 0);
+
+        end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, true, 0);
+        w.view.reports[1].writable = false;
+        assert_int_equal(failover_planned(w.f, &w.view), CONDITION_SWITCHOVER);
+        w.view.reports[2].database = FAILOVER_DATABASE_CRASHED;
+        pass(&w, 2 * USEC_PER_SEC);
+        assert_int_equal(failover_state(w.f), FAILOVER_RESTARTING);
+        assert_int_equal(failover_planned(w.f, &w.view), 0);
+        failover_free(w.f);
+}
+
+static void restart_counts_as_planned_until_it_hangs_or_fails(void **state)
+{
+        struct failover_view later;
+        struct world w;
+
+        (void)state;
+        make_master(&w);
+        failover_step(w.f, &(struct failover_event){ .type = FAILOVER_EVENT_RESTART }, &w.view, &w.effects);
+        end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
+        assert_int_equal(failover_planned(w.f, &w.view), CONDITION_RESTART);
+        later = w.view;
+        later.now = instant_after(w.view.now, 10 * USEC_PER_SEC);
+        assert_int_equal(failover_planned(w.f, &later), 0);
+        w.view.lease = FAILOVER_LEASE_FREE;
+        look(&w);
+        assert_int_equal(failover_planned(w.f, &w.view), 0);
+        failover_free(w.f);
+}
+
 /* The database of node 1 recovers, with its WAL up to @lsn. */
 static void make_recovering_master(struct world *w, uint64_t lsn)
 {
@@ -1546,6 +1591,8 @@ int main(void)
                 cmocka_unit_test(switchover_gives_the_lease_only_when_the_target_has_everything),
                 cmocka_unit_test(switchover_is_undone_when_the_target_stays_behind),
                 cmocka_unit_test(switchover_whose_target_is_lost_early_closes_nothing),
+                cmocka_unit_test(switchover_counts_as_planned_until_it_hangs_or_fails),
+                cmocka_unit_test(restart_counts_as_planned_until_it_hangs_or_fails),
                 cmocka_unit_test(switchover_whose_target_is_lost_while_closing_is_undone_at_once),
                 cmocka_unit_test(long_recovery_gives_way_to_one_that_has_everything),
                 cmocka_unit_test(long_recovery_waits_longer_for_what_would_be_lost),

@@ -1,0 +1,116 @@
+/*
+ * What a restart or a switchover causes while it runs normally is a notice. The node that does the
+ * work says how long that is the case. A problem with another cause keeps its severity.
+ */
+#include "daemon/problems/internal.h"
+
+static const json_t *node_named(const json_t *service, const char *name)
+{
+        const json_t *node;
+        size_t i;
+
+        json_array_foreach(json_object_get(service, "nodes"), i, node)
+                if (is_word(node, "node", name))
+                        return node;
+        return NULL;
+}
+
+static bool is_taking_over(const json_t *node)
+{
+        return is_word(node, "state", "candidate") || is_word(node, "state", "campaigning") ||
+               is_word(node, "state", "promoting");
+}
+
+static bool has_reconnecting_standby(const json_t *service)
+{
+        const json_t *node;
+        size_t i;
+
+        json_array_foreach(json_object_get(service, "nodes"), i, node)
+                if (!problems_node_is_silent(service, node) && is_word(node, "state", "standby") &&
+                    is_word(node, "database", "running") && !is_true(node, "streaming"))
+                        return true;
+        return false;
+}
+
+/* For a problem of the node that does the work. */
+static bool is_expected_on(const json_t *problem, const json_t *worker)
+{
+        /* A database that has just started counts as healthy only after several checks. */
+        if (is_word(worker, "state", "master"))
+                return problem_is(problem, PROBLEM_DATABASE_UNHEALTHY) &&
+                       !has_text(worker, "reason");
+        if (problem_is(problem, PROBLEM_DATABASE_DOWN))
+                return is_word(worker, "database", "stopping") ||
+                       is_word(worker, "database", "down") ||
+                       is_word(worker, "database", "starting");
+        return problem_is(problem, PROBLEM_DATABASE_UNHEALTHY) ||
+               problem_is(problem, PROBLEM_HANDOVER_PENDING) ||
+               problem_is(problem, PROBLEM_MASTER_NOT_SERVING);
+}
+
+static bool is_expected(const json_t *problem, const json_t *service, const json_t *worker)
+{
+        bool switches = problems_node_has(worker, CONDITION_SWITCHOVER);
+        bool takes_standby = switches || !is_word(service, "holder", text_at(worker, "node"));
+
+        if (is_word(problem, "node", text_at(worker, "node")))
+                return is_expected_on(problem, worker);
+        if (has_text(problem, "node"))
+                return switches && problem_is(problem, PROBLEM_MASTER_NOT_SERVING) &&
+                       is_taking_over(node_named(service, text_at(problem, "node")));
+        if (problem_is(problem, PROBLEM_CANNOT_FAIL_OVER))
+                return takes_standby &&
+                       number_at(json_object_get(service, "can_failover"), "candidates") == 0;
+        if (problem_is(problem, PROBLEM_COMMITS_BLOCKED))
+                return takes_standby || has_reconnecting_standby(service);
+        return switches && problem_is(problem, PROBLEM_NO_MASTER);
+}
+
+static void excuse(json_t *problem, const json_t *worker)
+{
+        const char *work = problems_node_has(worker, CONDITION_SWITCHOVER) ? "switchover from"
+                                                                           : "restart on";
+
+        (void)json_object_update_new(
+                problem,
+                json_pack("{s:s, s:b, s:o, s:s}", "severity", problem_severity_name(PROBLEM_NOTICE),
+                          "planned", true, "text",
+                          json_sprintf("%s (a %s %s is under way)", text_at(problem, "text"), work,
+                                       text_at(worker, "node")),
+                          "advice", "wait a few seconds")); /* or it stays */
+}
+
+static bool does_planned_work(const json_t *service, const json_t *node)
+{
+        return !problems_node_is_silent(service, node) &&
+               (problems_node_has(node, CONDITION_RESTART) ||
+                problems_node_has(node, CONDITION_SWITCHOVER));
+}
+
+static bool is_alarm(const json_t *problem)
+{
+        return problem_severity(problem) == PROBLEM_CRITICAL ||
+               (problem_is(problem, PROBLEM_HANDOVER_PENDING) && !problem_is_planned(problem));
+}
+
+void problems_excuse_planned_work(const struct subject *s, const json_t *service)
+{
+        const json_t *node;
+        json_t *problem;
+        size_t i, k;
+
+        json_array_foreach(json_object_get(service, "nodes"), i, node) {
+                if (!does_planned_work(service, node))
+                        continue;
+                json_array_foreach(s->list, k, problem)
+                        if (is_word(problem, "service", s->service) && is_alarm(problem) &&
+                            is_expected(problem, service, node))
+                                excuse(problem, node);
+        }
+}
+
+bool problem_is_planned(const json_t *problem)
+{
+        return is_true(problem, "planned");
+}
