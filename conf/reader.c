@@ -90,8 +90,13 @@ static void advise(const cfg_t *cfg, const char *name, char ret[static CONF_TEXT
         char homes[MESSAGE_SIZE];
         size_t n;
 
+        if (strcmp(cfg->name, "check") == 0 && strcmp(name, "command") == 0) {
+                (void)snprintf(ret, CONF_TEXT_SIZE, "did you mean \"plugin\"?");
+                return;
+        }
         if (find_homes(name, homes)) {
-                (void)snprintf(ret, CONF_TEXT_SIZE, "it belongs in a %s block", homes);
+                (void)snprintf(ret, CONF_TEXT_SIZE, "it belongs in %s %s block",
+                               strchr("aeiou", homes[0]) ? "an" : "a", homes);
                 return;
         }
         for (const cfg_opt_t *o = cfg->opts; o->name; o++) {

@@ -78,9 +78,10 @@ static void print_result(const struct ctl *c, const char *path, const struct con
         if (!conf)
                 print_complaint(c, error, "error", CTL_RED);
         else
-                printf("%s is valid: node %s of cluster %s, %zu members, %zu services\n", path,
+                printf("%s is valid: node %s of cluster %s, %zu member%s, %zu service%s\n", path,
                        conf->node.name, conf->cluster.name, conf->cluster.n_members,
-                       conf->n_services);
+                       conf->cluster.n_members == 1 ? "" : "s", conf->n_services,
+                       conf->n_services == 1 ? "" : "s");
 }
 
 /* What the files say of members, and does not count because the cluster says otherwise. */
