@@ -98,6 +98,14 @@ static enum part part_behind(enum part part, const char *word)
         return part == PART_SCRIPT && word[0] == '-' ? PART_SCRIPT : PART_OTHER;
 }
 
+/* Whether the shell makes another path of the @n characters at @s. */
+static bool is_expanded(const char *s, size_t n)
+{
+        size_t plain = strcspn(s, "*?[\\$`");
+
+        return plain <= n && s[plain] != '\0';
+}
+
 bool conf_command_has_flaw(const char *command, const char *user, char *ret, size_t size)
 {
         static const char blanks[] = " \t", between[] = " \t;&|()<>\"'`$";
@@ -109,7 +117,10 @@ bool conf_command_has_flaw(const char *command, const char *user, char *ret, siz
                 size_t n = strcspn(s, between), gap = strspn(s + n, between);
 
                 (void)snprintf(word, sizeof(word), "%.*s", (int)n, s);
-                if (*s == '/' && n < sizeof(word) && has_flaw(word, part, user, ret, size))
+                if (s[n] == '"' || s[n] == '\'')
+                        part = PART_OTHER; /* the word goes on in quotes */
+                if (*s == '/' && n < sizeof(word) && !is_expanded(s, n) &&
+                    has_flaw(word, part, user, ret, size))
                         return true;
                 /* Behind anything but blanks it is the shell who knows. */
                 part = strspn(s + n, blanks) == gap ? part_behind(part, word) : PART_OTHER;
