@@ -11,6 +11,7 @@
 #include "conf/options.h"
 #include "conf/reader.h"
 #include "conf/source.h"
+#include "election/base/crc32c.h"
 #include "election/base/memory.h"
 
 static int read_files(const struct conf_files *files, const struct loading *l)
@@ -199,4 +200,20 @@ bool conf_service_has_member(const struct conf_service *service, node_id id)
                         return true;
         }
         return false;
+}
+
+/* Members compare the result with each other, so the formula is a format. */
+uint64_t conf_service_vips_digest(const struct conf_service *service)
+{
+        uint64_t digest = 1;
+
+        for (size_t i = 0; i < service->n_vips; i++) {
+                const struct address *a = &service->vips[i]->address;
+                uint64_t crc = a->family == AF_INET ? crc32c(0, &a->v4, sizeof(a->v4))
+                                                    : crc32c(0, &a->v6, sizeof(a->v6));
+
+                /* A CRC is linear, so plain sums for neighboring addresses could be equal. */
+                digest += (crc * crc) >> 8;
+        }
+        return digest;
 }

@@ -524,3 +524,6 @@ void conf_each_elastic_setting(const struct conf_elastic_ip *e,
 
 /* Whether the member @id may hold @service. */
 bool conf_service_has_member(const struct conf_service *service, node_id id);
+
+/* Equal for equal sets of addresses, whatever their order, prefixes and interfaces. Never 0. */
+uint64_t conf_service_vips_digest(const struct conf_service *service);

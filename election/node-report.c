@@ -21,6 +21,7 @@ enum extension {
         EXTENSION_CONDITIONS = 8,
         EXTENSION_YIELDED = 9,
         EXTENSION_GATE = 10,
+        EXTENSION_VIPS_DIGEST = 11,
         EXTENSION_PROOF = 16, /* once for each */
 };
 
@@ -161,6 +162,7 @@ static void put_extensions(struct buffer *b, const struct failover_report *r)
                 put_proof(b, kind, &r->proofs[kind]);
         put_number(b, EXTENSION_YIELDED, r->yielded);
         put_number(b, EXTENSION_GATE, r->gate);
+        put_number(b, EXTENSION_VIPS_DIGEST, r->vips_digest);
 }
 
 static void get_extension(struct reader *r, struct failover_report *ret)
@@ -200,6 +202,9 @@ static void get_extension(struct reader *r, struct failover_report *ret)
                 break;
         case EXTENSION_GATE:
                 ret->gate = get_gate(r);
+                break;
+        case EXTENSION_VIPS_DIGEST:
+                ret->vips_digest = get_number(r);
                 break;
         default:
                 (void)reader_get_blob(r, &n); /* of a later version */

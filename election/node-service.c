@@ -90,6 +90,7 @@ static void own_report(struct node *n, struct node_service *s)
                 .position = d->position,
                 .elastic = s->elastic,
                 .gate = s->gate,
+                .vips_digest = s->config.failover.vips_digest,
                 .yielded = failover_yielded(s->failover),
                 .upstream = d->upstream,
                 .priority = s->config.failover.priority
@@ -687,6 +688,7 @@ void node_service_configure(struct node *n, const struct node_service_config *se
                 c->max_loss = next->max_loss;
                 c->max_lost_transactions = next->max_lost_transactions;
                 c->priority = next->priority;
+                c->vips_digest = next->vips_digest;
                 c->sync = next->sync;
                 memcpy(c->site, next->site, sizeof(c->site));
                 s->looked_at = false;

@@ -18,6 +18,7 @@
 /* Behind its timeout a look is ended, and says so. One that hangs in the kernel does not. */
 #define STUCK_AFTER (2 * USEC_PER_SEC)
 #define UNKNOWN_TOLD_EVERY (600 * USEC_PER_SEC)
+#define HOOKS_PROBED_EVERY (5 * USEC_PER_SEC)
 
 struct check {
         struct checks *all;
@@ -42,6 +43,8 @@ struct checks {
         struct failover_findings told;
         char hook_problem[FAILOVER_REASON_SIZE]; /* of one that is being retried */
         char hook_failures[CONF_HOOKS_MAX][FAILOVER_REASON_SIZE]; /* of those that are not */
+        struct result hook_programs; /* see probe_start_hooks() */
+        struct event *hooks_timer, *hooks_probe;
 };
 
 static bool applies(const struct check *c, enum failover_state state)
@@ -95,7 +98,15 @@ static struct failover_checks sum_in(const struct checks *all, enum failover_sta
                 if (applies(all->list[i], state))
                         list[n++] = &all->list[i]->tally;
         sum = tally_sum(list, n);
-        if (sum.color != FAILOVER_RED && hook_problem[0]) {
+        if (sum.color == FAILOVER_RED)
+                return sum;
+        if (all->hook_programs.status != RESULT_OK) {
+                (void)snprintf(sum.problem, sizeof(sum.problem), "%s", all->hook_programs.text);
+                /* Members of earlier versions know only the first. */
+                sum.conditions = CONDITION_HOOK_FAILED | CONDITION_HOOK_UNUSABLE;
+                if (all->hook_programs.status == RESULT_CRITICAL)
+                        sum.conditions |= CONDITION_PROMOTION_WOULD_FAIL;
+        } else if (hook_problem[0]) {
                 memcpy(sum.problem, hook_problem, sizeof(sum.problem));
                 sum.conditions = CONDITION_HOOK_FAILED;
         }
@@ -173,23 +184,27 @@ static void end_look(struct check *c, struct result result)
 
 /* Looks. */
 
-static void close_probe(struct check *c)
+static void close_probe(struct event *probe)
 {
-        int fd = event_get_fd(c->probe);
+        int fd;
 
-        event_free(TAKE_PTR(c->probe));
+        if (!probe)
+                return;
+        fd = event_get_fd(probe);
+        event_free(probe);
         (void)close(fd); /* only read from */
 }
 
 static void on_probed(evutil_socket_t fd, short what, void *userdata)
 {
+        struct check *c = userdata;
         struct result result;
 
         (void)what;
         if (read(fd, &result, sizeof(result)) != (ssize_t)sizeof(result))
                 result = result_of(RESULT_UNKNOWN, "its result was lost");
-        close_probe(userdata);
-        end_look(userdata, result);
+        close_probe(TAKE_PTR(c->probe));
+        end_look(c, result);
 }
 
 static int start_probe(struct check *c)
@@ -276,6 +291,34 @@ void checks_forget_hooks(struct checks *all)
 {
         memset(all->hook_failures, 0, sizeof(all->hook_failures));
         event_active(all->sum, EV_TIMEOUT, 0);
+}
+
+static void on_hooks_probed(evutil_socket_t fd, short what, void *userdata)
+{
+        struct checks *all = userdata;
+        struct result result;
+
+        (void)what;
+        if (read(fd, &result, sizeof(result)) == (ssize_t)sizeof(result))
+                all->hook_programs = result;
+        close_probe(TAKE_PTR(all->hooks_probe));
+        arm(all->hooks_timer, HOOKS_PROBED_EVERY);
+        event_active(all->sum, EV_TIMEOUT, 0);
+}
+
+static void on_hooks_timer(evutil_socket_t fd, short what, void *userdata)
+{
+        struct checks *all = userdata;
+        int probe = probe_start_hooks(all->service);
+
+        (void)fd;
+        (void)what;
+        if (probe < 0) {
+                arm(all->hooks_timer, HOOKS_PROBED_EVERY);
+                return;
+        }
+        all->hooks_probe = event_new(all->config.base, probe, EV_READ, on_hooks_probed, all);
+        (void)event_add(all->hooks_probe, NULL); /* as in arm() */
 }
 
 static void begin_look(struct check *c)
@@ -384,11 +427,22 @@ static void free_list(struct checks *all)
 
                 if (!c)
                         continue;
-                if (c->probe)
-                        close_probe(c);
+                close_probe(c->probe);
                 event_free(c->timer);
                 free(c);
         }
+}
+
+static void restart_hooks_probe(struct checks *all)
+{
+        const struct conf_service *s = all->service;
+
+        close_probe(TAKE_PTR(all->hooks_probe));
+        (void)evtimer_del(all->hooks_timer); /* fails only without a base */
+        if (s->n_hooks > 0 && conf_service_has_member(s, all->config.conf->self))
+                arm(all->hooks_timer, 0);
+        else
+                all->hook_programs = (struct result){ .status = RESULT_OK };
 }
 
 void checks_configure(struct checks *all)
@@ -406,6 +460,7 @@ void checks_configure(struct checks *all)
         free_list(all);
         memcpy(all->list, list, sizeof(list));
         all->n = n;
+        restart_hooks_probe(all);
         event_active(all->sum, EV_TIMEOUT, 0);
 }
 
@@ -418,6 +473,7 @@ struct checks *checks_new(const struct checks_config *config)
         /* Answers for another service, or for the engine before this one, match no look. */
         all->last_look = entropy_number() >> 2;
         all->sum = event_new(config->base, -1, 0, on_sum, all);
+        all->hooks_timer = evtimer_new(config->base, on_hooks_timer, all);
         checks_configure(all);
         return all;
 }
@@ -427,6 +483,8 @@ void checks_free(struct checks *all)
         if (!all)
                 return;
         free_list(all);
+        close_probe(all->hooks_probe);
+        event_free(all->hooks_timer);
         event_free(all->sum);
         free(all);
 }

@@ -1,4 +1,4 @@
-/* The thread of a probe, and the simplest of them: the age of a file. */
+/* The thread of a probe, and the probes of files: their age, and the programs of hooks. */
 #include "daemon/checks/probe.h"
 
 #include <errno.h>
@@ -29,6 +29,23 @@ static struct result probe_file(const struct probe *p)
                          "%s is %.1f s old", p->subject, age);
 }
 
+static struct result probe_hooks(const struct probe *p)
+{
+        struct result worst = { .status = RESULT_OK };
+
+        for (const struct probe_hook *h = p->hooks; h < p->hooks + p->n_hooks; h++) {
+                enum result_status status = h->guards_promotion ? RESULT_CRITICAL : RESULT_WARNING;
+                char flaw[RESULT_TEXT_SIZE];
+
+                /* The advice behind the semicolon is left out: a command must not be cut. */
+                if (status > worst.status &&
+                    conf_command_has_flaw(h->command, h->user, flaw, sizeof(flaw)))
+                        worst = result_of(status, "hook %s cannot run: %.*s", h->name,
+                                          (int)strcspn(flaw, ";"), flaw);
+        }
+        return worst;
+}
+
 static void *work(void *userdata)
 {
         struct probe *p = userdata;
@@ -50,7 +67,7 @@ static int start_thread(struct probe *p)
         return r;
 }
 
-static struct probe *probe_new(const struct conf_check *c, int fd)
+static struct probe *probe_new(const struct conf_check *c)
 {
         const struct {
                 const char *subject;
@@ -63,7 +80,7 @@ static struct probe *probe_new(const struct conf_check *c, int fd)
         };
         struct probe *p = must_alloc(1, sizeof(*p));
 
-        *p = (struct probe){ .max_age = c->max_age, .timeout = c->timeout, .fd = fd };
+        *p = (struct probe){ .max_age = c->max_age, .timeout = c->timeout };
         for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
                 if (!kinds[i].subject[0])
                         continue;
@@ -73,14 +90,17 @@ static struct probe *probe_new(const struct conf_check *c, int fd)
         return p;
 }
 
-int probe_start(const struct conf_check *conf)
+/* Takes @p over. */
+static int start(struct probe *p)
 {
-        struct probe *p;
         int fds[2], r;
 
-        if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, fds) < 0)
-                return -errno;
-        p = probe_new(conf, fds[1]);
+        if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, fds) < 0) {
+                r = -errno;
+                free(p);
+                return r;
+        }
+        p->fd = fds[1];
         r = start_thread(p);
         if (r == 0)
                 return fds[0];
@@ -88,4 +108,26 @@ int probe_start(const struct conf_check *conf)
         (void)close(fds[1]);
         free(p);
         return r;
+}
+
+int probe_start(const struct conf_check *conf)
+{
+        return start(probe_new(conf));
+}
+
+int probe_start_hooks(const struct conf_service *service)
+{
+        struct probe *p = must_alloc(1, sizeof(*p) + service->n_hooks * sizeof(p->hooks[0]));
+
+        *p = (struct probe){ .look = probe_hooks, .n_hooks = service->n_hooks };
+        for (size_t i = 0; i < service->n_hooks; i++) {
+                const struct conf_hook *from = service->hooks[i];
+                struct probe_hook *h = &p->hooks[i];
+
+                (void)snprintf(h->name, sizeof(h->name), "%s", from->name); /* all fit */
+                (void)snprintf(h->command, sizeof(h->command), "%s", from->command);
+                (void)snprintf(h->user, sizeof(h->user), "%s", from->user);
+                h->guards_promotion = from->on == CONF_BEFORE_PROMOTE && from->must_succeed;
+        }
+        return start(p);
 }

@@ -105,6 +105,7 @@ static void configure_service(const struct conf *conf, const struct conf_service
                 .has_database = s->database != NULL,
                 .observes = s->observer != NULL,
                 .has_address = true, /* the executor knows which, and one may come while we run */
+                .vips_digest = conf_service_vips_digest(s),
                 .automatic = s->mode == CONF_AUTOMATIC,
                 .crash_restart = s->on_crash == CONF_CRASH_RESTART,
                 .health_interval = s->database ? s->database->health_interval : 0,

@@ -23,13 +23,13 @@ static const struct piece
         position     = { "position",     "this standby has received all that the master had at that time",
                          { PROBLEM_STANDBY_STALLED, PROBLEM_STANDBY_LAGS, PROBLEM_DIVERGED, PROBLEM_NOT_STREAMING, PROBLEM_DATABASE_DOWN, PROBLEM_CODES } },
         held         = { "addresses",    "the addresses of the service are on this node",
-                         { PROBLEM_ADDRESS, PROBLEM_ELASTIC_IP, PROBLEM_MASTER_NOT_SERVING, PROBLEM_CODES } },
+                         { PROBLEM_ADDRESS, PROBLEM_ELASTIC_IP, PROBLEM_MASTER_NOT_SERVING, PROBLEM_ADDRESSES_DIFFER, PROBLEM_CODES } },
         holdable     = { "addresses",    "nothing is known to keep this node from taking the addresses",
-                         { PROBLEM_ADDRESS, PROBLEM_ELASTIC_IP, PROBLEM_ADDRESS_STRAY, PROBLEM_CODES } },
+                         { PROBLEM_ADDRESS, PROBLEM_ELASTIC_IP, PROBLEM_ADDRESS_STRAY, PROBLEM_ADDRESSES_DIFFER, PROBLEM_CODES } },
         checks       = { "checks",       "all checks pass on this node",
                          { PROBLEM_CHECK_FAILING, PROBLEM_CHECK_WARNING, PROBLEM_CHECK_IGNORED, PROBLEM_CODES } },
         hooks        = { "hooks",        "no hook has failed on this node",
-                         { PROBLEM_HOOK_FAILED, PROBLEM_CODES } };
+                         { PROBLEM_HOOK_FAILED, PROBLEM_HOOK_UNUSABLE, PROBLEM_CODES } };
 /* clang-format on */
 
 struct entry {

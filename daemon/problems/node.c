@@ -77,6 +77,8 @@ static void judge_checks(const struct subject *s, const json_t *node)
         }
         if (is_word(checks, "state", "red"))
                 code = PROBLEM_CHECK_FAILING;
+        else if (problems_node_has(node, CONDITION_HOOK_UNUSABLE))
+                code = PROBLEM_HOOK_UNUSABLE;
         else if (problems_node_has(node, CONDITION_HOOK_FAILED))
                 code = PROBLEM_HOOK_FAILED;
         else if (problems_node_has(node, CONDITION_CHECK_WARNS))
@@ -217,6 +219,10 @@ void problems_of_node(const struct subject *s, const json_t *service, const json
                 add_silence(s, node);
                 return;
         }
+        if (has_text(node, "vips_differ_from"))
+                problem_add(s, PROBLEM_ADDRESSES_DIFFER,
+                            "the virtual IPs of service %s on %s differ from those on %s",
+                            s->service, s->node, text_at(node, "vips_differ_from"));
         judge_elastic_ip(s, json_object_get(node, "elastic_ip"));
         judge_checks(s, node);
         if (is_word(node, "gate", "failing"))

@@ -23,6 +23,7 @@ static const struct {
         [PROBLEM_MEMBER_UNREACHABLE]  = { "member_unreachable",  WARNING,  "check the network, that machine, and failoverd on it" },
         [PROBLEM_MEMBER_SILENT]       = { "member_silent",       WARNING,  "check whether that machine is frozen or overloaded" },
         [PROBLEM_MEMBERS_DIFFER]      = { "members_differ",      WARNING,  "correct the configuration files" },
+        [PROBLEM_CONFIG_INVALID]      = { "config_invalid",      WARNING,  "correct the configuration files" },
         [PROBLEM_CERTIFICATE]         = { "certificate",         WARNING,  "run \"failoverctl tls status\", and renew the certificate" },
         [PROBLEM_LOG_DISK]            = { "log_disk",            CRITICAL, "free some space in failoverd's data directory" },
         [PROBLEM_DISK_LOW]            = { "disk_low",            WARNING,  "free some space, or enlarge the file system" },
@@ -58,12 +59,14 @@ static const struct {
 
         [PROBLEM_ADDRESS]             = { "address",             BY_ROLE,  "check the network interface on that node" },
         [PROBLEM_ADDRESS_STRAY]       = { "address_stray",       CRITICAL, "if this lasts, disconnect that machine from its clients" },
+        [PROBLEM_ADDRESSES_DIFFER]    = { "addresses_differ",    WARNING,  "give all members the same vip addresses, and reload them" },
         [PROBLEM_GATE]                = { "gate",                WARNING,  "read the journal on that node" },
         [PROBLEM_ELASTIC_IP]          = { "elastic_ip",          BY_ROLE,  "check the cloud credentials on that node" },
         [PROBLEM_CHECK_FAILING]       = { "check_failing",       BY_ROLE,  "fix the problem that the check reports" },
         [PROBLEM_CHECK_WARNING]       = { "check_warning",       WARNING,  "fix the problem that the check reports; set warning_is_bad if this should cause a failover" },
         [PROBLEM_CHECK_IGNORED]       = { "check_ignored",       WARNING,  "repair the check; it is ignored until then" },
         [PROBLEM_HOOK_FAILED]         = { "hook_failed",         WARNING,  "repair the hook; if it is not being retried, do its work by hand and reload failoverd there" },
+        [PROBLEM_HOOK_UNUSABLE]       = { "hook_unusable",       WARNING,  "run \"failoverctl config check\" there, and repair the hook" },
 
         [PROBLEM_COMMIT_FAILS]        = { "commit_fails",        CRITICAL, "read the database's log on that node" },
         [PROBLEM_SETTINGS_INVALID]    = { "settings_invalid",    WARNING,  "correct the database's configuration there before its next restart or promotion" },

@@ -45,6 +45,10 @@ const char *condition_name(enum condition condition)
                 return "restart";
         case CONDITION_SWITCHOVER:
                 return "switchover";
+        case CONDITION_HOOK_UNUSABLE:
+                return "hook_unusable";
+        case CONDITION_PROMOTION_WOULD_FAIL:
+                return "promotion_would_fail";
         }
         return "unknown";
 }

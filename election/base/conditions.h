@@ -13,7 +13,9 @@ enum condition {
         CONDITION_CHECK_WARNS = 1 << 5, /* a check passes, but keeps returning WARNING */
         CONDITION_RESTART = 1 << 6, /* an operator's restart of its database is running normally */
         CONDITION_SWITCHOVER = 1 << 7, /* likewise a switchover away from it */
-        CONDITION_LAST = CONDITION_SWITCHOVER,
+        CONDITION_HOOK_UNUSABLE = 1 << 8, /* the program of a hook cannot be started */
+        CONDITION_PROMOTION_WOULD_FAIL = 1 << 9, /* because it needs that hook. For people only */
+        CONDITION_LAST = CONDITION_PROMOTION_WOULD_FAIL,
 };
 
 /*

@@ -213,6 +213,7 @@ struct failover_report {
         struct failover_position position;
         uint64_t n_errant; /* transactions that its master never had */
         struct failover_elastic elastic;
+        uint64_t vips_digest; /* of its configured virtual IPs; 0: not sent. Only for people */
         enum gate_state gate; /* only for people */
         node_id upstream; /* from whom it streams, or nobody */
         uint32_t priority; /* higher is preferred among equals */
@@ -349,6 +350,7 @@ struct failover_config {
         bool observes; /* a database that elects for itself, and is not ours: see observed.h */
         bool has_database;
         bool has_address;
+        uint64_t vips_digest; /* for the report */
         bool automatic; /* otherwise only an operator makes a master */
         bool crash_restart; /* a crashed database is started again here, rather than moved */
         /* a master whose health is lost gives the service to another node by itself */

@@ -40,7 +40,7 @@ static bool is_ready(const struct failover_config *c, const struct failover_view
 {
         const struct failover_report *r = &v->reports[standby->node];
 
-        if (failover_elastic_fails(&r->elastic))
+        if (failover_elastic_fails(&r->elastic) || (r->conditions & CONDITION_PROMOTION_WOULD_FAIL))
                 return false;
         /* It is no primary now, but its own cluster would make it one. */
         if (c->observes && r->role == FAILOVER_ROLE_STANDBY)
@@ -93,6 +93,12 @@ void failover_foresee(const struct failover_config *c, const struct failover_vie
                 return;
         }
         explain(ret, n > 0 ? "no standby is ready" : "the service has no other node");
-        for (unsigned i = 0; i < n; i++)
-                explain(ret, "; %s: %s", failover_member(c, standbys[i].node), standbys[i].reason);
+        for (unsigned i = 0; i < n; i++) {
+                const struct failover_report *r = &view->reports[standbys[i].node];
+                bool is_by_hook = standbys[i].eligible &&
+                                  (r->conditions & CONDITION_PROMOTION_WOULD_FAIL);
+
+                explain(ret, "; %s: %s", failover_member(c, standbys[i].node),
+                        is_by_hook ? r->checks.problem : standbys[i].reason);
+        }
 }

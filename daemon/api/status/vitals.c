@@ -149,6 +149,23 @@ static void add_clock_offset(json_t *members, node_id id, json_int_t msec)
                         set(member, "clock_offset_ms", json_integer(msec));
 }
 
+/* A member that runs no part of the service need not list its addresses, and goes by the master. */
+static void compare_vips(const struct api *a, const struct conf_service *conf,
+                         const struct node_service_view *v, json_t *nodes)
+{
+        bool has_own = conf->n_vips > 0 || conf_service_has_member(conf, a->conf->self);
+        uint64_t wanted = has_own ? conf_service_vips_digest(conf)
+                                  : v->reports[v->holder].vips_digest;
+        const char *whose = api_member_name(a, has_own ? a->conf->self : v->holder);
+
+        for (size_t i = 0; wanted != 0 && i < conf->n_members; i++) {
+                uint64_t digest = v->reports[conf->members[i]].vips_digest;
+
+                if (digest != 0 && digest != wanted)
+                        set(json_array_get(nodes, i), "vips_differ_from", api_json_string(whose));
+        }
+}
+
 static void add_to_service(struct api *a, size_t index, json_t *status, struct instant now)
 {
         json_t *service = json_array_get(json_object_get(status, "services"), index);
@@ -166,6 +183,7 @@ static void add_to_service(struct api *a, size_t index, json_t *status, struct i
             splits_json(tally, engine_found_serving(a->engine, index), now));
         if (conf->database && agent)
                 set(service, "disk_here", database_disk_json(agent));
+        compare_vips(a, conf, &v, json_object_get(service, "nodes"));
         for (size_t i = 0; i < conf->n_members; i++) {
                 json_t *node = json_array_get(json_object_get(service, "nodes"), i);
                 node_id id = conf->members[i];

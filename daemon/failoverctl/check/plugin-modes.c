@@ -226,7 +226,7 @@ static void judge_address(struct plugin *p, const json_t *service)
                 plugin_find(p, PLUGIN_OK, "no virtual or elastic IP is configured");
                 return;
         }
-        report_only(p, CODE(NO_MASTER) | CODE(ADDRESS_STRAY));
+        report_only(p, CODE(NO_MASTER) | CODE(ADDRESS_STRAY) | CODE(ADDRESSES_DIFFER));
         state = plugin_measure(p, "troubled", n_troubled);
         json_array_foreach(json_object_get(service, "nodes"), i, node) {
                 const json_t *problem = problem_of(p, node, codes);

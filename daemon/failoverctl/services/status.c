@@ -1,6 +1,7 @@
 /* status: members and services in a table, and in plain words what is wrong. */
 #include <inttypes.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "daemon/executor/member-list.h"
 #include "daemon/failoverctl/ctl.h"
@@ -347,6 +348,11 @@ static enum ctl_exit show(struct ctl *c, json_t *status)
         enum ctl_exit exit_status;
 
         find_moved_members(c, problems);
+        if (c->is_config_refused && geteuid() == 0) /* others may just be unable to read it */
+                problems_append(
+                        problems, PROBLEM_CONFIG_INVALID,
+                        "the configuration on this machine has an error, so failoverd would not start again",
+                        "run \"failoverctl config check\", and correct the files");
         complaints = complaints_of(problems);
         exit_status = json_array_size(complaints) > 0 ? CTL_NO : CTL_YES;
         if (!has_quorum(status))

@@ -11,7 +11,7 @@ from expect import check, equal, run, wait_for
 from harness.labs import shared_lab
 from lab import SERVICE, VIP
 from monitoring.incidents import POLL, get, live_through, table, wait_named, wait_quiet
-from monitoring.watched import configured, paused
+from monitoring.watched import can_failover, configured, paused
 from scripts.scriptlab import AddressLab, write
 
 pytestmark = pytest.mark.needs("postgresql-common", "curl")
@@ -151,6 +151,25 @@ def after_demote_fails(lab, master, standby):
     yield from hook_fails(lab, "after_demote", master, must_succeed=False)
 
 
+def standbys_hook_program_is_deleted(lab, master, standby):
+    write_everywhere(lab, "prepare", "exit 0")
+    with configured(lab, 'hook "before_promote" { command = "@HERE@/prepare"  user = root  must_succeed = true }'):
+        os.unlink(standby.dir + "/prepare")
+        yield lab.witness
+        equal(can_failover(lab.witness), 1)
+        write(standby.dir + "/prepare", "exit 0")
+        wait_quiet(lab.witness)
+
+
+def standby_has_another_address(lab, master, standby):
+    write(standby.conf, lab.configuration(standby).replace("10.78.0.100", "10.78.0.111"))
+    standby.ctl("reload")
+    yield lab.witness
+    wait_named(master, "addresses_differ")
+    write(standby.conf, lab.configuration(standby))
+    standby.ctl("reload")
+
+
 INCIDENTS = [
     (service_is_paused, "paused"),
     (standbys_link_has_no_carrier, "address cannot_fail_over"),
@@ -166,6 +185,8 @@ INCIDENTS = [
     (after_promote_fails, "hook_failed"),
     (after_promote_fails_and_is_retried, "hook_failed"),
     (after_demote_fails, "hook_failed"),
+    pytest.param(standbys_hook_program_is_deleted, "hook_unusable cannot_fail_over", marks=pytest.mark.long),
+    pytest.param(standby_has_another_address, "addresses_differ", marks=pytest.mark.long),
 ]
 
 
@@ -183,6 +204,17 @@ def test_the_list_is_served_and_scripts_still_get_strings(lab):
     equal((served["severity"], served["service"], served["node"]), ("warning", SERVICE, None))
     check(served in printed["problem_details"], printed)
     check("%(text)s; %(advice)s" % served in printed["problems"], printed)
+
+
+@pytest.mark.long
+def test_status_reports_a_local_configuration_that_does_not_load(lab):
+    """failoverctl then falls back on the daemon's copy, which it expects in the usual place."""
+    wait_quiet(lab.db1)
+    write(lab.dir + "/typo.conf", "servise {")
+    script = 'mount -t tmpfs none /run && install -D "$1" /run/failoverd/failoverd.conf && "$2" -c "$3" status'
+    said = run(*lab.db1.inside("unshare", "-m", "sh", "-c", script, "sh", lab.db1.conf,
+                               lab.db1.build + "/failoverctl", lab.dir + "/typo.conf"), check=False)
+    check("[config_invalid]" in said and "All is well" not in said, said)
 
 
 def test_a_refused_command_is_recorded_as_refused(lab):

@@ -103,6 +103,7 @@ static const struct example {
         { "address@a!",              .service = "'addresses_here': false", .master = "'conditions': ['address'], 'reason': 'x'" },
         { "address@a!",              .service = "'addresses_here': false" },
         { "address_stray@b!",        .status = "'node': 'b'" },
+        { "addresses_differ@b",      .standby = "'vips_differ_from': 'a'" },
         { "gate@a",                  .master = "'gate': 'failing'" },
         { "",                        .master = "'gate': 'off'", .standby = "'gate': 'unavailable'" },
         { "elastic_ip@a!",           .master = "'elastic_ip': {'state': 'not held'}" },
@@ -113,6 +114,7 @@ static const struct example {
         { "check_warning@a",         .master = "'checks': {'state': 'green', 'problem': 'x'}, 'conditions': ['check_warns']" },
         { "check_ignored@a",         .master = "'checks': {'state': 'green', 'problem': 'x'}" },
         { "hook_failed@a",           .master = "'checks': {'problem': 'x'}, 'conditions': ['hook_failed']" },
+        { "hook_unusable@b",         .standby = "'checks': {'problem': 'x'}, 'conditions': ['hook_failed', 'hook_unusable']" },
         { "hook_failed@b",           .standby = "'conditions': ['barred'], 'reason': 'x'" },
 
         { "commits_blocked@a!",      .master = WAITS("lock") },
@@ -265,6 +267,7 @@ static void each_code_has_an_example(void **state)
 
         (void)state;
         problems_append(all, PROBLEM_MEMBERS_DIFFER, "only failoverctl", "can know this one");
+        problems_append(all, PROBLEM_CONFIG_INVALID, "and", "this one");
         for (size_t i = 0; i < N_EXAMPLES; i++) {
                 json_t *problems = problems_in(&examples[i]);
 

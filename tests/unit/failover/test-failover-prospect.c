@@ -66,6 +66,10 @@ static void each_obstacle_is_named(void **state)
                         "no standby is ready; b: fit, but it would not get the elastic IPs: "
                         "the move failed when it was master");
         w = whole;
+        w.view.reports[2].conditions = CONDITION_PROMOTION_WOULD_FAIL;
+        w.view.reports[2].checks = (struct failover_checks){ .problem = "hook x cannot run" };
+        assert_prospect(&w, NODE_NOBODY, "no standby is ready; b: hook x cannot run");
+        w = whole;
         w.voters.is_up[3] = false;
         assert_prospect(&w, NODE_NOBODY,
                         "no quorum without a: 2 votes are needed, and 1 would be left");

@@ -161,6 +161,9 @@ static void report_survives_the_wire(void **state)
 
         (void)state;
         expect_to_survive(&report);
+        report.vips_digest = UINT64_MAX;
+        expect_to_survive(&report);
+        report.vips_digest = 0;
         assert_int_equal(gtid_parse("0-1-3,0-2-5", &report.position.gtids, error), 0);
         expect_to_survive(&report);
 }
