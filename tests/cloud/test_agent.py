@@ -154,6 +154,7 @@ def test_the_file_is_read_anew_and_never_quoted(b, cloud):
 @providers("hetzner")
 def test_the_listing_is_searched_only_when_it_has_changed(b, cloud):
     agent = b.agent()
+    agent.expect("not held")  # a lease would cancel the first search
     agent.take(1)
     equal(sum(request.query.get("page") == "1" for request in cloud.requests), 1, "requests for the first page")
     cloud.page, cloud.owner = 1, None
