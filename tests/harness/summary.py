@@ -1,6 +1,14 @@
-"""Ends each run with the names of the skipped tests and the line "N passed, N failed"."""
+"""Names a failed test at once, and ends each run with the names of the skipped tests and "N passed, N failed"."""
 
 import pytest
+
+
+def pytest_report_teststatus(report):
+    """The details follow when all tests have run, which can take a quarter of an hour."""
+    if not report.failed:
+        return None
+    outcome = "failed" if report.when == "call" else "error"
+    return outcome, "\n%s: %s\n" % (outcome, report.nodeid), outcome.upper()
 
 
 @pytest.hookimpl(hookwrapper=True, tryfirst=True)
