@@ -15,8 +15,8 @@
 
 enum {
         CONNECT_SECONDS = 5,
-        PROBE_CONNECT_SECONDS =
-                3, /* a failure counts at the second try, and must show within 15 s */
+        /* A failure counts at the second try, and must show within 15 s. */
+        PROBE_CONNECT_SECONDS = 3,
         ANSWER_SECONDS = 10, /* of another machine, which may have vanished */
         STATEMENT_SIZE = 8192,
 };

@@ -16,10 +16,10 @@
 #define API_PORT_DEFAULT 4001
 
 /*
- * FNV-1a of 64 bits (draft-eastlake-fnv, section 2) over the cluster's id and the member's id, little
- * end first, and the member's name. It is never 0.
+ * The id by which etcd's clients know a member. It is the same on all members, never changes and is
+ * never 0: FNV-1a of 64 bits (draft-eastlake-fnv, section 2) over the cluster's id and the member's
+ * id, little end first, and the member's name.
  */
-/* The 64-bit id by which etcd's clients know a member: the same on all members, and for good. */
 static uint64_t api_member_etcd_id(uint64_t cluster_id, node_id id, const char *name)
 {
         uint64_t hash = UINT64_C(0xcbf29ce484222325);
