@@ -66,11 +66,12 @@ const char *server_applier_trouble(const struct agent *a)
                 return VIEW_DISCARDED;
         if (!v->applies)
                 return "its SQL thread is stopped, so received transactions are not applied";
-        if (v->is_delayed)
+        if (v->is_delayed ||
+            !instant_reached(instant_after(a->server->applied_at, PATIENCE), v->asked))
                 return "";
-        return instant_reached(instant_after(a->server->applied_at, PATIENCE), v->asked)
-                       ? "its SQL thread makes no progress: a client may be holding a lock"
-                       : "";
+        if (v->filter || a->server->filtered.has_gaps)
+                return "a replication filter may have dropped transactions: run failoverctl clone";
+        return "its SQL thread makes no progress: a client may be holding a lock";
 }
 
 static void describe_reason(const struct agent *a, struct status *s)
@@ -79,13 +80,15 @@ static void describe_reason(const struct agent *a, struct status *s)
         /* The old master is gone by then, as it should be. */
         bool takes_over = a->step &&
                           (a->step->type == TYPE_FREEZE || a->step->type == TYPE_PROMOTE);
+        /* A stopped receiver keeps its last error, as between a freeze and the promotion. */
+        bool is_stale = !v->is_receiver_on && strstr(v->receiver_error, "Can't connect to");
         const char *const reasons[] = {
                 a->health.reason,
                 a->disk.reason,
                 v->applier_error,
                 a->server->apply_error,
                 server_applier_trouble(a),
-                takes_over ? "" : v->receiver_error,
+                takes_over || is_stale ? "" : v->receiver_error,
                 a->server->pulse.excuse,
                 server_role(a) == ROLE_PRIMARY ? a->server->settle_warning : "",
                 a->server->log_filter.warning,

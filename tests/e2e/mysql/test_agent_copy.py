@@ -10,7 +10,7 @@ import subprocess
 
 from expect import LIMIT, run, wait_for
 from harness.selection import databases
-from mysql.servers import POLL, logs, on_both, on_mariadb
+from mysql.servers import POLL, has_told, logs, on_both, on_mariadb
 from mysql.steps import evidence_of, fail_over, insert, numbers_in, wait_reason
 
 
@@ -280,6 +280,19 @@ def test_copy_that_fails_costs_nothing(w):
 
     a2.run("clone", 1, primary=one.member())
     w.caught_up(one, two)
+
+
+@databases(long=["mariadb"])
+def test_clone_over_an_empty_log_index_has_nothing_to_save(w):
+    one, a1, _ = w.primary()
+    a1.run("slots", 1)
+    two = w.nodes[1]
+    two.sow()
+    os.truncate(os.path.join(two.data, "mysql-bin.index"), 0)
+    a2 = two.start_agent()
+    a2.wait_status(state="down")
+    a2.run("clone", 1, primary=one.member())
+    assert not has_told(a2, "cannot identify")
 
 
 @databases(long=["mariadb"])

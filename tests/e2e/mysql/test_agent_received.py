@@ -145,6 +145,25 @@ def test_standby_that_has_filtered_is_unhealthy_until_it_is_cloned(w):
 
 
 @databases(long=["mariadb"])
+def test_filtered_transaction_is_not_blamed_on_a_lock(w):
+    one, _, two, agent = w.pair()
+    two.sql("STOP REPLICA; SET GLOBAL replicate_wild_ignore_table = 'test.%'; START REPLICA")
+    wait_for("the mark", lambda: is_marked(two))
+    insert(one, 1)
+    wait_for("the cause", lambda: "filter may have dropped" in agent.status()["proofs"]["replay"]["text"])
+
+
+@databases(long=["mariadb"])
+def test_frozen_standby_does_not_complain_of_the_old_master(w):
+    one, _, two, agent = w.pair()
+    kill(one)
+    two.sql("STOP REPLICA; START REPLICA")
+    wait_reason(agent, "Can't connect to", healthy=True)
+    agent.run("freeze", 1)
+    assert "Can't connect to" not in agent.status().get("reason", "")
+
+
+@databases(long=["mariadb"])
 def test_standby_that_ignores_its_masters_id_cannot_take_over(w):
     one, _, two, agent = w.pair()
     change = "STOP SLAVE; CHANGE MASTER TO ignore_server_ids = (%s); START SLAVE"

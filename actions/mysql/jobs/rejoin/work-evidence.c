@@ -214,6 +214,14 @@ static int save(struct evidence *e)
         return 0;
 }
 
+/* The index is empty for a moment while a server starts with a binary log for the first time. */
+static bool lists_logs(const char *index)
+{
+        struct stat st;
+
+        return stat(index, &st) == 0 && st.st_size > 0;
+}
+
 static int find_and_save(struct work *w)
 {
         _cleanup_(sql_closep) MYSQL *there = NULL;
@@ -223,7 +231,7 @@ static int find_and_save(struct work *w)
         int r;
 
         r = options_read(w, &o);
-        if (r < 0 || !o.has_log || !file_exists(o.log_index))
+        if (r < 0 || !o.has_log || !lists_logs(o.log_index))
                 return r;
         r = sql_connect_member(w, &w->order.primary, &there);
         if (r == 0)
