@@ -5,6 +5,7 @@
 
 #include "daemon/failoverctl/ctl.h"
 #include "daemon/failoverctl/machine/manager.h"
+#include "daemon/problems/problems.h"
 #include "election/base/outcome.h"
 
 #define MOVE_TIMEOUT (90 * USEC_PER_SEC) /* longer than the order itself lives */
@@ -13,6 +14,7 @@
 #define POLL_INTERVAL (50 * USEC_PER_MSEC)
 #define RESULT_GRACE (2 * USEC_PER_SEC)
 #define FIGURE_INTERVAL (10 * USEC_PER_SEC)
+#define UNHEALTHY_MAX (10 * USEC_PER_SEC) /* of a restarted standby that is no longer rejoining */
 
 /* An order that is being carried out, as this program follows it. */
 struct waiting {
@@ -28,6 +30,7 @@ struct waiting {
         int64_t said; /* number of the agent's last line that was shown */
         bool is_open; /* the cursor stands behind a figure that will be replaced */
         usec_t figure_at; /* when one was last shown */
+        usec_t unhealthy_since; /* of the restarted database, or 0 */
 };
 
 static void service_url(char url[static CTL_URL_SIZE], const char *service, const char *verb)
@@ -432,6 +435,26 @@ static bool has_failed(const struct waiting *w, const json_t *service, char text
         return true;
 }
 
+/* The restart is over, but waiting will not make the standby healthy. */
+static bool stays_unhealthy(struct waiting *w, const json_t *status, const json_t *service,
+                            char text[static 256])
+{
+        const char *here = ctl_string(status, "node");
+        const json_t *node = node_of(service, here);
+        const char *reason = ctl_string(node, "reason");
+
+        if (!has_succeeded(w, service) || strcmp(ctl_string(node, "database"), "running") != 0 ||
+            ctl_bool(node, "healthy") || problems_node_has(node, CONDITION_REJOINING)) {
+                w->unhealthy_since = 0;
+                return false;
+        }
+        if (w->unhealthy_since == 0)
+                w->unhealthy_since = ctl_now();
+        (void)snprintf(text, 256, "the database on %s has restarted, but is unhealthy%s%s", here,
+                       reason[0] ? ": " : "", reason);
+        return ctl_now() - w->unhealthy_since >= UNHEALTHY_MAX;
+}
+
 /* A figure stays on its line on a terminal, and comes seldom elsewhere. */
 static void show_figure(struct waiting *w, const char *text)
 {
@@ -489,6 +512,8 @@ static enum ctl_exit follow_set_up(struct waiting *w, is_set_up *is_done)
                 show_progress(w, service);
                 done = service && has_succeeded(w, service) && is_done(a.body, service, text);
                 failed = !done && service && has_failed(w, service, text);
+                if (!done && !failed && service && is_done == is_restarted_here)
+                        failed = stays_unhealthy(w, a.body, service, text);
                 ctl_answer_done(&a);
                 if (done || failed)
                         return print_end(w, done ? CTL_YES : CTL_NO, text);

@@ -170,6 +170,8 @@ def standby_filters_a_database(lab, master, standby):
     standby.sql("STOP REPLICA; %s; START REPLICA" % (change % "shop"))
     yield
     standby.sql("STOP REPLICA; %s; START REPLICA" % (change % ""))
+    said = standby.ctl("restart", SERVICE, check=False)
+    check("has restarted, but is unhealthy: it has replicated through a filter" in said, said)
     standby.ctl("clone", SERVICE)
 
 
