@@ -14,7 +14,7 @@ enum condition {
         CONDITION_RESTART = 1 << 6, /* an operator's restart of its database is running normally */
         CONDITION_SWITCHOVER = 1 << 7, /* likewise a switchover away from it */
         CONDITION_HOOK_UNUSABLE = 1 << 8, /* the program of a hook cannot be started */
-        CONDITION_PROMOTION_WOULD_FAIL = 1 << 9, /* because it needs that hook. For people only */
+        CONDITION_PROMOTION_WOULD_FAIL = 1 << 9, /* that hook is needed; bars only a switchover */
         CONDITION_LAST = CONDITION_PROMOTION_WOULD_FAIL,
 };
 

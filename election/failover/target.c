@@ -41,6 +41,9 @@ static bool is_fit(const struct failover *f, const struct failover_view *v,
             r->elastic.state == FAILOVER_ELASTIC_UNKNOWN)
                 return object(ret_why_not, "%s could not move the elastic IP: %s", name,
                               r->elastic.reason);
+        if (order_is_current(v, FAILOVER_ORDER_SWITCHOVER) &&
+            (r->conditions & CONDITION_PROMOTION_WOULD_FAIL))
+                return object(ret_why_not, "%s cannot take over: %s", name, r->checks.problem);
         if (!f->config.has_database)
                 return true;
         if (!r->streaming || r->upstream != f->config.self)

@@ -555,6 +555,22 @@ static void switchover_gives_the_lease_only_when_the_target_has_everything(void 
         failover_free(w.f);
 }
 
+static void switchover_to_a_node_without_its_hook_is_refused(void **state)
+{
+        struct world w;
+
+        (void)state;
+        make_master(&w);
+        w.view.reports[2].conditions = CONDITION_PROMOTION_WOULD_FAIL;
+        strcpy(w.view.reports[2].checks.problem, "no hook");
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100 };
+        look(&w);
+        assert_int_equal(failover_state(w.f), FAILOVER_MASTER);
+        assert_string_equal(find(&w, FAILOVER_END_ORDER)->text,
+                            "refused: db2 cannot take over: no hook");
+        failover_free(w.f);
+}
+
 static void switchover_is_undone_when_the_target_stays_behind(void **state)
 {
         struct world w;
@@ -1589,6 +1605,7 @@ int main(void)
                 cmocka_unit_test(paused_master_is_left_alone_but_for_its_lease),
                 cmocka_unit_test(database_that_was_restarted_in_a_pause_has_a_moment_to_be_seen),
                 cmocka_unit_test(switchover_gives_the_lease_only_when_the_target_has_everything),
+                cmocka_unit_test(switchover_to_a_node_without_its_hook_is_refused),
                 cmocka_unit_test(switchover_is_undone_when_the_target_stays_behind),
                 cmocka_unit_test(switchover_whose_target_is_lost_early_closes_nothing),
                 cmocka_unit_test(switchover_counts_as_planned_until_it_hangs_or_fails),
