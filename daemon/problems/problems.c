@@ -54,7 +54,7 @@ static const struct {
         [PROBLEM_UNPROTECTED]         = { "unprotected",         WARNING,  "bring a standby back" },
         [PROBLEM_TOO_FEW_STANDBYS]    = { "too_few_standbys",    WARNING,  "bring a standby back, or lower sync_standbys" },
         [PROBLEM_ONE_SITE]            = { "one_site",            WARNING,  "bring back a standby at another site" },
-        [PROBLEM_SYNC_BYPASSED]       = { "sync_bypassed",       WARNING,  "correct the setting, or stop the client or tool that causes this" },
+        [PROBLEM_SYNC_BYPASSED]       = { "sync_bypassed",       WARNING,  "correct the setting or stop the client; if it was repaired already, find out what changed it" },
         [PROBLEM_REPLICATION_DIFFERS] = { "replication_differs", WARNING,  "give all members the same options, and reload them" },
 
         [PROBLEM_ADDRESS]             = { "address",             BY_ROLE,  "check the network interface on that node" },

@@ -9,7 +9,7 @@ static const struct {
         const char *failure, *claim; /* both follow "the database on NODE" */
 } kinds[PROOF_KINDS] = {
         [PROOF_COMMIT]      = { PROBLEM_COMMIT_FAILS,     "fails a test commit",          "completes commits" },
-        [PROOF_SETTINGS]    = { PROBLEM_SETTINGS_INVALID, "has settings that do not load", "has settings that load" },
+        [PROOF_SETTINGS]    = { PROBLEM_SETTINGS_INVALID, "has unusable settings",       "has settings that load" },
         [PROOF_CREDENTIALS] = { PROBLEM_CREDENTIALS_FAIL, "could not rejoin the master",  "can log in to the master" },
         [PROOF_REPLAY]      = { PROBLEM_REPLAY_STALLED,   "does not apply what it receives", "applies what it receives" },
         [PROOF_PROMOTION]   = { PROBLEM_CANNOT_PROMOTE,   "is not ready for a promotion", "could be promoted" },

@@ -36,9 +36,15 @@ static void print_promise(const json_t *replication, const char *indent)
 static void print_loss(const json_t *loss, const char *indent)
 {
         int64_t amount = ctl_number(loss, "amount");
+        bool is_unfit = json_is_false(json_object_get(loss, "eligible"));
         char text[32];
 
-        if (json_is_false(json_object_get(loss, "eligible")))
+        /* The position of an unfit standby does not prove that it has the data. */
+        if (is_unfit && (amount == 0 || ctl_bool(loss, "promised"))) {
+                printf("%s%s cannot take over now.\n", indent, ctl_string(loss, "node"));
+                return;
+        }
+        if (is_unfit)
                 printf("%s%s cannot take over now. It lacks ", indent, ctl_string(loss, "node"));
         else
                 printf("%sA failover to %s would lose ", indent, ctl_string(loss, "node"));
