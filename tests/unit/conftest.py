@@ -20,9 +20,12 @@ VALGRIND_SIZES = {"RAFT_SEEDS": "20", "WAL_SEEDS": "10", "NODE_SNAPSHOT_TESTS": 
 SYSCTL_REFUSED = re.compile(r"/proc/sys/net/\S+: Read-only file system|^sysctl: .*key", re.M)
 
 TIMING = {
+    "test-failoverctl-guard": ["the_deadline_ends_the_command_with_term", "a_stopped_command_is_ended",
+                               "a_confirmed_renewal_moves_the_deadline"],
     "test-netlink-socket": ["silent_kernel_is_waited_for_only_so_long"],
     "test-netlink-vip": ["kernel_removes_what_nobody_renews", "renewed_address_never_vanishes",
                          "route_of_the_network_ends_with_the_address"],
+    "test-system-timer": ["timer_fires_at_its_instant_and_not_before"],
 }
 
 

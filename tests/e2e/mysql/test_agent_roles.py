@@ -3,6 +3,8 @@
 import os
 import signal
 
+import pytest
+
 from agents import free_port
 from expect import wait_for
 from harness.selection import databases
@@ -29,6 +31,7 @@ def test_position_behind_a_demotion_is_final(w):
     w.caught_up(one, two)
 
 
+@pytest.mark.timing  # the server must be stopped before the agent gives the statement up
 @on_both
 def test_read_only_that_does_not_return_is_not_trusted(w):
     node, agent, _ = w.primary()

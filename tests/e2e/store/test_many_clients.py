@@ -29,7 +29,7 @@ def who_asks_gets_through(store):
     for path in ("/health", "/readiness", "/liveness", "/version"):
         equal(ask(store.address, "GET", path, timeout=PATIENCE)[0], 200, path)
     store.ctl("set", "/by-hand", "1", timeout=PATIENCE)
-    store.ctl("status", timeout=PATIENCE)
+    wait_for("a good status", lambda: "All is well" in store.ctl("status", check_status=False, timeout=PATIENCE))
 
 
 def people_wait_there_all_the_same(store):
