@@ -196,7 +196,7 @@ static int run(struct observer *o)
         o->tick = o->base ? event_new(o->base, -1, EV_PERSIST, on_tick, o) : NULL;
         if (!o->tick)
                 return -ENOMEM;
-        r = session_new(o->base, &o->settings, &session_events, o, &o->session);
+        r = session_new(o->base, &o->settings, NULL, &session_events, o, &o->session);
         if (r == 0)
                 r = link_new_between(o->base, STDIN_FILENO, STDOUT_FILENO, &link_events, o,
                                      &o->link);

@@ -33,6 +33,7 @@ enum {
 struct session {
         struct event_base *base;
         const struct settings *settings;
+        const char *setup;
         struct session_events events;
         void *userdata;
         struct admin_login admin;
@@ -221,7 +222,7 @@ static void on_timeout(evutil_socket_t fd, short what, void *userdata)
         lose(s, -ETIMEDOUT);
 }
 
-int session_new(struct event_base *base, const struct settings *settings,
+int session_new(struct event_base *base, const struct settings *settings, const char *setup,
                 const struct session_events *events, void *userdata, struct session **ret)
 {
         _cleanup_(session_freep) struct session *s = NULL;
@@ -229,9 +230,11 @@ int session_new(struct event_base *base, const struct settings *settings,
         s = malloc(sizeof(*s));
         if (!s)
                 return -ENOMEM;
-        *s = (struct session){
-                .base = base, .settings = settings, .events = *events, .userdata = userdata
-        };
+        *s = (struct session){ .base = base,
+                               .settings = settings,
+                               .setup = setup,
+                               .events = *events,
+                               .userdata = userdata };
         s->timeout = event_new(base, -1, 0, on_timeout, s);
         if (!s->timeout)
                 return -ENOMEM;
@@ -276,7 +279,7 @@ void session_ensure(struct session *s)
                 return;
         s->mysql = mysql_init(NULL);
         if (!s->mysql || mysql_options(s->mysql, MYSQL_OPT_NONBLOCK, 0) != 0 ||
-            mysql_options(s->mysql, MYSQL_INIT_COMMAND, SESSION_SETUP) != 0 ||
+            (s->setup && mysql_options(s->mysql, MYSQL_INIT_COMMAND, s->setup) != 0) ||
             event_add(s->timeout, &tv) < 0) {
                 drop(s);
                 return;

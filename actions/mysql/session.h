@@ -34,8 +34,11 @@ struct session_events {
         void (*on_lost)(void *userdata); /* was connected, and is no more */
 };
 
-/* Does not connect yet. @s must outlive the session. Returns 0 or -ENOMEM. */
-int session_new(struct event_base *base, const struct settings *s,
+/*
+ * Does not connect yet. Each connection first runs @setup, unless that is NULL. @s and @setup must
+ * outlive the session. Returns 0 or -ENOMEM.
+ */
+int session_new(struct event_base *base, const struct settings *s, const char *setup,
                 const struct session_events *events, void *userdata, struct session **ret);
 
 void session_free(struct session *s);

@@ -371,7 +371,7 @@ int view_init(struct agent *a)
         struct server *s = a->server;
         int r;
 
-        r = session_new(a->base, &a->settings, &events, a, &s->watching);
+        r = session_new(a->base, &a->settings, SESSION_SETUP, &events, a, &s->watching);
         if (r < 0)
                 return r;
         s->pulse.retry = event_new(a->base, -1, 0, on_retry, a);

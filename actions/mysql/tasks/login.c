@@ -40,7 +40,8 @@ int login_init(struct agent *a)
 {
         const struct session_events events = { .on_ready = on_ready };
 
-        return session_new(a->base, &a->settings, &events, a, &a->server->login.session);
+        return session_new(a->base, &a->settings, SESSION_SETUP, &events, a,
+                           &a->server->login.session);
 }
 
 void login_done(struct agent *a)

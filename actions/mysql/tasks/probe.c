@@ -86,7 +86,8 @@ int probe_init(struct agent *a)
 {
         const struct session_events none = { 0 };
 
-        return session_new(a->base, &a->settings, &none, a, &a->server->probe.session);
+        return session_new(a->base, &a->settings, SESSION_SETUP, &none, a,
+                           &a->server->probe.session);
 }
 
 void probe_done(struct agent *a)
