@@ -214,6 +214,8 @@ static void on_answer(const PGresult *result, int error, const char *why, void *
         bool ok = view_take(a, result, session_asked(a->server->watching));
 
         a->server->pulse.late = error == -ETIMEDOUT;
+        if (ok)
+                a->server->pulse.probe_busy = false; /* the last probe may date from the start */
         if (a->watch.state != WATCH_ALIVE)
                 return;
         if (!ok)

@@ -53,6 +53,7 @@ def test_long_drop_of_the_database_is_no_illness(w):
     # A busy machine needs some time for a new session, too.
     agent.send(node.hello(health_timeout_usec=2000000, health_interval_usec=1000000))
     node.sql("CREATE DATABASE app")
+    agent.run("checkpoint", 1)  # so that the checkpointer is not stopped within the promotion's, holding a lock
     checkpointer = int(node.sql("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'"))
     began = clock()
     os.kill(checkpointer, signal.SIGSTOP)

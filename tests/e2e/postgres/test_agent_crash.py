@@ -104,6 +104,7 @@ def test_killed_agent_takes_its_programs_along(w):
     a1.run("slots", 1)
     two = w.nodes[1]
     a2 = two.start_agent()
+    a1.run("checkpoint", 1)  # so that the checkpointer is not stopped within the promotion's, holding a lock
     checkpointer = int(one.sql("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'"))
     os.kill(checkpointer, signal.SIGSTOP)  # the copy cannot finish
     a2.begin("clone", 1, primary=one.member())
