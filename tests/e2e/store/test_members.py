@@ -225,16 +225,19 @@ def test_member_that_was_away_finds_a_leader_it_has_never_heard_of(lab):
         store = lab.another("s%d" % i, 60 + i)
         lab.join(store, lab.leader())
         wait_for("%s to vote" % store.name, lambda s=store: s.name in voters(lab))
-    for _ in range(20):
-        leader = lab.leader()
-        if leader not in old:
-            break
+    leader = lab.leader()
+    if leader in old:
+        other, = [s for s in old if s is not leader]
+        other.kill()
+        put(leader, "/missed", "yes")  # without this entry, the other old member cannot win an election
         leader.freeze()
         try:
+            other.start()
             wait_for("another leader", lambda: any(s.leads() for s in lab.stores if s is not leader), poll=0.05)
         finally:
             leader.thaw()
         lab.wait_ready()
+        leader = lab.leader()
     check(leader not in old, "only the old ones lead")
     put(leader, "/while/away", "yes")
     away.start()
