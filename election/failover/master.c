@@ -77,13 +77,20 @@ static void campaign(struct failover *f, const struct failover_view *v)
         set_deadline(f, v, f->config.ttl / 2);
 }
 
+/* A new agent finds a running server before it learns the server's role. */
+static bool is_known_not_to_be_primary(const struct failover_report *r)
+{
+        if (r->database == FAILOVER_DATABASE_RUNNING || r->database == FAILOVER_DATABASE_STARTING)
+                return r->role == FAILOVER_ROLE_STANDBY;
+        return r->database != FAILOVER_DATABASE_UNKNOWN && r->role != FAILOVER_ROLE_PRIMARY;
+}
+
 static void promote(struct failover *f, const struct failover_view *v)
 {
         const struct failover_report *own = own_report(f, v);
 
         /* Without a campaign, the process before this one had the lease: was it through with it? */
-        if (!f->cause[0] && own->database != FAILOVER_DATABASE_UNKNOWN &&
-            own->role != FAILOVER_ROLE_PRIMARY)
+        if (!f->cause[0] && is_known_not_to_be_primary(own))
                 set_cause(f, FAILOVER_CAUSE_UNKNOWN, CHANGE_AFTER_RESTART);
         care_drop(f);
         f->apart_since = INSTANT_NEVER;

@@ -1277,6 +1277,24 @@ static void master_that_is_taken_up_again_makes_no_history(void **state)
         failover_free(w.f);
 }
 
+static void role_that_is_not_known_yet_makes_no_history(void **state)
+{
+        struct world w;
+
+        (void)state;
+        setup(&w);
+        w.view.reports[1] = primary(20, 5000);
+        w.view.reports[1].role = FAILOVER_ROLE_NONE;
+        have_lease(&w);
+        look(&w);
+        end_step(&w, FAILOVER_STEP_PROMOTE, true, 0);
+        w.view.reports[1] = primary(20, 5000);
+        end_step(&w, FAILOVER_STEP_ADDRESS_ADD, true, 0);
+        assert_int_equal(failover_state(w.f), FAILOVER_MASTER);
+        assert_null(find(&w, FAILOVER_HISTORY));
+        failover_free(w.f);
+}
+
 static void promotion_that_a_restart_interrupted_is_completed_in_the_history(void **state)
 {
         struct world w;
@@ -1637,6 +1655,7 @@ int main(void)
                 cmocka_unit_test(order_is_done_only_if_its_target_became_master),
                 cmocka_unit_test(switchover_waits_for_the_end_that_nobody_told),
                 cmocka_unit_test(master_that_is_taken_up_again_makes_no_history),
+                cmocka_unit_test(role_that_is_not_known_yet_makes_no_history),
                 cmocka_unit_test(promotion_that_a_restart_interrupted_is_completed_in_the_history),
                 cmocka_unit_test(forced_takeover_by_what_stays_unfit_is_refused),
                 cmocka_unit_test(second_best_waits_its_turn_for_the_first_grant),
