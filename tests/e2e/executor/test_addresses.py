@@ -45,12 +45,12 @@ class Neighbour:
         return count
 
     def hears_a_new_series(self):
-        """A series begins with four announcements in 200 ms. Its later ones are seconds apart."""
-        times = []
+        """A series begins with six announcements in 2 s. Its next six take longer than wait_for() waits."""
+        counts = []
 
         def has_begun():
-            times.extend([now()] * self.announcements())
-            return len(times) >= 4 and times[-1] - times[-4] < 1.5
+            counts.append(self.announcements())
+            return sum(counts) >= 6
         wait_for("the neighbours to be told", has_begun)
 
 

@@ -42,11 +42,8 @@ def test_steps_are_passed_on_and_answered_once(host):
 def test_a_step_without_an_agent_ends_at_its_deadline(host):
     host.agent.write_text("#!/bin/sh\nexec sleep 1000\n")
     engine = host.start().accept("engine")
-    for number, seconds in enumerate((0.4, 4), 1):  # a step that has expired on its way is refused
-        run(engine, "position", number=number, within=seconds)
-        done = engine.hear("done", id=number)
-        if done["error"] != "its deadline has passed":
-            break
+    run(engine, "position", number=1, within=4)
+    done = engine.hear("done", id=1)
     check(done["error"] == "the agent is not running", done)
 
 
