@@ -130,6 +130,15 @@ def masters(lab):
     return [words[2] for words in lines if words[1] == "epoch"]
 
 
+def nobody_complains(lab, *expected):
+    """Except about the agents that we have ended."""
+    allowed = "|".join(["the agent of orders has ended", *expected])
+    for node in lab.nodes.values():
+        for line in node.log().splitlines():
+            if re.search(r"\] (warning|error|ALARM):", line) and not re.search(allowed, line):
+                raise Failure("%s says: %s" % (node.name, line))
+
+
 def replace_members(lab, old, new):
     observer = Observer(lab, patience_msec=5000)
     before = masters(lab)
@@ -139,6 +148,7 @@ def replace_members(lab, old, new):
     equal(masters(lab), before, "epochs of masters behind replacements")
     errors = [line for line in observer.client.lines if line.startswith("error")]
     equal(errors, [], "what the client complains about")
+    nobody_complains(lab)
     for _ in range(2):  # from old to new, and back
         fit_pair(lab)[0].ctl("switchover", SERVICE)
     replace(lab, lab.db1, new, signal.SIGKILL)
@@ -147,16 +157,6 @@ def replace_members(lab, old, new):
     observer.check_one_writer(2)
     acks = [a for w in [*observer.local.values(), observer.client] for a in w.acks()]
     equal(lab.missing(acks), [], "acknowledged writes that are missing")
-
-
-def nobody_complains(lab):
-    """But about the agents that we have ended, and about a standby that was slow to return and is fit again."""
-    fit_pair(lab)
-    expected = "the agent of orders has ended|a failover is not possible"
-    for node in lab.nodes.values():
-        for line in node.log().splitlines():
-            if re.search(r"\] (warning|error|ALARM):", line) and not re.search(expected, line):
-                raise Failure("%s says: %s" % (node.name, line))
 
 
 def old_commands_work(lab, old):
@@ -179,5 +179,6 @@ def old_commands_work(lab, old):
 @pytest.mark.own_lab
 def test_members_are_replaced(lab, old_build, build):
     replace_members(lab, old_build, build)
-    nobody_complains(lab)
+    fit_pair(lab)
+    nobody_complains(lab, "a failover is not possible: no standby is ready")  # while a former master rejoins
     old_commands_work(lab, old_build)
