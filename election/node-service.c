@@ -25,7 +25,7 @@ static bool is_outdated(const struct node *n, const struct node_service *s)
         return instant_reached(instant_after(s->status_at, 2 * USEC_PER_SEC), n->now);
 }
 
-/* Databases that do not run, or whose disk fails, are no matter of health; see master.c. */
+/* Databases that do not run, or whose disk fails, are no matter of health; see triggers.c. */
 static bool is_unhealthy(const struct node_service *s)
 {
         const struct node_database_status *d = &s->status;

@@ -1,0 +1,247 @@
+/* The reasons for which a master hands over, and the target's progress while it does. */
+#include "election/failover/moves.h"
+
+/* The old master is about to follow, or streams already and is known to be healthy only after some looks. */
+static bool order_may_wait(struct failover *f, const struct failover_view *v)
+{
+        struct instant limit;
+
+        if (f->order_seen != v->order.id || f->order_seen_at.usec == 0)
+                f->order_seen_at = v->now;
+        f->order_seen = v->order.id;
+        limit = instant_after(f->order_seen_at, FAILOVER_ORDER_PATIENCE);
+        if (instant_reached(limit, v->now) || !target_is_rejoining(f, v, v->order.target))
+                return false;
+        f->wake = instant_earlier(f->wake, limit);
+        return true;
+}
+
+bool look_at_order(struct failover *f, const struct failover_view *v)
+{
+        node_id target = v->order.target;
+        char why_not[FAILOVER_REASON_SIZE];
+
+        if (f->state != FAILOVER_MASTER || v->order.type == FAILOVER_ORDER_NONE ||
+            v->order.epoch != v->epoch || f->order_answered == v->order.id)
+                return false;
+        if (!(target == NODE_NOBODY ? target_find(f, v, &target, why_not)
+                                    : target_is_fit(f, v, target, why_not))) {
+                if (!order_may_wait(f, v))
+                        end_order(f, v, OUTCOME_REFUSED, "%s", why_not);
+                return false;
+        }
+        f->target = target;
+        f->is_ordered = true;
+        return happen(f, v, MASTER_ORDERED, "");
+}
+
+/* A standby that is never promoted by itself does not become master because this machine is stopped. */
+static bool may_hand_over(const struct failover *f, const struct failover_view *v)
+{
+        return f->config.automatic || v->drain == FAILOVER_DRAIN_MOVE;
+}
+
+/* One hand-over is tried for each drain: it costs an outage, also where it has to be undone. */
+bool look_at_drain(struct failover *f, const struct failover_view *v)
+{
+        char why_not[FAILOVER_REASON_SIZE] = "the service is in manual mode";
+        bool is_new = f->drain_tried != v->drain_id;
+
+        if (f->state != FAILOVER_MASTER || v->drain == FAILOVER_DRAIN_NONE)
+                return false;
+        if (is_new)
+                f->stays[0] = '\0';
+        if (v->paused) {
+                set_stays(f, "the service is paused");
+                return false;
+        }
+        f->is_ordered = false;
+        if (is_new && may_hand_over(f, v) && target_find(f, v, &f->target, why_not)) {
+                f->drain_tried = v->drain_id;
+                return happen(f, v, MASTER_DRAINED, "");
+        }
+        if (!f->stays[0])
+                set_stays(f, "%s", why_not);
+        f->target = NODE_NOBODY;
+        return v->drain == FAILOVER_DRAIN_STOP && happen(f, v, MASTER_STOPPED, f->stays);
+}
+
+/*
+ * The old master starts its database with the new programs. Standbys have been restarted before, where they
+ * had old ones, too.
+ */
+bool look_at_upgrade(struct failover *f, const struct failover_view *v)
+{
+        char why_not[FAILOVER_REASON_SIZE];
+        node_id target;
+
+        if (f->state != FAILOVER_MASTER || !own_report(f, v)->outdated) {
+                f->upgrade_at = INSTANT_NEVER;
+                return false;
+        }
+        if (v->paused || !f->config.upgrade_restart || !f->config.automatic)
+                return false;
+        if (f->upgrade_at.usec == 0)
+                f->upgrade_at = instant_after(v->now, FAILOVER_UPGRADE_PAUSE);
+        if (!instant_reached(f->upgrade_at, v->now)) {
+                f->wake = instant_earlier(f->wake, f->upgrade_at);
+                return false;
+        }
+        if (!target_find(f, v, &target, why_not) || v->reports[target].outdated)
+                return false;
+        f->target = target;
+        f->is_ordered = false;
+        return happen(f, v, MASTER_OUTDATED, "");
+}
+
+/* A step may have failed before the hands took it up: then the addresses do not come when their obstacle goes. */
+void ask_for_addresses_again(struct failover *f, const struct failover_view *v)
+{
+        if (v->has_addresses)
+                f->addresses_again = INSTANT_NEVER;
+        if (f->addresses_again.usec == INSTANT_NEVER.usec || f->state != FAILOVER_MASTER || v->has_address_problem ||
+            f->plan_step != 0 || f->restart != RESTART_NONE)
+                return;
+        if (instant_reached(f->addresses_again, v->now))
+                plan_addresses(f, v);
+        else
+                f->wake = instant_earlier(f->wake, f->addresses_again);
+}
+
+/* The hands go on trying to put the addresses back. Whoever can have them at once is better. */
+bool look_at_addresses(struct failover *f, const struct failover_view *v)
+{
+        char why_not[FAILOVER_REASON_SIZE];
+        node_id target;
+
+        if (!v->unaddressed && !own_report(f, v)->elastic.is_stuck) {
+                f->unaddressed_until = INSTANT_NEVER;
+                f->address_patience = FAILOVER_ADDRESS_PATIENCE;
+                return false;
+        }
+        if (f->state != FAILOVER_MASTER || v->paused || !f->config.automatic)
+                return false;
+        if (f->unaddressed_until.usec == 0)
+                f->unaddressed_until = instant_after(v->now, f->address_patience);
+        if (!instant_reached(f->unaddressed_until, v->now)) {
+                f->wake = instant_earlier(f->wake, f->unaddressed_until);
+                return false;
+        }
+        if (v->unaddressed ? !target_find(f, v, &target, why_not) : !target_find_for_elastic(f, v, &target))
+                return false;
+        f->unaddressed_until = INSTANT_NEVER;
+        f->address_patience = backoff_next(f->address_patience, FAILOVER_ADDRESS_PATIENCE_MAX);
+        f->target = target;
+        f->is_ordered = false;
+        f->yielded = FAILOVER_CAUSE_ADDRESS;
+        return happen(f, v, MASTER_UNADDRESSED, v->unaddressed ? own_report(f, v)->reason : own_report(f, v)->elastic.reason);
+}
+
+bool look_at_health(struct failover *f, const struct failover_view *v)
+{
+        char why_not[FAILOVER_REASON_SIZE];
+        node_id target;
+
+        health_tell(f, v);
+        if (!health_is_lost(f, v) || !target_find(f, v, &target, why_not))
+                return false;
+        health_moves(f, v);
+        f->target = target;
+        f->is_ordered = false;
+        f->yielded = FAILOVER_CAUSE_UNHEALTHY;
+        return happen(f, v, MASTER_UNHEALTHY, own_report(f, v)->reason);
+}
+
+bool look_at_checks(struct failover *f, const struct failover_view *v)
+{
+        if (!health_yields(f, v, &f->target))
+                return false;
+        f->is_ordered = false;
+        f->yielded = FAILOVER_CAUSE_CHECK;
+        return happen(f, v, MASTER_UNHEALTHY, own_report(f, v)->checks.problem);
+}
+
+/* In what way the target of a hand-over cannot be the next master any more; NULL if it can. */
+static const char *target_trouble(const struct failover *f, const struct failover_view *v)
+{
+        const struct failover_report *r = &v->reports[f->target];
+        struct instant grace = instant_after(f->closed_at, FAILOVER_TARGET_GRACE);
+
+        if (!rank_is_fresh(&f->config, v, f->target))
+                return "it stopped reporting";
+        if (!f->config.has_database || !instant_reached(f->began, r->heard))
+                return NULL;
+        if (r->database != FAILOVER_DATABASE_RUNNING)
+                return "its database is not running";
+        /* We have closed: what it does not receive now, it never will. */
+        if (f->plan_done && !r->streaming && position_missing(&r->position, &f->closed) > 0 &&
+            instant_reached(grace, r->heard))
+                return "it is not streaming";
+        /* How far a server was that did not end cleanly, nobody will tell, and a stop has no time to wait. */
+        if (f->plan_done && is_stopping(f, v) && !position_says_how_far(&f->closed))
+                return "this node's final position is not known";
+        return NULL;
+}
+
+/*
+ * Without knowing where the stop ended, nobody can say that the target has everything; and what it
+ * said before the stop does not show that it still lives.
+ */
+static bool target_has_everything(const struct failover *f, const struct failover_view *v)
+{
+        const struct failover_report *r = &v->reports[f->target];
+
+        if (!f->config.has_database || order_forces(v, f->target))
+                return true;
+        return position_says_how_far(&f->closed) && position_missing(&r->position, &f->closed) == 0 &&
+               instant_reached(f->closed_at, r->heard);
+}
+
+/* Whether clients are still served in a hand-over. */
+static bool is_serving(const struct failover *f)
+{
+        return f->plan.current < f->plan.n &&
+               (f->plan.steps[f->plan.current] == FAILOVER_STEP_CHECKPOINT ||
+                f->plan.steps[f->plan.current] == FAILOVER_STEP_BEFORE_DEMOTE);
+}
+
+bool look_at_target(struct failover *f, const struct failover_view *v)
+{
+        const char *trouble;
+
+        if (f->state != FAILOVER_SWITCHING || f->target == NODE_NOBODY)
+                return false;
+        trouble = target_trouble(f, v);
+        if (trouble && is_serving(f))
+                return happen(f, v, MASTER_TARGET_LOST, trouble);
+        if (trouble && is_stopping(f, v)) {
+                set_stays(f, "%s was to take over: %s", failover_member(&f->config, f->target), trouble);
+                f->target = NODE_NOBODY;
+                return true;
+        }
+        if (trouble)
+                return happen(f, v, MASTER_TIMED_OUT, trouble);
+        return f->plan_done && target_has_everything(f, v) && happen(f, v, MASTER_TARGET_READY, "");
+}
+
+/* The database closes when its standbys have everything, so it may be the target that holds it up. */
+static bool target_is_behind(const struct failover *f, const struct failover_view *v)
+{
+        return f->plan_done || position_missing(&v->reports[f->target].position, &own_report(f, v)->position) > 0;
+}
+
+/* A stop goes on when the time for one thing is over; an order is given up as long as that costs nothing. */
+bool look_at_late_handover(struct failover *f, const struct failover_view *v)
+{
+        if (!is_stopping(f, v))
+                return happen(f, v, is_serving(f)            ? MASTER_CHECKPOINT_LATE
+                                    : target_is_behind(f, v) ? MASTER_TIMED_OUT
+                                                             : MASTER_CLOSE_LATE, "");
+        if (is_serving(f)) {
+                f->deadline = v->drain_until;
+                plan_next(f, v);
+                return true;
+        }
+        f->target = NODE_NOBODY;
+        return f->plan_done || happen(f, v, MASTER_STEPS_FAILED, "timed out");
+}

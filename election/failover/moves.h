@@ -1,0 +1,27 @@
+/* What the table of rules shares with the files that find its events. */
+#pragma once
+
+#include "election/base/outcome.h"
+#include "election/failover/failover-internal.h"
+
+/* master.c */
+bool happen(struct failover *f, const struct failover_view *v, enum master_event event,
+            const char *detail);
+bool is_acting(const struct failover *f);
+bool is_stopping(const struct failover *f, const struct failover_view *v);
+void set_deadline(struct failover *f, const struct failover_view *v, usec_t limit);
+__attribute__((format(printf, 2, 3))) void set_stays(struct failover *f, const char *format, ...);
+__attribute__((format(printf, 4, 5))) void end_order(struct failover *f,
+                                                     const struct failover_view *v,
+                                                     enum outcome outcome, const char *format, ...);
+
+/* handover.c. Each look_at_…() returns whether it has changed what the others see. */
+bool look_at_order(struct failover *f, const struct failover_view *v);
+bool look_at_drain(struct failover *f, const struct failover_view *v);
+bool look_at_upgrade(struct failover *f, const struct failover_view *v);
+bool look_at_addresses(struct failover *f, const struct failover_view *v);
+bool look_at_health(struct failover *f, const struct failover_view *v);
+bool look_at_checks(struct failover *f, const struct failover_view *v);
+bool look_at_target(struct failover *f, const struct failover_view *v);
+bool look_at_late_handover(struct failover *f, const struct failover_view *v);
+void ask_for_addresses_again(struct failover *f, const struct failover_view *v);

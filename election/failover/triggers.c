@@ -1,0 +1,370 @@
+/* Finds the events for the table in master.c: in the view, and at the end of each step. */
+#include <assert.h>
+
+#include "election/failover/master.h"
+#include "election/failover/moves.h"
+#include "election/failover/observed.h"
+
+static bool look_at_grant(struct failover *f, const struct failover_view *v)
+{
+        if (!master_rule_for(f->state, MASTER_LEASE_OURS))
+                return false;
+        switch (sync_claim(f, v)) {
+        case CLAIM_RECORDED:
+                return happen(f, v, MASTER_LEASE_OURS, "");
+        case CLAIM_VOID:
+                return happen(f, v, MASTER_LEASE_EARLIER, "another master may have acknowledged commits meanwhile");
+        case CLAIM_PENDING:
+                break;
+        }
+        return false;
+}
+
+static bool look_at_lease(struct failover *f, const struct failover_view *v)
+{
+        bool ours = v->lease == FAILOVER_LEASE_OURS && !instant_reached(v->demote_at, v->now);
+
+        if (is_acting(f)) {
+                f->wake = instant_earlier(f->wake, v->demote_at);
+                return !ours && happen(f, v, MASTER_LEASE_ENDED, "");
+        }
+        if (ours)
+                return look_at_grant(f, v);
+        switch (v->lease) {
+        case FAILOVER_LEASE_FREE:
+                if (f->state == FAILOVER_STANDBY && !candidate_may_run(f, v))
+                        return false;
+                return happen(f, v, MASTER_LEASE_FREE, "");
+        case FAILOVER_LEASE_THEIRS:
+                return happen(f, v, MASTER_LEASE_THEIRS, "");
+        case FAILOVER_LEASE_OURS:
+        case FAILOVER_LEASE_EARLIER:
+                return happen(f, v, MASTER_LEASE_EARLIER, "");
+        case FAILOVER_LEASE_UNUSED:
+                return false;
+        }
+        return false;
+}
+
+static bool look_at_choice(struct failover *f, const struct failover_view *v)
+{
+        if (f->state == FAILOVER_STANDBY)
+                return v->lease == FAILOVER_LEASE_UNUSED && f->bootstrapped &&
+                       happen(f, v, MASTER_CHOSEN, "");
+        if (f->state != FAILOVER_CANDIDATE)
+                return false;
+        if (!candidate_may_run(f, v))
+                return happen(f, v, MASTER_TIMED_OUT, "");
+        return candidate_is_chosen(f, v) && happen(f, v, MASTER_CHOSEN, "");
+}
+
+/* In what way the database of an acting master is not what it should be; NULL if it is. */
+static const char *database_trouble(const struct failover_report *own)
+{
+        switch (own->database) {
+        case FAILOVER_DATABASE_RUNNING:
+                return NULL;
+        case FAILOVER_DATABASE_HUNG:
+                return "it hangs";
+        case FAILOVER_DATABASE_CRASHED:
+                return "it crashed";
+        case FAILOVER_DATABASE_DOWN:
+        case FAILOVER_DATABASE_STOPPING:
+                return "it was stopped";
+        case FAILOVER_DATABASE_ABSENT:
+                return "its data directory is gone";
+        case FAILOVER_DATABASE_FOREIGN:
+                return "a server of another user or version is running instead";
+        case FAILOVER_DATABASE_UNKNOWN:
+        case FAILOVER_DATABASE_STARTING:
+                return NULL;
+        }
+        return NULL;
+}
+
+/*
+ * Whoever but us starts a database gets one that accepts no writes: an administrator, a package's upgrade, or
+ * the server itself when one of its processes has crashed. Opening it is the shortest way, and what is expected
+ * of us in a pause, too.
+ */
+static bool is_to_be_opened(const struct failover_report *own)
+{
+        return own->database == FAILOVER_DATABASE_RUNNING && own->role == FAILOVER_ROLE_STANDBY;
+}
+
+/* Who pauses, restarts the database and resumes is faster than the report of the new server. */
+static bool has_just_resumed(struct failover *f, const struct failover_view *v)
+{
+        struct instant settled = instant_after(f->resumed_at, FAILOVER_RESUME_PAUSE);
+
+        if (f->resumed_at.usec == INSTANT_NEVER.usec || instant_reached(settled, v->now))
+                return false;
+        f->wake = instant_earlier(f->wake, settled);
+        return true;
+}
+
+/*
+ * Without a disk that takes writes no restart helps, and a server that is started again and again makes it worse:
+ * this node gives way to another one, or waits. Closing a server whose disk hangs is killing it, so what has been
+ * acknowledged must have arrived.
+ */
+static bool look_at_disk(struct failover *f, const struct failover_view *v)
+{
+        const struct failover_report *own = own_report(f, v);
+        bool hangs = own->disk == FAILOVER_DISK_HANGS;
+        node_id other;
+
+        if (v->paused || !f->config.automatic || !rank_finds_other(f, v, &other))
+                return false;
+        if (hangs && v->reports[other].streaming && position_missing(&v->reports[other].position, &own->position) > 0)
+                return false;
+        return happen(f, v, MASTER_DATABASE_LOST, hangs ? "its disk hangs" : "its disk accepts no writes");
+}
+
+static bool look_at_database(struct failover *f, const struct failover_view *v)
+{
+        const char *trouble;
+        node_id other;
+
+        if (f->was_paused && !v->paused)
+                f->resumed_at = v->now;
+        f->was_paused = v->paused;
+        if (f->state != FAILOVER_MASTER || !f->config.has_database)
+                return false;
+        if (own_report(f, v)->disk != FAILOVER_DISK_WELL)
+                return look_at_disk(f, v);
+        if (is_to_be_opened(own_report(f, v)))
+                return happen(f, v, MASTER_DATABASE_READ_ONLY, "");
+        if (v->paused)
+                return false;
+        trouble = database_trouble(own_report(f, v));
+        if (!trouble || has_just_resumed(f, v))
+                return false;
+        if (f->config.crash_restart || !f->config.automatic || !rank_finds_other(f, v, &other))
+                return happen(f, v, MASTER_DATABASE_RESTARTABLE, trouble);
+        return happen(f, v, MASTER_DATABASE_LOST, trouble);
+}
+
+static bool look_at_observed(struct failover *f, const struct failover_view *v)
+{
+        char why[FAILOVER_REASON_SIZE];
+
+        return observed_is_lost(f, v, why) && happen(f, v, MASTER_NOT_PRIMARY, why);
+}
+
+/* Whether the database of @node has all that was written here before the crash. */
+static bool has_all_of_ours(const struct failover *f, const struct failover_view *v, node_id node)
+{
+        const struct failover_position *own = &own_report(f, v)->position;
+        enum position_relation relation = position_compare(&v->reports[node].position, own, NULL);
+
+        return position_is_known(own) && (relation == POSITION_SAME || relation == POSITION_AHEAD);
+}
+
+/*
+ * A database that recovers will come back, with all that it had, and nobody knows when. As long as it takes nobody
+ * is served, so another one takes over, the sooner the less is lost by that.
+ */
+static bool look_at_recovery(struct failover *f, const struct failover_view *v)
+{
+        struct instant limit;
+        node_id other;
+        bool has_all;
+
+        if ((f->state != FAILOVER_MASTER && f->state != FAILOVER_RESTARTING) ||
+            own_report(f, v)->database != FAILOVER_DATABASE_STARTING) {
+                f->recovers_since = INSTANT_NEVER;
+                return false;
+        }
+        if (f->recovers_since.usec == 0)
+                f->recovers_since = v->now;
+        if (v->paused || !f->config.automatic || !rank_finds_other(f, v, &other))
+                return false;
+        has_all = has_all_of_ours(f, v, other);
+        if (!has_all && f->config.crash_restart)
+                return false;
+        limit = instant_after(f->recovers_since, has_all ? FAILOVER_RECOVERY_PATIENCE : FAILOVER_RECOVERY_PATIENCE_MAX);
+        f->wake = instant_earlier(f->wake, limit);
+        return instant_reached(limit, v->now) && happen(f, v, MASTER_RECOVERY_LONG, own_report(f, v)->reason);
+}
+
+static const struct failover_verdict *verdict_of(const struct failover_verdict *verdicts,
+                                                 unsigned n, node_id node)
+{
+        for (unsigned i = 0; i < n; i++) {
+                if (verdicts[i].node == node)
+                        return &verdicts[i];
+        }
+        return NULL;
+}
+
+static bool look_at_restart(struct failover *f, const struct failover_view *v)
+{
+        return restart_is_ready(f) && happen(f, v, MASTER_RESTART_ORDERED, "");
+}
+
+/* An order to take a free lease, here, where the database does not become fit for it. */
+static bool look_at_forced_order(struct failover *f, const struct failover_view *v)
+{
+        struct instant limit = instant_after(f->since, FAILOVER_SWITCH_LIMIT);
+        struct failover_verdict verdicts[MEMBERS_MAX];
+        const struct failover_verdict *own;
+        unsigned n;
+
+        if (f->state != FAILOVER_CANDIDATE || !order_is_current(v, FAILOVER_ORDER_FAILOVER) ||
+            v->order.target != f->config.self || f->order_answered == v->order.id)
+                return false;
+        n = failover_rank(&f->config, v, verdicts);
+        own = verdict_of(verdicts, n, f->config.self);
+        if (!own || own->eligible)
+                return false;
+        if (instant_reached(limit, v->now))
+                end_order(f, v, OUTCOME_REFUSED, "%s cannot take over: %s",
+                          failover_member(&f->config, f->config.self), own->reason);
+        else
+                f->wake = instant_earlier(f->wake, limit);
+        return false;
+}
+
+static bool look_at_steps(struct failover *f, const struct failover_view *v)
+{
+        return f->plan_done && (f->state != FAILOVER_SWITCHING || f->target == NODE_NOBODY) &&
+               happen(f, v, MASTER_STEPS_DONE, v->unaddressed ? "except for the virtual IPs" : "");
+}
+
+static bool look_at_clock(struct failover *f, const struct failover_view *v)
+{
+        if (!instant_reached(f->deadline, v->now))
+                return false;
+        if (f->state == FAILOVER_SWITCHING)
+                return look_at_late_handover(f, v);
+        return happen(f, v, MASTER_TIMED_OUT, "");
+}
+
+/* Looks at the world until nothing in it moves the state any more. */
+static void look(struct failover *f, const struct failover_view *v)
+{
+        static bool (*const looks[])(struct failover *, const struct failover_view *) = {
+                look_at_lease,    look_at_steps, look_at_target,       look_at_drain,   look_at_database, look_at_observed,
+                look_at_recovery, look_at_order, look_at_forced_order, look_at_addresses, look_at_health,
+                look_at_checks,   look_at_restart, look_at_upgrade,    look_at_clock,   look_at_choice,
+        };
+        /* A bound, not a rule: no chain of moves within one view is longer than the states. */
+        unsigned left = FAILOVER_STATES;
+        size_t i = 0;
+
+        f->wake = INSTANT_FOREVER;
+        while (i < sizeof(looks) / sizeof(looks[0])) {
+                bool moved = looks[i](f, v);
+
+                assert(!moved || left-- > 0);
+                i = moved ? 0 : i + 1;
+        }
+        ask_for_addresses_again(f, v);
+        hooks_look(f, v);
+        errant_look(f, v);
+        sync_look(f, v);
+        if (f->state == FAILOVER_STANDBY || f->state == FAILOVER_CANDIDATE)
+                care_look(f, v);
+}
+
+/* A hand-over counts its time from the first thing that clients notice. */
+static void handover_step_ended(struct failover *f, const struct failover_event *event,
+                                const struct failover_view *v, enum failover_step step)
+{
+        bool had_own_time = step == FAILOVER_STEP_CHECKPOINT || failover_step_is_hook(step);
+
+        if (had_own_time && is_stopping(f, v))
+                f->deadline = v->drain_until;
+        else if (had_own_time)
+                set_deadline(f, v, FAILOVER_SWITCH_LIMIT);
+        if (step == FAILOVER_STEP_DEMOTE) {
+                f->closed = event->position;
+                f->closed_at = v->now;
+        }
+}
+
+/*
+ * Without the checkpoint before it, the stop of a hand-over is only slower. Addresses that could not be set are tried
+ * again by the hands: to close a database for them, and to open it again, would help nobody.
+ */
+static bool may_fail(const struct failover_view *v, enum failover_step step)
+{
+        return step == FAILOVER_STEP_CHECKPOINT || step == FAILOVER_STEP_BEFORE_DEMOTE ||
+               step == FAILOVER_STEP_AFTER_DEMOTE || (step == FAILOVER_STEP_ADDRESS_ADD && v->has_address_problem);
+}
+
+/* No hook keeps the service on a node that cannot serve it, or against an operator who insists. */
+static bool may_veto(const struct failover *f, const struct failover_view *v)
+{
+        return health_is_good(f, v) && !is_stopping(f, v) && !order_forces(v, f->target);
+}
+
+static void step_ended(struct failover *f, const struct failover_event *event,
+                       const struct failover_view *v)
+{
+        bool ok = event->type == FAILOVER_EVENT_STEP_DONE;
+        enum failover_step step;
+
+        if (event->id != 0 && event->id == f->care_step) {
+                care_step_ended(f, v, ok, event->text ? event->text : "");
+                return;
+        }
+        if (event->id == 0 || event->id != f->plan_step)
+                return; /* of a plan that was dropped */
+        step = f->plan.steps[f->plan.current];
+        if (step == FAILOVER_STEP_ADDRESS_ADD)
+                f->addresses_again = ok ? INSTANT_NEVER : instant_after(v->now, FAILOVER_ADDRESS_PATIENCE);
+        if (!ok && f->restart == RESTART_PREPARING) {
+                f->plan_step = 0;
+                restart_fail(f, event->text ? event->text : "");
+                return;
+        }
+        if (!ok && step == FAILOVER_STEP_BEFORE_DEMOTE && may_veto(f, v)) {
+                f->plan_step = 0;
+                (void)happen(f, v, MASTER_VETOED, event->text ? event->text : "");
+                return;
+        }
+        if (!ok && step == FAILOVER_STEP_BEFORE_PROMOTE)
+                hooks_bar(f, v, event->text ? event->text : "");
+        if (!ok && !may_fail(v, step)) {
+                f->plan_step = 0;
+                (void)happen(f, v, MASTER_STEPS_FAILED, event->text ? event->text : "");
+                return;
+        }
+        if (!ok && instant_reached(f->deadline, v->now))
+                return; /* that is looked at next */
+        if (f->state == FAILOVER_SWITCHING)
+                handover_step_ended(f, event, v, step);
+        plan_next(f, v);
+}
+
+void failover_step(struct failover *f, const struct failover_event *event,
+                   const struct failover_view *view, struct failover_effects *ret)
+{
+        f->n_effects = 0;
+        switch (event->type) {
+        case FAILOVER_EVENT_VIEW:
+                break;
+        case FAILOVER_EVENT_STEP_DONE:
+        case FAILOVER_EVENT_STEP_FAILED:
+                step_ended(f, event, view);
+                break;
+        case FAILOVER_EVENT_CLOSED:
+                (void)happen(f, view, event->ok ? MASTER_CLOSED : MASTER_UNPROVED,
+                             event->text ? event->text : "");
+                break;
+        case FAILOVER_EVENT_BOOTSTRAP:
+                care_bootstrap(f, view, event->bootstrap);
+                break;
+        case FAILOVER_EVENT_CLONE:
+                care_clone(f, view);
+                break;
+        case FAILOVER_EVENT_RESTART:
+                restart_begin(f, view);
+                break;
+        }
+        look(f, view);
+        planned_look(f, view);
+        *ret = (struct failover_effects){ .list = f->effects, .n = f->n_effects };
+}
