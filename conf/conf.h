@@ -287,6 +287,7 @@ struct conf_service {
         struct conf_standbys sync_standbys;
         enum conf_sync_site sync_site;
         unsigned priority; /* of this node for this service, higher is preferred */
+        bool may_be_promoted, may_be_synchronous; /* this node */
         usec_t demote_soft; /* A_soft: what a clean release may take */
         usec_t demote_hard; /* A_hard: what a forced release may take after that */
         enum conf_on_crash on_crash;

@@ -22,6 +22,7 @@ enum extension {
         EXTENSION_YIELDED = 9,
         EXTENSION_GATE = 10,
         EXTENSION_VIPS_DIGEST = 11,
+        EXTENSION_DELAY = 12,
         EXTENSION_PROOF = 16, /* once for each */
 };
 
@@ -163,6 +164,7 @@ static void put_extensions(struct buffer *b, const struct failover_report *r)
         put_number(b, EXTENSION_YIELDED, r->yielded);
         put_number(b, EXTENSION_GATE, r->gate);
         put_number(b, EXTENSION_VIPS_DIGEST, r->vips_digest);
+        put_number(b, EXTENSION_DELAY, r->delay);
 }
 
 static void get_extension(struct reader *r, struct failover_report *ret)
@@ -205,6 +207,9 @@ static void get_extension(struct reader *r, struct failover_report *ret)
                 break;
         case EXTENSION_VIPS_DIGEST:
                 ret->vips_digest = get_number(r);
+                break;
+        case EXTENSION_DELAY:
+                ret->delay = get_number(r);
                 break;
         default:
                 (void)reader_get_blob(r, &n); /* of a later version */

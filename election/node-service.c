@@ -57,7 +57,9 @@ static unsigned conditions_of(const struct node_service *s)
                 conditions |= CONDITION_AHEAD;
         if (conditions == 0 && failover_is_rejoining(s->failover, &s->view))
                 conditions |= CONDITION_REJOINING;
-        return conditions | failover_planned(s->failover, &s->view);
+        if (s->status.delay > 0)
+                conditions |= CONDITION_NEVER_PROMOTED | CONDITION_NEVER_SYNCHRONOUS;
+        return conditions | s->config.failover.exclusions | failover_planned(s->failover, &s->view);
 }
 
 static void own_report(struct node *n, struct node_service *s)
@@ -78,6 +80,7 @@ static void own_report(struct node *n, struct node_service *s)
                 .writable = d->writable,
                 .streaming = d->streaming,
                 .failover_slots = d->failover_slots,
+                .delay = d->delay,
                 .clean = d->clean,
                 .outdated = d->outdated,
                 .disk = d->disk,
@@ -688,6 +691,7 @@ void node_service_configure(struct node *n, const struct node_service_config *se
                 c->max_loss = next->max_loss;
                 c->max_lost_transactions = next->max_lost_transactions;
                 c->priority = next->priority;
+                c->exclusions = next->exclusions;
                 c->vips_digest = next->vips_digest;
                 c->sync = next->sync;
                 memcpy(c->site, next->site, sizeof(c->site));

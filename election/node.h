@@ -103,6 +103,7 @@ struct node_database_status {
         bool writable;
         bool streaming;
         uint64_t failover_slots; /* of logical subscribers, that are ready on this standby */
+        usec_t delay; /* by which a standby replays late on purpose */
         bool frozen;
         bool clean;
         bool outdated;

@@ -30,6 +30,7 @@ struct status {
         char upstream[ADDRESS_SIZE];
         unsigned version;
         unsigned failover_slots;
+        usec_t delay; /* by which a standby replays late on purpose */
         struct endpoint listeners[STATUS_LISTENERS_MAX];
         size_t n_listeners;
 };

@@ -66,7 +66,7 @@ const char *server_applier_trouble(const struct agent *a)
                 return VIEW_DISCARDED;
         if (!v->applies)
                 return "its SQL thread is stopped, so received transactions are not applied";
-        if (v->is_delayed ||
+        if (v->delay > 0 ||
             !instant_reached(instant_after(a->server->applied_at, PATIENCE), v->asked))
                 return "";
         if (v->filter || a->server->filtered.has_gaps)
@@ -117,6 +117,7 @@ void server_describe(const struct agent *a, struct status *ret)
         ret->streaming = v->is_read_only && v->receives && v->applier_error[0] == '\0';
         ret->frozen = v->is_read_only && !v->is_receiver_on;
         ret->has_more = v->is_read_only && v->has_more;
+        ret->delay = v->is_read_only ? v->delay : 0;
         ret->timeline = v->timeline;
         ret->lsn = v->lsn;
         ret->replayed = v->applied;

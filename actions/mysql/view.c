@@ -204,7 +204,7 @@ static void take_source(struct view *v, const struct dialect *d, MYSQL_RES *resu
         v->receives = strcmp(receiver, "Yes") == 0;
         v->is_receiver_on = strcmp(receiver, "No") != 0;
         v->applies = strcmp(rows_text(result, row, d->applier), "Yes") == 0;
-        v->is_delayed = strtoul(rows_text(result, row, "SQL_Delay"), NULL, 10) > 0;
+        v->delay = strtoul(rows_text(result, row, "SQL_Delay"), NULL, 10) * USEC_PER_SEC;
         rows_add_gtids(&v->gtids, rows_text(result, row, d->received));
         snprintf(v->receiver_error, sizeof(v->receiver_error), "%s",
                  rows_receiver_cause(rows_text(result, row, d->receiver_error)));

@@ -15,7 +15,7 @@ struct view {
         bool receives; /* connected to its source */
         bool is_receiver_on; /* the same, or tries to */
         bool applies;
-        bool is_delayed; /* on purpose */
+        usec_t delay; /* on purpose */
         bool has_more; /* in its relay log than it has told since its start, perhaps */
         /* the source has not kept what this server needs next, or has never had it */
         bool is_purged;

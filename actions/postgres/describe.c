@@ -51,6 +51,13 @@ static void describe_stopped(const struct agent *a, struct status *s)
         }
 }
 
+static const char *delay_trouble(const struct view *v)
+{
+        return v->awaits_delay && !v->receiver
+                       ? "a delayed standby connects only when it has replayed the WAL that it has"
+                       : "";
+}
+
 /* The first that there is. A database that is well may have one, too. */
 static void describe_reason(const struct agent *a, struct status *s)
 {
@@ -59,6 +66,7 @@ static void describe_reason(const struct agent *a, struct status *s)
                 a->health.reason,
                 a->disk.reason,
                 access_trouble(a),
+                delay_trouble(&a->server->view),
                 a->sync.found.delay,
                 a->server->fitness.text,
                 a->server->slots_warning,
@@ -92,6 +100,7 @@ static void describe_alive(const struct agent *a, struct status *s)
         s->frozen = v->frozen;
         s->failover_slots = v->in_recovery ? a->server->logical.n_ready : 0;
         s->has_more = v->has_more;
+        s->delay = v->delay;
         snprintf(s->system_id, sizeof(s->system_id), "%s", v->system_id);
         s->timeline = v->timeline;
         s->lsn = v->lsn;

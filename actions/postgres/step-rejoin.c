@@ -189,12 +189,13 @@ static enum progress rejoin_compare(struct agent *a, struct step *s)
         return progress;
 }
 
-/* Replay that goes on is a good sign, however long it takes until the server streams. */
+/* Replay that goes on, or waits for its delay, is a good sign, however long it takes until the server streams. */
 static bool patience_is_over(const struct agent *a, struct step *s, struct instant now)
 {
         usec_t quick = a->server->view.has_archive ? PATIENCE / 2 : CHECK_INTERVAL;
 
-        if (s->notes->replayed != a->server->view.replayed || s->notes->moved.usec == INSTANT_NEVER.usec) {
+        if (a->server->view.awaits_delay || s->notes->replayed != a->server->view.replayed ||
+            s->notes->moved.usec == INSTANT_NEVER.usec) {
                 s->notes->replayed = a->server->view.replayed;
                 s->notes->moved = now;
         }

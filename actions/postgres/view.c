@@ -40,7 +40,8 @@ enum column {
         COLUMN_HAS_ARCHIVE,
         COLUMN_PAUSED,
         COLUMN_HAS_MORE,
-        COLUMN_IS_DELAYED,
+        COLUMN_DELAY_MSEC,
+        COLUMN_AWAITS_DELAY,
         COLUMN_SENDER_IS_SILENT,
         COLUMN_VERSION,
         COLUMN_COUNT,
@@ -72,7 +73,10 @@ const char view_sql[] =
         "  (SELECT FROM pg_stat_get_activity(NULL)"
         "   WHERE wait_event IN ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream'))"
         " END,"
-        " current_setting('recovery_min_apply_delay') <> '0',"
+        " (extract(epoch FROM current_setting('recovery_min_apply_delay')::interval) * 1000)::int8,"
+        " CASE WHEN pg_is_in_recovery() AND current_setting('recovery_min_apply_delay') <> '0' THEN EXISTS"
+        "  (SELECT FROM pg_stat_get_activity(NULL) WHERE wait_event = 'RecoveryApplyDelay')"
+        " END,"
         /* After half of this timeout, a receiver asks its sender for a sign of life. */
         " now() - w.last_msg_receipt_time > interval '2 s' +"
         "  nullif(current_setting('wal_receiver_timeout'), '0')::interval / 2,"
@@ -143,7 +147,8 @@ static void take_standby(struct agent *a, const PGresult *result)
         v->streaming = does_stream(v, result);
         v->has_archive = is_true(result, COLUMN_HAS_ARCHIVE);
         v->paused = is_true(result, COLUMN_PAUSED);
-        v->is_delayed = is_true(result, COLUMN_IS_DELAYED);
+        v->delay = number_of(result, COLUMN_DELAY_MSEC) * USEC_PER_MSEC;
+        v->awaits_delay = is_true(result, COLUMN_AWAITS_DELAY);
         v->pings_sender = *text_of(result, COLUMN_SENDER_IS_SILENT) != '\0';
         v->sender_is_silent = is_true(result, COLUMN_SENDER_IS_SILENT);
         v->has_more = is_true(result, COLUMN_HAS_MORE);
@@ -160,7 +165,8 @@ static void take_primary(struct agent *a, const PGresult *result)
         v->timeline = number_of(result, COLUMN_WRITE_TIMELINE);
         v->lsn = lsn_of(result, COLUMN_FLUSHED);
         v->replayed = v->lsn;
-        v->receiver = v->streaming = v->frozen = v->paused = v->has_more = false;
+        v->receiver = v->streaming = v->frozen = v->paused = v->has_more = v->awaits_delay = false;
+        v->delay = 0;
         v->upstream[0] = '\0';
         a->needs_rewind = false;
 }

@@ -19,7 +19,8 @@ struct view {
         bool has_archive; /* WAL may come from there, too */
         bool frozen;
         bool paused; /* replay is, by hand or because a setting is too low */
-        bool is_delayed; /* replay is, on purpose */
+        usec_t delay; /* of replay, on purpose */
+        bool awaits_delay; /* replay does; a receiver starts only when replay runs out of WAL */
         /* WAL on its disk, perhaps: replay has not come to the end of that since the start */
         bool has_more;
         char system_id[24];

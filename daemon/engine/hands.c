@@ -324,6 +324,7 @@ static void read_status(const struct conf *conf, const json_t *message,
                 .upstream = upstream ? conf_member_id(conf, upstream) : NODE_NOBODY,
         };
         (void)message_get_u64(message, "failover_slots", &ret->failover_slots); /* 0 if it is not told */
+        (void)message_get_u64(message, "delay_usec", &ret->delay);
         read_position(message, &ret->position, gtid_error);
         read_sync(json_object_get(message, "sync"), ret);
         for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++)

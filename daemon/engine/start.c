@@ -115,6 +115,8 @@ static void configure_service(const struct conf *conf, const struct conf_service
                 .max_lost_transactions = s->max_lost_transactions,
                 .sync = sync_policy_of(s),
                 .priority = s->priority,
+                .exclusions = (s->may_be_promoted ? 0 : CONDITION_NEVER_PROMOTED) |
+                              (s->may_be_synchronous ? 0 : CONDITION_NEVER_SYNCHRONOUS),
                 .ttl = s->ttl,
                 .report_interval = s->renew > REPORT_INTERVAL_MIN ? s->renew : REPORT_INTERVAL_MIN,
                 .demote_soft = s->demote_soft,

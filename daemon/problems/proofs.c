@@ -134,6 +134,7 @@ static bool has_better_standby(const json_t *service, const json_t *delayed)
         json_array_foreach(json_object_get(service, "nodes"), i, node)
                 if (is_true(node, "streaming") && is_up(service, node) &&
                     !problems_node_is_delayed(node) &&
+                    !problems_node_has(node, CONDITION_NEVER_PROMOTED) &&
                     number_at(node, "priority") > number_at(delayed, "priority"))
                         return true;
         return false;
@@ -143,7 +144,9 @@ void problems_of_delay(const struct subject *s, const json_t *service, const jso
 {
         const char *text = text_at(proof_of(s, node, PROOF_REPLAY), "text");
 
-        if (!s->is_master && problems_node_is_delayed(node) && !has_better_standby(service, node))
+        if (s->is_master || problems_node_has(node, CONDITION_NEVER_PROMOTED))
+                return;
+        if (problems_node_is_delayed(node) && !has_better_standby(service, node))
                 problem_add(s, PROBLEM_REPLAY_DELAYED,
                             "a failover to %s would have to wait for its delayed replay%s%s",
                             s->node, colon_before(text), text);

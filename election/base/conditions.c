@@ -49,6 +49,10 @@ const char *condition_name(enum condition condition)
                 return "hook_unusable";
         case CONDITION_PROMOTION_WOULD_FAIL:
                 return "promotion_would_fail";
+        case CONDITION_NEVER_PROMOTED:
+                return "never_promoted";
+        case CONDITION_NEVER_SYNCHRONOUS:
+                return "never_synchronous";
         }
         return "unknown";
 }

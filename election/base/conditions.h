@@ -15,7 +15,9 @@ enum condition {
         CONDITION_SWITCHOVER = 1 << 7, /* likewise a switchover away from it */
         CONDITION_HOOK_UNUSABLE = 1 << 8, /* the program of a hook cannot be started */
         CONDITION_PROMOTION_WOULD_FAIL = 1 << 9, /* that hook is needed; bars only a switchover */
-        CONDITION_LAST = CONDITION_PROMOTION_WOULD_FAIL,
+        CONDITION_NEVER_PROMOTED = 1 << 10, /* by its options, or because it is a delayed standby */
+        CONDITION_NEVER_SYNCHRONOUS = 1 << 11, /* likewise */
+        CONDITION_LAST = CONDITION_NEVER_SYNCHRONOUS,
 };
 
 /*

@@ -272,6 +272,8 @@ void sync_look(struct failover *f, const struct failover_view *v);
 
 /* standbys.c */
 node_set standbys_all(const struct failover *f);
+/* Those that commits may wait for. */
+node_set standbys_allowed(const struct failover *f, const struct failover_view *v);
 void standbys_watch(struct failover *f, const struct failover_view *v);
 struct sync_order standbys_choose(const struct failover *f, const struct failover_view *v);
 /* So many of @among that any @number of them, which is not 0, are where the policy wants a commit. */

@@ -201,6 +201,7 @@ struct failover_report {
         bool writable;
         bool streaming;
         uint64_t failover_slots; /* of logical subscribers, that are ready on this standby */
+        usec_t delay; /* by which this standby replays late on purpose */
         bool frozen; /* receives nothing any more, for the free lease of @round */
         bool clean; /* when down: shut down cleanly */
         bool outdated; /* runs programs that were replaced: a restart is due */
@@ -361,6 +362,7 @@ struct failover_config {
         struct sync_policy sync;
         char site[NAME_SIZE];
         uint32_t priority;
+        unsigned exclusions; /* CONDITION_NEVER_PROMOTED, CONDITION_NEVER_SYNCHRONOUS */
         /* between two looks at the database, by which its position is known */
         usec_t health_interval;
         usec_t ttl;

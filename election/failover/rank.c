@@ -94,8 +94,8 @@ static bool is_red(const struct failover_report *r)
         return r->checks.color == FAILOVER_RED;
 }
 
-/* Red checks take the service from nobody but for a green node: not by way of a lease that ran out, either. */
-static bool may_be_red(const struct failover_view *v, node_id node)
+/* Neither red checks nor an exclusion keep out the last master, the target of its hand-over, or the operator's choice. */
+static bool is_exempt(const struct failover_view *v, node_id node)
 {
         return node == v->holder || (v->lease == FAILOVER_LEASE_FREE && node == v->reserved_for) || order_forces(v, node);
 }
@@ -112,11 +112,13 @@ static bool fit(const struct failover_config *c, const struct failover_view *v,
                               (v->now.usec - r->heard.usec) / USEC_PER_MSEC);
         if (r->state == FAILOVER_FENCED)
                 return reject(ret, "fenced: it could not verify that it has released the service");
+        if ((r->conditions & CONDITION_NEVER_PROMOTED) && !is_exempt(v, ret->node))
+                return reject(ret, "%s", r->delay > 0 ? "it is a delayed standby" : "it has may_be_promoted = false");
         if (r->conditions & CONDITION_BARRED)
                 return reject(ret, "%s", r->reason);
         if (r->drained)
                 return reject(ret, "%s", r->conditions & CONDITION_ADDRESS ? r->reason : "it is being drained");
-        if (is_red(r) && !may_be_red(v, ret->node))
+        if (is_red(r) && !is_exempt(v, ret->node))
                 return reject(ret, "%s", r->checks.problem);
         if (!c->has_database)
                 return !c->observes || observed_is_primary(r, ret->reason);

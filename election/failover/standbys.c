@@ -16,6 +16,21 @@ node_set standbys_all(const struct failover *f)
         return all;
 }
 
+static node_set with_condition(const struct failover_view *v, enum condition condition)
+{
+        node_set set = 0;
+
+        for (node_id node = 1; node <= (node_id)MEMBERS_MAX; node++)
+                if (v->reports[node].conditions & condition)
+                        set |= node_set_of(node);
+        return set;
+}
+
+node_set standbys_allowed(const struct failover *f, const struct failover_view *v)
+{
+        return standbys_all(f) & (node_set)~with_condition(v, CONDITION_NEVER_SYNCHRONOUS);
+}
+
 static bool is_standby(const struct failover *f, const struct failover_view *v, node_id node)
 {
         const struct failover_report *r = &v->reports[node];
@@ -131,7 +146,8 @@ static uint64_t merit_of(const struct failover *f, const struct failover_view *v
         const struct failover_report *r = &v->reports[node];
         uint64_t merit = !instant_reached(f->sync.standbys[node].until, v->now);
 
-        merit = merit << 1 | (r->healthy && !r->drained);
+        merit = merit << 1 |
+                (r->healthy && !r->drained && !(r->conditions & CONDITION_NEVER_PROMOTED));
         merit = merit << 32 | r->priority;
         merit = merit << 1 | (strcmp(r->site, f->config.site) == 0);
         return merit << 1 | node_set_has(v->sync.order.standbys, node);
@@ -166,13 +182,13 @@ node_set standbys_by_site(const struct failover *f, const struct failover_view *
 static node_set find_usable(const struct failover *f, const struct failover_view *v,
                             bool *ret_awaits)
 {
-        node_set usable = 0;
+        node_set allowed = standbys_allowed(f, v), usable = 0;
 
         *ret_awaits = false;
         for (node_id node = 1; node <= (node_id)MEMBERS_MAX; node++) {
                 const struct failover_standby *s = &f->sync.standbys[node];
 
-                if (!node_set_has(standbys_all(f), node) || instant_reached(s->until, v->now))
+                if (!node_set_has(allowed, node) || instant_reached(s->until, v->now))
                         continue;
                 *ret_awaits = true;
                 if (node_set_has(v->sync.order.standbys, node) ||
@@ -180,6 +196,14 @@ static node_set find_usable(const struct failover *f, const struct failover_view
                         usable |= node_set_of(node);
         }
         return usable;
+}
+
+/* A commit that only a never-promoted standby has keeps all others from taking over. */
+static node_set prefer_successors(const struct failover_view *v, node_set among, unsigned number)
+{
+        node_set successors = among & (node_set)~with_condition(v, CONDITION_NEVER_PROMOTED);
+
+        return node_set_count(successors) >= number ? successors : among;
 }
 
 struct sync_order standbys_choose(const struct failover *f, const struct failover_view *v)
@@ -196,11 +220,13 @@ struct sync_order standbys_choose(const struct failover *f, const struct failove
         if (p->mode == SYNC_SYNC && node_set_count(set) < number)
                 number = node_set_count(set);
         if (p->is_nameless && (p->mode == SYNC_STRICT || !p->spans_sites))
-                set = standbys_all(f);
+                set = standbys_allowed(f, v);
         /* Those that were lost stay while there are no others: commits go on as soon as they are back. */
         if (p->mode == SYNC_STRICT && node_set_count(standbys_by_site(f, v, set, number)) < number)
-                set |= v->sync.order.standbys & standbys_all(f);
+                set |= v->sync.order.standbys & standbys_allowed(f, v);
         set = standbys_by_site(f, v, set, number);
+        if (p->any && !p->is_nameless)
+                set = prefer_successors(v, set, number);
         return (struct sync_order){ .standbys = p->any || p->is_nameless
                                                         ? set
                                                         : best_of(f, v, set, number),

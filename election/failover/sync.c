@@ -111,8 +111,9 @@ static struct sync_order first_order(const struct failover *f, const struct fail
 
         if (number == 0 || !p->is_nameless)
                 return (struct sync_order){ .number = number };
-        return (struct sync_order){ .standbys = standbys_by_site(f, v, standbys_all(f), number),
-                                    .number = number };
+        return (struct sync_order){
+                .standbys = standbys_by_site(f, v, standbys_allowed(f, v), number), .number = number
+        };
 }
 
 /* The members stay, so that another one can take over if the promotion fails. */

@@ -39,7 +39,7 @@ void replay_look(struct agent *a)
                 proof_fail(a, PROOF_REPLAY, trouble);
         else if (!v->applies)
                 proof_fail(a, PROOF_REPLAY, "its SQL thread is stopped");
-        else if (v->is_delayed)
+        else if (v->delay > 0)
                 proof_replay_is_delayed(a, "MASTER_DELAY or SOURCE_DELAY is set");
         else if (pace == REPLAY_IS_BEHIND)
                 proof_replay_is_delayed(

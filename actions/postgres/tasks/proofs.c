@@ -81,7 +81,7 @@ static void judge_replay(struct agent *a, const struct view *v)
 
         if (v->paused)
                 proof_fail(a, PROOF_REPLAY, WORK_REPLAY_PAUSED);
-        else if (v->is_delayed)
+        else if (v->delay > 0)
                 proof_replay_is_delayed(a, "recovery_min_apply_delay is set");
         else if (pace == REPLAY_STANDS_STILL)
                 proof_fail(

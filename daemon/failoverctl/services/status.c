@@ -7,6 +7,7 @@
 #include "daemon/failoverctl/ctl.h"
 #include "daemon/failoverctl/services/replication.h"
 #include "daemon/problems/problems.h"
+#include "election/base/units.h"
 
 static bool has_quorum(const json_t *status)
 {
@@ -243,6 +244,29 @@ static bool has_gtids(const json_t *service)
         return false;
 }
 
+/* A line for each node that is kept from a role. */
+static void print_exclusions(const json_t *service)
+{
+        const json_t *node;
+        char delay[32];
+        size_t i;
+
+        json_array_foreach(json_object_get(service, "nodes"), i, node) {
+                bool never_promoted = problems_node_has(node, CONDITION_NEVER_PROMOTED);
+                bool never_synchronous = problems_node_has(node, CONDITION_NEVER_SYNCHRONOUS);
+
+                if (!never_promoted && !never_synchronous)
+                        continue;
+                printf("  %s ", ctl_string(node, "node"));
+                if (ctl_has(node, "delay_ms")) {
+                        duration_print((usec_t)ctl_number(node, "delay_ms") * USEC_PER_MSEC, delay, sizeof(delay));
+                        printf("replays with a delay of %s, so it ", delay);
+                }
+                printf("is %s%s%s.\n", never_promoted ? "never promoted" : "",
+                       never_promoted && never_synchronous ? " and " : "", never_synchronous ? "never synchronous" : "");
+        }
+}
+
 static void print_service(const struct ctl *c, const json_t *service, bool is_known)
 {
         const char *era = has_gtids(service) ? "EPOCH" : "TIMELINE";
@@ -261,6 +285,7 @@ static void print_service(const struct ctl *c, const json_t *service, bool is_kn
         ctl_table_print(c, &t, 2, stdout);
         ctl_print_elastic(json_object_get(service, "nodes"), NULL);
         ctl_print_gates(service);
+        print_exclusions(service);
         ctl_table_done(&t);
         ctl_print_replication(service, "  ");
         print_checks(c, json_object_get(service, "checks_here"));

@@ -10,6 +10,7 @@ from harness.labs import shared_lab
 from lab import PORT, SERVICE
 from observer import Observer
 from pairlab import firewall, reported
+from synclab import wait_until_told
 from threelab import Three
 
 pytestmark = pytest.mark.needs("postgresql-common", "nftables")
@@ -78,3 +79,32 @@ def test_the_one_with_the_most_takes_over(lab):
     other.boot()
     assert lab.wait_whole()[0] is first
     assert first.sql("SELECT count(*) FROM ledger WHERE n < 0") == "2"
+
+
+@pytest.mark.own_lab
+def test_a_delayed_standby_is_not_promoted_though_it_has_more(lab):
+    first, other, late = lab.wait_whole()
+    with open(other.conf, encoding="ascii") as file:
+        conf = file.read()
+    for text, is_excluded in ((conf.replace("  max_loss", "  may_be_promoted = false\n  max_loss"), True), (conf, False)):
+        with open(other.conf, "w", encoding="ascii") as file:
+            file.write(text)
+        other.ctl("reload")
+        wait_for("why-not to agree", lambda: is_excluded == (
+            "may_be_promoted = false" in first.ctl("why-not", SERVICE, check=False)), poll=0.1)
+    late.sql("ALTER SYSTEM SET recovery_min_apply_delay = '1h'")
+    late.sql("SELECT pg_reload_conf()")
+    wait_until_told(first, late.name + " replays with a delay of 1h, so it is never promoted", "status")
+    assert "it is a delayed standby" in first.ctl("switchover", SERVICE, "--to", late.name, check=False)
+
+    first.sql("INSERT INTO ledger (n) VALUES (1)")  # the delayed replay waits at this commit
+    wait_for("the row", lambda: other.sql("SELECT count(*) FROM ledger") == "1", poll=0.1)
+    firewall(other, "input tcp sport %d drop" % PORT, "output tcp dport %d drop" % PORT)
+    first.sql("DROP TABLE ledger")
+    end = first.sql("SELECT pg_current_wal_flush_lsn()")
+    wait_for("its WAL", lambda: late.sql("SELECT pg_last_wal_receive_lsn() >= '%s'" % end) == "t", poll=0.1)
+    first.die()
+    wait_for("the standby with less", other.is_primary, poll=0.1)
+    firewall(other)
+    wait_until_told(other, "a delayed standby connects only when it has replayed", "status")
+    assert late.sql("SELECT pg_is_in_recovery(), count(*) FROM ledger") == "t|0"

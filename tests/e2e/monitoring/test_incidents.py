@@ -227,7 +227,7 @@ INCIDENTS = [
     long(master_has_no_connection_left, "connections_full"),
     long(standby_is_behind_a_firewall, "standby_closed"),
     long(master_has_no_password_for_the_standby, "standby_closed"),
-    long(replay_is_delayed, "replay_delayed"),
+    long(replay_is_delayed, "cannot_fail_over"),
     long(receiver_hangs_without_test_commits, "standby_stalled"),
     long(receiver_hangs, "standby_stalled"),
     long(replay_hangs, "replay_stalled"),

@@ -136,6 +136,8 @@ static const struct example {
         { "replay_delayed@b",        .standby = PROOF("replay", "delayed", 0) },
         { "replay_delayed@b",        .service = DELAYED_AND_C("'streaming': true, 'priority': 1") },
         { "",                        .service = DELAYED_AND_C("'streaming': true, 'priority': 2") },
+        { "",                        .standby = PROOF("replay", "delayed", 0) ", 'conditions': ['never_promoted']" },
+        { "replay_delayed@b",        .service = DELAYED_AND_C("'streaming': true, 'priority': 2, 'conditions': ['never_promoted']") },
         { "replay_delayed@b not_streaming@c", .service = DELAYED_AND_C("'priority': 2") },
         { "connections_full@b",      .standby = FULL("credentials") },
         { "connections_full@a!",     .master = FULL("commit") },

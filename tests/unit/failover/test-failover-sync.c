@@ -192,11 +192,84 @@ static void the_store_comes_first_and_only_a_live_database_goes_on_alone(void **
         failover_free(w.f);
 }
 
+static void a_never_promoted_standby_needs_an_operator_or_was_the_master(void **state)
+{
+        struct failover_view v = after_the_master();
+
+        (void)state;
+        v.sync = (struct sync_record){ 0 };
+        v.has_recorded = false;
+        v.reports[2].position.lsn++;
+        assert_int_equal(best(&v).node, 2);
+        v.reports[2].conditions = CONDITION_NEVER_PROMOTED;
+        assert_int_equal(best(&v).node, 1);
+        v.holder = 2;
+        assert_int_equal(best(&v).node, 2);
+        v.holder = 3;
+        v.order =
+                (struct failover_order){ .type = FAILOVER_ORDER_FAILOVER, .epoch = 5, .target = 2 };
+        assert_int_equal(best(&v).node, 2);
+        assert_true(best(&v).eligible);
+}
+
+/* Whom commits wait for in the end, if both standbys keep up and report these conditions. */
+static node_set chosen(struct sync_policy policy, const unsigned conditions[static 2])
+{
+        struct failover_config c = config;
+        struct world w;
+
+        c.sync = policy;
+        win_the_lease(&w, &c, true);
+        assert_true(writes(&w));
+        look(&w);
+        w.view.reports[1] = primary(10, 600);
+        end_step(&w, FAILOVER_STEP_PROMOTE, true, 600);
+        for (unsigned i = 0; i < 2; i++) {
+                w.view.reports[2 + i] = standby(1, 600);
+                w.view.reports[2 + i].epoch = 10;
+                w.view.reports[2 + i].conditions = conditions[i];
+        }
+        for (unsigned i = 0; i < 5; i++) {
+                answer(&w);
+                (void)writes(&w);
+        }
+        failover_free(w.f);
+        return w.view.sync.order.standbys;
+}
+
+static void commits_wait_for_no_excluded_standby_and_last_for_a_never_promoted_one(void **state)
+{
+        enum { NO_SYNC = CONDITION_NEVER_SYNCHRONOUS, NO_MASTER = CONDITION_NEVER_PROMOTED };
+        static const struct {
+                struct sync_policy policy;
+                unsigned conditions[2];
+                node_set wanted;
+        } examples[] = {
+                { { .mode = SYNC_SYNC, .number = 1 }, { 0, 0 }, TWO },
+                { { .mode = SYNC_SYNC, .number = 1 }, { NO_SYNC, 0 }, THREE },
+                { { .mode = SYNC_SYNC, .number = 1 }, { NO_MASTER, 0 }, THREE },
+                { { .mode = SYNC_SYNC, .number = 1 }, { NO_SYNC, NO_MASTER }, THREE },
+                { { .mode = SYNC_SYNC, .number = 1 }, { NO_SYNC, NO_SYNC }, 0 },
+                { { .mode = SYNC_SYNC, .number = 1, .any = true }, { NO_MASTER, 0 }, THREE },
+                { { .mode = SYNC_SYNC, .number = 2, .any = true }, { NO_MASTER, 0 }, TWO | THREE },
+                { { .mode = SYNC_SYNC, .number = 1, .is_nameless = true }, { NO_SYNC, 0 }, THREE },
+                { { .mode = SYNC_STRICT, .number = 2 }, { NO_SYNC, 0 }, THREE },
+        };
+
+        (void)state;
+        for (size_t i = 0; i < sizeof(examples) / sizeof(examples[0]); i++)
+                assert_int_equal(chosen(examples[i].policy, examples[i].conditions),
+                                 examples[i].wanted);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(what_was_never_acknowledged_is_no_loss),
                 cmocka_unit_test(only_a_final_position_vouches),
+                cmocka_unit_test(a_never_promoted_standby_needs_an_operator_or_was_the_master),
+                cmocka_unit_test(
+                        commits_wait_for_no_excluded_standby_and_last_for_a_never_promoted_one),
                 cmocka_unit_test(data_from_a_backup_need_an_operator),
                 cmocka_unit_test(the_site_of_the_master_wins_among_equals),
                 cmocka_unit_test(a_lease_out_of_turn_is_given_back),
