@@ -18,6 +18,14 @@ static void no_such_gossip(struct api *a, struct http_request *r)
         api_reply_error(r, HTTP_NOTFOUND, "there is no %s", r->path);
 }
 
+static void no_v3(struct api *a, struct http_request *r)
+{
+        (void)a;
+        api_reply_error(
+                r, HTTP_NOTFOUND,
+                "failoverd serves etcd's v2 API only; use etcdctl 3.5 or earlier with ETCDCTL_API=2");
+}
+
 /* clang-format off */
 #define BIT(method) (1U << HTTP_##method)
 #define ANY         { 0, NULL }
@@ -134,6 +142,7 @@ const struct route routes[] = {
         { "/v1/auth+",              ANY,         ASK(ADMIN),   ORDER(ADMIN),   .form = not_found },
         { "/v2/auth+",              ANY,         ASK(ADMIN),   ORDER(ADMIN),   .plain = NULL },
 
+        { "/v3+",                   ANY,         UNKNOWN,      UNKNOWN,        .plain = no_v3 },
         { "/v1+",                   ANY,         UNKNOWN,      UNKNOWN,        .form = not_found },
         { "+",                      ANY,         UNKNOWN,      UNKNOWN,        .plain = NULL },
 };

@@ -761,6 +761,11 @@ def test_what_is_too_large_is_refused_with_a_reason(s):
 
 # Section 10: other paths.
 
+def test_a_client_of_the_v3_api_is_told_what_works(s):
+    a = ask("POST", "/v3/kv/range")
+    check(a.status == 404 and "ETCDCTL_API=2" in a.body, a.body)
+
+
 def test_version_machines_and_members(s):
     equal(re.fullmatch(r'{"etcdserver":"3\.4\.\d+","etcdcluster":"3\.4\.0"}', ask("GET", "/version").body) is None,
           False)

@@ -46,7 +46,7 @@ static const struct {
         { "unknown", "order admin", "/v2/members/1f/x" },
         { "unknown", "unknown",
           "* // /other /primaryx /primary/x /v1 /v1/other /v1/status/x /v1/services /v1/gossip/other "
-          "/v1/members/1f /v2/keysx " WEB "/other " WEB "/pause/x " WEB "//" },
+          "/v1/members/1f /v2/keysx /v3/kv/range " WEB "/other " WEB "/pause/x " WEB "//" },
 };
 /* clang-format on */
 
