@@ -150,6 +150,51 @@ static int check_options(const struct loading *l, const struct conf_elastic_ip *
         return 0;
 }
 
+/* Whether both would take the one public address that a droplet, or a private address, can have. */
+static bool compete(const struct conf_elastic_ip *a, const struct conf_elastic_ip *b)
+{
+        return a != b && is_listed(" aws digitalocean openstack ", a->provider) &&
+               strcmp(a->provider, b->provider) == 0 && strcmp(a->instance, b->instance) == 0 &&
+               strcmp(a->region, b->region) == 0 &&
+               strcmp(a->private_address, b->private_address) == 0;
+}
+
+static bool is_in(const struct conf_service *s, const struct conf_elastic_ip *e)
+{
+        for (size_t i = 0; i < s->n_elastic_ips; i++)
+                if (s->elastic_ips[i] == e)
+                        return true;
+        return false;
+}
+
+/*
+ * Some only get a warning: two services work while they have different masters, and OpenStack
+ * allows one floating IP from each external network.
+ */
+static int check_room(const struct loading *l, const struct conf_elastic_ip *e,
+                      const struct conf_service *s)
+{
+        const char *limit =
+                strcmp(e->provider, "digitalocean") == 0
+                        ? "a droplet can have one reserved IP; remove one of them"
+                        : "a private address can have one public address; give each its own private_address";
+
+        for (size_t i = 0; i < s->n_elastic_ips; i++) {
+                const struct conf_elastic_ip *other = s->elastic_ips[i];
+
+                if (!compete(e, other))
+                        continue;
+                if (is_in(s, e) && strcmp(e->provider, "openstack") != 0)
+                        return REFUSE(l, e, "address",
+                                      "address: no node can have both %s and %s: %s", e->address,
+                                      other->address, limit);
+                WARN(l, e, "address",
+                     "address: a node may be unable to have both %s and %s of service \"%s\": %s",
+                     e->address, other->address, s->name, limit);
+        }
+        return 0;
+}
+
 static int check_differ(const struct loading *l, const struct conf_elastic_ip *e,
                         const struct conf_service *s)
 {
@@ -183,6 +228,8 @@ int check_elastic_ip(const struct loading *l, const void *block)
 
         for (size_t i = 0; r == 0 && i < l->conf->n_services; i++)
                 r = check_differ(l, e, l->conf->services[i]);
+        for (size_t i = 0; r == 0 && i < l->conf->n_services; i++)
+                r = check_room(l, e, l->conf->services[i]);
         if (r == 0 && strncmp(e->endpoint, "http:", 5) == 0)
                 WARN(l, e, "endpoint",
                      "endpoint: without https, tokens cross the network in plaintext");

@@ -14,6 +14,9 @@
         "node \"a\" { }\ncluster \"c\" { member \"a\" { address = \"10.0.0.1\" } }\n"              \
         "service \"s\" { elastic_ip { " options " } }\n"
 #define ADDRESS " address = 203.0.113.10 "
+#define TWO(provider, more)                                                                        \
+        ADDRESS "provider = " provider                                                             \
+                " } elastic_ip { address = 203.0.113.11 provider = " provider " " more
 
 static struct conf *load(const char *text, struct conf_complaint *ret)
 {
@@ -50,6 +53,8 @@ static void mistakes_are_named_with_their_line(void **state)
                 { SERVICE(ADDRESS "provider = hetzner budget = 1s"), "longer than budget" },
                 { SERVICE(ADDRESS "provider = aws } elastic_ip { provider = aws" ADDRESS),
                   "write it once" },
+                { SERVICE(TWO("aws", "")), "its own private_address" },
+                { SERVICE(TWO("digitalocean", "")), "one reserved IP" },
         };
 
         (void)state;
@@ -59,6 +64,27 @@ static void mistakes_are_named_with_their_line(void **state)
                 assert_null(load(cases[i][0], &complaint));
                 if (complaint.line != 3 || !strstr(complaint.text, cases[i][1]))
                         fail_msg("%u: %s", complaint.line, complaint.text);
+        }
+}
+
+static void two_addresses_load_where_a_node_can_have_both(void **state)
+{
+        static const char *const texts[] = {
+                SERVICE(TWO("aws", "private_address = 10.0.0.5")),
+                SERVICE(TWO("aws", "instance = eni-1")),
+                SERVICE(TWO("hetzner", "")),
+                SERVICE(TWO("openstack", "")),
+                SERVICE(ADDRESS
+                        "provider = aws } } service \"t\" { elastic_ip { provider = aws address = 203.0.113.11"),
+        };
+
+        (void)state;
+        for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+                struct conf_complaint complaint;
+                struct conf *conf = load(texts[i], &complaint);
+
+                assert_non_null(conf);
+                conf_free(conf);
         }
 }
 
@@ -91,6 +117,7 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(mistakes_are_named_with_their_line),
+                cmocka_unit_test(two_addresses_load_where_a_node_can_have_both),
                 cmocka_unit_test(a_dump_loads),
         };
 
