@@ -131,7 +131,8 @@ static void extend(struct node *n, size_t service, struct instant stamped)
         e->hold = (struct node_hold){ .incarnation = n->config.incarnation,
                                       .demote_at = h->demote_at,
                                       .close_by = h->close_by,
-                                      .valid_until = h->valid_until };
+                                      .valid_until = h->valid_until,
+                                      .ttl = ttl_held(n, s) };
 }
 
 static struct node_note *note_lease(struct node *n, enum node_note_type type, size_t service,

@@ -43,6 +43,9 @@ static void put_elastic(struct buffer *b, const struct failover_elastic *e)
         buffer_put_u8(&blob, (uint8_t)e->state);
         buffer_put_u8(&blob, e->is_stuck);
         buffer_put_string(&blob, e->reason);
+        buffer_put_u8(&blob, e->is_in_place);
+        buffer_put_u8(&blob, e->is_proved);
+        buffer_put_string(&blob, e->obstacle);
         buffer_put_u8(b, EXTENSION_ELASTIC);
         buffer_put_blob(b, blob.bytes, blob.n);
         buffer_done(&blob);
@@ -56,6 +59,11 @@ static void get_elastic(struct reader *r, struct failover_elastic *ret)
         ret->state = reader_get_u8(&blob);
         ret->is_stuck = reader_get_u8(&blob);
         reader_get_string(&blob, ret->reason, sizeof(ret->reason));
+        if (blob.n > 0) { /* earlier versions end here */
+                ret->is_in_place = reader_get_u8(&blob);
+                ret->is_proved = reader_get_u8(&blob);
+                reader_get_string(&blob, ret->obstacle, sizeof(ret->obstacle));
+        }
         r->failed |= blob.failed || ret->state > FAILOVER_ELASTIC_UNKNOWN;
 }
 

@@ -247,6 +247,7 @@ struct node_hold {
         struct instant demote_at;
         struct instant close_by;
         struct instant valid_until;
+        usec_t ttl; /* from which these follow */
 };
 
 struct node_run {

@@ -1,6 +1,7 @@
 /*
- * AWS: an Elastic IP is associated with a network interface. One call could take it from whoever has it, and so could a
- * late call of a former master. These two cannot: one ends the association that was seen, the other needs it free.
+ * AWS: an Elastic IP is associated with a network interface. One call takes it from whoever has it,
+ * so a refusal leaves it where it is. A late call of a former master can take it back; the next
+ * round corrects that.
  */
 #include "actions/cloud/aws.h"
 
@@ -29,7 +30,7 @@ static const char *associate(struct cloud *c)
 
         return cloud_text(
                 c,
-                "AssociateAddress&AllocationId=%s&NetworkInterfaceId=%s&AllowReassociation=false%s%s",
+                "AssociateAddress&AllocationId=%s&NetworkInterfaceId=%s&AllowReassociation=true%s%s",
                 text_at(c->seen, "allocationId"), cloud_fact(c, "instance"),
                 inner[0] ? "&PrivateIpAddress=" : "", inner);
 }
@@ -40,11 +41,6 @@ static const char *disassociate(struct cloud *c)
                           text_at(c->seen, "associationId"));
 }
 
-static bool is_free(const struct cloud *c)
-{
-        return is_at(c->seen, "associationId", "");
-}
-
 static int release(struct cloud *c)
 {
         return aws_change(c, disassociate(c));
@@ -52,25 +48,50 @@ static int release(struct cloud *c)
 
 static int claim(struct cloud *c)
 {
-        int r = is_free(c) ? 0 : release(c);
+        return aws_change(c, associate(c));
+}
 
-        return r < 0 ? r : aws_change(c, associate(c));
+/* EC2 would accept the move, and take away the Elastic IP that the private address has. */
+static int check_vacancy(struct cloud *c)
+{
+        const char *inner = c->settings.private_address;
+        json_t *answer, *others, *interface;
+        const json_t *other;
+        int r = aws_describe(
+                c,
+                cloud_text(
+                        c,
+                        "DescribeAddresses&Filter.1.Name=network-interface-id&Filter.1.Value.1=%s",
+                        cloud_fact(c, "instance")),
+                &answer);
+
+        if (r < 0)
+                return r;
+        others = cloud_keep(c,
+                            all_but(at(answer, "addressesSet"), "publicIp", c->settings.address));
+        if (json_array_size(others) == 0)
+                return 0;
+        if (!inner[0]) {
+                r = aws_describe_interface(c, &interface);
+                if (r < 0 && r != -EACCES)
+                        return r;
+                /* Without the right to ask, assume the usual: the other one is on the primary address. */
+                inner = r == 0 ? text_at(interface, "privateIpAddress")
+                               : text_at(others, "0.privateIpAddress");
+        }
+        other = find_by(others, "privateIpAddress", inner);
+        return other ? provider_is_taken(c, text_at(other, "publicIp")) : 0;
 }
 
 static int prove(struct cloud *c)
 {
         int r = aws_dry_run(c, associate(c));
 
-        if (r == 0 && is_free(c))
-                return cloud_say(
-                        c, 0,
-                        "a dry run of AssociateAddress succeeded; "
-                        "DisassociateAddress cannot be tested until the address is associated");
-        if (r == 0)
+        if (r == 0 && c->settings.release && !is_at(c->seen, "associationId", ""))
                 r = aws_dry_run(c, disassociate(c));
-        return r < 0 ? r
-                     : cloud_say(c, 0,
-                                 "dry runs of AssociateAddress and DisassociateAddress succeeded");
+        if (r == 0)
+                r = check_vacancy(c);
+        return r < 0 ? r : cloud_say(c, 0, "a dry run of AssociateAddress succeeded");
 }
 
 const struct provider provider_aws = {

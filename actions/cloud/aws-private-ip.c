@@ -5,15 +5,29 @@
 #define UNASSIGN "UnassignPrivateIpAddresses"
 #define IMPOSSIBLE "127.0.0.1" /* no subnet can have it */
 
+/* EC2 lists the address before the move is complete. The metadata list it afterwards. */
+static bool is_on_its_way(struct cloud *c)
+{
+        const char *list = aws_interface_metadata(c, c->seen, "local-ipv4s");
+
+        return list[0] &&
+               !strstr(cloud_text(c, "\n%s\n", list), cloud_text(c, "\n%s\n", c->settings.address));
+}
+
 static int look(struct cloud *c)
 {
         int r = aws_describe_interface(c, &c->seen);
 
         if (r < 0)
                 return r;
-        if (find_by(at(c->seen, "privateIpAddressesSet"), "privateIpAddress", c->settings.address))
-                return HELD;
-        return cloud_say(c, NOT_HELD, "it is not assigned to %s", cloud_fact(c, "instance"));
+        if (!find_by(at(c->seen, "privateIpAddressesSet"), "privateIpAddress", c->settings.address))
+                return cloud_say(c, NOT_HELD, "it is not assigned to %s",
+                                 cloud_fact(c, "instance"));
+        if (c->epoch != 0 && c->pace.is_missing && is_on_its_way(c))
+                return cloud_say(
+                        c, -EAGAIN,
+                        "it is assigned to this node, but the metadata do not list it yet");
+        return HELD;
 }
 
 static const char *action(struct cloud *c, const char *name, const char *address)
@@ -41,10 +55,27 @@ static int try_in_vain(struct cloud *c, const char *name)
         return strcmp(call.code, "InvalidParameterValue") == 0 ? 0 : r;
 }
 
+static int check_subnet(struct cloud *c)
+{
+        const char *cidr = aws_interface_metadata(c, c->seen, "subnet-ipv4-cidr-block");
+        json_t *answer;
+        int r;
+
+        if (cidr[0])
+                return provider_check_subnet(c, cidr);
+        r = aws_describe(
+                c, cloud_text(c, "DescribeSubnets&SubnetId.1=%s", text_at(c->seen, "subnetId")),
+                &answer);
+        return r < 0 ? provider_skips(c, r, "the subnet")
+                     : provider_check_subnet(c, text_at(answer, "subnetSet.0.cidrBlock"));
+}
+
 static int prove(struct cloud *c)
 {
         int r = try_in_vain(c, ASSIGN);
 
+        if (r == 0)
+                r = check_subnet(c);
         if (r == 0 && c->settings.release)
                 r = try_in_vain(c, UNASSIGN);
         return r < 0 ? r

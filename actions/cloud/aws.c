@@ -46,12 +46,29 @@ static int identify(struct cloud *c)
                           header);
 }
 
+const char *aws_domain(const char *region)
+{
+        /* The partitions, as in botocore's partitions.json. */
+        static const struct {
+                const char *prefix;
+                const char *domain;
+        } partitions[] = {
+                { "cn-", "amazonaws.com.cn" },    { "eusc-", "amazonaws.eu" },
+                { "us-iso-", "c2s.ic.gov" },      { "us-isob-", "sc2s.sgov.gov" },
+                { "eu-isoe-", "cloud.adc-e.uk" }, { "us-isof-", "csp.hci.ic.gov" },
+        };
+
+        for (size_t i = 0; i < sizeof(partitions) / sizeof(partitions[0]); i++)
+                if (strncmp(region, partitions[i].prefix, strlen(partitions[i].prefix)) == 0)
+                        return partitions[i].domain;
+        return "amazonaws.com";
+}
+
 static const char *endpoint_of(struct cloud *c, const char *service)
 {
         const char *region = cloud_fact(c, "region");
 
-        return cloud_text(c, "https://%s.%s.amazonaws.com%s", service, region,
-                          strncmp(region, "cn-", 3) == 0 ? ".cn" : "");
+        return cloud_text(c, "https://%s.%s.%s", service, region, aws_domain(region));
 }
 
 static struct aws_key given_key(const struct cloud *c)
@@ -198,4 +215,15 @@ int aws_describe_interface(struct cloud *c, json_t **ret)
                 return provider_misses(c, id);
         *ret = found;
         return 0;
+}
+
+const char *aws_interface_metadata(struct cloud *c, const json_t *interface, const char *name)
+{
+        struct call call = { .url = cloud_text(c, METADATA "network/interfaces/macs/%s/%s",
+                                               text_at(interface, "macAddress"), name) };
+
+        if (!cloud_fact(c, "mac")[0] || open_metadata(c, &call.headers[0]) < 0 ||
+            call_metadata(c, &call) < 0)
+                return "";
+        return call.text;
 }

@@ -15,6 +15,15 @@ int aws_call(struct cloud *c, const char *action, struct call *call);
 
 int aws_describe_interface(struct cloud *c, json_t **ret);
 
+/*
+ * What the metadata have under @name for @interface. "" if they do not answer, or if they are not
+ * used because the configuration names region and instance.
+ */
+const char *aws_interface_metadata(struct cloud *c, const json_t *interface, const char *name);
+
+/* Under which the endpoints of @region are. */
+const char *aws_domain(const char *region);
+
 struct aws_key {
         const char *id;
         const char *secret;

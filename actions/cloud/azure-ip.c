@@ -8,7 +8,7 @@
 #define ADDRESS "properties.privateIPAddress"
 #define WRITE "Microsoft.Network/networkInterfaces/write"
 
-static const json_t *configuration_of(const struct cloud *c, const json_t *nic)
+static json_t *configuration_of(const struct cloud *c, const json_t *nic)
 {
         return find_by(at(nic, CONFIGURATIONS), ADDRESS, c->settings.address);
 }
@@ -65,13 +65,34 @@ static json_t *new_configuration(struct cloud *c)
                          "properties", properties);
 }
 
-/* The whole interface is written back. By its etag that fails if it has changed since it was read. */
-static int set_address(struct cloud *c, const json_t *nic, bool is_wanted)
+/* Only the operation knows why it has failed. If that may not be read, the interface tells when it ends. */
+static int await_update(struct cloud *c, const char *nic_url, const struct call *update)
+{
+        /* Without its host: the token goes to the endpoint only. */
+        const struct operation operation = { .url = strstr(update->operation_url,
+                                                           "/subscriptions/"),
+                                             .status = "status",
+                                             .succeeded = "Succeeded",
+                                             .failed = "Failed",
+                                             .error = "error.message" };
+        const struct operation interface = {
+                .url = nic_url, .status = STATE, .succeeded = "Succeeded", .failed = "Failed"
+        };
+        int r = -EACCES;
+
+        if (operation.url)
+                r = provider_await(c, &operation,
+                                   cloud_keep(c, json_pack("{s:s}", "status", "InProgress")));
+        return r == -EACCES ? provider_await(c, &interface, update->answer) : r;
+}
+
+/*
+ * Gives @nic the configuration @wanted, or with NULL takes the address from it. The whole interface is
+ * written back. By its etag that fails if it has changed since it was read.
+ */
+static int set_address(struct cloud *c, const json_t *nic, json_t *wanted)
 {
         const char *url = cloud_text(c, "%s" VERSION, text_at(nic, "id"));
-        const struct operation operation = {
-                .url = url, .status = STATE, .succeeded = "Succeeded", .failed = "Failed"
-        };
         struct call call = { .method = "PUT",
                              .url = url,
                              .headers = { cloud_text(c, "If-Match: %s", text_at(nic, "etag")) } };
@@ -82,12 +103,24 @@ static int set_address(struct cloud *c, const json_t *nic, bool is_wanted)
                 return cloud_say(c, -EACCES, "it is the primary address of %s",
                                  text_at(nic, "name"));
         list = all_but(at(nic, CONFIGURATIONS), ADDRESS, c->settings.address);
-        if (is_wanted)
-                append(list, new_configuration(c));
+        if (wanted)
+                append(list, json_incref(wanted));
         call.json = json_deep_copy(nic);
         put(at(call.json, "properties"), "ipConfigurations", list);
         r = call_api(c, &call);
-        return r < 0 ? r : provider_await(c, &operation, call.answer);
+        return r < 0 ? r : await_update(c, url, &call);
+}
+
+/* After a refusal, whose words stay. The detaching has changed the etag. */
+static int put_back(struct cloud *c, const json_t *owner)
+{
+        const char *why = cloud_text(c, "%s", c->why);
+        struct call call = { .url = cloud_text(c, "%s" VERSION, text_at(owner, "id")) };
+
+        /* If this fails, the next round finds it unassigned. */
+        if (call_api(c, &call) == 0 && at(call.answer, SUBNET))
+                (void)set_address(c, call.answer, configuration_of(c, owner));
+        return cloud_say(c, -EACCES, "%s", why);
 }
 
 static int claim(struct cloud *c)
@@ -96,13 +129,32 @@ static int claim(struct cloud *c)
         int r = find_owner(c, &owner);
 
         if (owner)
-                r = set_address(c, owner, false);
-        return r < 0 ? r : set_address(c, c->seen, true);
+                r = set_address(c, owner, NULL);
+        if (r < 0)
+                return r;
+        r = set_address(c, c->seen, cloud_keep(c, new_configuration(c)));
+        return r == -EACCES && owner ? put_back(c, owner) : r;
 }
 
 static int release(struct cloud *c)
 {
-        return set_address(c, c->seen, false);
+        return set_address(c, c->seen, NULL);
+}
+
+static int check_subnet(struct cloud *c)
+{
+        struct call call = { .url = cloud_text(c, "%s" VERSION, text_at(c->seen, SUBNET)) };
+        const json_t *prefix;
+        size_t i;
+        int r = call_api(c, &call);
+
+        if (r < 0)
+                return provider_skips(c, r, "the subnet");
+        r = provider_check_subnet(c, text_at(call.answer, "properties.addressPrefix"));
+        json_array_foreach(at(call.answer, "properties.addressPrefixes"), i, prefix)
+                if (r < 0 && !strchr(text_at(prefix, ""), ':'))
+                        r = provider_check_subnet(c, text_at(prefix, ""));
+        return r;
 }
 
 static int prove(struct cloud *c)
@@ -125,6 +177,8 @@ static int prove(struct cloud *c)
         for (size_t i = 0; r == 0 && i < sizeof(needs) / sizeof(needs[0]); i++)
                 if (needs[i].resource[0])
                         r = azure_test_permission(c, needs[i].resource, needs[i].action);
+        if (r == 0)
+                r = check_subnet(c);
         return r < 0 ? r
                      : cloud_say(c, 0,
                                  "the credentials may update the interfaces and join their subnet");

@@ -82,10 +82,13 @@ static int prove(struct cloud *c)
         int fd = bind_port(c);
 
         closep(&fd);
-        if (fd == -EADDRINUSE && json_is_true(at(c->hello, "is_master")))
+        if (fd == -EADDRINUSE && (c->probe || json_is_true(at(c->hello, "is_master"))))
                 return cloud_say(c, 0, "port %u is in use, as it must be on the master",
                                  c->settings.port);
-        return fd < 0 ? fail(c, fd) : cloud_say(c, 0, "port %u is free", c->settings.port);
+        if (fd >= 0)
+                return cloud_say(c, 0, "port %u is free", c->settings.port);
+        (void)fail(c, fd); /* for its words */
+        return -EACCES;
 }
 
 const struct provider provider_azure_probe = {

@@ -79,6 +79,8 @@ int azure_find(struct cloud *c, const char *url,
 
                 if (r < 0)
                         return r;
+                if (!at(call.answer, "value"))
+                        return provider_misses(c, "list");
                 json_array_foreach(at(call.answer, "value"), i, element)
                         if (is_it(element, userdata))
                                 found = element;

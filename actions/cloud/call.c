@@ -55,7 +55,8 @@ static int on_socket(void *userdata, curl_socket_t fd, curlsocktype purpose)
         const struct linger discard = { .l_onoff = 1 };
 
         (void)purpose;
-        if (t->writes && setsockopt(fd, SOL_SOCKET, SO_LINGER, &discard, sizeof(discard)) < 0)
+        if (!t->call->is_metadata &&
+            setsockopt(fd, SOL_SOCKET, SO_LINGER, &discard, sizeof(discard)) < 0)
                 return CURL_SOCKOPT_ERROR;
         return CURL_SOCKOPT_OK;
 }
@@ -179,6 +180,24 @@ static void read_answer(struct transfer *t)
                                              ? document_of_xml(call->text, strlen(call->text))
                                              : json_loads(call->text, 0, NULL));
         call->subject_token = header_of(t, "X-Subject-Token");
+        call->operation_url = header_of(t, "Azure-AsyncOperation");
+}
+
+bool call_is_plain(const char *url)
+{
+        return strncasecmp(url, "http:/", 6) == 0;
+}
+
+/* Without the user and the password that a URL may have. */
+static const char *origin_of(struct cloud *c, const char *url)
+{
+        const char *host = strchr(url, '/'), *at_sign;
+
+        host += strspn(host, "/");
+        at_sign = memrchr(host, '@', strcspn(host, "/"));
+        if (at_sign)
+                host = at_sign + 1;
+        return cloud_text(c, "http://%.*s", (int)strcspn(host, "/"), host);
 }
 
 int call_run(struct cloud *c, struct call *call)
@@ -193,6 +212,8 @@ int call_run(struct cloud *c, struct call *call)
 
         call->json = cloud_keep(c, call->json);
         call->text = call->code = "";
+        if (!call->is_metadata && !c->plain_url && call_is_plain(call->url))
+                c->plain_url = origin_of(c, call->url);
         if (!t.easy || !set_request(&t) || !set_connection(&t) || !set_callbacks(&t) ||
             curl_multi_add_handle(c->curl, t.easy) != CURLM_OK)
                 return cloud_say(c, -EAGAIN, "libcurl cannot make the request");

@@ -19,6 +19,7 @@ struct call {
         const char *text;
         json_t *answer; /* NULL unless it is JSON or XML */
         const char *subject_token; /* keystone's header */
+        const char *operation_url; /* Azure's header */
         const char *code; /* the cloud's word for an error */
 };
 
@@ -33,6 +34,9 @@ int call_metadata(struct cloud *c, struct call *call);
 
 /* Learns the fact @name, unless it is known, from the one word that the metadata have at @path. */
 int call_learn(struct cloud *c, const char *name, const char *path, const char *header);
+
+/* Whether a call of @url, other than for metadata, goes without TLS. */
+bool call_is_plain(const char *url);
 
 /* For a query or a form. */
 const char *call_escape(struct cloud *c, const char *text);

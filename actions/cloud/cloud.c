@@ -48,7 +48,6 @@ int cloud_configure(struct cloud *c, json_t *hello)
                 .release = json_is_true(at(config, "release")),
                 .timeout = number_at(config, "timeout_usec"),
         };
-        c->mandate.margin = number_at(hello, "ttl_usec") / 2;
         c->pace = (struct pace){ .interval = number_at(config, "interval_usec"),
                                  .budget = number_at(config, "budget_usec"),
                                  .random = { clock_now().usec } };
@@ -67,7 +66,8 @@ void cloud_begin_round(struct cloud *c)
         (void)json_array_clear(c->kept); /* it is an array */
         c->epoch = mandate_epoch(&c->mandate, now);
         c->round_ends_at = instant_after(now, c->pace.budget);
-        c->has_written = false;
+        c->has_written = c->is_proving = false;
+        c->untested = c->plain_url = NULL;
         c->seen = NULL;
         c->retry_after = 0;
         c->why[0] = '\0';
@@ -76,7 +76,7 @@ void cloud_begin_round(struct cloud *c)
 struct instant cloud_deadline(const struct cloud *c)
 {
         /* A hand-over waits for a change that is under way, but not for a question. */
-        if (c->mandate.is_leaving && !c->has_written && !c->settings.release)
+        if (c->mandate.is_leaving && !c->has_written && (c->is_proving || !c->settings.release))
                 return INSTANT_NEVER;
         return instant_earlier(c->round_ends_at,
                                mandate_deadline(&c->mandate, c->epoch, clock_now()));

@@ -65,6 +65,9 @@ struct cloud {
         uint64_t epoch; /* under which it began; 0: without the lease */
         struct instant round_ends_at;
         bool has_written;
+        bool is_proving;
+        const char *untested; /* what the proof had to leave out, and why; or NULL */
+        const char *plain_url; /* where secrets went without TLS, or NULL */
         json_t *kept;
         json_t *seen; /* by the provider's last look */
         usec_t retry_after;

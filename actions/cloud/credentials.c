@@ -127,8 +127,11 @@ const char *credential(const struct cloud *c, const char *name)
         return text_at(c->credentials, name);
 }
 
-static bool is_secret(const char *name)
+static bool is_secret(const char *name, const json_t *value)
 {
+        /* libcurl quotes a proxy's URL if it is malformed, with the password in it. */
+        if (strcasestr(name, "proxy"))
+                return strchr(text_at(value, ""), '@') != NULL;
         return strcasestr(name, "secret") || strcasestr(name, "token") ||
                strcasestr(name, "pass") || strcasestr(name, "key");
 }
@@ -141,7 +144,7 @@ void credentials_hide(json_t *values, char *text)
         json_object_foreach(values, name, value) {
                 size_t n = json_string_length(value);
 
-                if (n < SECRET_MIN || !is_secret(name))
+                if (n < SECRET_MIN || !is_secret(name, value))
                         continue;
                 for (char *s = text; (s = strstr(s, json_string_value(value))); s += SECRET_MIN) {
                         memset(s, '*', SECRET_MIN);

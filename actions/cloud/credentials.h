@@ -15,7 +15,7 @@ const char *credential(const struct cloud *c, const char *name);
  */
 unsigned credentials_parse(char *text, json_t *values);
 
-/* Overwrites in @text each of @values whose name is that of a secret. */
+/* Overwrites in @text each of @values that is a secret by its name, or a proxy with a password. */
 void credentials_hide(json_t *values, char *text);
 
 /* Sees to it that the fact "token" is valid. At half of its life @fetch gets a new one, and calls token_take(). */

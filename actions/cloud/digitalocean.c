@@ -23,6 +23,7 @@ static int look(struct cloud *c)
                 return r;
         if (!is_at(call.answer, "reserved_ip.ip", c->settings.address))
                 return provider_misses(c, "such reserved IP");
+        c->seen = at(call.answer, "reserved_ip");
         return provider_found_at_number(c, json_is_object(droplet) ? at(droplet, "id") : droplet);
 }
 
@@ -52,6 +53,44 @@ static int release(struct cloud *c)
         return act(c, json_pack("{s:s}", "type", "unassign"));
 }
 
+/* A droplet can have one reserved IP. */
+static int check_vacancy(struct cloud *c)
+{
+        for (unsigned page = 1;; page++) {
+                struct call call = { .url = cloud_text(c, "/v2/reserved_ips?page=%u&per_page=200",
+                                                       page) };
+                const json_t *entry;
+                size_t i;
+                int r = call_api(c, &call);
+
+                if (r < 0)
+                        return provider_skips(c, r, "whether this droplet has another reserved IP");
+                json_array_foreach(at(call.answer, "reserved_ips"), i, entry)
+                        if (number_at(entry, "droplet.id") == number_at(c->facts, "instance") &&
+                            !is_at(entry, "ip", c->settings.address))
+                                return provider_is_taken(c, text_at(entry, "ip"));
+                if (!at(call.answer, "links.pages.next"))
+                        return 0;
+        }
+}
+
+/* The metadata are not asked if the configuration names the droplet. */
+static int check_region(struct cloud *c)
+{
+        const char *home = text_at(c->seen, "region.slug");
+        int r;
+
+        if (!home[0] || c->settings.instance[0])
+                return 0;
+        r = call_learn(c, "region", "/metadata/v1/region", NULL);
+        if (r < 0)
+                return provider_skips(c, r, "the region");
+        if (!is_at(c->facts, "region", home))
+                return cloud_say(c, -EACCES, "it belongs to the region %s, and this node is in %s",
+                                 home, cloud_fact(c, "region"));
+        return 0;
+}
+
 /* There is no dry run. An action without a type is forbidden to a token without the scope, and invalid for one with it. */
 static int prove(struct cloud *c)
 {
@@ -61,6 +100,11 @@ static int prove(struct cloud *c)
         int r = call_api(c, &call);
 
         if (r < 0 && call.status != 400 && call.status != 422)
+                return r;
+        r = check_region(c);
+        if (r == 0)
+                r = check_vacancy(c);
+        if (r < 0)
                 return r;
         return cloud_say(
                 c, 0,

@@ -22,20 +22,21 @@ static const struct {
         const char *code;
         int error;
 } exceptions[] = {
-        { "RequestLimitExceeded",          -EBUSY },  /* AWS */
-        { "Throttling",                    -EBUSY },
-        { "RequestExpired",                -EAGAIN },
+        { "RequestLimitExceeded",            -EBUSY },  /* AWS */
+        { "Throttling",                      -EBUSY },
+        { "RequestExpired",                  -EAGAIN },
         { "Resource.AlreadyAssociated",    -EAGAIN },
         { "InvalidAssociationID.NotFound", -EAGAIN },
-        { "RouteAlreadyExists",            -EAGAIN },
+        { "RouteAlreadyExists",              -EAGAIN },
         { "InvalidRoute.NotFound",         -EAGAIN },
-        { "IncorrectInstanceState",        -EAGAIN },
-        { "rateLimitExceeded",             -EBUSY },  /* Google */
-        { "userRateLimitExceeded",         -EBUSY },
-        { "resourceNotReady",              -EAGAIN },
-        { "unprocessable_entity",          -EAGAIN }, /* DigitalOcean, while an event is pending */
-        { "PrivateIPAddressInUse",         -EAGAIN }, /* Azure */
-        { "PrivateIPAddressIsAllocated",   -EAGAIN },
+        { "IncorrectInstanceState",          -EAGAIN },
+        { "rateLimitExceeded",               -EBUSY },  /* Google */
+        { "userRateLimitExceeded",           -EBUSY },
+        { "resourceNotReady",                -EAGAIN },
+        { "unprocessable_entity",            -EAGAIN }, /* DigitalOcean, while an event is pending */
+        { "PrivateIPAddressInUse",           -EAGAIN }, /* Azure */
+        { "PrivateIPAddressIsAllocated",     -EAGAIN },
+        { "FloatingIPPortAlreadyAssociated", -EACCES }, /* neutron */
 };
 /* clang-format on */
 

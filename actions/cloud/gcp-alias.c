@@ -71,16 +71,41 @@ static int set_alias(struct cloud *c, const json_t *instance, bool is_wanted)
         return gcp_change(c, &call);
 }
 
+/* After a refusal, whose words stay. The detaching has changed the fingerprint. */
+static int put_back(struct cloud *c, const json_t *owner)
+{
+        const char *why = cloud_text(c, "%s", c->why);
+        struct call call = { .url = cloud_text(c, "/%s", gcp_name(text_at(owner, "selfLink"))) };
+
+        if (call_api(c, &call) == 0 && at(call.answer, NIC "fingerprint"))
+                (void)set_alias(c, call.answer, true); /* or the next round finds it unassigned */
+        return cloud_say(c, -EACCES, "%s", why);
+}
+
+static int check_owner(struct cloud *c, const json_t *owner)
+{
+        if (is_at(owner, NIC "subnetwork", text_at(c->seen, NIC "subnetwork")))
+                return 0;
+        return cloud_say(c, -EACCES, "it is outside this node's subnet, in %s",
+                         last_part(text_at(owner, NIC "subnetwork")));
+}
+
 static int claim(struct cloud *c)
 {
         const json_t *owner = NULL;
         int r = find_owner(c, &owner);
 
-        if (owner && is_at(owner, "selfLink", text_at(c->seen, "selfLink")))
+        if (!owner)
+                return r < 0 ? r : set_alias(c, c->seen, true);
+        if (is_at(owner, "selfLink", text_at(c->seen, "selfLink")))
                 return 0; /* an earlier call has taken effect meanwhile */
-        if (owner)
+        r = check_owner(c, owner);
+        if (r == 0)
                 r = set_alias(c, owner, false);
-        return r < 0 ? r : set_alias(c, c->seen, true);
+        if (r < 0)
+                return r;
+        r = set_alias(c, c->seen, true);
+        return r == -EACCES ? put_back(c, owner) : r;
 }
 
 static int release(struct cloud *c)
@@ -102,12 +127,29 @@ static int test_permission(struct cloud *c, const json_t *instance)
         return r;
 }
 
+static int check_subnet(struct cloud *c)
+{
+        const char *subnet = gcp_name(text_at(c->seen, NIC "subnetwork"));
+        struct call call = { .url = cloud_text(c, "/%s", subnet) };
+        int r;
+
+        if (!subnet[0]) /* a legacy network has none */
+                return 0;
+        r = call_api(c, &call);
+        return r < 0 ? provider_skips(c, r, "the subnet")
+                     : provider_check_subnet(c, text_at(call.answer, "ipCidrRange"));
+}
+
 static int prove(struct cloud *c)
 {
         const json_t *owner = NULL;
         int r = find_owner(c, &owner);
 
         if (owner)
+                r = check_owner(c, owner);
+        if (r == 0)
+                r = check_subnet(c);
+        if (r == 0 && owner)
                 r = test_permission(c, owner);
         if (r == 0)
                 r = test_permission(c, c->seen);

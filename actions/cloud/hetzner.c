@@ -84,11 +84,37 @@ static int release(struct cloud *c)
         return act(c, "/actions/unassign", json_object());
 }
 
+/* A server stays in its network zone, so it is asked for once. */
+static int check_zone(struct cloud *c)
+{
+        const char *home = text_at(c->seen, "home_location.network_zone"), *own;
+
+        if (!at(c->facts, "zone")) {
+                struct call call = { .url = cloud_text(c, "/servers/%s",
+                                                       cloud_fact(c, "instance")) };
+                int r = call_api(c, &call);
+
+                if (r < 0)
+                        return r;
+                if (!at(call.answer, "server"))
+                        return provider_misses(c, "server");
+                cloud_learn(
+                        c, "zone",
+                        either(text_at(call.answer, "server.location.network_zone"),
+                               text_at(call.answer, "server.datacenter.location.network_zone")));
+        }
+        own = cloud_fact(c, "zone");
+        if (home[0] && own[0] && strcmp(home, own) != 0)
+                return cloud_say(c, -EACCES,
+                                 "it belongs to the network zone %s, and this node is in %s", home,
+                                 own);
+        return 0;
+}
+
 /* A token may write everything or nothing. */
 static int prove(struct cloud *c)
 {
-        int r = call_api(c, &(struct call){ .url = cloud_text(c, "/servers/%s",
-                                                              cloud_fact(c, "instance")) });
+        int r = check_zone(c);
 
         if (r == 0)
                 r = call_api(c, &(struct call){ .method = "PUT",

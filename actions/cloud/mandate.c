@@ -1,14 +1,14 @@
 /* The rules that bind calls to the lease. */
 #include "actions/cloud/mandate.h"
 
-void mandate_hold(struct mandate *m, uint64_t epoch, struct instant demote_at,
-                  struct instant close_by)
+void mandate_hold(struct mandate *m, const struct mandate_term *term)
 {
-        if (epoch < m->epoch)
+        if (term->epoch < m->epoch)
                 return;
-        m->epoch = epoch;
-        m->ends_at = demote_at;
-        m->close_by = close_by;
+        m->epoch = term->epoch;
+        m->ends_at = term->demote_at;
+        m->close_by = term->close_by;
+        m->margin = term->ttl / 2;
         m->is_leaving = false;
 }
 

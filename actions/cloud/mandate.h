@@ -15,9 +15,15 @@ struct mandate {
         bool is_orphan; /* the executor is gone */
 };
 
+struct mandate_term {
+        uint64_t epoch;
+        struct instant demote_at;
+        struct instant close_by;
+        usec_t ttl; /* of this lease, which may be older than the configuration */
+};
+
 /* The address is to be here. An older epoch is ignored. */
-void mandate_hold(struct mandate *m, uint64_t epoch, struct instant demote_at,
-                  struct instant close_by);
+void mandate_hold(struct mandate *m, const struct mandate_term *term);
 
 /* No longer; what is under way has until @by. mandate_end() follows. */
 void mandate_leave(struct mandate *m, struct instant by);

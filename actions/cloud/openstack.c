@@ -37,14 +37,23 @@ static const char *with_version(struct cloud *c, const char *url, const char *ve
         return strcmp(last_part(url), version) == 0 ? url : cloud_text(c, "%s/%s", url, version);
 }
 
-static const char *find_neutron(const struct cloud *c, const json_t *catalog)
+/* As for keystoneauth, "publicURL" means "public". */
+static const char *interface_name(struct cloud *c)
+{
+        const char *name = either(credential(c, "OS_INTERFACE"), "public"),
+                   *end = strstr(name, "URL");
+
+        return end ? cloud_text(c, "%.*s", (int)(end - name), name) : name;
+}
+
+static const char *find_neutron(struct cloud *c, const json_t *catalog)
 {
         const char *region = either(c->settings.region, credential(c, "OS_REGION_NAME"));
         const json_t *endpoints = at(find_by(catalog, "type", "network"), "endpoints"), *e;
         size_t i;
 
         json_array_foreach(endpoints, i, e)
-                if (is_at(e, "interface", either(credential(c, "OS_INTERFACE"), "public")) &&
+                if (is_at(e, "interface", interface_name(c)) &&
                     (!region[0] || is_at(e, "region_id", region)))
                         return text_at(e, "url");
         return "";
@@ -68,6 +77,11 @@ static int fetch_token(struct cloud *c)
         url = either(c->settings.endpoint, find_neutron(c, at(call.answer, "token.catalog")));
         if (!url[0])
                 return provider_misses(c, "network service for this region and interface");
+        if (!c->settings.endpoint[0] && call_is_plain(url) && !call_is_plain(call.url))
+                return cloud_say(
+                        c, -EACCES,
+                        "the catalog names neutron without TLS; to send the token in plaintext, set endpoint = \"%s\"",
+                        url);
         cloud_learn(c, "neutron", with_version(c, url, "v2.0"));
         return token_take(c, call.subject_token,
                           seconds_until(c, text_at(call.answer, "token.expires_at")));
@@ -137,7 +151,6 @@ static int update(struct cloud *c, json_t *fields)
 {
         struct call call = { .method = "PUT",
                              .url = cloud_text(c, "/floatingips/%s", text_at(c->seen, "id")),
-                             .is_harmless = at(fields, "description") != NULL,
                              .json = json_pack("{s:o}", "floatingip", fields) };
 
         if (at(c->seen, "revision_number"))
@@ -157,17 +170,73 @@ static int release(struct cloud *c)
         return update(c, json_pack("{s:n}", "port_id"));
 }
 
-/* Not by an empty update: that one disassociates. */
-static int prove(struct cloud *c)
+/* The private address that neutron would map the floating IP to; "" if the port lacks it. */
+static const char *fixed_address(const struct cloud *c, const json_t *port)
 {
-        int r = call_neutron(
-                c, &(struct call){ .url = cloud_text(c, "/ports/%s", cloud_fact(c, "instance")) });
+        const char *wanted = c->settings.private_address;
+        const json_t *entry;
+        size_t i;
+
+        json_array_foreach(at(port, "fixed_ips"), i, entry)
+                if (wanted[0] ? is_at(entry, "ip_address", wanted)
+                              : !strchr(text_at(entry, "ip_address"), ':'))
+                        return text_at(entry, "ip_address");
+        return "";
+}
+
+/* A private address can have one floating IP from each external network. */
+static int check_vacancy(struct cloud *c)
+{
+        struct call port = { .url = cloud_text(c, "/ports/%s", cloud_fact(c, "instance")) };
+        struct call list = { .url = cloud_text(c, "/floatingips?port_id=%s",
+                                               cloud_fact(c, "instance")) };
+        const json_t *other;
+        const char *fixed;
+        size_t i;
+        int r = call_neutron(c, &port);
 
         if (r == 0)
-                r = update(c, json_pack("{s:s}", "description", text_at(c->seen, "description")));
-        return r < 0 ? r
-                     : cloud_say(c, 0,
-                                 "it may be updated: its description was written back unchanged");
+                r = call_neutron(c, &list);
+        if (r < 0)
+                return r;
+        if (!at(port.answer, "port.fixed_ips"))
+                return provider_misses(c, "fixed_ips");
+        fixed = fixed_address(c, at(port.answer, "port"));
+        if (!fixed[0])
+                return cloud_say(c, -EACCES, "this node's port lacks %s",
+                                 either(c->settings.private_address, "an IPv4 address"));
+        json_array_foreach(at(list.answer, "floatingips"), i, other)
+                if (is_at(other, "fixed_ip_address", fixed) &&
+                    !is_at(other, "id", text_at(c->seen, "id")) &&
+                    is_at(other, "floating_network_id", text_at(c->seen, "floating_network_id")))
+                        return provider_is_taken(c, text_at(other, "floating_ip_address"));
+        return 0;
+}
+
+/*
+ * Neutron checks the policy before the revision. A revision that never comes keeps the update from
+ * counting as a change, which would fail a move. An empty update would not do: it disassociates.
+ */
+static int try_in_vain(struct cloud *c)
+{
+        struct call call = { .method = "PUT",
+                             .url = cloud_text(c, "/floatingips/%s", text_at(c->seen, "id")),
+                             .headers = { "If-Match: revision_number=2147483647" },
+                             .json = json_pack("{s:{s:s}}", "floatingip", "description",
+                                               text_at(c->seen, "description")),
+                             .is_harmless = true };
+        int r = call_neutron(c, &call);
+
+        return call.status == 412 ? 0 : r;
+}
+
+static int prove(struct cloud *c)
+{
+        int r = check_vacancy(c);
+
+        if (r == 0)
+                r = try_in_vain(c);
+        return r < 0 ? r : cloud_say(c, 0, "it may be updated: a test request was not forbidden");
 }
 
 const struct provider provider_openstack = {

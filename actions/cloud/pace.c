@@ -13,6 +13,8 @@ enum {
         THROTTLED_DOUBLINGS = 2, /* the head start of pauses when the cloud throttles */
         STUCK_BUDGETS =
                 10, /* so long a failure is remembered: the service does not go to and fro */
+        REFUSALS_MAX = 2, /* one may come of a revoked token, and the next round gets a new one */
+        VALID_INTERVALS = 3, /* of a look or a proof, while later ones get no answer */
 };
 
 static usec_t shorter(usec_t a, usec_t b)
@@ -37,7 +39,11 @@ bool pace_is_stuck(const struct pace *p, struct instant now)
 {
         if (p->epoch == 0)
                 return !instant_reached(p->stuck_until, now);
-        return p->is_missing && instant_reached(instant_after(p->missing_since, p->budget), now);
+        if (!p->is_missing)
+                return false;
+        return p->n_refusals >= REFUSALS_MAX ||
+               (p->n_proof_refusals >= REFUSALS_MAX && p->n_failures >= REFUSALS_MAX) ||
+               instant_reached(instant_after(p->missing_since, p->budget), now);
 }
 
 void pace_change(struct pace *p, uint64_t epoch, struct instant now)
@@ -48,7 +54,8 @@ void pace_change(struct pace *p, uint64_t epoch, struct instant now)
                                          : INSTANT_NEVER;
         p->epoch = epoch;
         p->next = p->missing_since = now;
-        p->n_failures = p->n_calm = 0;
+        p->seen_until = p->proof_next = INSTANT_NEVER;
+        p->n_failures = p->n_refusals = p->n_calm = 0;
         p->is_missing = true;
 }
 
@@ -61,8 +68,10 @@ static usec_t pause_after(struct pace *p, const struct outcome *o)
                 /* Soon after a change: that is when a late call of the former master takes effect. */
                 return draw(p, ++p->n_calm, p->interval);
         case -EACCES:
-                /* The first may come of a token that was revoked, and the next round gets a new one. */
-                return p->n_failures++ == 0 ? draw(p, 0, RETRY_MAX) : p->interval;
+                /* A master without its address may have nobody to hand over to. */
+                if (!is_urgent && p->n_refusals >= REFUSALS_MAX)
+                        return p->interval;
+                return draw(p, p->n_failures++, p->interval);
         case -EBUSY:
                 return shorter(o->retry_after, p->budget) +
                        draw(p, THROTTLED_DOUBLINGS + p->n_failures++, p->interval);
@@ -85,5 +94,46 @@ void pace_note(struct pace *p, const struct outcome *o)
                 p->n_calm = 0;
         if (o->error == 0)
                 p->n_failures = 0;
+        p->n_refusals = o->error == -EACCES ? p->n_refusals + 1 : 0;
+        if (o->whereabouts != UNKNOWN)
+                p->seen_until = instant_after(o->now, VALID_INTERVALS * p->interval);
         p->next = instant_after(o->now, pause_after(p, o));
+}
+
+bool pace_excuses(const struct pace *p, const struct outcome *o)
+{
+        return o->error == -EBUSY && !(p->epoch != 0 && p->is_missing) &&
+               !instant_reached(p->seen_until, o->now);
+}
+
+bool pace_wants_proof(const struct pace *p, const struct outcome *o)
+{
+        return o->error == 0 && !o->has_written && instant_reached(p->proof_next, o->now);
+}
+
+bool pace_note_proof(struct pace *p, const struct outcome *o)
+{
+        p->proof_next = instant_after(o->now, p->interval / 2);
+        switch (o->error) {
+        case 0:
+                if (p->n_proof_refusals >= REFUSALS_MAX) /* the cause was known, and is gone */
+                        p->stuck_until = INSTANT_NEVER;
+                p->n_proof_refusals = 0;
+                p->proved_until = instant_after(o->now, VALID_INTERVALS * p->interval);
+                break;
+        case -EACCES:
+                if (++p->n_proof_refusals >= REFUSALS_MAX) {
+                        p->proved_until = INSTANT_NEVER;
+                        break;
+                }
+                p->proof_next = o->now;
+                p->next = instant_earlier(p->next, instant_after(o->now, draw(p, 0, RETRY_MAX)));
+                break;
+        case -EBUSY:
+                p->next = instant_after(p->next, shorter(o->retry_after, p->budget));
+                break;
+        default:
+                p->proof_next = o->now;
+        }
+        return !instant_reached(p->proved_until, o->now);
 }

@@ -1,4 +1,4 @@
-/* When the next round comes, and when the budget for a move is used up. Pure. */
+/* When the next round and the next proof come, and when a move is given up. Pure. */
 #pragma once
 
 #include "election/base/random.h"
@@ -28,15 +28,30 @@ struct pace {
         struct instant next; /* round */
         unsigned n_failures; /* rounds in a row, */
         unsigned n_calm; /* or those that found nothing to do */
+        unsigned n_refusals; /* rounds in a row that were refused */
+        struct instant seen_until; /* the last look stands in for throttled ones until then */
         bool is_missing; /* the master has not seen it here, or has seen it elsewhere, */
         struct instant missing_since;
         struct instant stuck_until; /* a former master remembers that it could not get it */
+
+        struct instant proof_next;
+        struct instant proved_until; /* the last proof outweighs failed ones until then */
+        unsigned n_proof_refusals; /* since the last one that passed */
 };
 
 /* The lease has come, or with @epoch 0 gone. */
 void pace_change(struct pace *p, uint64_t epoch, struct instant now);
 
 void pace_note(struct pace *p, const struct outcome *o);
+
+/* Whether @o says nothing new: the cloud throttles a read, and a recent one has answered. */
+bool pace_excuses(const struct pace *p, const struct outcome *o);
+
+/* Whether the round that has ended as @o goes on with a proof. A move never waits for one. */
+bool pace_wants_proof(const struct pace *p, const struct outcome *o);
+
+/* Follows pace_note(), with the outcome of the proof. Returns whether the node counts as proved. */
+bool pace_note_proof(struct pace *p, const struct outcome *o);
 
 /* Whether another node had better have the service. */
 bool pace_is_stuck(const struct pace *p, struct instant now);

@@ -41,6 +41,11 @@ int preflight(struct cloud *c)
                         find(c, "ok", r == HELD ? "it is assigned to this node" : c->why, "");
                 r = c->provider->prove(c);
         }
+        if (c->plain_url)
+                find(c, "warn",
+                     cloud_text(c, "secrets go to %s in plaintext; use https", c->plain_url), "");
+        if (c->untested)
+                find(c, "warn", c->untested, "");
         find(c, r < 0 ? "missing" : "ok", c->why, "");
         return 0;
 }

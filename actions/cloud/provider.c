@@ -50,6 +50,35 @@ int provider_misses(struct cloud *c, const char *what)
         return cloud_say(c, -EAGAIN, "the answer has no %s", what);
 }
 
+int provider_check_subnet(struct cloud *c, const char *cidr)
+{
+        const char *slash = strchr(cidr, '/');
+        unsigned long length = slash ? strtoul(slash + 1, NULL, 10) : 0;
+        struct address network;
+
+        if (length == 0 || length > 32 ||
+            address_parse(cloud_text(c, "%.*s", (int)(slash - cidr), cidr), &network) < 0 ||
+            network.family != AF_INET)
+                return provider_misses(c, "range of the subnet");
+        if (ntohl(network.v4.s_addr ^ c->settings.parsed_address.v4.s_addr) >> (32 - length) != 0)
+                return cloud_say(c, -EACCES, "it is outside this node's subnet, %s", cidr);
+        return 0;
+}
+
+int provider_is_taken(struct cloud *c, const char *other)
+{
+        return cloud_say(c, -EACCES, "this node has the public address %s, and cannot have both",
+                         other);
+}
+
+int provider_skips(struct cloud *c, int r, const char *what)
+{
+        if (r != -EACCES)
+                return r;
+        c->untested = cloud_text(c, "cannot test %s: %s", what, c->why);
+        return 0;
+}
+
 int provider_await(struct cloud *c, const struct operation *o, const json_t *answer)
 {
         for (unsigned attempt = 0;; attempt++) {

@@ -18,11 +18,17 @@ struct provider {
         int (*prepare)(struct cloud *c);
         /* HELD, NOT_HELD with words for where it is, or an error. Leaves in `seen` what the next three need. */
         int (*look)(struct cloud *c);
-        /* After NOT_HELD: moves it here, from wherever an earlier attempt has stopped. */
+        /*
+         * After NOT_HELD: moves it here, from wherever an earlier attempt has stopped. It detaches
+         * the address first only if the cloud has no other way, and puts it back if it is refused then.
+         */
         int (*claim)(struct cloud *c);
         /* After HELD: detaches it. NULL if drop() does. */
         int (*release)(struct cloud *c);
-        /* Tries the rights that these two need, and moves nothing. Says how, also with 0. */
+        /*
+         * After a look: tests the rights that these two need, and that the address can come here.
+         * Says how, also with 0. It runs on every node all the time, so it must change nothing.
+         */
         int (*prove)(struct cloud *c);
         /* The lease is gone: ends what is held on this machine. Or NULL. */
         void (*drop)(struct cloud *c);
@@ -45,6 +51,18 @@ int provider_found_at_number(struct cloud *c, const json_t *owner);
 
 /* The error for an answer that lacks @what. */
 int provider_misses(struct cloud *c, const char *what);
+
+/* Returns 0 if the address is in @cidr, the IPv4 range of this node's subnet; else an error. */
+int provider_check_subnet(struct cloud *c, const char *cidr);
+
+/* The error for a node that can have one public address only, and has @other. */
+int provider_is_taken(struct cloud *c, const char *other);
+
+/*
+ * For the error @r of a read that a proof needs to test @what, and that no move needs. If it was
+ * refused, the proof goes on without that test: 0 is returned.
+ */
+int provider_skips(struct cloud *c, int r, const char *what);
 
 /* Something that a cloud does after it has answered. */
 struct operation {

@@ -19,6 +19,8 @@ struct reconciler {
         uint64_t release_id;
         enum whereabouts whereabouts;
         char reason[WHY_SIZE];
+        bool is_proved;
+        char obstacle[WHY_SIZE]; /* why it is not; empty before the first proof */
 };
 
 static void tell(struct reconciler *x, json_t *message)
@@ -35,9 +37,11 @@ static void tell_status(void *userdata)
         struct reconciler *x = userdata;
         const struct pace *pace = &x->cloud->pace;
 
-        tell(x, json_pack("{s:s, s:I, s:s, s:s, s:b}", "type", "status", "epoch",
+        tell(x, json_pack("{s:s, s:I, s:s, s:s, s:b, s:b, s:b, s:s}", "type", "status", "epoch",
                           (json_int_t)pace->epoch, "state", words[x->whereabouts], "reason",
-                          x->reason, "stuck", pace_is_stuck(pace, clock_now())));
+                          x->reason, "stuck", pace_is_stuck(pace, clock_now()), "in_place",
+                          pace->epoch != 0 && !pace->is_missing, "proved", x->is_proved, "obstacle",
+                          x->obstacle));
         timer_arm(x->pulse, instant_after(clock_now(), STATUS_INTERVAL));
 }
 
@@ -87,10 +91,29 @@ static struct outcome move_here(struct cloud *c)
         return outcome_of_look(r);
 }
 
+static void prove(struct reconciler *x)
+{
+        struct cloud *c = x->cloud;
+        struct outcome o = { 0 };
+
+        c->is_proving = true;
+        o.error = c->provider->prove(c);
+        if (o.error == -ECANCELED)
+                return;
+        o.now = clock_now();
+        o.retry_after = c->retry_after;
+        x->is_proved = pace_note_proof(&c->pace, &o);
+        if (x->is_proved)
+                x->obstacle[0] = '\0';
+        else if (o.error == -EACCES || !x->obstacle[0]) /* a refusal says more than bad luck */
+                memcpy(x->obstacle, c->why, sizeof(x->obstacle));
+}
+
 static void run_round(struct reconciler *x)
 {
         struct cloud *c = x->cloud;
         struct outcome o = outcome_of_look(provider_look_anew(c));
+        const char *reason;
 
         if (o.whereabouts == NOT_HELD && c->epoch != 0) {
                 if (c->pace.n_failures == 0)
@@ -101,8 +124,16 @@ static void run_round(struct reconciler *x)
         o.has_written = c->has_written;
         o.retry_after = c->retry_after;
         pace_note(&c->pace, &o);
-        if (o.error != -ECANCELED)
-                report(x, o.whereabouts, c->why);
+        if (o.error == -ECANCELED || pace_excuses(&c->pace, &o))
+                return;
+        reason = cloud_text(c, "%s", c->why);
+        if (pace_wants_proof(&c->pace, &o)) {
+                /* A switchover waits for the master's word. A standby's word needs the proof. */
+                if (c->epoch != 0)
+                        report(x, o.whereabouts, reason);
+                prove(x);
+        }
+        report(x, o.whereabouts, reason);
 }
 
 static void change_epoch(struct reconciler *x, uint64_t epoch)
@@ -161,9 +192,15 @@ static void on_message(struct link *l, const char *type, json_t *message, void *
                 report(x, UNKNOWN,
                        cloud_configure(c, message) < 0 ? c->why : "the cloud has not answered yet");
         } else if (strcmp(type, "hold") == 0) {
-                mandate_hold(&c->mandate, number_at(message, "epoch"),
-                             (struct instant){ number_at(message, "demote_at") },
-                             (struct instant){ number_at(message, "close_by") });
+                const struct mandate_term term = {
+                        .epoch = number_at(message, "epoch"),
+                        .demote_at = { number_at(message, "demote_at") },
+                        .close_by = { number_at(message, "close_by") },
+                        .ttl = at(message, "ttl_usec") ? number_at(message, "ttl_usec")
+                                                       : number_at(c->hello, "ttl_usec"),
+                };
+
+                mandate_hold(&c->mandate, &term);
         } else if (strcmp(type, "release") == 0) {
                 x->release_id = number_at(message, "id");
                 mandate_leave(&c->mandate, (struct instant){ number_at(message, "by") });

@@ -92,11 +92,11 @@ static json_t *step_arguments(const struct conf *conf, const struct conf_service
 
 static json_t *hold_object(const struct conf_service *s, const struct node_effect *e)
 {
-        return json_pack("{s:s, s:s, s:I, s:I, s:I, s:I, s:I}", "type", "hold", "service", s->name,
+        return json_pack("{s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:I}", "type", "hold", "service", s->name,
                          "epoch", integer(e->epoch), "incarnation", integer(e->hold.incarnation),
                          "demote_at", integer(e->hold.demote_at.usec), "close_by",
                          integer(e->hold.close_by.usec), "valid_until",
-                         integer(e->hold.valid_until.usec));
+                         integer(e->hold.valid_until.usec), "ttl", integer(e->hold.ttl));
 }
 
 void hands_tell(struct link *l, const struct conf *conf, const struct node_effect *effect)
@@ -247,8 +247,13 @@ static void read_position(const json_t *message, struct failover_position *ret, 
 static void read_elastic(const json_t *message, struct failover_elastic *ret)
 {
         const char *state = message_get_string(message, "state"), *reason = message_get_string(message, "reason");
+        const char *obstacle = message_get_string(message, "obstacle");
 
-        ret->state = FAILOVER_ELASTIC_HELD;
+        *ret = (struct failover_elastic){ .state = FAILOVER_ELASTIC_HELD,
+                                          .is_in_place = message_is_true(message, "in_place"),
+                                          .is_proved = message_is_true(message, "proved") };
+        (void)message_get_u64(message, "epoch", &ret->epoch); /* or it stays 0 */
+        words_print(ret->obstacle, sizeof(ret->obstacle), "%s", obstacle ? obstacle : "");
         while (ret->state < FAILOVER_ELASTIC_UNKNOWN && (!state || strcmp(state, failover_elastic_name(ret->state)) != 0))
                 ret->state++;
         ret->is_stuck = message_is_true(message, "stuck");

@@ -124,6 +124,9 @@ static void configure_service(const struct conf *conf, const struct conf_service
         };
         memcpy(f->members, s->members, sizeof(f->members));
         engine_hooks_configure(s, f);
+        for (size_t i = 0; i < s->n_elastic_ips; i++)
+                if (s->elastic_ips[i]->budget > f->elastic_budget)
+                        f->elastic_budget = s->elastic_ips[i]->budget;
         if (self)
                 memcpy(f->site, self->site, sizeof(f->site));
 }

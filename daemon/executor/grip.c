@@ -260,7 +260,7 @@ static void grip_take(struct service *s, const struct hold *hold)
 
 void grip_hold(struct service *s, const json_t *message)
 {
-        struct hold hold;
+        struct hold hold = { 0 };
         const char *refusal;
 
         if (!message_get_u64(message, "epoch", &hold.epoch) ||
@@ -270,6 +270,7 @@ void grip_hold(struct service *s, const json_t *message)
                 (void)log_warning(0, "refused an incomplete hold of %s", s->conf->name);
                 return;
         }
+        (void)message_get_u64(message, "ttl", &hold.lease_ttl); /* or it stays 0 */
         refusal = hold_refusal(s, &hold);
         if (refusal) {
                 (void)log_warning(0, "refused the hold of %s under epoch %" PRIu64 ": %s",

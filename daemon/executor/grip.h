@@ -16,6 +16,7 @@ struct hold {
         struct instant demote_at;
         struct instant close_by;
         usec_t ttl; /* as it was configured then: close_by is no further away */
+        usec_t lease_ttl; /* shorter, if the lease is older than the configuration; 0: not known */
 };
 
 /* Whether a service is held, and how far letting go has come. */

@@ -103,7 +103,7 @@ enum hold_file hold_file_read(struct service *s)
 {
         json_t *object = read_object(s);
         struct instant now = clock_now();
-        struct hold hold;
+        struct hold hold = { 0 };
 
         if (!read_hold(s, object, &hold)) {
                 json_decref(object);

@@ -26,6 +26,8 @@ static const struct piece
                          { PROBLEM_ADDRESS, PROBLEM_ELASTIC_IP, PROBLEM_MASTER_NOT_SERVING, PROBLEM_ADDRESSES_DIFFER, PROBLEM_CODES } },
         holdable     = { "addresses",    "nothing is known to keep this node from taking the addresses",
                          { PROBLEM_ADDRESS, PROBLEM_ELASTIC_IP, PROBLEM_ADDRESS_STRAY, PROBLEM_ADDRESSES_DIFFER, PROBLEM_CODES } },
+        movable      = { "elastic_ip",   "a test shows that the cloud would move the elastic IPs to this node",
+                         { PROBLEM_ELASTIC_IP, PROBLEM_CODES } },
         checks       = { "checks",       "all checks pass on this node",
                          { PROBLEM_CHECK_FAILING, PROBLEM_CHECK_WARNING, PROBLEM_CHECK_IGNORED, PROBLEM_CODES } },
         hooks        = { "hooks",        "no hook has failed on this node",
@@ -129,6 +131,15 @@ static bool has_addresses(const json_t *service)
                json_array_size(json_object_get(service, "elastic_ips")) > 0;
 }
 
+static void add_elastic(const struct subject *s, const json_t *problems, const json_t *elastic,
+                        json_int_t age_ms)
+{
+        if (is_true(elastic, "proved") || find_problem(s, problems, &movable))
+                add_piece(s, problems, &movable, age_ms);
+        else if (elastic)
+                add_unproved(s, movable.kind, "this node has not tested its rights in the cloud");
+}
+
 static void add_node(const struct subject *s, const json_t *problems, const json_t *service,
                      const json_t *node)
 {
@@ -144,6 +155,7 @@ static void add_node(const struct subject *s, const json_t *problems, const json
         add_database(s, problems, service, node);
         if (has_addresses(service))
                 add_piece(s, problems, s->is_master ? &held : &holdable, age_ms);
+        add_elastic(s, problems, json_object_get(node, "elastic_ip"), age_ms);
         if (is_word(its_checks, "state", "undecided") && !has_text(its_checks, "problem"))
                 add(s, &(struct entry){ checks.kind, "pending", "", age_ms });
         else if (its_checks && !is_word(its_checks, "state", "unchecked"))

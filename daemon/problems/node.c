@@ -42,21 +42,29 @@ static void add_silence(const struct subject *s, const json_t *node)
 static void judge_elastic_ip(const struct subject *s, const json_t *elastic)
 {
         const char *reason = text_at(elastic, "reason");
+        bool is_held = is_word(elastic, "state", "held");
+        struct subject at = *s;
         json_t *problem = NULL;
 
-        if (!elastic || is_word(elastic, "state", "held"))
+        if (!elastic)
                 return;
+        /* No emergency while clients reach the master, for all that is known. */
+        at.is_master &= !is_held && !is_true(elastic, "in_place");
         if (is_word(elastic, "state", "unknown"))
-                problem = problem_add(s, PROBLEM_ELASTIC_IP,
+                problem = problem_add(&at, PROBLEM_ELASTIC_IP,
                                       "%s cannot tell where the elastic IP of service %s is%s%s",
                                       s->node, s->service, colon_before(reason), reason);
-        else if (s->is_master)
+        else if (at.is_master)
                 problem = problem_add(
-                        s, PROBLEM_ELASTIC_IP,
+                        &at, PROBLEM_ELASTIC_IP,
                         "%s is the master of service %s, but lacks its elastic IP%s%s", s->node,
                         s->service, colon_before(reason), reason);
-        else if (is_true(elastic, "stuck"))
-                problem = problem_add(s, PROBLEM_ELASTIC_IP,
+        else if (has_text(elastic, "obstacle"))
+                problem = problem_add(&at, PROBLEM_ELASTIC_IP,
+                                      "the elastic IP of service %s fails its test on %s: %s",
+                                      s->service, s->node, text_at(elastic, "obstacle"));
+        else if (!is_held && is_true(elastic, "stuck"))
+                problem = problem_add(&at, PROBLEM_ELASTIC_IP,
                                       "%s could not get the elastic IP when it was master",
                                       s->node);
         if (problem)

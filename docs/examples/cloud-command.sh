@@ -10,7 +10,8 @@ url=$1/addresses/$FAILOVERD_ADDRESS
 # Sets $answer. The token goes by a pipe, because all users can see arguments.
 ask()
 {
-        answer=$(echo "Authorization: Bearer $TOKEN" | curl -sS -H @- -w '%{http_code}' -X "$1" "$url$2") || exit 1
+        answer=$(echo "Authorization: Bearer $TOKEN" |
+                curl -sS --proto-default https -H @- -w '%{http_code}' -X "$1" "$url$2") || exit 1
         case $answer in
         *200) answer=${answer%200} ;;
         *429) echo "too many requests" && exit 75 ;;

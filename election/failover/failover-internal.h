@@ -337,6 +337,16 @@ bool intruder_is_own(const struct failover_view *v, const struct failover_report
 bool candidate_may_run(const struct failover *f, const struct failover_view *v);
 bool candidate_is_chosen(struct failover *f, const struct failover_view *v);
 
+/* arrival.c: the wait for the elastic addresses at the end of a switchover. */
+usec_t arrival_limit(const struct failover_config *c);
+/* Whether the order in the view is a switchover to this node that is not answered yet. */
+bool arrival_is_awaited(const struct failover *f, const struct failover_view *v);
+/* Whether this node has given up getting them under the lease that it holds. */
+bool arrival_has_failed(const struct failover *f, const struct failover_view *v);
+/* The target of the order, if it has handed the service on for that reason; else nobody. */
+node_id arrival_failed_on(const struct failover *f, const struct failover_view *v);
+void arrival_look(struct failover *f, const struct failover_view *v);
+
 /* target.c: to whom a master can hand over. */
 bool target_is_fit(const struct failover *f, const struct failover_view *v, node_id target,
                    char ret_why_not[static FAILOVER_REASON_SIZE]);

@@ -145,8 +145,12 @@ enum failover_elastic_state {
 
 struct failover_elastic {
         enum failover_elastic_state state;
-        bool is_stuck; /* as the master, now or lately, it has not got them within their budget */
+        bool is_stuck; /* as the master, now or lately, it was refused or has used up the budget */
         char reason[FAILOVER_REASON_SIZE];
+        bool is_in_place; /* on this master, when the cloud last answered */
+        bool is_proved; /* a recent test says that the cloud would move them here */
+        char obstacle[FAILOVER_REASON_SIZE]; /* why it is not; empty if there was no test */
+        uint64_t epoch; /* of this node only: under which all this was found; 0 on a standby */
 };
 
 const char *failover_elastic_name(enum failover_elastic_state state);
@@ -155,6 +159,8 @@ const char *failover_elastic_name(enum failover_elastic_state state);
 bool failover_elastic_works(const struct failover_elastic *e);
 /* There are some, and the node would not get them. */
 bool failover_elastic_fails(const struct failover_elastic *e);
+/* Why, if it fails. May be empty. */
+const char *failover_elastic_trouble(const struct failover_elastic *e);
 
 /* Why a node became the master. The names are stored, and members send the numbers: both are a format. */
 enum failover_cause {
@@ -369,6 +375,7 @@ struct failover_config {
         usec_t report_interval;
         usec_t demote_soft;
         usec_t demote_hard;
+        usec_t elastic_budget; /* the longest one; 0: there are no elastic addresses */
         /* how long the hooks of a step may take together; 0: it has none */
         usec_t hook_limits[FAILOVER_STEPS];
 };
@@ -453,7 +460,7 @@ unsigned failover_rank(const struct failover_config *c, const struct failover_vi
 unsigned failover_why_not(const struct failover_config *c, const struct failover_view *view,
                           struct failover_verdict *ret);
 
-/* How much longer hooks may make a change of master, with the way back. */
+/* How much longer hooks and elastic addresses may make a change of master, with the way back. */
 usec_t failover_hooks_limit(const struct failover_config *c);
 
 struct failover_voters {

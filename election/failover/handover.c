@@ -119,10 +119,14 @@ bool look_at_addresses(struct failover *f, const struct failover_view *v)
                 f->address_patience = FAILOVER_ADDRESS_PATIENCE;
                 return false;
         }
-        if (f->state != FAILOVER_MASTER || v->paused || !f->config.automatic)
+        /* A switchover that has failed is taken back in any mode. */
+        if (f->state != FAILOVER_MASTER || ((v->paused || !f->config.automatic) && !arrival_is_awaited(f, v)))
                 return false;
         if (f->unaddressed_until.usec == 0)
                 f->unaddressed_until = instant_after(v->now, f->address_patience);
+        /* The cloud's agent has been patient already. */
+        if (arrival_has_failed(f, v) && f->address_patience == FAILOVER_ADDRESS_PATIENCE)
+                f->unaddressed_until = v->now;
         if (!instant_reached(f->unaddressed_until, v->now)) {
                 f->wake = instant_earlier(f->wake, f->unaddressed_until);
                 return false;

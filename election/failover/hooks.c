@@ -42,7 +42,7 @@ usec_t failover_hooks_limit(const struct failover_config *c)
 {
         return c->hook_limits[FAILOVER_STEP_BEFORE_DEMOTE] +
                c->hook_limits[FAILOVER_STEP_AFTER_DEMOTE] +
-               2 * c->hook_limits[FAILOVER_STEP_BEFORE_PROMOTE];
+               2 * c->hook_limits[FAILOVER_STEP_BEFORE_PROMOTE] + arrival_limit(c);
 }
 
 /* Otherwise the best candidate would take the lease again at once, and fail again. */

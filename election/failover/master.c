@@ -115,10 +115,15 @@ static void end_earlier_order(struct failover *f, const struct failover_view *v)
 {
         const char *self = failover_member(&f->config, f->config.self);
         const struct failover_order *order = &v->order;
+        bool is_undone = order->epoch == f->handed_epoch && order->type == FAILOVER_ORDER_SWITCHOVER;
+        node_id refused = arrival_failed_on(f, v);
 
-        if (order->type == FAILOVER_ORDER_NONE || order->epoch >= v->epoch)
+        if (order->type == FAILOVER_ORDER_NONE || order->epoch >= v->epoch || arrival_is_awaited(f, v))
                 return;
-        if (order->epoch == f->handed_epoch && order->type == FAILOVER_ORDER_SWITCHOVER)
+        if (is_undone && refused != NODE_NOBODY)
+                end_order(f, v, OUTCOME_UNDONE, "%s could not get the elastic IP, and %s is the master again",
+                          failover_member(&f->config, refused), self);
+        else if (is_undone)
                 end_order(f, v, OUTCOME_UNDONE,
                           "the target did not take over, and %s is the master again", self);
         else if (order->target == NODE_NOBODY || order->target == f->config.self)

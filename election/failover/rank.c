@@ -223,9 +223,7 @@ static void add_doubt(const struct failover_config *c, const struct failover_vie
                 (void)snprintf(ret->reason + n, sizeof(ret->reason) - n, "; %" PRIu64 " failover slot%s ready",
                                r->failover_slots, r->failover_slots == 1 ? " is" : "s are");
         if (ret->eligible && failover_elastic_fails(&r->elastic)) {
-                /* A standby whose reads work reports only where they are. */
-                const char *why = r->elastic.state == FAILOVER_ELASTIC_NOT_HELD ? "the move failed when it was master"
-                                                                                : r->elastic.reason;
+                const char *why = failover_elastic_trouble(&r->elastic);
 
                 (void)snprintf(ret->reason + n, sizeof(ret->reason) - n,
                                ", but it would not get the elastic IPs%s%s", why[0] ? ": " : "", why);

@@ -15,6 +15,19 @@ __attribute__((format(printf, 2, 3))) static bool object(char *ret_why_not, cons
         return false;
 }
 
+/* Whether a master that could stay would leave its elastic addresses behind. */
+static bool would_strand_elastic(const struct failover *f, const struct failover_view *v,
+                                 const struct failover_elastic *there)
+{
+        if (!failover_elastic_fails(there) ||
+            own_report(f, v)->elastic.state == FAILOVER_ELASTIC_NOT_HELD)
+                return false;
+        /* An operator may try a node again that has failed before, if its test passes. */
+        if (order_is_current(v, FAILOVER_ORDER_SWITCHOVER))
+                return there->state == FAILOVER_ELASTIC_UNKNOWN || there->obstacle[0];
+        return health_is_good(f, v) && v->drain != FAILOVER_DRAIN_STOP;
+}
+
 /* @verdict is about a member of the service. */
 static bool is_fit(const struct failover *f, const struct failover_view *v,
                    const struct failover_verdict *verdict, char *ret_why_not)
@@ -36,11 +49,9 @@ static bool is_fit(const struct failover *f, const struct failover_view *v,
         if (rank_is_unhealthy(&f->config, v, verdict->node))
                 return object(ret_why_not, "the service is unhealthy on %s%s%s", name,
                               r->reason[0] ? ": " : "", r->reason);
-        if (order_is_current(v, FAILOVER_ORDER_SWITCHOVER) &&
-            own->elastic.state != FAILOVER_ELASTIC_NOT_HELD &&
-            r->elastic.state == FAILOVER_ELASTIC_UNKNOWN)
+        if (would_strand_elastic(f, v, &r->elastic))
                 return object(ret_why_not, "%s could not move the elastic IP: %s", name,
-                              r->elastic.reason);
+                              failover_elastic_trouble(&r->elastic));
         if (order_is_current(v, FAILOVER_ORDER_SWITCHOVER) &&
             (r->conditions & CONDITION_PROMOTION_WOULD_FAIL))
                 return object(ret_why_not, "%s cannot take over: %s", name, r->checks.problem);
@@ -108,13 +119,18 @@ bool target_find_for_elastic(const struct failover *f, const struct failover_vie
         struct failover_verdict verdicts[MEMBERS_MAX];
         unsigned n = rank_targets(&f->config, v, verdicts);
         char why_not[FAILOVER_REASON_SIZE];
+        bool is_found = false;
 
         for (unsigned i = 0; i < n; i++) {
-                if (failover_elastic_works(&v->reports[verdicts[i].node].elastic) &&
+                const struct failover_elastic *there = &v->reports[verdicts[i].node].elastic;
+
+                /* Where the addresses are already, the cloud has nothing to refuse. */
+                if ((is_found ? there->state == FAILOVER_ELASTIC_HELD
+                              : failover_elastic_works(there)) &&
                     is_fit(f, v, &verdicts[i], why_not)) {
                         *ret = verdicts[i].node;
-                        return true;
+                        is_found = true;
                 }
         }
-        return false;
+        return is_found;
 }

@@ -261,6 +261,7 @@ static void look(struct failover *f, const struct failover_view *v)
                 i = moved ? 0 : i + 1;
         }
         ask_for_addresses_again(f, v);
+        arrival_look(f, v);
         hooks_look(f, v);
         errant_look(f, v);
         sync_look(f, v);

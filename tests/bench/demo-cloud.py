@@ -53,7 +53,7 @@ def demonstrate(options):
         lab.start()
         lab.make_pair()
         lab.show(lab.db2, "status", once="All is well")
-        lab.show(lab.db2, "preflight", SERVICE, once="DisassociateAddress succeeded")
+        lab.show(lab.db2, "preflight", SERVICE, once="AssociateAddress succeeded")
         lab.told = len(lab.cloud.moves)
 
         print("The machine db1 dies.")

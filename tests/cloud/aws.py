@@ -62,6 +62,7 @@ def policy(actions, **more):
 
 class Aws(Counterpart):
     timeout = 2
+    is_remapping = False  # EC2 lists a private address already, but the metadata do not
     rights = []  # as docs/cloud.md lists them
 
     def create(self):
@@ -80,6 +81,12 @@ class Aws(Counterpart):
 
     def create_address(self):
         pass
+
+    def banish(self, node):
+        with LOCK:
+            subnet = EC2.create_subnet(EC2.create_vpc("10.0.2.0/24").id, "10.0.2.0/24")
+            self.interfaces[node] = EC2.create_network_interface(subnet, "10.0.2.5")
+            self.interfaces[node].source_dest_check = False
 
     def grant(self, rights):
         IAM.put_role_policy(self.name, "least", policy(["ec2:" + right for right in rights]))
@@ -108,6 +115,9 @@ class Aws(Counterpart):
     def is_write(self, request):
         return self.is_api(request) and not request.form["Action"].startswith("Describe")
 
+    def is_trial(self, request):
+        return "DryRun" in request.form or request.form.get("PrivateIpAddress.1") == "127.0.0.1"
+
     def admit(self, request):
         signed = calendar.timegm(time.strptime(request.headers["X-Amz-Date"], "%Y%m%dT%H%M%SZ"))
         return self.error(400) if abs(time.time() + self.clock_offset - signed) > 300 else None
@@ -122,8 +132,12 @@ class Aws(Counterpart):
         if request.headers["X-aws-ec2-metadata-token"] != "session==":
             return 401, ""
         interface, session = self.interfaces[request.node], self.session
+        folder = "network/interfaces/macs/%s/" % interface.mac_address
+        addresses = interface.private_ip_addresses[:1 if self.is_remapping else None]
         return 200, {"placement/region": REGION, "mac": interface.mac_address,
-                     "network/interfaces/macs/%s/interface-id" % interface.mac_address: interface.id,
+                     folder + "interface-id": interface.id,
+                     folder + "subnet-ipv4-cidr-block": interface.subnet.cidr_block,
+                     folder + "local-ipv4s": "\n".join(entry["PrivateIpAddress"] for entry in addresses),
                      "iam/security-credentials/": self.name,
                      "iam/security-credentials/" + self.name: {
                          "Code": "Success", "AccessKeyId": session.access_key_id, "Token": session.session_token,
@@ -134,7 +148,7 @@ class Aws(Counterpart):
     def pass_on(self, request):
         app = self.apps[request.headers["Authorization"].split("/")[3]]
         key = request.node, request.body
-        if self.is_write(request) or not self.repeats_answers:
+        if self.is_move(request) or not self.repeats_answers:
             self.answers.clear()
         if key not in self.answers:
             with LOCK:
@@ -144,11 +158,15 @@ class Aws(Counterpart):
 
 
 class ElasticIp(Aws):
-    provider, is_conditional = "aws", True
+    provider = "aws"
     rights = ["DescribeAddresses", "AssociateAddress", "DisassociateAddress"]
 
     def create_address(self):
         self.allocation = EC2.allocate_address("vpc", self.address)
+
+    def occupy(self, node):
+        other = EC2.allocate_address("vpc", self.address.replace("198.18.", "198.19."))
+        EC2.associate_address(eni=self.interfaces[node], allocation_id=other.allocation_id)
 
     def owners(self):
         return {self.node_of(self.allocation.eni)}

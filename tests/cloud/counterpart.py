@@ -106,6 +106,7 @@ class Counterpart:
     provider = ""
     prefix = ""  # of the API's paths; those of the metadata begin with /meta, those for tokens with /login
     is_conditional = False  # a call names the state that it changes
+    detaches_first = False  # the API has no other way to move the address
     timeout = 0.5  # of calls in schedules
     repeats_answers = False  # a slow server need not be asked again while nothing has moved
 
@@ -116,6 +117,8 @@ class Counterpart:
         self.secret = "hush" + secrets.token_hex(12)
         self.file = os.path.join(folder, "credentials-%d" % self.number)
         self.may_write = True
+        self.outsider = None  # the node in another subnet, region or zone
+        self.occupied = None  # the node that has a public address of its own
         self.clock_offset = 0
         self.tls = None
         self.choose_fault = lambda request: ""
@@ -171,14 +174,32 @@ class Counterpart:
     def forbid_writes(self):
         self.may_write = False
 
+    def banish(self, node):
+        self.outsider = node
+
+    def occupy(self, node):
+        self.occupied = node
+
     def is_api(self, request):
         return not request.path.startswith(("/meta/", "/login/"))
 
     def is_write(self, request):
         return self.is_api(request) and request.method != "GET" and not request.path.endswith("/testIamPermissions")
 
+    def is_trial(self, request):
+        """Whether a write only tests a right. The schedules fail if such a call moves the address."""
+        return False
+
+    def is_move(self, request):
+        return self.is_write(request) and not self.is_trial(request)
+
+    def attaches(self, request):
+        """Whether it would bring the address to its sender."""
+        return self.is_move(request)
+
     def writes(self):
-        return [request for request in self.requests if self.is_write(request)]
+        """Without the trials."""
+        return [request for request in self.requests if self.is_move(request)]
 
     def settle(self):
         """Until all that has been asked so far is done."""
@@ -213,7 +234,7 @@ class Counterpart:
 
     def carry_out(self, request):
         with self.lock:
-            if request.is_given_up() and not self.is_write(request):
+            if request.is_given_up() and not self.is_move(request):
                 return None  # or a server that has fallen behind never catches up
             before = self.owners()
             try:
@@ -223,6 +244,8 @@ class Counterpart:
                 return self.error(500)
             if self.owners() != before:
                 self.moves.append((request, time.time(), before))
+                if self.is_trial(request):
+                    self.violations.append("%s %s has moved the address" % (request.method, request.target))
             self.earlier.setdefault((request.node, request.method, request.target, request.body), answer)
             return answer
 

@@ -89,6 +89,7 @@ def pydo_agrees(b, cloud):
 
     compare(b, cloud, lambda: act(type="assign", droplet_id=IDS[1]))
     equal(call(client.reserved_ips.get)["droplet"]["id"], IDS[1])
+    equal([entry["ip"] for entry in client.reserved_ips.list(per_page=200)["reserved_ips"]], [cloud.address])
     act(type="unassign")
     equal(call(client.reserved_ips.get)["droplet"], None)
     b.fail("revoked")
@@ -109,9 +110,11 @@ def google_client(kind, cloud, token=None):
 def parse_strictly(cloud):
     """The clients pass over fields that they do not know; their messages do not."""
     for (_, method, target, _), (status, body) in cloud.earlier.items():
-        if status == 200 and target.startswith("/compute"):
+        if status == 200 and target.startswith("/compute") and "/testIamPermissions" not in target:
             message = (compute.Operation if method != "GET" or "/operations/" in target else
                        compute.InstanceAggregatedList if "/aggregated/" in target else
+                       compute.Subnetwork if "/subnetworks/" in target else
+                       compute.RouteList if "/routes?" in target else
                        compute.Route if "/routes/" in target else compute.Instance)
             message.from_json(json.dumps(body))
 
@@ -142,16 +145,22 @@ def google_agrees_on_routes(b, cloud):
     key = key.with_scopes(["https://www.googleapis.com/auth/compute"])
     key.refresh(Request())
     client, name = google_client(compute.RoutesClient, cloud, key.token), "failoverd-" + cloud.address.replace(".", "-")
-    wanted = compute.Route(name=name, network="projects/shop/global/networks/default", dest_range=cloud.address + "/32",
-                           next_hop_instance="projects/shop/zones/z1/instances/n1")
 
-    def move():
-        client.delete(project="shop", route=str(client.get(project="shop", route=name).id)).result()
-        raises(google_errors.NotFound, client.get, project="shop", route=name)
+    def insert(name, priority):
+        wanted = compute.Route(name=name, network="projects/shop/global/networks/default", priority=priority,
+                               dest_range=cloud.address + "/32",
+                               next_hop_instance="projects/shop/zones/z1/instances/n1")
         client.insert(project="shop", route_resource=wanted).result()
 
-    compare(b, cloud, move)
-    raises(google_errors.Conflict, client.insert, project="shop", route_resource=wanted)
+    def delete(name):
+        client.delete(project="shop", route=str(client.get(project="shop", route=name).id)).result()
+        raises(google_errors.NotFound, client.get, project="shop", route=name)
+
+    compare(b, cloud, lambda: (insert(name + "-next", 1001), delete(name), insert(name, 1000), delete(name + "-next")))
+    raises(google_errors.Conflict, insert, name, 1000)
+    insert("other", 900)
+    found = client.list({"project": "shop", "filter": 'destRange = "%s/32"' % cloud.address})
+    equal([entry.name for entry in found], [name, "other"])
     parse_strictly(cloud)
 
 
@@ -179,4 +188,6 @@ def azure_agrees(b, cloud):
         update("n1", [], "old")
     equal(caught.exception.error.code, "PreconditionFailed")
     b.fail("half")
-    raises(azure_errors.HttpResponseError, update, "n1", [])
+    with raises(azure_errors.HttpResponseError) as caught:
+        update("n1", [])
+    check("the host is busy" in str(caught.exception), caught.exception)

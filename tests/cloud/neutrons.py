@@ -162,7 +162,8 @@ class OpenStack(Counterpart):
     def __exit__(self, *problem):
         super().__exit__(*problem)
         self.settle()
-        self.installation.spare.append((self.floating, self.ports))
+        if self.occupied is None:
+            self.installation.spare.append((self.floating, self.ports))
 
     def log_in_as(self, user):
         self.write_credentials("#!/bin/sh\nexport OS_AUTH_URL=%s/login/\nexport OS_USERNAME=\"%s\"\n"
@@ -186,6 +187,15 @@ class OpenStack(Counterpart):
     def owners(self):
         return {{port["id"]: node for node, port in enumerate(self.ports)}.get(self.row()[0])}
 
+    def is_trial(self, request):
+        return b"description" in request.body
+
+    def occupy(self, node):
+        """Neutron keeps this, so the ports are not lent again."""
+        self.occupied = node
+        self.installation.make("/v2.0", "floatingip", port_id=self.ports[node]["id"],
+                               floating_network_id=self.floating["floating_network_id"])
+
     def error(self, status):
         return status, {"NeutronError": {"type": "Fault", "message": "no", "detail": ""}}
 
@@ -199,7 +209,7 @@ class OpenStack(Counterpart):
     @route("(?:GET|PUT|POST)", "(/login)?/v[23].*")
     def pass_on(self, request, login):
         """The servers are slow: the same question about the same revision gets the answer that they gave before."""
-        answers = {} if self.is_write(request) else self.installation.answers
+        answers = {} if self.is_move(request) or self.occupied is not None else self.installation.answers
         key = request.target, request.body, request.headers["X-Auth-Token"], "floating" in request.path and self.row()
         if key not in answers:
             answers[key] = exchange(KEYSTONE if login else NEUTRON, request.method,

@@ -114,6 +114,9 @@ class Agent:
                  lambda: any(s["state"] == state and reason in s["reason"] and fields.items() <= s.items()
                              for s in self.statuses[first:]), PATIENCE)
 
+    def expect_obstacle(self, words):
+        wait_for("the obstacle " + words, lambda: words in self.statuses[-1].get("obstacle", ""), PATIENCE)
+
 
 class Bench(contextlib.ExitStack):
     """The counterpart of one provider, and the agents that a test starts."""
@@ -128,11 +131,15 @@ class Bench(contextlib.ExitStack):
         self.callback(agent.print_statuses)
         return agent
 
-    def preflight(self, node=0, **options):
-        """Its last finding."""
+    def findings(self, node=0, **options):
+        """Of a preflight."""
         said = run(self.build + "/failoverd-cloud", "preflight", input=json.dumps(hello(self.cloud, node, **options)))
         check(self.cloud.secret not in said, said)
-        return "%(verdict)s: %(text)s" % json.loads(said.splitlines()[-1])
+        return ["%(verdict)s: %(text)s" % json.loads(line) for line in said.splitlines()]
+
+    def preflight(self, node=0, **options):
+        """Its last finding."""
+        return self.findings(node, **options)[-1]
 
     def fail(self, fault, when=lambda request: True):
         self.cloud.choose_fault = lambda request: fault if when(request) else ""

@@ -24,7 +24,11 @@ class Hetzner(Counterpart):
 
     def floating_ip(self, number, ip, owner):
         return {"id": number, "name": "front", "description": None, "ip": ip, "type": "ipv4", "dns_ptr": [],
-                "server": None if owner is None else IDS[owner], "blocked": False, "labels": {}, "created": DATE}
+                "server": None if owner is None else IDS[owner], "blocked": False, "labels": {}, "created": DATE,
+                "home_location": {"id": 1, "name": "fsn1", "network_zone": "eu-central"}}
+
+    def is_trial(self, request):
+        return request.method == "PUT"
 
     def action(self, number, status):
         return {"action": {"id": number, "command": "assign_floating_ip", "status": status, "started": DATE,
@@ -51,7 +55,9 @@ class Hetzner(Counterpart):
 
     @route("GET", r"/v1/servers/(\d+)")
     def server(self, request, number):
-        return 200, {"server": {"id": int(number), "name": "n%d" % IDS.index(int(number))}}
+        node = IDS.index(int(number))
+        location = {"id": 2, "network_zone": "us-east" if node == self.outsider else "eu-central"}
+        return 200, {"server": {"id": int(number), "name": "n%d" % node, "location": location}}
 
     @route("POST", "/v1/floating_ips/7/actions/(assign|unassign)")
     def act(self, request, what):
@@ -79,17 +85,35 @@ class DigitalOcean(Counterpart):
     def identity(self, request):
         return 200, str(IDS[request.node])
 
+    @route("GET", "/meta/metadata/v1/region")
+    def region(self, request):
+        return 200, "nyc3" if request.node == self.outsider else "ams3"
+
+    def is_trial(self, request):
+        return request.body == b"{}"
+
+    def entry(self, address, node):
+        return {"ip": address, "locked": False, "region": {"slug": "ams3"},
+                "droplet": None if node is None else {"id": IDS[node]}}
+
+    @route("GET", "/v2/reserved_ips")
+    def listing(self, request):
+        assert set(request.query) == {"page", "per_page"} and int(request.query["per_page"]) <= 200
+        if request.query["page"] == "2":
+            return 200, {"reserved_ips": [self.entry("192.0.2.9", self.occupied)], "links": {"pages": {}}}
+        more = {} if self.occupied is None else {"next": "https://api.invalid/v2/reserved_ips?page=2"}
+        return 200, {"reserved_ips": [self.entry(self.address, self.owner)], "links": {"pages": more}}
+
     @route("GET", r"/v2/reserved_ips/([\d.]+)")
     def reserved_ip(self, request, address):
         assert address == self.address
-        return 200, {"reserved_ip": {"ip": address, "locked": False,
-                                     "droplet": None if self.owner is None else {"id": IDS[self.owner]}}}
+        return 200, {"reserved_ip": self.entry(address, self.owner)}
 
     @route("POST", r"/v2/reserved_ips/([\d.]+)/actions")
     def act(self, request, address):
         assert address == self.address
         body, fails = request.json("type", "droplet_id"), request.fault == "half"
-        if body.get("type") not in ("assign", "unassign"):
+        if body.get("type") not in ("assign", "unassign") or request.node == self.occupied:
             return self.error(422)
         self.owner = IDS.index(body["droplet_id"]) if body["type"] == "assign" and not fails else None
         return 201, self.action(2 if fails else 1, "in-progress")
@@ -128,10 +152,12 @@ class Google(Counterpart):
 
     def instance(self, node):
         ranges = [self.OTHER_RANGE] + [{"ipCidrRange": self.address + "/32"}] * (self.owner == node)
+        subnet = self.LINK + "/regions/r1/subnetworks/" + ("far" if node == self.outsider else "db")
         return {"name": "n%d" % node, "selfLink": "%s/zones/z%d/instances/n%d" % (self.LINK, node, node),
                 "canIpForward": True,
                 "networkInterfaces": [{"name": "nic0", "network": self.LINK + "/global/networks/default",
-                                       "fingerprint": str(self.versions[node]), "aliasIpRanges": ranges}]}
+                                       "subnetwork": subnet, "fingerprint": str(self.versions[node]),
+                                       "aliasIpRanges": ranges}]}
 
     def operation(self, scope, name, status="RUNNING"):
         return {"name": name, "status": status, "selfLink": "%s/%s/operations/%s" % (self.LINK, scope, name)}
@@ -167,7 +193,14 @@ class Google(Counterpart):
 
 
 class GoogleAlias(Google):
-    provider = "gcp-alias"
+    provider, detaches_first = "gcp-alias", True
+
+    def attaches(self, request):
+        return self.is_move(request) and "/instances/n%d/" % request.node in request.path
+
+    @route("GET", Google.PROJECT + "/regions/r1/subnetworks/(db|far)")
+    def subnet(self, request, name):
+        return 200, {"name": name, "ipCidrRange": "198.18.0.0/16" if name == "db" else "10.0.2.0/24"}
 
     @route("GET", Google.PROJECT + "/aggregated/instances")
     def listing(self, request):
@@ -197,43 +230,72 @@ class GoogleAlias(Google):
 
 class GoogleRoute(Google):
     provider = "gcp-route"
-    entry = None
 
-    def has(self, name):
-        return self.entry and name in (self.entry["name"], self.entry["id"])
+    def create(self):
+        super().create()
+        self.entries = []
+
+    def is_trial(self, request):
+        if request.method == "POST":
+            return b"destRange" not in request.body
+        return request.path.endswith("-no-such-route")
+
+    def attaches(self, request):
+        return self.is_move(request) and request.method == "POST"
+
+    def owners(self):
+        """The routes with the lowest number share the traffic."""
+        best = min((entry["priority"] for entry in self.entries), default=0)
+        return {int(entry["nextHopInstance"][-1]) for entry in self.entries if entry["priority"] == best} or {None}
+
+    def find(self, name):
+        return next((entry for entry in self.entries if name in (entry["name"], entry["id"])), None)
+
+    def add(self, name, node, priority):
+        self.versions[0] += 1
+        self.entries.append({"name": name, "id": str(2 ** 63 + self.versions[0]), "destRange": self.address + "/32",
+                             "network": self.LINK + "/global/networks/default", "priority": priority,
+                             "nextHopInstance": self.instance(node)["selfLink"]})
+
+    @route("GET", Google.PROJECT + "/global/routes")
+    def listing(self, request):
+        assert request.query["filter"] == 'destRange = "%s/32"' % self.address
+        if "pageToken" in request.query or len(self.entries) < 2:
+            return 200, {"items": self.entries[-1:]} if self.entries else {}
+        return 200, {"items": self.entries[:-1], "nextPageToken": "a+b="}
 
     @route("GET", Google.PROJECT + "/global/routes/([-a-z0-9]+)")
     def get_route(self, request, name):
-        return (200, self.entry) if self.has(name) else self.error(404)
+        return (200, self.find(name)) if self.find(name) else self.error(404)
 
     @route("DELETE", Google.PROJECT + "/global/routes/([-a-z0-9]+)")
     def delete(self, request, name):
-        if not self.has(name):
+        if not self.find(name):
             return self.error(404)
-        self.entry = self.owner = None
+        self.entries.remove(self.find(name))
         return 200, self.operation("global", "good")
 
     @route("POST", Google.PROJECT + "/global/routes")
     def insert(self, request):
-        body = request.json("name", "network", "destRange", "nextHopInstance")
+        body = request.json("name", "network", "destRange", "nextHopInstance", "priority")
         if body.get("destRange") != self.address + "/32":
             return self.error(400)
-        if self.entry:
+        assert body["network"] == "projects/shop/global/networks/default"
+        if self.find(body["name"]):
             return self.error(409)
         if request.fault == "half":
             return 200, self.operation("global", "bad")
-        self.versions[0] += 1
-        self.entry = {**body, "id": str(2 ** 63 + self.versions[0]),
-                      **{key: body[key].replace("projects/shop", self.LINK) for key in ("network", "nextHopInstance")}}
-        self.owner = [self.instance(node)["selfLink"] for node in NODES].index(self.entry["nextHopInstance"])
+        hops = ["projects/shop/zones/z%d/instances/n%d" % (node, node) for node in NODES]
+        self.add(body["name"], hops.index(body["nextHopInstance"]), body["priority"])
         return 200, self.operation("global", "good")
 
 
 class Azure(Counterpart):
-    provider, is_conditional = "azure-ip", True
+    provider, is_conditional, detaches_first = "azure-ip", True, True
     GROUP = "/subscriptions/s1/resourceGroups/shop/providers/"
     NICS = GROUP + "Microsoft.Network/networkInterfaces"
     SUBNET = {"id": GROUP + "Microsoft.Network/virtualNetworks/net/subnets/db"}
+    OPERATIONS = "/subscriptions/s1/providers/Microsoft.Network/locations/north/operations/"
 
     def create(self):
         self.nics = [{"id": "%s/n%d" % (self.NICS, node), "name": "n%d" % node, "etag": 'W/"0"', "location": "north",
@@ -282,6 +344,20 @@ class Azure(Counterpart):
         return 200, {"value": [{"actions": ["microsoft.network/*"],
                                 "notActions": [] if self.may_write else ["*/write"]}]}
 
+    def attaches(self, request):
+        return self.is_move(request) and request.path.endswith("/n%d" % request.node)
+
+    @route("GET", SUBNET["id"])
+    def subnet(self, request):
+        if request.node == self.outsider:
+            return 200, {"properties": {"addressPrefix": "10.0.2.0/24"}}
+        return 200, {"properties": {"addressPrefixes": ["10.0.0.0/24", "198.18.0.0/16", "fd00::/64"]}}
+
+    @route("GET", OPERATIONS + "(good|bad)")
+    def progress(self, request, name):
+        failure = {"status": "Failed", "error": {"code": "InternalServerError", "message": "the host is busy"}}
+        return 200, failure if name == "bad" else {"status": "Succeeded"}
+
     @route("GET", NICS)
     def listing(self, request):
         if "skiptoken" in request.query:
@@ -312,7 +388,9 @@ class Azure(Counterpart):
         nic["properties"].update(ipConfigurations=[own, *ours], provisioningState="Failed" if fails else "Succeeded")
         if self.owner in (None, node):
             self.owner = node if ours and not fails else None
-        return 200, {**nic, "properties": {**nic["properties"], "provisioningState": "Updating"}}
+        operation = self.urls[request.node] + self.OPERATIONS + ("bad" if fails else "good") + "?api-version=2024-05-01"
+        return (200, {**nic, "properties": {**nic["properties"], "provisioningState": "Updating"}},
+                {"Azure-AsyncOperation": operation})
 
 
 class Command(Counterpart):
@@ -327,6 +405,9 @@ class Command(Counterpart):
 
     def error(self, status):
         return status, "no"
+
+    def is_trial(self, request):
+        return "dry-run" in request.query
 
     @route("GET", r"/addresses/[\d.]+")
     def where(self, request):

@@ -59,10 +59,10 @@ def test_preflight_proves_the_rights_and_moves_nothing(b, cloud):
 @providers()
 def test_throttling_refusal_and_silence_are_told_apart(b, cloud):
     agent = b.agent(interval=0.1)
-    b.fail("throttle", cloud.is_write)
+    b.fail("throttle", cloud.is_move)
     agent.hold(1, 600)
     agent.expect("not held", "throttled")
-    b.fail("refusal", cloud.is_write)
+    b.fail("refusal", cloud.is_move)
     agent.expect("not held", "refused")
     b.fail("")
     agent.expect("held")
@@ -72,9 +72,115 @@ def test_throttling_refusal_and_silence_are_told_apart(b, cloud):
 
 
 @providers()
+def test_a_standby_notices_that_a_right_goes_and_comes_back(b, cloud):
+    agent = b.agent()
+    agent.expect("not held", proved=True)
+    b.fail("refusal", lambda request: cloud.is_write(request) or "ermissions" in request.path)
+    agent.expect_obstacle("refused")
+    b.fail("")
+    agent.expect("not held", proved=True, obstacle="")
+    equal(cloud.moves, [])
+
+
+@providers()
+def test_a_refused_move_leaves_the_address_where_it_was(b, cloud):
+    first, second = b.agent(0, interval=3600), b.agent(1, interval=3600, budget=3600)
+    first.take(1)
+    first.release()
+    b.fail("refusal", cloud.attaches)
+    second.hold(2, 600)
+    second.expect("not held", "refused", stuck=True)
+    wait_for("it to be with the first", lambda: cloud.is_at(0), PATIENCE)
+    check(cloud.detaches_first or all(request.node == 0 for request, *_ in cloud.moves), "it was detached")
+
+
+@providers("aws-private-ip", "aws-route", "gcp-alias", "azure-ip", "hetzner", "digitalocean")
+def test_a_node_that_the_address_cannot_reach_is_found(b, cloud, provider):
+    cloud.banish(1)
+    words = {"aws-route": "another VPC", "hetzner": "network zone", "digitalocean": "region ams3"}
+    has(b.preflight(1), "missing: ", words.get(provider, "outside this node's subnet, 10.0.2.0/24"))
+
+
+@providers("aws", "digitalocean", "openstack")
+def test_a_node_with_a_public_address_of_its_own_is_found(b, cloud):
+    cloud.occupy(1)
+    has(b.preflight(1), "missing: ", "cannot have both")
+    has(b.preflight(0), "ok: ")
+
+
+@providers("aws")
+def test_an_elastic_ip_on_another_private_address_is_no_obstacle(b, cloud):
+    cloud.occupy(1)
+    has(b.preflight(1, private_address="198.18.250.99"), "ok: ")
+
+
+@providers("aws-private-ip")
+def test_the_subnet_is_asked_for_where_there_are_no_metadata(b, cloud):
+    cloud.banish(1)
+    known = {"region": "eu-west-1", "instance": cloud.interfaces[1].id}
+    *_, warning, last = b.findings(1, environment=cloud.make_key(), **known)
+    has(warning + last, "warn: ", "cannot test the subnet: DescribeSubnets: refused", "ok: ")
+    has(b.preflight(1, environment=cloud.make_key(["ec2:*"]), **known), "missing: ", "outside this node's subnet")
+    check(all(map(cloud.is_api, cloud.requests)), "the metadata were asked")
+
+
+@providers("aws-private-ip")
+def test_a_private_address_is_held_when_the_metadata_list_it(b, cloud):
+    cloud.is_remapping = True
+    agent = b.agent()
+    agent.hold(1, 600)
+    agent.expect("unknown", "the metadata do not list it yet")
+    check(all(status["state"] != "held" for status in agent.statuses), "it was held too early")
+    cloud.is_remapping = False
+    agent.take(1)
+    equal(len(cloud.writes()), 1, "moves")
+
+
+@providers("gcp-alias")
+def test_an_alias_is_not_detached_for_a_node_in_another_subnet(b, cloud):
+    cloud.owner = 0
+    cloud.banish(1)
+    agent = b.agent(1)
+    agent.hold(1, 600)
+    agent.expect("not held", "outside this node's subnet", stuck=True)
+    equal(cloud.writes(), [])
+
+
+@providers("gcp-route")
+def test_another_route_to_the_address_is_found(b, cloud):
+    agent = b.agent()
+    agent.take(1)
+    cloud.add("spare", 2, 2000)
+    has(b.preflight(), "ok: ")
+    cloud.add("pacemaker", 1, 1000)
+    agent.expect_obstacle("the route pacemaker takes its traffic")
+
+
+@providers("azure-ip")
+def test_a_failed_operation_is_explained(b, cloud):
+    b.fail("half", cloud.is_move)
+    agent = b.agent()
+    agent.hold(1, 600)
+    agent.expect("unknown", "the operation has failed: the host is busy")
+    b.fail("refusal", lambda request: "/operations/" in request.path)
+    agent.take(1)
+
+
+@providers("digitalocean")
+def test_a_throttled_read_leaves_the_address_held(b, cloud):
+    agent = b.agent(interval=3600)
+    agent.take(1)
+    first = len(agent.statuses)
+    b.fail("throttle")
+    wait_for("two throttled reads",
+             lambda: sum(bool(r.fault) and r.path.endswith(cloud.address) for r in cloud.requests) >= 2, PATIENCE)
+    equal({status["state"] for status in agent.statuses[first - 1:]}, {"held"})
+
+
+@providers()
 def test_a_late_call_of_the_loser_fails_or_is_put_right(b, cloud):
     loser, winner = b.agent(0), b.agent(1)
-    go_on = b.keep_waiting("late effect", lambda request: cloud.is_write(request) and request.node == 0)
+    go_on = b.keep_waiting("late effect", lambda request: cloud.is_move(request) and request.node == 0)
     loser.hold(1, 600)
     late = b.victim()
     loser.release(0)
@@ -127,6 +233,9 @@ def test_half_of_the_tables_is_not_held(b, cloud):
 def test_neutron_is_found_in_the_catalog(b, cloud):
     b.agent(endpoint="", region="one").take(1)
     check(cloud.is_at(0), "it has not moved")
+    before = cloud.row()
+    has(b.preflight(endpoint="", environment={"OS_INTERFACE": "publicURL"}), "ok: ")
+    equal(cloud.row(), before, "port and revision after the test of the rights")
     has(b.preflight(endpoint="", region="two"), "missing: ", "no network service")
 
 
@@ -183,7 +292,7 @@ def test_certificates_are_verified(b, cloud):
 @providers("digitalocean")
 def test_retry_after_is_obeyed(b, cloud):
     cloud.error = lambda status: (429, {}, {"Retry-After": "1"})
-    b.fail("throttle", cloud.is_write)
+    b.fail("throttle", cloud.is_move)
     b.agent(interval=0.1).hold(1, 600)
     wait_for("two attempts", lambda: len(cloud.writes()) > 1, PATIENCE)
     check(cloud.writes()[1].arrived - cloud.writes()[0].arrived >= 1, "too early")
@@ -192,7 +301,7 @@ def test_retry_after_is_obeyed(b, cloud):
 @providers("digitalocean")
 def test_success_is_not_believed(b, cloud):
     dispatch = cloud.dispatch
-    cloud.dispatch = lambda r: (201, cloud.action(1, "completed")) if cloud.is_write(r) else dispatch(r)
+    cloud.dispatch = lambda r: (201, cloud.action(1, "completed")) if cloud.is_move(r) else dispatch(r)
     agent = b.agent(interval=0.1)
     agent.hold(1, 600)
     agent.expect("not held", "the move was accepted, but")
@@ -212,7 +321,7 @@ def test_nothing_is_sent_near_the_end_of_a_lease_or_under_an_old_one(b, cloud):
 @pytest.mark.timing
 @providers("digitalocean", "command")
 def test_a_call_ends_with_the_lease_and_with_the_agent(b, cloud):
-    b.fail("timeout", cloud.is_write)
+    b.fail("timeout", cloud.is_move)
     agent = b.agent(timeout=3600, budget=3600)
     agent.hold(1, 600)
     call = b.victim()

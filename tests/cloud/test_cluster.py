@@ -6,6 +6,7 @@ import shutil
 import signal
 import socket
 import tempfile
+import time
 
 import pytest
 
@@ -24,7 +25,7 @@ class Node(Store):
         with open(self.conf, "w", encoding="ascii") as file:
             file.write('%sservice "front" {\n%s'
                        '  elastic_ip { provider = azure-probe  address = "192.0.2.1"  user = "nobody" }\n}\n' %
-                       (text, self.lab.cloud.block(number, "interval = 500ms  timeout = 3s  budget = 3s")))
+                       (text, self.lab.cloud.block(number, "interval = 500ms  timeout = 3s  budget = 6s")))
 
     def answers_probe(self):
         with socket.socket() as probe:
@@ -37,8 +38,11 @@ class Node(Store):
     def says(self, text, *command):
         wait_for("%s to say %r" % (command, text), lambda: text in self.ctl(*command, check_status=False), poll=0.3)
 
+    def status(self):
+        return ask(self.address, "GET", "/v1/status")[2]
+
     def service(self):
-        return ask(self.address, "GET", "/v1/status")[2]["services"][0]
+        return self.status()["services"][0]
 
 
 class CloudLab(StoreLab):
@@ -62,6 +66,8 @@ class CloudLab(StoreLab):
             service = nodes[0].service()
             states = {node["node"]: node.get("elastic_ip", {}).get("state") for node in service["nodes"]}
             holders = [n for n in nodes if n.name == service["holder"] and self.cloud.is_at(n.number)]
+            if not without and not all(node.get("elastic_ip", {}).get("proved") for node in service["nodes"]):
+                return None
             return all(states[n.name] == ("held" if n in holders else "not held") for n in nodes) and holders
 
         holder, = wait_for("the address to be with the master", master, poll=0.3)
@@ -107,7 +113,7 @@ def test_preflight_finds_a_missing_right(lab):
 def test_config_check_finds_credentials_that_cannot_be_read(lab):
     node = lab.stores[0]
     with open(node.conf, encoding="ascii") as file, open(node.conf + ".other", "w", encoding="ascii") as other:
-        other.write(file.read().replace("budget = 3s", 'budget = 3s  credentials = "%s"' % lab.cloud.file))
+        other.write(file.read().replace("budget = 6s", 'budget = 6s  credentials = "%s"' % lab.cloud.file))
     command = ("-c", other.name, "config", "check")
     node.says("%s: No such file" % lab.cloud.file, *command)
     lab.cloud.create()
@@ -122,7 +128,8 @@ def test_a_silent_cloud_moves_nothing_and_a_stranger_is_overruled(lab):
     epoch, first = master.service()["epoch"], len(lab.cloud.requests)
     lab.fail("throttle", lambda request: request.node == master.number)
     other.says("%s cannot tell where the elastic IP of service front is" % master.name, "status")
-    wait_for("twice the budget", lambda: lab.cloud.requests[-1].arrived > lab.cloud.requests[first].arrived + 6)
+    equal({p["severity"] for p in other.status()["problems"] if p["code"] == "elastic_ip"}, {"warning"})
+    wait_for("the budget to pass", lambda: lab.cloud.requests[-1].arrived > lab.cloud.requests[first].arrived + 9)
     lab.cloud.owner = other.number
     lab.fail("")
     equal(lab.at_rest()[0].service()["epoch"], epoch)
@@ -134,9 +141,9 @@ def test_a_switchover_waits_for_a_change_that_is_under_way(lab):
     overlaps = []
 
     def is_to_hang(request):
-        if lab.cloud.is_write(request) and request.node == other.number:
+        if lab.cloud.is_move(request) and request.node == other.number:
             overlaps.append(any(call.hangs() for call in lab.cloud.writes()[first:] if call.node == master.number))
-        return lab.cloud.is_write(request) and request.node == master.number
+        return lab.cloud.is_move(request) and request.node == master.number
 
     lab.fail("timeout", is_to_hang)
     lab.cloud.owner = None
@@ -158,6 +165,36 @@ def test_no_switchover_goes_to_one_whose_token_is_revoked(lab):
     master.says("no standby is ready", "can-failover")
     lab.fail("")
     equal(lab.at_rest()[0].name, master.name)
+
+
+def test_no_switchover_goes_to_one_that_may_only_read(lab):
+    master, other = lab.at_rest()
+    moves = len(lab.cloud.moves)
+    lab.fail("refusal", lambda request: request.node != master.number and lab.cloud.is_write(request))
+    master.says("no standby is ready", "can-failover")
+    master.says("the elastic IP of service front fails its test on %s" % other.name, "status")
+    equal([e["state"] for e in master.status()["evidence"] if (e["kind"], e["node"]) == ("elastic_ip", other.name)],
+          ["failed"])
+    said = master.ctl("switchover", "front", "--to", other.name, check_status=False)
+    check("refused: %s could not move the elastic IP" % other.name in said and "403" in said, said)
+    lab.fail("")
+    equal((lab.at_rest()[0].name, len(lab.cloud.moves)), (master.name, moves))
+
+
+def test_a_switchover_is_undone_if_the_move_is_refused_and_done_when_it_has_arrived(lab):
+    master, other = lab.at_rest()
+    third = next(node for node in lab.stores if node not in (master, other))
+    moves = len(lab.cloud.moves)
+    lab.fail("refusal", lambda r: r.node == third.number or (r.node == other.number and lab.cloud.is_move(r)))
+    other.says("%s cannot tell where" % third.name, "status")
+    said = master.ctl("switchover", "front", "--to", other.name, check_status=False)
+    check("undone: %s could not get the elastic IP, and %s is the master" % (other.name, master.name) in said, said)
+    lab.fail("")
+    equal((lab.at_rest()[0].name, len(lab.cloud.moves)), (master.name, moves))
+    lab.cloud.delay = lambda request: time.sleep(0.5)
+    lab.fail("late effect", lab.cloud.is_move)
+    master.ctl("switchover", "front", "--to", other.name)
+    check(lab.cloud.is_at(other.number), "the switchover was done before the address had arrived")
 
 
 def test_agents_that_hang_or_die_are_replaced(lab):
@@ -197,11 +234,32 @@ def test_a_master_that_reaches_only_the_cloud_leaves_it_alone(lab):
     check(all(call.node != master.number for call in lab.cloud.writes()[first:]), "it has taken it back")
 
 
+def test_a_lease_that_is_older_than_a_longer_ttl_is_long_enough(lab):
+    def restart_with(text):
+        with open(master.conf, "w", encoding="ascii") as file:
+            file.write(text)
+        master.kill()
+        master.start()
+        wait_for("the probe", master.answers_probe, poll=0.3)
+        master.says("All is well", "status")
+        lab.cloud.owner = None
+        wait_for("the address to be back", lambda: lab.cloud.is_at(master.number))
+        equal(lab.at_rest()[0].service()["epoch"], epoch)
+
+    master, _ = lab.at_rest()
+    epoch = master.service()["epoch"]
+    with open(master.conf, encoding="ascii") as file:
+        before = file.read()
+    restart_with(before.replace('service "front" {', 'service "front" { ttl = 30s'))
+    restart_with(before)
+
+
 @pytest.mark.own_lab
 def test_who_cannot_get_it_hands_over_but_only_to_one_who_can(lab):
     master, other = lab.at_rest()
     able = next(node for node in lab.stores if node not in (master, other))
-    lab.fail("refusal", lambda r: r.node == other.number or (r.node == master.number and lab.cloud.is_write(r)))
+    lab.fail("refusal", lambda r: r.node == other.number or (r.node == master.number and lab.cloud.is_move(r)))
+    master.says("%s cannot tell where" % other.name, "status")
     first = len(other.log())
     lab.cloud.owner = None
     equal(lab.at_rest(without=other)[0].name, able.name)

@@ -1,10 +1,14 @@
 """Random schedules: the lease goes among three agents, by release, expiry and kill, while the cloud fails a part of all
 calls. Then the faults stop. A seed gives the same plan, not the same timing.
 
+A second kind of schedule has only healthy masters that hand over, and a cloud that refuses single calls.
+
 The environment may set PROVIDERS, SCHEDULES for each of them, the first SEED, and how many JOBS run at a time."""
 
 import collections
 import contextlib
+import functools
+import itertools
 import os
 import random
 import resource
@@ -85,33 +89,107 @@ def judge(cloud, leases):
     return counts
 
 
-def run_schedule(build, folder, kind, seed):
-    try:
-        with kind(folder) as cloud, contextlib.ExitStack() as stack:
-            def start(node):
-                return stack.enter_context(Agent(build, cloud, node, TTL, timeout=cloud.timeout, interval=1.5,
-                                                 release=seed % 3 == 0))
-            if kind is Balancer:
-                return {"passed": 1, **cloud.play(start, seed)}
-            return {"passed": 1, **judge(cloud, play(cloud, start, seed))}
-    except (AssertionError, OSError) as problem:
-        print("FAILED  %s, seed %d: %s" % (kind.provider, seed, problem), flush=True)
-        return {"failed": 1}
+def gaps_of(cloud, leases):
+    """For each time that the address led nowhere: the calls that the holder who ended it has made meanwhile."""
+    def calls_between(begin, end):
+        since = max(begin.arrived, *(lease.begin for lease in leases if lease.begin <= end.arrived))
+        return sum(r.node == end.node and since < r.arrived <= end.arrived for r in cloud.requests)
+
+    return [calls_between(begin, end)
+            for (begin, _, _), (end, _, before) in itertools.pairwise(cloud.moves) if None in before]
+
+
+def refuse_one(cloud, node, number):
+    calls = itertools.count()
+    cloud.choose_fault = lambda r: "refusal" if r.node == node and next(calls) == number else ""
+
+
+def play_refusals(cloud, start, seed):
+    """The test is the executor: it hands back when an agent gives up. Gaps are counted in calls, which no busy machine
+    changes. The interval is so long that an agent that sits one out fails the test."""
+    plan, epochs, leases = random.Random(seed), itertools.count(1), []
+    agents = [start(node) for node in NODES]
+    cloud.repeats_answers = True
+
+    def hand_over(old, new):
+        old.release()
+        new.take(next(epochs))
+        leases.append(new.lease)
+
+    master, other = plan.sample(agents, 2)
+    other.take(next(epochs))
+    cloud.moves.clear()
+    master.expect("not held", proved=True)
+    first = len(cloud.requests)
+    hand_over(other, master)
+    one_move = sum(r.node == master.node and r.arrived <= cloud.moves[-1][0].arrived for r in cloud.requests[first:])
+    one_move += 2  # for the result of the operation, and to read it back
+    for _ in range(3):
+        target = plan.choice([agent for agent in agents if agent is not master])
+        if plan.random() < 0.7:
+            refuse_one(cloud, target.node, plan.randrange(one_move))
+            hand_over(master, target)
+            master = target
+        else:
+            cloud.choose_fault = lambda r, node=target.node: "refusal" if r.node == node and cloud.attaches(r) else ""
+            master.release()
+            target.hold(next(epochs), 600)
+            target.expect("not held", "refused", stuck=True, epoch=target.lease.epoch)
+            hand_over(target, master)
+        check(cloud.is_at(master.node), "it is not with the master")
+    gaps = gaps_of(cloud, leases)
+    check(cloud.detaches_first or not gaps, "it was unassigned, though the cloud can move it in one step")
+    check(all(calls <= one_move for calls in gaps), "gaps of %s, but a move takes %d calls" % (gaps, one_move))
+    return {"refusals": sum(bool(r.fault) for r in cloud.requests), "gaps": len(gaps)}
+
+
+def run_refusals(build, folder, kind, seed):
+    with kind(folder) as cloud, contextlib.ExitStack() as stack:
+        return play_refusals(cloud, lambda node: stack.enter_context(Agent(build, cloud, node, interval=3600)), seed)
+
+
+def run_faults(build, folder, kind, seed):
+    with kind(folder) as cloud, contextlib.ExitStack() as stack:
+        def start(node):
+            return stack.enter_context(Agent(build, cloud, node, TTL, timeout=cloud.timeout, interval=1.5,
+                                             release=seed % 3 == 0))
+        return cloud.play(start, seed) if kind is Balancer else judge(cloud, play(cloud, start, seed))
+
+
+def run_all(schedule, kinds, seeds, summary):
+    """Returns the sums of what the schedules have counted."""
+    def run_one(kind, seed):
+        try:
+            return {"passed": 1, **schedule(kind, seed)}
+        except (AssertionError, OSError) as problem:
+            print("FAILED  %s, seed %d: %s" % (kind.provider, seed, problem), flush=True)
+            return {"failed": 1}
+
+    resource.setrlimit(resource.RLIMIT_NOFILE, 2 * resource.getrlimit(resource.RLIMIT_NOFILE)[1:])
+    total = collections.Counter()
+    with ThreadPoolExecutor(JOBS) as pool:
+        for kind, runs in [(k, [pool.submit(run_one, k, seed) for seed in seeds]) for k in kinds]:
+            counts = collections.Counter()
+            for one in runs:
+                counts.update(one.result())
+            total.update(counts)
+            print("%-15s" % kind.provider, getattr(kind, "summary", summary) % counts, flush=True)
+    check(not total["failed"], "%(failed)d schedules have failed" % total)
+    return total
 
 
 @pytest.mark.timing
 @pytest.mark.timeout(600 + 60 * SCHEDULES)
 def test_every_change_is_sent_under_the_lease(build, folder):
-    resource.setrlimit(resource.RLIMIT_NOFILE, 2 * resource.getrlimit(resource.RLIMIT_NOFILE)[1:])
     kinds = [Balancer if name == Balancer.provider else kind_of(name) for name in PROVIDERS]
-    seeds, total = range(SEED, SEED + SCHEDULES), collections.Counter()
-    with ThreadPoolExecutor(JOBS) as pool:
-        for kind, runs in [(k, [pool.submit(run_schedule, build, folder, k, seed) for seed in seeds])
-                           for k in kinds]:
-            counts = collections.Counter()
-            for one in runs:
-                counts.update(one.result())
-            total.update(counts)
-            print("%-15s" % kind.provider, getattr(kind, "summary", SUMMARY) % counts, flush=True)
-    check(not total["failed"], "%(failed)d schedules have failed" % total)
+    total = run_all(functools.partial(run_faults, build, folder), kinds, range(SEED, SEED + SCHEDULES), SUMMARY)
     check(total["faults"], "no call has met a fault")
+
+
+@pytest.mark.timeout(600 + 60 * SCHEDULES)
+def test_no_refusal_leaves_the_address_unassigned_for_longer_than_a_move(build, folder):
+    """A schedule has few variants, so a third as many are run."""
+    kinds = [kind_of(name) for name in PROVIDERS if name != Balancer.provider]
+    total = run_all(functools.partial(run_refusals, build, folder), kinds, range(SEED, SEED + (SCHEDULES + 2) // 3),
+                    "%(passed)d schedules, %(refusals)d refusals; unassigned %(gaps)d times, each within one move")
+    check(total["refusals"] or not kinds, "no call was refused")

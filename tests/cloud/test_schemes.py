@@ -1,4 +1,5 @@
-"""An address without a scheme means https. Only that of the metadata service means http."""
+"""No secret travels in the clear unless the operator says so. An address without a scheme means https. Only that of
+the metadata service means http."""
 
 import os
 import pathlib
@@ -6,6 +7,7 @@ import ssl
 
 import pytest
 
+from cloud.counterpart import Counterpart, route
 from cloud.rig import QUICK
 from expect import check, equal, run
 
@@ -76,3 +78,48 @@ def test_bare_names_work_with_a_server_that_speaks_tls(b, cloud):
 def test_the_metadata_service_is_asked_by_plain_http(b, cloud):
     finding = b.preflight(metadata_endpoint=without_scheme(cloud.urls[0]) + "/meta")
     check(finding.startswith("ok: "), finding)
+
+
+@pytest.mark.parametrize("provider", ["command"])
+def test_the_example_sends_no_token_in_the_clear(b, cloud):
+    finding = b.preflight(command=[cloud.EXAMPLE, without_scheme(cloud.urls[0])])
+    cloud.settle()
+    equal(cloud.requests, [])
+    check("curl: (35)" in finding, finding)
+
+
+class Keystone(Counterpart):
+    """Its catalog has the neutron that the test names."""
+
+    neutron = ""
+
+    @route("POST", "/login/v3/auth/tokens")
+    def login(self, request):
+        catalog = [{"type": "network", "endpoints": [{"interface": "public", "url": self.neutron}]}]
+        return 201, {"token": {"catalog": catalog}}, {"X-Subject-Token": self.secret}
+
+
+@pytest.mark.parametrize("provider", ["hetzner"])
+@pytest.mark.parametrize("interface", ["public", "publicURL"])
+def test_a_catalog_cannot_send_the_token_in_the_clear(b, cloud, interface):
+    os.remove(cloud.file)
+    with Keystone(b.folder) as keystone:
+        keystone.neutron = cloud.urls[0]
+        environment = {"OS_AUTH_URL": without_scheme(keystone.urls[0]) + "/login", "OS_INTERFACE": interface}
+        finding = b.preflight(provider="openstack", endpoint="", environment=environment,
+                              ca_file=serve_tls(b, keystone))
+    check("the catalog names neutron without TLS" in finding, finding)
+    equal(cloud.requests, [])
+
+
+@pytest.mark.parametrize("provider", ["azure-ip"])
+def test_preflight_warns_of_plain_http(b, cloud):
+    cloud.use_key()
+    found = b.findings()
+    check(any(f.startswith("warn: ") and "go to %s in plaintext" % cloud.urls[0] in f for f in found), found)
+
+
+@pytest.mark.parametrize("provider", ["hetzner"])
+def test_the_password_of_a_proxy_is_not_shown(b, cloud):
+    finding = b.preflight(environment={"HTTPS_PROXY": "http://me:letmein@127.0.0.1:port"})
+    check("proxy" in finding and "letmein" not in finding, finding)

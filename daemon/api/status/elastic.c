@@ -14,9 +14,11 @@ void api_put_elastic(json_t *node, const struct failover_report *r, const struct
                 e = &silent;
         (void)json_object_set_new(
                 node, "elastic_ip",
-                json_pack("{s:s, s:b, s:o}", "state", failover_elastic_name(e->state), "stuck",
-                          e->is_stuck, "reason",
-                          e->reason[0] ? api_json_string(e->reason) : json_null()));
+                json_pack("{s:s, s:b, s:o, s:b, s:b, s:o}", "state",
+                          failover_elastic_name(e->state), "stuck", e->is_stuck, "reason",
+                          e->reason[0] ? api_json_string(e->reason) : json_null(), "in_place",
+                          e->is_in_place, "proved", e->is_proved, "obstacle",
+                          e->obstacle[0] ? api_json_string(e->obstacle) : json_null()));
 }
 
 void api_put_elastic_ips(json_t *service, const struct conf_service *s)

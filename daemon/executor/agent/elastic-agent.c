@@ -31,25 +31,65 @@ static bool is_alike(const char *a, const char *b)
         }
 }
 
-static void note(struct elastic_agent *a, const char *state, const char *reason, bool is_stuck)
+static bool is_same(const struct elastic_status *a, const struct elastic_status *b)
 {
-        const struct service *s = a->service;
-        bool is_news = strcmp(a->state, state) != 0 || a->is_stuck != is_stuck;
-        bool is_trouble = is_stuck || (s->elastic.is_wanted && strcmp(state, "unknown") == 0);
+        return a->epoch == b->epoch && strcmp(a->state, b->state) == 0 &&
+               strcmp(a->reason, b->reason) == 0 && strcmp(a->obstacle, b->obstacle) == 0 &&
+               a->is_stuck == b->is_stuck && a->is_in_place == b->is_in_place &&
+               a->is_proved == b->is_proved;
+}
 
-        if (!is_news && strcmp(a->reason, reason) == 0)
-                return;
-        is_news |= !is_alike(a->reason, reason);
-        (void)snprintf(a->state, sizeof(a->state), "%s", state); /* may be cut */
-        (void)snprintf(a->reason, sizeof(a->reason), "%s", reason);
-        charset_make_plain(a->reason);
-        a->is_stuck = is_stuck;
-        if (is_news)
+static void log_change(const struct elastic_agent *a, const struct elastic_status *now)
+{
+        const struct elastic_status *before = &a->status;
+        const struct service *s = a->service;
+        bool is_trouble = now->is_stuck ||
+                          (s->elastic.is_wanted && strcmp(now->state, "unknown") == 0);
+
+        if (strcmp(before->state, now->state) != 0 || before->is_stuck != now->is_stuck ||
+            !is_alike(before->reason, now->reason))
                 log_event(&(struct log_fields){ .priority = is_trouble ? LOG_WARNING : LOG_INFO,
                                                 .service = s->conf->name },
-                          "elastic IP %s is %s%s%s", a->conf->address, a->state,
-                          a->reason[0] ? ": " : "", a->reason);
+                          "elastic IP %s is %s%s%s", a->conf->address, now->state,
+                          now->reason[0] ? ": " : "", now->reason);
+        if (now->obstacle[0] && !is_alike(before->obstacle, now->obstacle))
+                log_event(&(struct log_fields){ .priority = LOG_WARNING, .service = s->conf->name },
+                          "elastic IP %s fails its test: %s", a->conf->address, now->obstacle);
+        else if (now->is_proved && before->obstacle[0])
+                log_event(&(struct log_fields){ .priority = LOG_INFO, .service = s->conf->name },
+                          "elastic IP %s passes its test again", a->conf->address);
+}
+
+static void note(struct elastic_agent *a, const struct elastic_status *status)
+{
+        if (is_same(&a->status, status))
+                return;
+        log_change(a, status);
+        a->status = *status;
         a->events->changed(a->service);
+}
+
+static void read_text(const json_t *message, const char *key, char *ret, size_t size)
+{
+        const char *text = message_get_string(message, key);
+
+        (void)snprintf(ret, size, "%s", text ? text : ""); /* may be cut */
+        charset_make_plain(ret);
+}
+
+static void hear_status(struct elastic_agent *a, const json_t *message)
+{
+        struct elastic_status status = { .is_in_place = message_is_true(message, "in_place"),
+                                         .is_proved = message_is_true(message, "proved") };
+
+        (void)message_get_u64(message, "epoch", &status.epoch); /* or it stays 0 */
+        read_text(message, "state", status.state, sizeof(status.state));
+        read_text(message, "reason", status.reason, sizeof(status.reason));
+        read_text(message, "obstacle", status.obstacle, sizeof(status.obstacle));
+        if (strcmp(status.state, "unknown") != 0)
+                a->n_failures = 0;
+        status.is_stuck = message_is_true(message, "stuck") || a->n_failures >= FAILURES_MAX;
+        note(a, &status);
 }
 
 static void tell(struct elastic_agent *a, json_t *message)
@@ -76,10 +116,12 @@ void elastic_agent_instruct(struct elastic_agent *a)
         a->n_instructions++;
         if (s->elastic.is_wanted && s->grip == GRIP_HELD) {
                 a->may_act = true;
-                tell(a, json_pack("{s:s, s:I, s:I, s:I}", "type", "hold", "epoch",
-                                  (json_int_t)s->hold.epoch, "demote_at",
-                                  (json_int_t)s->hold.demote_at.usec, "close_by",
-                                  (json_int_t)s->hold.close_by.usec));
+                tell(a,
+                     json_pack("{s:s, s:I, s:I, s:I, s:I}", "type", "hold", "epoch",
+                               (json_int_t)s->hold.epoch, "demote_at",
+                               (json_int_t)s->hold.demote_at.usec, "close_by",
+                               (json_int_t)s->hold.close_by.usec, "ttl_usec",
+                               (json_int_t)(s->hold.lease_ttl ? s->hold.lease_ttl : s->hold.ttl)));
         } else if (a->may_act) {
                 tell(a, json_pack("{s:s, s:I, s:I}", "type", "release", "id",
                                   (json_int_t)a->n_instructions, "by",
@@ -91,17 +133,12 @@ void elastic_agent_instruct(struct elastic_agent *a)
 
 static void on_message(void *userdata, const char *type, json_t *message)
 {
-        const char *state = message_get_string(message, "state"),
-                   *reason = message_get_string(message, "reason");
         struct elastic_agent *a = userdata;
         uint64_t id;
 
         a->heard = clock_now();
-        if (strcmp(type, "status") == 0 && state && reason) {
-                if (strcmp(state, "unknown") != 0)
-                        a->n_failures = 0;
-                note(a, state, reason,
-                     message_is_true(message, "stuck") || a->n_failures >= FAILURES_MAX);
+        if (strcmp(type, "status") == 0 && message_get_string(message, "state")) {
+                hear_status(a, message);
         } else if (strcmp(type, "released") == 0 && message_get_u64(message, "id", &id) &&
                    id == a->n_instructions) {
                 a->may_act = false;
@@ -115,15 +152,16 @@ static void on_ended(void *userdata, const char *why)
 {
         struct elastic_agent *a = userdata;
         bool is_stuck = ++a->n_failures >= FAILURES_MAX;
-        char reason[REASON_SIZE];
+        struct elastic_status status = { .state = "unknown", .is_stuck = is_stuck };
 
         a->may_act = false;
         timer_arm(a->timer, INSTANT_FOREVER);
         supervisor_start_later(&a->supervisor,
                                is_stuck ? RESTART_PAUSE : child_backoff(&a->supervisor.child));
-        (void)snprintf(reason, sizeof(reason), "failoverd-cloud is not running: %.200s",
-                       why); /* fits */
-        note(a, "unknown", reason, is_stuck);
+        (void)snprintf(status.reason, sizeof(status.reason),
+                       "failoverd-cloud is not running: %.200s", why); /* fits */
+        charset_make_plain(status.reason);
+        note(a, &status);
         a->events->idle(a->service);
 }
 
@@ -171,8 +209,8 @@ int elastic_agent_new(struct service *s, const struct conf_elastic_ip *conf,
         *a = (struct elastic_agent){ .service = s,
                                      .conf = conf,
                                      .events = events,
-                                     .state = "unknown",
-                                     .reason = "the cloud has not answered yet" };
+                                     .status = { .state = "unknown",
+                                                 .reason = "the cloud has not answered yet" } };
         r = geteuid() == 0 ? user_lookup(conf->user, &a->user) : user_self(&a->user);
         if (r < 0)
                 return log_error(r, "cannot look up the user \"%s\" of elastic IP %s", conf->user,

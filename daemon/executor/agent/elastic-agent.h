@@ -5,8 +5,19 @@
 #include "daemon/executor/supervisor.h"
 
 struct elastic_events {
-        void (*changed)(struct service *s); /* state, reason or is_stuck */
+        void (*changed)(struct service *s); /* the status */
         void (*idle)(struct service *s); /* may_act is false now */
+};
+
+/* What the agent has said last; see docs/executor.md. */
+struct elastic_status {
+        uint64_t epoch;
+        char state[16]; /* "held", "not held" or "unknown" */
+        char reason[REASON_SIZE];
+        char obstacle[REASON_SIZE];
+        bool is_stuck;
+        bool is_in_place;
+        bool is_proved;
 };
 
 struct elastic_agent {
@@ -22,9 +33,7 @@ struct elastic_agent {
         bool may_act; /* it was given a hold, and has neither confirmed the release nor ended */
         uint64_t n_instructions;
 
-        char state[16]; /* "held", "not held" or "unknown" */
-        char reason[REASON_SIZE];
-        bool is_stuck;
+        struct elastic_status status;
 };
 
 int elastic_agent_new(struct service *s, const struct conf_elastic_ip *conf,

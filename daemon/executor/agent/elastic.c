@@ -15,28 +15,49 @@ static bool may_act(const struct elastic *e)
         return false;
 }
 
-static unsigned severity(const struct elastic_agent *a)
+static unsigned severity(const struct elastic_status *status)
 {
-        if (a->is_stuck)
-                return 3;
-        return strcmp(a->state, "unknown") == 0 ? 2 : strcmp(a->state, "held") != 0;
+        if (status->is_stuck)
+                return 4;
+        if (strcmp(status->state, "unknown") == 0)
+                return status->is_in_place ? 2 : 3;
+        return strcmp(status->state, "held") != 0;
+}
+
+/* Names the address if there are several. */
+static json_t *words_of(const struct elastic_agent *a, const char *text)
+{
+        return a->service->elastic.n > 1 && text[0] ? json_sprintf("%s: %s", a->conf->address, text)
+                                                    : json_string(text);
 }
 
 /* Of several, the one that is worst off speaks for all. */
 static void report(struct service *s)
 {
-        const struct elastic_agent *worst = s->elastic.agents[0];
+        const struct elastic_agent *worst = s->elastic.agents[0], *blocked = worst;
+        uint64_t epoch = worst->status.epoch;
+        bool is_in_place = true, is_proved = true;
 
-        for (size_t i = 1; i < s->elastic.n; i++)
-                if (severity(s->elastic.agents[i]) > severity(worst))
-                        worst = s->elastic.agents[i];
-        executor_tell_engine(
-                s->executor,
-                json_pack("{s:s, s:s, s:s, s:b, s:o}", "type", "elastic", "service", s->conf->name,
-                          "state", worst->state, "stuck", (int)worst->is_stuck, "reason",
-                          s->elastic.n > 1 && worst->reason[0]
-                                  ? json_sprintf("%s: %s", worst->conf->address, worst->reason)
-                                  : json_string(worst->reason)));
+        for (size_t i = 0; i < s->elastic.n; i++) {
+                const struct elastic_agent *a = s->elastic.agents[i];
+
+                if (severity(&a->status) > severity(&worst->status))
+                        worst = a;
+                if (!blocked->status.obstacle[0])
+                        blocked = a;
+                if (a->status.epoch != epoch)
+                        epoch = 0;
+                is_in_place &= a->status.is_in_place;
+                is_proved &= a->status.is_proved;
+        }
+        executor_tell_engine(s->executor,
+                             json_pack("{s:s, s:s, s:I, s:s, s:b, s:o, s:b, s:b, s:o}", "type",
+                                       "elastic", "service", s->conf->name, "epoch",
+                                       (json_int_t)epoch, "state", worst->status.state, "stuck",
+                                       (int)worst->status.is_stuck, "reason",
+                                       words_of(worst, worst->status.reason), "in_place",
+                                       (int)is_in_place, "proved", (int)is_proved, "obstacle",
+                                       words_of(blocked, blocked->status.obstacle)));
 }
 
 static void answer_step(struct service *s, const char *error)

@@ -198,15 +198,23 @@ static void judge_lag(struct plugin *p, const json_t *service)
 static void judge_addresses_of_master(struct plugin *p, const json_t *node, uint64_t codes,
                                       enum plugin_state if_well)
 {
-        const json_t *problem = problem_of(p, node, codes | CODE(NODE_SILENT));
+        const json_t *problem = problem_of(p, node, codes | CODE(NODE_SILENT)), *doubt = NULL;
 
+        /* The elastic IP was in place when the cloud last answered. */
+        if (problem_is(problem, PROBLEM_ELASTIC_IP) &&
+            problem_severity(problem) != PROBLEM_CRITICAL) {
+                doubt = problem;
+                problem = problem_of(p, node, CODE(ADDRESS));
+        }
         /* A holder that does not serve always has a problem, but often that of its database. */
         if (!problem && !is(node, "state", "master"))
-                problem = problem_of(p, node, ANY_CODE);
+                problem = problem_of(p, node, ~CODE(ELASTIC_IP));
         if (problem_is_planned(problem) || problem_is(problem, PROBLEM_HANDOVER_PENDING))
                 report(p, PLUGIN_WARNING, problem);
         else if (problem)
                 report(p, PLUGIN_CRITICAL, problem);
+        else if (doubt)
+                report(p, PLUGIN_WARNING, doubt);
         else
                 plugin_find(p, if_well, "%s has the addresses", ctl_string(node, "node"));
 }

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "actions/cloud/provider.h"
+#include "actions/cloud/aws.h"
 #include "election/base/buffer.h"
 
 #define FILE_TEXT                                                                                  \
@@ -91,12 +91,27 @@ static void deep_and_damaged_xml_does_no_harm(void **state)
         }
 }
 
+static void each_partition_of_aws_has_its_domain(void **state)
+{
+        static const char *const cases[][2] = {
+                { "eu-west-1", "amazonaws.com" },       { "us-gov-west-1", "amazonaws.com" },
+                { "cn-north-1", "amazonaws.com.cn" },   { "eusc-de-east-1", "amazonaws.eu" },
+                { "us-iso-east-1", "c2s.ic.gov" },      { "us-isob-east-1", "sc2s.sgov.gov" },
+                { "eu-isoe-west-1", "cloud.adc-e.uk" }, { "us-isof-south-1", "csp.hci.ic.gov" },
+        };
+
+        (void)state;
+        for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+                assert_string_equal(aws_domain(cases[i][0]), cases[i][1]);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(credentials_are_read_and_hidden),
                 cmocka_unit_test(damaged_credentials_give_a_line_or_what_is_written),
                 cmocka_unit_test(xml_becomes_a_tree),
+                cmocka_unit_test(each_partition_of_aws_has_its_domain),
                 cmocka_unit_test(deep_and_damaged_xml_does_no_harm),
         };
 

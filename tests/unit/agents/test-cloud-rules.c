@@ -13,19 +13,37 @@
 #define SEC(n) ((n) * USEC_PER_SEC)
 #define AT(n) ((struct instant){ SEC(n) })
 
+/* A lease of 10 s, whose last two are for closing. */
+static void hold(struct mandate *m, uint64_t epoch, unsigned demote_sec)
+{
+        mandate_hold(m,
+                     &(struct mandate_term){ epoch, AT(demote_sec), AT(demote_sec + 2), SEC(10) });
+}
+
+static void the_margin_follows_the_lease(void **state)
+{
+        struct mandate m = { 0 };
+
+        (void)state;
+        mandate_hold(&m, &(struct mandate_term){ 7, AT(2), AT(3), SEC(3) });
+        assert_true(mandate_allows_write(&m, 7, AT(1)));
+        hold(&m, 8, 2);
+        assert_false(mandate_allows_write(&m, 8, AT(1)));
+}
+
 static void a_change_needs_this_epoch_and_the_margin(void **state)
 {
-        struct mandate m = { .margin = SEC(5) };
+        struct mandate m = { 0 };
 
         (void)state;
         assert_false(mandate_allows_write(&m, 0, AT(1)));
-        mandate_hold(&m, 7, AT(8), AT(10));
+        hold(&m, 7, 8);
         assert_true(mandate_allows_write(&m, 7, AT(5)));
         assert_false(mandate_allows_write(&m, 7, AT(6)));
         assert_false(mandate_allows_write(&m, 6, AT(1)));
-        mandate_hold(&m, 6, AT(80), AT(100));
+        hold(&m, 6, 80);
         assert_int_equal(mandate_deadline(&m, 7, AT(6)).usec, SEC(8));
-        mandate_hold(&m, 8, AT(80), AT(100));
+        hold(&m, 8, 80);
         assert_int_equal(mandate_deadline(&m, 7, AT(6)).usec, 0);
 }
 
@@ -34,13 +52,13 @@ static void who_leaves_may_only_release(void **state)
         struct mandate m = { 0 };
 
         (void)state;
-        mandate_hold(&m, 7, AT(8), AT(10));
+        hold(&m, 7, 8);
         mandate_leave(&m, AT(2));
         assert_false(mandate_allows_write(&m, 7, AT(1)));
         m.is_releasing = true;
         assert_true(mandate_allows_write(&m, 7, AT(1)));
         assert_false(mandate_allows_write(&m, 7, AT(2)));
-        mandate_hold(&m, 7, AT(8), AT(10));
+        hold(&m, 7, 8);
         assert_false(mandate_allows_write(&m, 7, AT(1)));
 }
 
@@ -75,13 +93,100 @@ static void retries_are_jittered_and_end_with_the_budget(void **state)
         assert_false(pace_is_stuck(&p, AT(700)));
 }
 
-static void a_refusal_is_tried_again_soon_only_once(void **state)
+static void the_second_refusal_ends_a_move(void **state)
 {
         struct pace p = master(1);
 
         (void)state;
         assert_in_range(note(&p, NOT_HELD, -EACCES), 1, SEC(1));
-        assert_int_equal(note(&p, NOT_HELD, -EACCES), SEC(20));
+        assert_false(pace_is_stuck(&p, p.next));
+        assert_in_range(note(&p, NOT_HELD, -EACCES), 1, SEC(1));
+        assert_true(pace_is_stuck(&p, p.next));
+        for (unsigned i = 0; i < 10; i++)
+                (void)note(&p, NOT_HELD, -EACCES);
+        assert_in_range(note(&p, NOT_HELD, -EACCES), SEC(10), SEC(20));
+        (void)note(&p, HELD, 0);
+        assert_false(pace_is_stuck(&p, p.next));
+}
+
+static void a_standby_that_is_refused_asks_seldom(void **state)
+{
+        struct pace p = master(1);
+
+        (void)state;
+        pace_change(&p, 0, AT(1));
+        assert_in_range(note(&p, UNKNOWN, -EACCES), 1, SEC(1));
+        assert_int_equal(note(&p, UNKNOWN, -EACCES), SEC(20));
+}
+
+static void refused_reads_do_not_move_what_is_in_place(void **state)
+{
+        struct pace p = master(1);
+
+        (void)state;
+        (void)note(&p, HELD, 0);
+        for (unsigned i = 0; i < 10; i++)
+                (void)note(&p, UNKNOWN, -EACCES);
+        assert_false(pace_is_stuck(&p, p.next));
+}
+
+static bool excuses(const struct pace *p, int error, unsigned sec)
+{
+        return pace_excuses(
+                p, &(struct outcome){ .now = AT(sec), .whereabouts = UNKNOWN, .error = error });
+}
+
+static void a_throttled_read_is_excused_for_a_while(void **state)
+{
+        struct pace p = master(1);
+
+        (void)state;
+        (void)note(&p, HELD, 0);
+        assert_true(excuses(&p, -EBUSY, 60));
+        assert_false(excuses(&p, -EBUSY, 61));
+        assert_false(excuses(&p, -EACCES, 2));
+        (void)note(&p, NOT_HELD, 0);
+        assert_false(excuses(&p, -EBUSY, 2));
+}
+
+static bool prove(struct pace *p, int error, unsigned sec)
+{
+        return pace_note_proof(p, &(struct outcome){ .now = AT(sec), .error = error });
+}
+
+static void a_proof_ends_with_two_refusals_or_with_age(void **state)
+{
+        struct pace p = master(1);
+
+        (void)state;
+        assert_false(prove(&p, -EAGAIN, 1));
+        assert_true(prove(&p, 0, 2));
+        assert_false(pace_wants_proof(&p, &(struct outcome){ .now = AT(11) }));
+        assert_true(pace_wants_proof(&p, &(struct outcome){ .now = AT(12) }));
+        assert_false(pace_wants_proof(&p, &(struct outcome){ .now = AT(12), .error = -EAGAIN }));
+        assert_true(prove(&p, -EBUSY, 61));
+        assert_false(prove(&p, -EBUSY, 62));
+        assert_true(prove(&p, 0, 70));
+        p.next = AT(100);
+        assert_true(prove(&p, -EACCES, 80));
+        assert_in_range(p.next.usec, SEC(80), SEC(81));
+        assert_false(prove(&p, -EACCES, 81));
+}
+
+static void a_known_obstacle_ends_a_move_until_it_is_gone(void **state)
+{
+        struct pace p = master(1);
+
+        (void)state;
+        (void)prove(&p, -EACCES, 1);
+        (void)prove(&p, -EACCES, 1);
+        (void)note(&p, NOT_HELD, -EAGAIN);
+        assert_false(pace_is_stuck(&p, p.next));
+        (void)note(&p, NOT_HELD, -EAGAIN);
+        pace_change(&p, 0, AT(3));
+        assert_true(pace_is_stuck(&p, AT(4)));
+        (void)prove(&p, 0, 5);
+        assert_false(pace_is_stuck(&p, AT(5)));
 }
 
 static void unknown_is_not_lost(void **state)
@@ -101,7 +206,13 @@ int main(void)
                 cmocka_unit_test(a_change_needs_this_epoch_and_the_margin),
                 cmocka_unit_test(who_leaves_may_only_release),
                 cmocka_unit_test(retries_are_jittered_and_end_with_the_budget),
-                cmocka_unit_test(a_refusal_is_tried_again_soon_only_once),
+                cmocka_unit_test(the_margin_follows_the_lease),
+                cmocka_unit_test(the_second_refusal_ends_a_move),
+                cmocka_unit_test(a_standby_that_is_refused_asks_seldom),
+                cmocka_unit_test(refused_reads_do_not_move_what_is_in_place),
+                cmocka_unit_test(a_throttled_read_is_excused_for_a_while),
+                cmocka_unit_test(a_proof_ends_with_two_refusals_or_with_age),
+                cmocka_unit_test(a_known_obstacle_ends_a_move_until_it_is_gone),
                 cmocka_unit_test(unknown_is_not_lost),
         };
 

@@ -60,11 +60,17 @@ static void each_obstacle_is_named(void **state)
         w.view.reports[2].elastic.state = FAILOVER_ELASTIC_UNKNOWN;
         assert_prospect(&w, NODE_NOBODY,
                         "no standby is ready; b: fit, but it would not get the elastic IPs");
-        w.view.reports[2].elastic = (struct failover_elastic){ FAILOVER_ELASTIC_NOT_HELD, true,
-                                                               "it is at eni-1" };
+        w.view.reports[2].elastic = (struct failover_elastic){ .state = FAILOVER_ELASTIC_NOT_HELD,
+                                                               .is_stuck = true,
+                                                               .reason = "it is at eni-1" };
         assert_prospect(&w, NODE_NOBODY,
                         "no standby is ready; b: fit, but it would not get the elastic IPs: "
                         "the move failed when it was master");
+        w.view.reports[2].elastic = (struct failover_elastic){ .state = FAILOVER_ELASTIC_NOT_HELD,
+                                                               .obstacle = "refused" };
+        assert_prospect(
+                &w, NODE_NOBODY,
+                "no standby is ready; b: fit, but it would not get the elastic IPs: refused");
         w = whole;
         w.view.reports[2].conditions = CONDITION_PROMOTION_WOULD_FAIL;
         w.view.reports[2].checks = (struct failover_checks){ .problem = "hook x cannot run" };

@@ -120,6 +120,18 @@ static void an_elastic_address_that_is_not_with_the_master_is_critical(void **st
                 "[elastic_ip] | s_troubled=1;;\n");
 }
 
+static void a_silent_cloud_is_a_warning_while_the_address_is_in_place(void **state)
+{
+        (void)state;
+        assert_report("address",
+                      json_pack("{s:s, s:[s], s:s, s:{s:b}, s:[{s:s, s:b, s:s, s:{s:s, s:b}}]}",
+                                "name", "s", "elastic_ips", "192.0.2.1", "holder", "a",
+                                "can_failover", "possible", 1, "nodes", "node", "a", "known", 1,
+                                "state", "master", "elastic_ip", "state", "unknown", "in_place", 1),
+                      "FAILOVERD WARNING: s: a cannot tell where the elastic IP of service s is "
+                      "[elastic_ip] | s_troubled=1;;\n");
+}
+
 static void a_standby_that_could_not_get_the_address_is_named_for_that(void **state)
 {
         (void)state;
@@ -184,6 +196,7 @@ int main(void)
                 cmocka_unit_test(any_range_is_printed_as_it_was_meant),
                 cmocka_unit_test(a_fenced_node_is_critical_and_its_words_stay_in_their_line),
                 cmocka_unit_test(lag_counts_transactions_where_they_have_names),
+                cmocka_unit_test(a_silent_cloud_is_a_warning_while_the_address_is_in_place),
                 cmocka_unit_test(an_elastic_address_that_is_not_with_the_master_is_critical),
                 cmocka_unit_test(a_standby_that_could_not_get_the_address_is_named_for_that),
                 cmocka_unit_test(a_gibibyte_is_enough_for_failoverd_unless_a_range_is_given),

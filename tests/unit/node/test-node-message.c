@@ -259,6 +259,37 @@ static void earlier_members_are_understood_by_their_texts(void **state)
                 assert_int_equal(conditions_received(&reports[i], 1 + 4 + 8), reports[i].conditions);
 }
 
+/* The extension as earlier members send it: its tag, its length, the state, "stuck" and no reason. */
+static void elastic_proofs_travel_and_may_be_missing(void **state)
+{
+        struct failover_report sent = {
+                .elastic = { .state = FAILOVER_ELASTIC_UNKNOWN, .is_in_place = true, .obstacle = "refused" }
+        }, back;
+        struct buffer b = { 0 }, earlier = { 0 };
+        struct reader r;
+
+        (void)state;
+        node_message_put_report(&b, &sent);
+        r = reader_of(b.bytes, b.n);
+        node_message_get_report(&r, &back);
+        assert_true(reader_done(&r) && back.elastic.is_in_place && !back.elastic.is_proved);
+        assert_string_equal(back.elastic.obstacle, "refused");
+
+        buffer_clear(&b);
+        node_message_put_report(&b, &(struct failover_report){ .site = "east" });
+        buffer_put_u8(&earlier, FAILOVER_ELASTIC_HELD);
+        buffer_put_u8(&earlier, 0);
+        buffer_put_string(&earlier, "");
+        buffer_put_u8(&b, 5);
+        buffer_put_blob(&b, earlier.bytes, earlier.n);
+        r = reader_of(b.bytes, b.n);
+        node_message_get_report(&r, &back);
+        assert_true(reader_done(&r) && back.elastic.state == FAILOVER_ELASTIC_HELD);
+        assert_string_equal(back.elastic.obstacle, "");
+        buffer_done(&b);
+        buffer_done(&earlier);
+}
+
 static enum gate_state gate_received(enum gate_state sent)
 {
         struct failover_report report = { .gate = sent }, back;
@@ -292,6 +323,7 @@ int main(void)
                 cmocka_unit_test(proofs_survive_the_wire),
                 cmocka_unit_test(conditions_do_not_depend_on_the_wording),
                 cmocka_unit_test(earlier_members_are_understood_by_their_texts),
+                cmocka_unit_test(elastic_proofs_travel_and_may_be_missing),
                 cmocka_unit_test(names_of_transactions_stand_behind_what_all_members_know),
         };
 
