@@ -17,7 +17,7 @@ LIBS_agent       := jansson libevent_core
 LIBS_postgres    := libpq
 LIBS_mysql       := libmariadb
 LIBS_cloud       := libcurl jansson libevent_core libevent_extra libcrypto expat
-LIBS_failoverctl := libcurl jansson libconfuse libsystemd
+LIBS_failoverctl := libcurl jansson libconfuse libsystemd libssl libcrypto
 PKG_CONFIG_LIBS  := $(sort $(LIBS_daemon) $(LIBS_netlink) $(LIBS_conf) $(LIBS_gossip) $(LIBS_failoverctl) $(LIBS_agent) \
                            $(LIBS_cloud) $(foreach database,$(DATABASES),$(LIBS_$(database))))
 
@@ -78,7 +78,7 @@ NEEDS_agent       := agent system base
 NEEDS_problems    := problems base
 NEEDS_daemon      := daemon api problems access engine checks executor peers pool http disk tls ground conf netlink system gossip \
                      $(NEEDS_node)
-NEEDS_failoverctl := failoverctl problems executor conf netlink system base
+NEEDS_failoverctl := failoverctl problems executor tls ground conf netlink system base
 NEEDS_manual      := manual daemon $(NEEDS_failoverctl)
 NEEDS_sim         := sim $(NEEDS_node)
 

@@ -29,6 +29,7 @@ enum {
         CONF_HANDLERS_MAX = 32, /* handler blocks */
         CONF_CHECKS_MAX = 16, /* check blocks in one service */
         CONF_HOOKS_MAX = 16, /* hook blocks in one service */
+        CONF_DOMAINS_MAX = 8, /* in the tls block */
         CONF_TEXTS_MAX = 64, /* values in a list of texts */
         CONF_TAGS_BYTES_MAX = 512, /* of all tags together, as a member is told them */
         CONF_GOSSIP_LABEL_MAX = 255, /* bytes */
@@ -361,6 +362,7 @@ struct conf_tls {
         char *cert_file;
         char *key_file;
         char *crl_file; /* "": none */
+        char **domains; /* of the members' full host names; none: those of our own certificate */
 };
 
 struct conf {

@@ -1,8 +1,26 @@
 /* The tls block: writing it turns TLS on, and its files have usual places. */
+#include <errno.h>
 #include <stdio.h>
 
 #include "conf/checks/check.h"
 #include "conf/complete.h"
+#include "conf/values.h"
+
+static int parse_domain(const struct conf_option *o, const char *value, void *field)
+{
+        (void)o;
+        return value[0] && !host_name_is_valid(value) ? -EINVAL : add_text(value, field);
+}
+
+const struct conf_type type_domains = {
+        .noun = "a domain",
+        .accepted = "for example \"example.com\"",
+        .size = sizeof(char **),
+        .parse = parse_domain,
+        .print = text_print,
+        .release = release_texts,
+        .list_max = CONF_DOMAINS_MAX,
+};
 
 int complete_tls(const struct loading *l, void *block)
 {

@@ -50,6 +50,7 @@ extern const struct conf_type type_provider; /* char *; of an elastic address */
 extern const struct conf_type type_address_text; /* char *; empty where that is the default */
 extern const struct conf_type type_url; /* char *; may be empty */
 extern const struct conf_type type_route_tables; /* a list of texts */
+extern const struct conf_type type_domains; /* a list of texts */
 extern const struct conf_type type_members; /* a list of names */
 extern const struct conf_type type_site; /* char[NAME_SIZE]; a name, or empty */
 extern const struct conf_type type_standbys; /* struct conf_standbys */

@@ -1,6 +1,7 @@
 /* What a user of the operating system may do with a file, and the directories on the way to it. */
 #include <grp.h>
 #include <pwd.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
@@ -44,6 +45,7 @@ bool conf_way_is_closed(const char *path, uid_t uid, gid_t gid, char ret[static 
 bool conf_file_is_closed(const char *path, mode_t right, const char *user,
                          char ret[static CONF_PATH_SIZE])
 {
+        _cleanup_(freep) char *target = realpath(path, NULL); /* if it is a link */
         struct passwd entry, *found = NULL;
         char strings[PASSWD_SIZE];
         int n = GROUPS_MAX;
@@ -54,7 +56,8 @@ bool conf_file_is_closed(const char *path, mode_t right, const char *user,
             getgrouplist(user, found->pw_gid, groups, &n) < 0)
                 return false;
         for (int i = 0; i < n; i++) {
-                if (conf_way_is_closed(path, found->pw_uid, groups[i], ret))
+                if (conf_way_is_closed(path, found->pw_uid, groups[i], ret) ||
+                    (target && conf_way_is_closed(target, found->pw_uid, groups[i], ret)))
                         continue;
                 if (stat(path, &st) < 0 || allows(path, &st, right, found->pw_uid, groups[i]))
                         return false;

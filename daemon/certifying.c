@@ -60,12 +60,16 @@ static bool is_name_of_member(const struct conf *conf, const char *name)
 
 static int certify_self(const struct conf *conf, char problem[static TLS_PROBLEM_SIZE])
 {
+        char host_name[HOST_SIZE];
         const struct tls_subject self = { .name = conf->node.name,
+                                          .host_name = host_name,
                                           .address = &conf_member_by_id(conf, conf->self)->address,
                                           .days = TLS_LIFETIME_DAYS };
         _cleanup_(tls_bundle_done) struct tls_bundle bundle = { 0 };
-        int r = tls_authority_issue(conf, &self, &bundle, problem);
+        int r;
 
+        tls_host_name(host_name);
+        r = tls_authority_issue(conf, &self, &bundle, problem);
         return r < 0 ? r : tls_bundle_install(&bundle, conf, problem);
 }
 

@@ -80,6 +80,8 @@ suite.e2e-journal           = $(call e2e,monitoring,journal)
 suite.e2e-tls               = $(call e2e,security,tls tls_company_ca tls_limits)
 suite.e2e-tls-members       = $(call e2e,security,tls_members)
 suite.e2e-tls-clients       = $(call e2e,security,tls_clients)
+suite.short-certificates    = $(call e2e,security,tls_short_lives) -s
+env.short-certificates      = MINUTES=$(or $(MINUTES),60) LIFETIME=$(or $(LIFETIME),600)
 suite.e2e-access            = $(call e2e,security,access)
 suite.e2e-access-clients    = $(call e2e,security,access_clients)
 suite.e2e-tls-rolling       = $(call e2e,upgrade,tls_rolling)

@@ -76,9 +76,12 @@ void api_tls_token(struct api *a, struct http_request *r, const struct form *for
 
 /* Full members get the CA's key, too: the loss of any one machine must not keep its replacement out. */
 static void certify(struct api *a, struct http_request *r, const struct member *m,
-                    const char *public_key)
+                    const json_t *request)
 {
+        const char *public_key = json_string_value(json_object_get(request, "public_key"));
+        const char *host_name = json_string_value(json_object_get(request, "host_name"));
         const struct tls_subject subject = { .name = m->name,
+                                             .host_name = host_name,
                                              .address = &m->api.address,
                                              .public_key = public_key,
                                              .gets_ca_key = m->kind == MEMBER_FULL,
@@ -124,7 +127,7 @@ void api_tls_certificate(struct api *a, struct http_request *r, const struct for
         }
         m = find_applicant(a, r, i.name);
         if (m)
-                certify(a, r, m, public_key);
+                certify(a, r, m, body);
 }
 
 static void on_revoked(struct call *call, const struct node_effect *answer)

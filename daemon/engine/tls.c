@@ -48,7 +48,7 @@ static void warn_of_expiry(struct engine *e)
         handlers_failover(e->handlers, "certificate-expiring",
                           json_pack("{s:s, s:s, s:s, s:s, s:I}", "cluster", e->conf->cluster.name,
                                     "self", self, "node", self, "reason", s->expiry, "expires",
-                                    (json_int_t)s->expires));
+                                    (json_int_t)s->dates.warning_about));
 }
 
 void engine_tls_refresh(struct engine *e)

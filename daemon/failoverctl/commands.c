@@ -164,10 +164,11 @@ static const struct ctl_command commands[] = {
           "member update ID ADDRESS [ADDRESS-FOR-CLIENTS]\n"
           "ID is the number or name of a member; ADDRESS may have a port, or be a URL." },
         { "tls", "status|token|revoke ...", "show, renew or revoke certificates",
-          1, 2, 0, false, true, ctl_tls,
+          1, 2, CTL_OPTION_YES, false, true, ctl_tls,
           "tls status          certificates, connections and refusals; exit status 1: there are problems\n"
           "tls token MEMBER    prints a token for failoverd --join, which renews that member's certificate\n"
-          "tls revoke SERIAL   all members refuse the certificate with this serial number, permanently" },
+          "tls revoke SERIAL   all members refuse the certificate with this serial number, permanently;\n"
+          "                    asks first if a member uses it" },
         { "backup", "FILE", "write a backup of the store to a file",
           1, 1, 0, false, true, ctl_backup,
           "Run it on a member, as root or as failoverd's own user. failoverd --restore creates a new\n"

@@ -30,9 +30,9 @@ const char *http_client_name(const struct http_request *r)
         return http_is_encrypted(r) ? tls_session_name(connection_of(r)->session) : NULL;
 }
 
-bool http_client_suits_member(const struct http_request *r)
+const char *http_client_member(const struct http_request *r)
 {
-        return http_is_encrypted(r) && tls_session_suits_member(connection_of(r)->session);
+        return http_is_encrypted(r) ? tls_session_member(connection_of(r)->session) : NULL;
 }
 
 struct address http_client_address(const struct http_request *r)

@@ -105,8 +105,8 @@ void http_use_tls(struct http *h, struct tls *tls);
 bool http_is_encrypted(const struct http_request *r);
 /* The common name in the client's certificate, which is trusted now; NULL if it has shown none. */
 const char *http_client_name(const struct http_request *r);
-/* Whether that certificate is of the kind that members have. */
-bool http_client_suits_member(const struct http_request *r);
+/* The member whose certificate that is, or NULL. */
+const char *http_client_member(const struct http_request *r);
 struct address http_client_address(const struct http_request *r);
 
 /*

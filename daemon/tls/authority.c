@@ -109,9 +109,21 @@ static bool describe_ca(X509V3_CTX *ctx)
                add_extension(ctx, NID_key_usage, "critical,keyCertSign,cRLSign");
 }
 
-static bool describe_subject(X509V3_CTX *ctx, const struct tls_subject *s)
+/* A host name that is a member's name is there already, or is not this subject's to have. */
+static bool has_host_name(const struct conf *conf, const struct tls_subject *s)
 {
-        char address[ADDRESS_SIZE], names[NAME_SIZE + 2 * ADDRESS_SIZE];
+        if (!s->host_name || !host_name_is_valid(s->host_name))
+                return false;
+        for (size_t i = 0; i < conf->cluster.n_members; i++)
+                if (strcasecmp(s->host_name, conf->cluster.members[i]->name) == 0)
+                        return false;
+        return true;
+}
+
+static bool describe_subject(X509V3_CTX *ctx, const struct conf *conf, const struct tls_subject *s)
+{
+        const char *host = has_host_name(conf, s) ? s->host_name : "";
+        char address[ADDRESS_SIZE], names[NAME_SIZE + HOST_SIZE + 2 * ADDRESS_SIZE];
 
         if (!add_name(ctx->subject_cert, NID_commonName, s->name) ||
             !add_extension(ctx, NID_basic_constraints, "critical,CA:FALSE") ||
@@ -120,8 +132,8 @@ static bool describe_subject(X509V3_CTX *ctx, const struct tls_subject *s)
         if (!s->address)
                 return add_extension(ctx, NID_ext_key_usage, "clientAuth");
         address_print(s->address, address, sizeof(address));
-        (void)snprintf(names, sizeof(names), "DNS:%s,IP:%s,IP:127.0.0.1", s->name,
-                       address); /* fits */
+        (void)snprintf(names, sizeof(names), "DNS:%s%s%s,IP:%s,IP:127.0.0.1", s->name,
+                       host[0] ? ",DNS:" : "", host, address); /* fits */
         return add_extension(ctx, NID_ext_key_usage, "serverAuth,clientAuth") &&
                add_extension(ctx, NID_subject_alt_name, names);
 }
@@ -198,7 +210,7 @@ int tls_authority_issue(const struct conf *conf, const struct tls_subject *subje
         if (!key)
                 return problem_set(problem, -EBADMSG, "the public key must be in PEM format");
         X509V3_set_ctx(&ctx, a.signer, c, NULL, NULL, 0);
-        if (!begin(c, conf, key, subject->days) || !describe_subject(&ctx, subject) ||
+        if (!begin(c, conf, key, subject->days) || !describe_subject(&ctx, conf, subject) ||
             !sign(&ctx, a.key))
                 return problem_set(problem, -EIO, "cannot create a certificate: %s",
                                    problem_of_openssl());

@@ -33,6 +33,7 @@ int tls_authority_create(const struct conf *conf, char problem[static TLS_PROBLE
 struct tls_subject {
         const char *name;
         const struct address *address; /* of a member; NULL: it is a client */
+        const char *host_name; /* of a member, with its domain; NULL or "": it has none */
         const char *public_key; /* NULL: a key is made for it */
         bool gets_ca_key;
         unsigned days;
@@ -50,6 +51,9 @@ int tls_invite(const struct conf *conf, const char *name, struct tls_invitation 
 bool tls_invitation_redeem(const struct conf *conf, const struct tls_invitation *i);
 
 /* enrolment.c */
+
+/* The name of this machine with its domain, or "". May ask the resolver. */
+void tls_host_name(char ret[static HOST_SIZE]);
 
 /* Makes a key, and gets its certificate from who has invited us. Blocks for some seconds at most. */
 int tls_enrol(const struct tls_invitation *i, struct tls_bundle *ret,

@@ -11,6 +11,12 @@
 #include "election/base/memory.h"
 #include "system/files.h"
 
+/*
+ * Tools renew a certificate when a third of its life is left. It is overdue in the last fifth, but
+ * nobody needs more than a month's notice.
+ */
+enum { WARNING_SHARE = 5, WARNING_MAX_SEC = 30 * TLS_DAY_SEC };
+
 void must_succeed(bool ok)
 {
         if (!ok)
@@ -264,22 +270,79 @@ bool certificate_has_name(X509 *c, const char *name)
         return name[0] && X509_check_host(c, name, 0, flags, NULL) == 1;
 }
 
+static void add_domain(const char *name, const char *host, struct tls_hosts *domains)
+{
+        size_t n = strlen(host);
+
+        if (strncasecmp(name, host, n) != 0 || name[n] != '.' || !host_name_is_valid(name + n + 1))
+                return;
+        for (size_t i = 0; i < domains->n; i++)
+                if (strcasecmp(domains->list[i], name + n + 1) == 0)
+                        return;
+        if (domains->n < TLS_HOSTS_MAX)
+                memcpy(domains->list[domains->n++], name + n + 1, strlen(name + n + 1) + 1);
+}
+
+void certificate_domains(X509 *c, const char *host, struct tls_hosts *ret)
+{
+        GENERAL_NAMES *names = X509_get_ext_d2i(c, NID_subject_alt_name, NULL, NULL);
+        char name[COMMON_NAME_SIZE];
+
+        ret->n = 0;
+        certificate_name(c, name);
+        add_domain(name, host, ret);
+        for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+                const GENERAL_NAME *one = sk_GENERAL_NAME_value(names, i);
+
+                if (one->type == GEN_DNS &&
+                    snprintf(name, sizeof(name), "%.*s", ASN1_STRING_length(one->d.dNSName),
+                             (const char *)ASN1_STRING_get0_data(one->d.dNSName)) < HOST_SIZE)
+                        add_domain(name, host, ret);
+        }
+        GENERAL_NAMES_free(names);
+}
+
+bool certificate_has_address(X509 *c, const struct address *address)
+{
+        return X509_check_ip(c, (const uint8_t *)&address->v4, address_size(address), 0) == 1;
+}
+
 bool certificate_is_for_members(X509 *c)
 {
         return X509_check_purpose(c, X509_PURPOSE_SSL_SERVER, 0) == 1 &&
                X509_check_purpose(c, X509_PURPOSE_SSL_CLIENT, 0) == 1;
 }
 
-int64_t certificates_expire(const STACK_OF(X509) * chain)
+static bool date_read(const ASN1_TIME *date, int64_t *ret)
 {
-        int64_t first = INT64_MAX;
+        struct tm tm;
+
+        if (!ASN1_TIME_to_tm(date, &tm))
+                return false;
+        *ret = timegm(&tm);
+        return true;
+}
+
+struct tls_dates certificates_dates(const STACK_OF(X509) * chain)
+{
+        struct tls_dates dates = { INT64_MAX, INT64_MAX, INT64_MAX };
 
         for (int i = 0; i < sk_X509_num(chain); i++) {
-                struct tm tm;
+                const X509 *c = sk_X509_value(chain, i);
+                int64_t begin, end, notice;
 
-                if (ASN1_TIME_to_tm(X509_get0_notAfter(sk_X509_value(chain, i)), &tm) &&
-                    timegm(&tm) < first)
-                        first = timegm(&tm);
+                if (!date_read(X509_get0_notBefore(c), &begin) ||
+                    !date_read(X509_get0_notAfter(c), &end))
+                        continue;
+                notice = (end - begin) / WARNING_SHARE;
+                if (notice > WARNING_MAX_SEC)
+                        notice = WARNING_MAX_SEC;
+                if (end < dates.expires)
+                        dates.expires = end;
+                if (end - notice < dates.warning_from) {
+                        dates.warning_from = end - notice;
+                        dates.warning_about = end;
+                }
         }
-        return first;
+        return dates;
 }

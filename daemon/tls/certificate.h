@@ -54,7 +54,9 @@ void certificate_serial(const X509 *c, char ret[static TLS_SERIAL_SIZE]);
 void certificate_fingerprint(const X509 *c, char ret[static DIGEST_TEXT_SIZE]);
 /* Whether @name is its common name, or one of its DNS names. */
 bool certificate_has_name(X509 *c, const char *name);
+/* Each DOMAIN for which it has the name "@host.DOMAIN", as far as there is room. */
+void certificate_domains(X509 *c, const char *host, struct tls_hosts *ret);
+bool certificate_has_address(X509 *c, const struct address *address);
 /* Whether it is good for both ends of a connection, as that of a member has to be. */
 bool certificate_is_for_members(X509 *c);
-/* When the first one of @chain expires, in seconds since 1970. */
-int64_t certificates_expire(const STACK_OF(X509) * chain);
+struct tls_dates certificates_dates(const STACK_OF(X509) * chain);

@@ -13,7 +13,7 @@ static SSL_CTX *context_new(void)
         must_succeed(c && SSL_CTX_set_min_proto_version(c, TLS1_2_VERSION) &&
                      SSL_CTX_set_cipher_list(c, "ECDHE+AESGCM:ECDHE+CHACHA20"));
         /* No finite fields: with them a stranger could choose a handshake that holds up the loop. */
-        must_succeed(SSL_CTX_set1_groups_list(c, "X25519:P-256:P-384"));
+        must_succeed(SSL_CTX_set1_groups_list(c, "X25519:P-256:P-384:P-521"));
         /* Nothing is resumed, so each connection shows its certificate, and none can be replayed. */
         SSL_CTX_set_options(c, SSL_OP_NO_TICKET | SSL_OP_NO_RENEGOTIATION);
         SSL_CTX_set_session_cache_mode(c, SSL_SESS_CACHE_OFF);
@@ -67,10 +67,12 @@ static int load_identity(SSL_CTX *c, const struct conf *conf, char problem[stati
                 return problem_set(problem, -EINVAL,
                                    "%s must begin with this member's certificate; CAs follow it",
                                    path.s);
-        if (!certificate_has_name(own, conf->node.name))
+        if (!identity_is_of_member(conf, own, own, conf->node.name))
                 return problem_set(problem, -EINVAL,
-                                   "%s must have \"%s\" as its common name or as a DNS name",
-                                   path.s, conf->node.name);
+                                   "%s must have \"%s\" or \"%s.%s\" as a DNS name, or this "
+                                   "member's address and no other member's name",
+                                   path.s, conf->node.name, conf->node.name,
+                                   conf->tls.domains[0] ? conf->tls.domains[0] : "DOMAIN");
         if (!certificate_is_for_members(own))
                 return problem_set(problem, -EINVAL, "%s must allow both serverAuth and clientAuth",
                                    path.s);
@@ -81,7 +83,7 @@ static int load_identity(SSL_CTX *c, const struct conf *conf, char problem[stati
 }
 
 /* What the others would refuse does not replace what works. What we have had may be out of date. */
-static int verify_own(const struct tls *t, SSL_CTX *c, int64_t *ret_expires,
+static int verify_own(const struct tls *t, SSL_CTX *c, struct tls_dates *ret_dates,
                       char problem[static TLS_PROBLEM_SIZE])
 {
         struct trust_question q = { .context = c, .certificate = SSL_CTX_get0_certificate(c) };
@@ -90,7 +92,7 @@ static int verify_own(const struct tls *t, SSL_CTX *c, int64_t *ret_expires,
         q.ignores_dates = !t->context ||
                           X509_cmp(q.certificate, SSL_CTX_get0_certificate(t->context)) == 0;
         must_succeed(SSL_CTX_get0_chain_certs(c, &q.intermediates));
-        error = trust_verify(&q, ret_expires);
+        error = trust_verify(&q, ret_dates);
         if (error == X509_V_OK)
                 return 0;
         return problem_set(
@@ -99,7 +101,7 @@ static int verify_own(const struct tls *t, SSL_CTX *c, int64_t *ret_expires,
                 conf_tls_path(t->conf, CONF_TLS_CA).s, X509_verify_cert_error_string(error));
 }
 
-int context_load(const struct tls *t, SSL_CTX **ret, int64_t *ret_expires,
+int context_load(const struct tls *t, SSL_CTX **ret, struct tls_dates *ret_dates,
                  char problem[static TLS_PROBLEM_SIZE])
 {
         _cleanup_(SSL_CTX_freep) SSL_CTX *c = context_new();
@@ -114,7 +116,7 @@ int context_load(const struct tls *t, SSL_CTX **ret, int64_t *ret_expires,
         if (r == 0)
                 r = load_trust(c, t->conf, problem);
         if (r == 0)
-                r = verify_own(t, c, ret_expires, problem);
+                r = verify_own(t, c, ret_dates, problem);
         if (r == 0)
                 *ret = TAKE_PTR(c);
         return r;

@@ -1,6 +1,7 @@
 /* A machine that trusts nobody yet asks for its certificate: one request, to the one fingerprint. */
 #include <errno.h>
 #include <jansson.h>
+#include <netdb.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -20,6 +21,23 @@ enum {
         RETRY_USEC = 200000,
         ANSWER_MAX = 64 * 1024,
 };
+
+/* As "hostname --fqdn". */
+void tls_host_name(char ret[static HOST_SIZE])
+{
+        const struct addrinfo hints = { .ai_flags = AI_CANONNAME };
+        struct addrinfo *found;
+
+        if (gethostname(ret, HOST_SIZE) < 0)
+                ret[0] = '\0';
+        if (!strchr(ret, '.') && getaddrinfo(ret, NULL, &hints, &found) == 0) {
+                if (found->ai_canonname && strlen(found->ai_canonname) < HOST_SIZE)
+                        memcpy(ret, found->ai_canonname, strlen(found->ai_canonname) + 1);
+                freeaddrinfo(found);
+        }
+        if (!strchr(ret, '.') || !host_name_is_valid(ret))
+                ret[0] = '\0';
+}
 
 static int connect_to(const struct endpoint *to)
 {
@@ -94,13 +112,14 @@ static char *copy(const char *text)
         return text ? must_copy(text, strlen(text)) : NULL;
 }
 
-static int ask(SSL *ssl, const struct tls_invitation *i, struct tls_bundle *ret,
-               char problem[static TLS_PROBLEM_SIZE])
+static int ask(SSL *ssl, const struct tls_invitation *i, const char *host_name,
+               struct tls_bundle *ret, char problem[static TLS_PROBLEM_SIZE])
 {
         _cleanup_(EVP_PKEY_freep) EVP_PKEY *key = private_key_new();
         _cleanup_(freep) char *public_key = public_key_print(key);
-        json_auto_t *question = json_pack("{s:s, s:s, s:s}", "member", i->name, "secret", i->secret,
-                                          "public_key", public_key);
+        json_auto_t *question = json_pack("{s:s, s:s, s:s, s:s}", "member", i->name, "secret",
+                                          i->secret, "public_key", public_key, "host_name",
+                                          host_name);
         json_auto_t *answer = post(ssl, question);
         const char *error = json_string_value(json_object_get(answer, "error"));
         const char *ca, *certificate, *ca_key = NULL;
@@ -119,12 +138,15 @@ static int ask(SSL *ssl, const struct tls_invitation *i, struct tls_bundle *ret,
 int tls_enrol(const struct tls_invitation *i, struct tls_bundle *ret,
               char problem[static TLS_PROBLEM_SIZE])
 {
-        const struct instant end = instant_after(clock_now(), PATIENCE);
         _cleanup_(SSL_freep) SSL *ssl = NULL;
+        char host_name[HOST_SIZE];
+        struct instant end;
         int r;
 
+        tls_host_name(host_name);
+        end = instant_after(clock_now(), PATIENCE);
         (void)signal(SIGPIPE, SIG_IGN); /* cannot fail for this signal */
         while ((r = reach(i, &ssl, problem)) < 0 && !instant_reached(end, clock_now()))
                 (void)usleep(RETRY_USEC); /* a shorter pause does no harm */
-        return r < 0 ? r : ask(ssl, i, ret, problem);
+        return r < 0 ? r : ask(ssl, i, host_name, ret, problem);
 }

@@ -10,6 +10,7 @@ struct tls {
         SSL_CTX *context; /* of the last files that were good; NULL: off, or there were none */
         BIO_METHOD *transport; /* of sessions; made for the first one */
         struct buffer stamp; /* options and files, as they were when they were read */
+        bool has_failed; /* the last attempt to read them */
         uint64_t generation;
         int64_t now; /* seconds since 1970, at the last refresh */
         struct roll revoked; /* serial numbers */
@@ -23,8 +24,13 @@ struct tls {
 /* context.c */
 
 /* A context for all sessions from the files, and when it expires; or a negative errno and why. */
-int context_load(const struct tls *t, SSL_CTX **ret, int64_t *ret_expires,
+int context_load(const struct tls *t, SSL_CTX **ret, struct tls_dates *ret_dates,
                  char problem[static TLS_PROBLEM_SIZE]);
+
+/* identity.c */
+
+/* Whether @c is the certificate of the member @name, for the member whose certificate is @own. */
+bool identity_is_of_member(const struct conf *conf, X509 *own, X509 *c, const char *name);
 
 /* trust.c */
 
@@ -37,7 +43,7 @@ struct trust_question {
 };
 
 /* Returns X509_V_OK and when the chain expires, or one of X509_V_ERR_…. */
-int trust_verify(const struct trust_question *q, int64_t *ret_expires);
+int trust_verify(const struct trust_question *q, struct tls_dates *ret_dates);
 enum tls_refusal trust_refusal(int error);
 
 /* session.c */

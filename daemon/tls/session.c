@@ -3,6 +3,7 @@
 #include <openssl/err.h>
 #include <string.h>
 
+#include "conf/conf.h"
 #include "daemon/tls/internal.h"
 #include "election/base/memory.h"
 #include "system/clock.h"
@@ -25,7 +26,7 @@ struct tls_session {
         /* OpenSSL's, once it is open: asking for each record misses the caches */
         X509 *certificate;
         uint64_t generation; /* in which it was verified */
-        int64_t expires;
+        struct tls_dates dates;
         char name[COMMON_NAME_SIZE];
         char serial[TLS_SERIAL_SIZE];
 };
@@ -86,17 +87,29 @@ static bool ignores_dates(const struct tls_session *s, const X509 *certificate)
         return roll_has(&s->tls->known, fingerprint);
 }
 
+/* Open sessions go by the newest files, as long as there are any. */
+static SSL_CTX *context_of(const struct tls_session *s)
+{
+        return s->tls->context ? s->tls->context : SSL_get_SSL_CTX(s->ssl);
+}
+
+static bool is_of_member(const struct tls_session *s, const char *name)
+{
+        return identity_is_of_member(s->tls->conf, SSL_CTX_get0_certificate(context_of(s)),
+                                     s->certificate, name);
+}
+
 static int verify(struct tls_session *s, X509 *certificate, STACK_OF(X509) * intermediates)
 {
         const struct tls *t = s->tls;
         const struct trust_question q = {
-                .context = t->context ? t->context : SSL_get_SSL_CTX(s->ssl),
+                .context = context_of(s),
                 .revoked = &t->revoked,
                 .certificate = certificate,
                 .intermediates = intermediates,
                 .ignores_dates = ignores_dates(s, certificate),
         };
-        int error = trust_verify(&q, &s->expires);
+        int error = trust_verify(&q, &s->dates);
 
         s->generation = t->generation;
         if (error == X509_V_OK && s->side != TLS_FROM_CLIENT &&
@@ -127,7 +140,7 @@ bool tls_session_check(struct tls_session *s)
         if (s->certificate && s->generation != s->tls->generation)
                 (void)verify(s, s->certificate,
                              SSL_get_peer_cert_chain(s->ssl)); /* sets the problem */
-        if (s->certificate && s->side == TLS_FROM_CLIENT && s->expires < s->tls->now)
+        if (s->certificate && s->side == TLS_FROM_CLIENT && s->dates.expires < s->tls->now)
                 refuse_certificate(s, X509_V_ERR_CERT_HAS_EXPIRED);
         return !s->problem[0];
 }
@@ -136,7 +149,7 @@ bool tls_session_check_member(struct tls_session *s, const char *name)
 {
         char why[TLS_PROBLEM_SIZE], fingerprint[DIGEST_TEXT_SIZE];
 
-        if (!certificate_has_name(s->certificate, name)) {
+        if (!is_of_member(s, name)) {
                 (void)problem_set(why, 0, "its certificate is not that of member %s", name);
                 (void)refuse(s, TLS_REFUSED_WRONG, why);
                 return false;
@@ -326,9 +339,19 @@ const char *tls_session_name(const struct tls_session *s)
         return s->is_open && s->name[0] ? s->name : NULL;
 }
 
-bool tls_session_suits_member(const struct tls_session *s)
+const char *tls_session_member(const struct tls_session *s)
 {
-        return s->certificate && certificate_is_for_members(s->certificate);
+        const struct conf *conf = s->tls->conf;
+        const struct conf_member *named = conf_member_by_name(conf, s->name);
+
+        if (!s->certificate || !certificate_is_for_members(s->certificate))
+                return NULL;
+        if (named)
+                return named->name;
+        for (size_t i = 0; i < conf->cluster.n_members; i++)
+                if (is_of_member(s, conf->cluster.members[i]->name))
+                        return conf->cluster.members[i]->name;
+        return NULL;
 }
 
 const char *tls_session_serial(const struct tls_session *s)
@@ -336,7 +359,7 @@ const char *tls_session_serial(const struct tls_session *s)
         return s->is_open && s->serial[0] ? s->serial : NULL;
 }
 
-int64_t tls_session_expires(const struct tls_session *s)
+const struct tls_dates *tls_session_dates(const struct tls_session *s)
 {
-        return s->expires;
+        return &s->dates;
 }

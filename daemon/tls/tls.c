@@ -91,6 +91,8 @@ static bool restamp(struct tls *t)
                 stamp_file(&t->stamp, conf_tls_path(conf, CONF_TLS_CERT).s);
                 stamp_file(&t->stamp, conf_tls_path(conf, CONF_TLS_KEY).s);
                 stamp_file(&t->stamp, conf->tls.crl_file);
+                for (char *const *domain = conf->tls.domains; *domain; domain++)
+                        buffer_put_string(&t->stamp, *domain);
         }
         return before.n != t->stamp.n || memcmp(before.bytes, t->stamp.bytes, before.n) != 0;
 }
@@ -119,22 +121,29 @@ static void use(struct tls *t, SSL_CTX *context)
                 return;
         certificate_serial(SSL_CTX_get0_certificate(context), s->serial);
         log_info("TLS: using certificate %s, valid until %s", s->serial,
-                 date_print(s->expires, date));
+                 date_print(s->dates.expires, date));
 }
 
 static void load(struct tls *t)
 {
         char problem[TLS_PROBLEM_SIZE];
+        bool is_first_failure = !t->has_failed;
         SSL_CTX *context = NULL;
         int r = 0;
 
         if (t->conf->tls.enabled) {
                 /* For the rolls, which tell if they cannot be written. */
                 (void)mkdir(conf_tls_path(t->conf, CONF_TLS_DIR).s, 0755);
-                r = context_load(t, &context, &t->status.expires, problem);
+                r = context_load(t, &context, &t->status.dates, problem);
         }
+        t->has_failed = r < 0;
         if (r == 0) {
                 use(t, context);
+                return;
+        }
+        /* A renewal writes key and certificate one after the other: look again before an alarm. */
+        if (t->context && is_first_failure) {
+                buffer_clear(&t->stamp);
                 return;
         }
         if (r == -EAGAIN || r == -EMFILE || r == -ENFILE)
@@ -150,16 +159,44 @@ static int64_t seconds_now(void)
         return (int64_t)(clock_wall() / USEC_PER_SEC);
 }
 
-bool tls_expiry_is_near(const char *member, int64_t expires, char ret[static TLS_PROBLEM_SIZE])
+bool tls_expiry_is_near(const char *member, const struct tls_dates *dates,
+                        char ret[static TLS_PROBLEM_SIZE])
 {
-        int64_t left = expires - seconds_now();
+        const int64_t now = seconds_now();
+        const bool has_expired = dates->expires < now;
         char date[DATE_SIZE];
 
-        if (left / TLS_DAY_SEC >= TLS_WARNING_DAYS)
+        if (now < dates->warning_from)
                 return false;
+        date_print(has_expired ? dates->expires : dates->warning_about, date);
         (void)snprintf(ret, TLS_PROBLEM_SIZE, "the certificate of %s, or its CA, %s on %s", member,
-                       left < 0 ? "expired" : "expires", date_print(expires, date)); /* fits */
+                       has_expired ? "expired" : "expires", date); /* fits */
         return true;
+}
+
+int tls_examine(const struct conf *conf, char ret[static TLS_PROBLEM_SIZE])
+{
+        _cleanup_(roll_done) struct roll revoked;
+        _cleanup_(SSL_CTX_freep) SSL_CTX *context = NULL;
+        struct trust_question q = { .revoked = &revoked };
+        struct tls_dates dates;
+        int r;
+
+        roll_init(&revoked, conf_tls_path(conf, CONF_TLS_DIR).s, "revoked");
+        r = context_load(&(struct tls){ .conf = conf }, &context, &dates, ret);
+        if (r < 0)
+                return r;
+        /* We would start with a certificate that is out of date or revoked, but others refuse it. */
+        q.context = context;
+        q.certificate = SSL_CTX_get0_certificate(context);
+        must_succeed(SSL_CTX_get0_chain_certs(context, &q.intermediates));
+        r = trust_verify(&q, &dates);
+        if (r != X509_V_OK)
+                return problem_set(ret, -EINVAL, "%s: %s", conf_tls_path(conf, CONF_TLS_CERT).s,
+                                   X509_verify_cert_error_string(r));
+        if (!tls_expiry_is_near(conf->node.name, &dates, ret))
+                ret[0] = '\0';
+        return 0;
 }
 
 void tls_refresh(struct tls *t)
@@ -169,7 +206,7 @@ void tls_refresh(struct tls *t)
         if (restamp(t))
                 load(t);
         t->now = seconds_now();
-        if (!t->context || !tls_expiry_is_near(t->conf->node.name, s->expires, s->expiry))
+        if (!t->context || !tls_expiry_is_near(t->conf->node.name, &s->dates, s->expiry))
                 s->expiry[0] = '\0';
         s->is_revoked = roll_has(&t->revoked, s->serial);
 }

@@ -16,7 +16,7 @@ enum {
         TLS_FIRST_BYTE = 0x16, /* of each connection: a record of the handshake (RFC 8446, 5.1) */
         TLS_HANDSHAKE_MAX = 32 * 1024, /* bytes that the other side may send in a handshake */
         TLS_DAY_SEC = 24 * 60 * 60,
-        TLS_WARNING_DAYS = 30, /* before a certificate expires */
+        TLS_HOSTS_MAX = 10, /* by which a certificate may name one member */
         TLS_SERIAL_SIZE = 65, /* bytes of a printed serial number, with the final NUL */
         TLS_PROBLEM_SIZE = 512, /* the same of a sentence */
 };
@@ -34,6 +34,20 @@ void tls_free(struct tls *t);
  * together replace nothing.
  */
 void tls_refresh(struct tls *t);
+
+/*
+ * Whether a member that starts now, as the user of this process, could use the files that @conf
+ * names. Returns 0 and a warning or "", or a negative errno and why not. Changes nothing.
+ */
+int tls_examine(const struct conf *conf, char ret[static TLS_PROBLEM_SIZE]);
+
+struct tls_hosts {
+        char list[TLS_HOSTS_MAX][HOST_SIZE];
+        size_t n;
+};
+
+/* The host names for which the certificate of the member @name may be issued. Reads our own. */
+void tls_member_hosts(const struct conf *conf, const char *name, struct tls_hosts *ret);
 
 /* For these three, NULL is a member without TLS. */
 
@@ -87,10 +101,17 @@ typedef void tls_listener(void *userdata, const struct tls_party *who, const cha
 /* @listener, or NULL for none, is called in the middle of sessions, and must leave them alone. */
 void tls_on_refusal(struct tls *t, tls_listener *listener, void *userdata);
 
+/* Of a certificate and the CAs above it, in seconds since 1970. */
+struct tls_dates {
+        int64_t expires; /* the first of them */
+        int64_t warning_from; /* one of them is in the last part of its life, */
+        int64_t warning_about; /* which ends then */
+};
+
 struct tls_status {
         char serial[TLS_SERIAL_SIZE]; /* of our certificate; "": there is none */
-        int64_t expires; /* it, or a CA above it, in seconds since 1970 */
-        char expiry[TLS_PROBLEM_SIZE]; /* a sentence, from TLS_WARNING_DAYS before that; or "" */
+        struct tls_dates dates;
+        char expiry[TLS_PROBLEM_SIZE]; /* see tls_expiry_is_near(); or "" */
         char problem[TLS_PROBLEM_SIZE]; /* why the files are not used, or "" */
         bool is_revoked;
         uint64_t n_handshakes; /* that succeeded */
@@ -99,8 +120,9 @@ struct tls_status {
 
 const struct tls_status *tls_status(const struct tls *t);
 
-/* Whether it is time to warn that the certificate of @member @expires, and in which words. */
-bool tls_expiry_is_near(const char *member, int64_t expires, char ret[static TLS_PROBLEM_SIZE]);
+/* Whether it is time to warn that the certificate of @member expires, and in which words. */
+bool tls_expiry_is_near(const char *member, const struct tls_dates *dates,
+                        char ret[static TLS_PROBLEM_SIZE]);
 
 /* A session with the machine at @other. @t is ready, and outlives it. */
 struct tls_session *tls_session_new(struct tls *t, enum tls_side side, const struct address *other);
@@ -136,7 +158,6 @@ const char *tls_session_problem(const struct tls_session *s);
 /* Common name and serial number in the other side's certificate; NULL without one. */
 const char *tls_session_name(const struct tls_session *s);
 const char *tls_session_serial(const struct tls_session *s);
-/* Whether that certificate is of the kind that members have, and not for a client alone. */
-bool tls_session_suits_member(const struct tls_session *s);
-/* When that expires, in seconds since 1970. */
-int64_t tls_session_expires(const struct tls_session *s);
+/* The member whose certificate that is, or NULL. Valid until the configuration changes. */
+const char *tls_session_member(const struct tls_session *s);
+const struct tls_dates *tls_session_dates(const struct tls_session *s);

@@ -12,7 +12,7 @@ static int excuse(int ok, X509_STORE_CTX *ctx)
                error == X509_V_ERR_CRL_NOT_YET_VALID;
 }
 
-int trust_verify(const struct trust_question *q, int64_t *ret_expires)
+int trust_verify(const struct trust_question *q, struct tls_dates *ret_dates)
 {
         _cleanup_(X509_STORE_CTX_freep) X509_STORE_CTX *ctx = X509_STORE_CTX_new();
         char serial[TLS_SERIAL_SIZE];
@@ -35,7 +35,7 @@ int trust_verify(const struct trust_question *q, int64_t *ret_expires)
         certificate_serial(q->certificate, serial);
         if (q->revoked && roll_has(q->revoked, serial))
                 return X509_V_ERR_CERT_REVOKED;
-        *ret_expires = certificates_expire(X509_STORE_CTX_get0_chain(ctx));
+        *ret_dates = certificates_dates(X509_STORE_CTX_get0_chain(ctx));
         return X509_V_OK;
 }
 

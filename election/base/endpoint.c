@@ -164,6 +164,11 @@ static bool is_host(const char *s)
         return label[strspn(label, "0123456789")] != '\0';
 }
 
+bool host_name_is_valid(const char *s)
+{
+        return strlen(s) < HOST_SIZE && is_host(s);
+}
+
 int contact_parse(const char *s, uint16_t port_default, struct contact *ret)
 {
         struct contact p = { .endpoint.port = port_default };

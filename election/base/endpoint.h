@@ -50,6 +50,9 @@ bool endpoint_equal(const struct endpoint *a, const struct endpoint *b);
 
 enum { HOST_SIZE = 254 }; /* bytes for the name of a host, with the final NUL */
 
+/* Whether @s has the form of "db3" or "db3.example.com". */
+bool host_name_is_valid(const char *s);
+
 /* Where a machine is to be found: by its address, or by a name that somebody must look up. */
 struct contact {
         char host[HOST_SIZE]; /* empty: the endpoint is complete; else only its port counts */

@@ -296,7 +296,7 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "The certificate of {{ $labels.instance }} expires within 30 days"
+          summary: "The certificate of {{ $labels.instance }} expires soon"
 
       - alert: FailoverdConnectionsRefused
         expr: increase(failoverd_tls_refused_total[5m]) > 0

@@ -55,8 +55,6 @@ def serial_of(identity):
 class Authority:
     """A CA made with openssl(1). An identity is a path that ".crt" and ".key" are appended to."""
 
-    NEW_KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes")
-
     def __init__(self, lab, name):
         self.dir = os.path.join(lab.dir, name)
         self.certificate = self.dir + "/ca.crt"
@@ -64,21 +62,28 @@ class Authority:
         os.mkdir(self.dir)
         replace(self.dir + "/ca.cnf", CA_CONFIGURATION)
         replace(self.dir + "/index", "")
-        self.openssl("req", "-x509", *self.NEW_KEY, "-subj", "/CN=" + name, "-days", "900", "-keyout", "ca.key",
+        self.openssl("req", "-x509", *self.new_key(), "-subj", "/CN=" + name, "-days", "900", "-keyout", "ca.key",
                      "-addext", "keyUsage=critical,keyCertSign,cRLSign", "-out", "ca.crt")
+
+    @staticmethod
+    def new_key(curve="P-256"):
+        return "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:" + curve, "-nodes"
 
     def openssl(self, *words):
         run("openssl", *words, cwd=self.dir)
 
-    def issue(self, name, address="127.0.0.1", seconds=365 * DAY, usage="serverAuth,clientAuth"):
+    def issue(self, name, address="127.0.0.1", seconds=365 * DAY, usage="serverAuth,clientAuth", age=2 * DAY,
+              curve="P-256"):
+        """It has been valid for @age, and stays so for @seconds. @address may be None."""
         def date(offset):
             return time.strftime("%y%m%d%H%M%SZ", time.gmtime(time.time() + offset))
 
         self.issued += 1
         identity = "%s/%s-%d" % (self.dir, name, self.issued)
-        self.openssl("req", "-new", *self.NEW_KEY, "-subj", "/CN=" + name, "-keyout", identity + ".key", "-out", "csr",
-                     "-addext", "subjectAltName=DNS:%s,IP:%s" % (name, address), "-addext", "extendedKeyUsage=" + usage)
-        self.openssl("ca", "-batch", "-config", "ca.cnf", "-startdate", date(-2 * DAY), "-enddate", date(seconds),
+        self.openssl("req", "-new", *self.new_key(curve), "-subj", "/CN=" + name, "-keyout", identity + ".key",
+                     "-addext", "subjectAltName=DNS:" + name + (",IP:" + address if address else ""),
+                     "-addext", "extendedKeyUsage=" + usage, "-out", "csr")
+        self.openssl("ca", "-batch", "-config", "ca.cnf", "-startdate", date(-age), "-enddate", date(seconds),
                      "-in", "csr", "-out", identity + ".crt")
         return identity
 
@@ -121,8 +126,9 @@ class Member(Store):
         self.wait_said("has caught up with the cluster", known)
 
     def failoverd(self, *words, status=0):
-        """What it says of a task that is done by hand."""
-        command = ["ip", "netns", "exec", self.name, self.lab.build + "/failoverd", "-c", self.conf, *words]
+        """What it says of a task that is done by hand, on a machine whose full name is NAME.example.com."""
+        command = ["ip", "netns", "exec", self.name, "unshare", "--uts", "sh", "-c", 'hostname $0 && exec "$@"',
+                   self.name + ".example.com", self.lab.build + "/failoverd", "-c", self.conf, *words]
         done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=60,
                               cwd=self.dir)
         equal(done.returncode, status, done.stdout)
@@ -199,8 +205,10 @@ class TlsLab(StoreLab):
             member.failoverd("--join", token_in(said.split("on %s," % member.name)[1]))
         shutil.copy(first.tls_dir + "/ca.crt", self.ca)
 
-    def connect(self, member, identity=None):
-        return http.client.HTTPSConnection(member.address, API, timeout=LIMIT, context=context_of(self.ca, identity))
+    def connect(self, member, identity=None, version=ssl.TLSVersion.MAXIMUM_SUPPORTED):
+        context = context_of(self.ca, identity)
+        context.maximum_version = version
+        return http.client.HTTPSConnection(member.address, API, timeout=LIMIT, context=context)
 
     def ask(self, member, method, path, form=None, identity=None):
         with contextlib.closing(self.connect(member, identity)) as connection:

@@ -45,7 +45,7 @@ ROOMS = {
     "api": ("daemon/api", ["api.h"],
             ["base", "system", "store", "node", "conf", "ground", "tls", "http", "pool", "access", "problems", "engine"]),
     "daemon": ("daemon", [], ["base", "system", "node", "conf", "ground", "tls", "disk", "executor", "engine", "api"]),
-    "failoverctl": ("daemon/failoverctl", [], ["base", "system", "netlink", "conf", "problems", "executor"]),
+    "failoverctl": ("daemon/failoverctl", [], ["base", "system", "netlink", "conf", "tls", "problems", "executor"]),
 }
 
 # Libraries by the beginning of the header's name, and the rooms that may use them.

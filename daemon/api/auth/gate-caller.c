@@ -32,13 +32,15 @@ static enum login by_secret(struct visit *v)
 /* A member can do everything through the log anyway. A client may have had its name before it was added. */
 static void by_certificate(struct visit *v)
 {
-        const char *name = http_client_name(v->request);
+        const struct members *members = node_members(engine_node(v->gate->api->engine));
+        const char *member = http_client_member(v->request);
+        bool is_member = member && members_by_name(members, member);
+        const char *name = is_member ? member : http_client_name(v->request);
         struct caller *who = &v->entry.who;
 
         if (!name || strlen(name) >= sizeof(who->name))
                 return;
-        who->is_trusted = http_client_suits_member(v->request) &&
-                          members_by_name(node_members(engine_node(v->gate->api->engine)), name);
+        who->is_trusted = is_member;
         who->kind = who->is_trusted ? CALLER_MEMBER : CALLER_CERTIFICATE;
         (void)snprintf(who->name, sizeof(who->name), "%s", name);
 }

@@ -13,11 +13,11 @@ static json_t *member_json(const struct api *a, const struct conf_member *m)
         if (m->id == a->conf->self) {
                 connection = "self";
                 serial = own->serial[0] ? own->serial : NULL;
-                expires = own->expires;
+                expires = own->dates.expires;
         } else if (session) {
                 connection = "tls";
                 serial = tls_session_serial(session);
-                expires = tls_session_expires(session);
+                expires = tls_session_dates(session)->expires;
         } else if (engine_is_connected(a->engine, m->id, reason, sizeof(reason))) {
                 connection = "clear";
         }
@@ -62,7 +62,7 @@ static json_t *problems_json(const struct api *a, const struct tls_status *s)
                 const char *refusal = engine_tls_refusal(a->engine, m->id);
                 char expiry[TLS_PROBLEM_SIZE];
 
-                if (session && tls_expiry_is_near(m->name, tls_session_expires(session), expiry))
+                if (session && tls_expiry_is_near(m->name, tls_session_dates(session), expiry))
                         (void)json_array_append_new(list, json_string(expiry));
                 if (session && refusal[0])
                         (void)json_array_append_new(
@@ -89,7 +89,7 @@ json_t *api_tls_status(const struct api *a)
         return json_pack("{s:s, s:s, s:b, s:o?, s:o, s:o, s:o, s:o}", "peers",
                          need_name(tls, tls->peers), "clients", need_name(tls, tls->clients),
                          "ca_key", tls_authority_is_here(a->conf), "expires",
-                         s->serial[0] ? json_integer(s->expires) : NULL, "members", members_json(a),
-                         "handshakes", api_json_u64(s->n_handshakes), "refused", refused_json(s),
-                         "problems", problems_json(a, s));
+                         s->serial[0] ? json_integer(s->dates.expires) : NULL, "members",
+                         members_json(a), "handshakes", api_json_u64(s->n_handshakes), "refused",
+                         refused_json(s), "problems", problems_json(a, s));
 }

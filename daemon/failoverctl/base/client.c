@@ -242,6 +242,24 @@ static void take_answer(CURL *curl, struct transfer *t, struct ctl_answer *ret)
         ret->is_open = is_change(t->question) && (status == 500 || status == 503);
 }
 
+/* libcurl verifies one host name at a time, and has sent nothing if that is the wrong one. */
+static CURLcode perform_with_tls(struct ctl *c, const struct ctl_endpoint *e, struct transfer *t)
+{
+        CURLcode code = CURLE_PEER_FAILED_VERIFICATION;
+        struct tls_hosts hosts;
+
+        ctl_https_hosts(c, e, &hosts);
+        for (size_t i = 0; i < hosts.n && code == CURLE_PEER_FAILED_VERIFICATION; i++) {
+                const struct ctl_https_target target = { hosts.list[i], t->question->path };
+                struct curl_slist *places = ctl_https_prepare(c, e, &target, t->curl);
+
+                code = perform(c, t->curl, t);
+                (void)curl_easy_setopt(t->curl, CURLOPT_CONNECT_TO, NULL);
+                curl_slist_free_all(places);
+        }
+        return code;
+}
+
 void ctl_ask_one(struct ctl *c, size_t i, const struct ctl_question *q, struct ctl_answer *ret)
 {
         const struct ctl_endpoint *e = &c->endpoints[i];
@@ -249,7 +267,7 @@ void ctl_ask_one(struct ctl *c, size_t i, const struct ctl_question *q, struct c
         struct transfer t = {
                 .curl = curl, .question = q, .timeout = time_of(q), .began = ctl_now()
         };
-        struct curl_slist *headers = NULL, *places = NULL;
+        struct curl_slist *headers = NULL;
         char detail[CURL_ERROR_SIZE] = ""; /* what TLS has found wrong */
         char url[CTL_URL_SIZE + sizeof(e->host_port) + 16];
         CURLcode code = CURLE_OUT_OF_MEMORY;
@@ -262,10 +280,11 @@ void ctl_ask_one(struct ctl *c, size_t i, const struct ctl_question *q, struct c
                 ctl_login_show(c, i, curl);
                 prepare(curl, url, &t, &headers);
                 if (e->has_tls || c->options.cacert || c->options.cert) {
-                        places = ctl_https_prepare(c, e, q->path, curl);
                         (void)curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, detail);
+                        code = perform_with_tls(c, e, &t);
+                } else {
+                        code = perform(c, curl, &t);
                 }
-                code = perform(c, curl, &t);
         }
         if (code == CURLE_OUT_OF_MEMORY)
                 memory_end(0);
@@ -284,7 +303,6 @@ void ctl_ask_one(struct ctl *c, size_t i, const struct ctl_question *q, struct c
         }
         curl_slist_free_all(headers);
         curl_easy_cleanup(curl);
-        curl_slist_free_all(places);
         buffer_done(&t.body);
 }
 

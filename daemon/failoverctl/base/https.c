@@ -54,15 +54,28 @@ static void name_files(const struct ctl *c, CURL *curl)
         (void)curl_easy_setopt(curl, CURLOPT_SSLKEY, key);
 }
 
-/* A member whose name is known must have it in its certificate, at whatever address it lives. */
-struct curl_slist *ctl_https_prepare(const struct ctl *c, const struct ctl_endpoint *e,
-                                     const char *path, CURL *curl)
+/* A member whose name is known must show its own certificate, at whatever address it lives. */
+void ctl_https_hosts(const struct ctl *c, const struct ctl_endpoint *e, struct tls_hosts *ret)
 {
-        char url[CTL_URL_SIZE + sizeof(e->host_port) + sizeof("https://")];
+        if (e->name[0] && c->conf->tls.enabled) {
+                tls_member_hosts(c->conf, e->name, ret);
+                return;
+        }
+        (void)snprintf(ret->list[0], HOST_SIZE, "%s", e->name); /* fits */
+        ret->n = 1;
+}
+
+struct curl_slist *ctl_https_prepare(const struct ctl *c, const struct ctl_endpoint *e,
+                                     const struct ctl_https_target *target, CURL *curl)
+{
+        const char *host = target->host[0] ? target->host : e->host_port;
+        bool is_ipv6 = strchr(target->host, ':');
+        char url[CTL_URL_SIZE + sizeof(e->host_port) + sizeof("https://[]")];
         char place[sizeof(e->host_port) + sizeof("::")];
         struct curl_slist *places;
 
-        (void)snprintf(url, sizeof(url), "https://%s%s", e->name[0] ? e->name : e->host_port, path);
+        (void)snprintf(url, sizeof(url), is_ipv6 ? "https://[%s]%s" : "https://%s%s", host,
+                       target->path);
         (void)snprintf(place, sizeof(place), "::%s", e->host_port); /* both fit */
         places = curl_slist_append(NULL, place);
         if (!places)

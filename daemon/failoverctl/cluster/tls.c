@@ -2,8 +2,10 @@
 #include <inttypes.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "daemon/failoverctl/ctl.h"
+#include "daemon/tls/tls.h"
 
 static void put_member(struct ctl_table *t, const json_t *m)
 {
@@ -79,11 +81,53 @@ static void print_revoked(const struct ctl *c, const json_t *answer)
         printf("revoked certificate %s\n", ctl_string(answer, "revoked"));
 }
 
+/* The member that uses the certificate with @serial, by a status; or NULL. */
+static const char *find_user(const json_t *status, const char *serial)
+{
+        const json_t *member;
+        size_t i;
+
+        json_array_foreach(json_object_get(status, "members"), i, member)
+                if (strcmp(ctl_string(member, "serial"), serial) == 0)
+                        return ctl_string(member, "name");
+        return NULL;
+}
+
+/* A member without a certificate is cut off, and with it may go the quorum. */
+static enum ctl_exit confirm_revocation(struct ctl *c)
+{
+        const struct ctl_question q = { .path = "/v1/tls", .timeout = c->options.timeout };
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        char serial[TLS_SERIAL_SIZE], line[16];
+        const char *member;
+
+        if (c->options.yes || !tls_serial_parse(c->options.arguments[1], serial))
+                return CTL_YES; /* the member explains what a serial number is */
+        ctl_ask(c, &q, &a);
+        if (a.status != 200 || !a.body)
+                return ctl_complain(c, &a);
+        member = find_user(a.body, serial);
+        if (!member)
+                return CTL_YES;
+        fprintf(stderr,
+                "failoverctl: member %s uses this certificate, and would be cut off until it has a "
+                "new one.\n",
+                member);
+        if (!isatty(STDIN_FILENO)) {
+                fputs("failoverctl: renew its certificate first, or repeat with --yes\n", stderr);
+                return CTL_REFUSED;
+        }
+        fputs("Revoke it anyway? Type \"yes\": ", stderr);
+        return fgets(line, sizeof(line), stdin) && strcmp(line, "yes\n") == 0 ? CTL_YES
+                                                                              : CTL_REFUSED;
+}
+
 struct verb {
         const char *name;
         const char *path;
         const char *parameter; /* that the argument is posted as; NULL: there is none */
         void (*print)(const struct ctl *c, const json_t *answer);
+        enum ctl_exit (*confirm)(struct ctl *c); /* or NULL */
 };
 
 static bool is_well(const json_t *answer)
@@ -100,8 +144,11 @@ static bool is_well(const json_t *answer)
 static enum ctl_exit run(struct ctl *c, const struct verb *verb)
 {
         _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        enum ctl_exit confirmed = verb->confirm ? verb->confirm(c) : CTL_YES;
         char path[CTL_URL_SIZE] = "";
 
+        if (confirmed != CTL_YES)
+                return confirmed;
         ctl_url_append(path, verb->path, true);
         if (verb->parameter)
                 ctl_url_add(path, verb->parameter, c->options.arguments[1]);
@@ -122,9 +169,9 @@ static enum ctl_exit run(struct ctl *c, const struct verb *verb)
 enum ctl_exit ctl_tls(struct ctl *c)
 {
         static const struct verb verbs[] = {
-                { "status", "/v1/tls", NULL, print_status },
-                { "token", "/v1/tls/token", "member", print_token },
-                { "revoke", "/v1/tls/revoke", "serial", print_revoked },
+                { "status", "/v1/tls", NULL, print_status, NULL },
+                { "token", "/v1/tls/token", "member", print_token, NULL },
+                { "revoke", "/v1/tls/revoke", "serial", print_revoked, confirm_revocation },
         };
 
         for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++)

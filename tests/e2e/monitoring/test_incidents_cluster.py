@@ -142,7 +142,7 @@ def clock_is_a_minute_ahead(lab, master, standby):
 
 
 def standbys_certificate_expires_next_week(lab, master, standby):
-    lab.renew(standby, seconds=7 * DAY)
+    lab.renew(standby, seconds=7 * DAY, age=358 * DAY)
     yield
     lab.renew(standby)
 

@@ -49,7 +49,7 @@ def greet(lab, identity):
     """Greets n1 from the machine of n3. Returns whether that was read, and all bytes that were sent."""
     n1, _, n3 = lab.stores
     incoming, outgoing, sent, unsent = ssl.MemoryBIO(), ssl.MemoryBIO(), b"", greeting()
-    session = context_of(lab.ca, identity).wrap_bio(incoming, outgoing, server_hostname=n1.name)
+    session = context_of(lab.ca, identity).wrap_bio(incoming, outgoing, server_hostname=n1.address)
     with connect_from(n3, n1.address, RAFT) as s, contextlib.suppress(ssl.SSLError, ConnectionError):
         while True:
             with contextlib.suppress(ssl.SSLWantReadError):

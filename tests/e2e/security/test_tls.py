@@ -137,8 +137,15 @@ def test_a_new_member_gets_its_certificate(lab):
         lab.wait_certificates()
         check(not os.path.exists(n4.tls_dir + "/ca.key"), "an observer has the CA's key")
         check("CA is not on this node" in n4.failoverd("--init-ca", status=1), "a second CA is made")
+        for member in lab.stores[0], n4:
+            run("openssl", "verify", "-CAfile", lab.ca, "-verify_hostname", member.name + ".example.com",
+                member.identity + ".crt")
+        for member in n2, n4:
+            said = run("ip", "netns", "exec", n2.name, lab.build + "/failoverctl", "-c", n2.conf, "tls", "revoke",
+                       serial_of(member.identity), check=False, input="")
+            check("member %s uses this certificate" % member.name in said and "revoked" not in said, said)
         with lab.keeping_the_lease(), n2.refusing("revoked", 'certificate revoked ("n4"'):
-            n2.ctl("tls", "revoke", serial_of(n4.identity))
+            n2.ctl("tls", "revoke", serial_of(n4.identity), "--yes")
         n2.wait_tls("to part with n4", lambda tls: tls["members"][3]["connection"] == "none")
         said = n2.ctl("tls", "status", check_status=False)
         check("! no connection to n4: " in said, said)

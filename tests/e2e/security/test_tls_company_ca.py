@@ -1,16 +1,21 @@
 """TLS with a CA that an administrator has made: rotation, bad files, bad certificates, and expiry."""
 
+import contextlib
 import json
+import os
+import shutil
+import ssl
 import time
 
 import pytest
 
 from expect import check, equal, wait_for
 from security.connections import fails, greet, metric
-from tlslab import DAY, Authority, read, replace
+from tlslab import DAY, SERVICE, Authority, read, replace, request
 
 pytestmark = pytest.mark.own_lab
 
+HOUR = 3600
 SHORT_LIFE = 20  # seconds for which a certificate is valid that expires during a test
 
 
@@ -30,14 +35,56 @@ def own_authority(lab):
     return own
 
 
+def tls_status_at(member):
+    """As the first member says it that failoverctl reaches from there."""
+    said = member.ctl("-o", "json", "tls", "status", check_status=False)
+    return json.loads(said[said.index("{"):said.rindex("}") + 1]) if '"handshakes"' in said else {}
+
+
+def findings(member):
+    """What "config check" finds wrong with TLS."""
+    found = json.loads(member.ctl("-o", "json", "config", "check"))["machine"]
+    return "\n".join(f["text"] for f in found if f["text"].startswith("TLS") and f["verdict"] != "good")
+
+
 def test_certificates_change_without_a_restart(lab):
     engines = [m.engine() for m in lab.stores]
     with lab.keeping_the_lease():
         own = own_authority(lab)
         for member in lab.stores:
-            member.install(own.issue(member.name, member.address))
+            member.install(own.issue(member.name, member.address, curve="P-521"))
         lab.wait_certificates()
+        with contextlib.closing(lab.connect(lab.stores[0], lab.stores[1].identity, ssl.TLSVersion.TLSv1_2)) as old:
+            equal(request(old, "GET", "/version")[0], 200, "TLS 1.2 with P-521")
     equal([m.engine() for m in lab.stores], engines, "the engines")
+
+
+def test_a_member_is_known_by_its_full_host_name_or_its_address(lab):
+    own, (n1, n2, n3) = own_authority(lab), lab.stores
+    with lab.keeping_the_lease():
+        for member in lab.stores:
+            member.reload(member.tls_block + '  domains = { "example.com", "example.org" }')
+        n1.install(own.issue("n1.example.com", n1.address))
+        n2.install(own.issue("N2.Example.org", None))
+        n3.install(own.issue("host-17.example.net", n3.address))
+        lab.wait_certificates()
+        for member in n2, n3:
+            status, _ = lab.ask(n1, "POST", "/v1/services/%s/resume" % SERVICE, identity=member.identity)
+            check(status not in (401, 403), member.name + " may give no order")
+
+        n2.install(own.issue("n2.example.com", None))
+        lab.wait_certificates()
+        n1.reload(n1.tls_block.split("  domains")[0])  # its own certificate names the domain
+        wait_for("a greeting with the full name", lambda: greet(lab, own.issue("n3.example.com", None))[0], poll=0.2)
+        for name, address in ("n3.test.example.com", None), ("n2.example.net", n3.address), ("host", n2.address):
+            with n1.refusing("wrong", 'not that of member n3 ("%s"' % name):
+                check(not greet(lab, own.issue(name, address))[0], "a greeting is read from " + name)
+
+    # Where its own member is away, failoverctl asks the others.
+    for dead, alive in (n1, n2), (n2, n3):
+        dead.kill()
+        wait_for("an answer from " + alive.name, lambda a=alive: any(
+            m["name"] == a.name and m["connection"] == "self" for m in tls_status_at(n1).get("members", [])), poll=0.2)
 
 
 def test_bad_files_replace_nothing(lab):
@@ -47,6 +94,7 @@ def test_bad_files_replace_nothing(lab):
                                 (own.issue("n1", usage="serverAuth"), "both serverAuth and clientAuth")):
             n1.install(identity)
             n1.wait_problem(words)
+            check(words in findings(n1), "config check does not say: " + words)
         replace(n1.identity + ".crt", read(own.certificate) + read(n1.identity + ".crt"))
         n1.wait_problem("must begin with this member's certificate")
         replace(n1.identity + ".key", read(own.issue("n1") + ".key"))
@@ -56,6 +104,17 @@ def test_bad_files_replace_nothing(lab):
         equal(lab.ask(n1, "GET", "/version")[0], 200)
         n1.install(own.issue(n1.name, n1.address))
         lab.wait_certificates()
+
+        # certbot's layout
+        archive, key = n1.dir + "/archive", n1.identity + ".key"
+        os.mkdir(archive, 0o700)
+        os.rename(key, archive + "/key")
+        os.symlink("archive/key", key)
+        shutil.chown(key, "nobody")
+        os.chmod(key, 0o600)
+        equal(findings(n1), "TLS: user nobody cannot read %s; check the owner and mode of %s" % (key, archive))
+        os.chmod(archive, 0o711)
+        equal(findings(n1), "")
 
 
 def test_bad_certificates_are_refused(lab):
@@ -80,14 +139,17 @@ def test_bad_certificates_are_refused(lab):
                 fails(lambda i=identity: lab.ask(n1, "GET", "/version", identity=i), "alert")
 
 
-def test_expiry_is_told_30_days_before(lab):
+def test_expiry_is_told_in_the_last_fifth_and_at_most_30_days_before(lab):
     own, (n1, n2, _) = own_authority(lab), lab.stores
     n2.more = 'gossip { handler "certificate-expiring" { command = "cat >%s/told"  user = "root" } }\n' % n2.dir
     n2.reload(n2.tls_block)
-    n2.install(own.issue(n2.name, n2.address, 31 * DAY))
-    lab.wait_certificates()
-    equal(n2.tls()["problems"], [], "31 days before")
-    n2.install(own.issue(n2.name, n2.address, 29 * DAY))
+    for left, age in (31 * DAY, 334 * DAY), (5 * HOUR, 19 * HOUR):
+        n2.install(own.issue(n2.name, n2.address, left, age=age))
+        lab.wait_certificates()
+        equal(n2.tls()["problems"], [], "%d s before" % left)
+    n1.install(own.issue(n1.name, n1.address, 4 * HOUR, age=20 * HOUR))
+    n1.wait_problem("the certificate of n1, or its CA, expires on")
+    n2.install(own.issue(n2.name, n2.address, 29 * DAY, age=336 * DAY))
     lab.wait_certificates()
     for member in (n1, n2):
         check("the certificate of n2, or its CA, expires on" in member.ctl("status", check_status=False),
