@@ -137,6 +137,28 @@ static void compare_vips(const struct pair *p, const struct conf_service *a,
         }
 }
 
+/* Of the addresses that stay. */
+static void compare_routing(const struct pair *of_service, const struct conf_service *a,
+                            const struct conf_service *b)
+{
+        char where[WHERE_SIZE + 2 * ADDRESS_SIZE], text[ADDRESS_SIZE];
+        struct pair p = *of_service;
+
+        p.where = where;
+        for (size_t i = 0; i < a->n_vips; i++) {
+                address_print(&a->vips[i]->address, text, sizeof(text));
+                (void)snprintf(where, sizeof(where), "vip %s of %s", text, of_service->where);
+                for (size_t k = 0; k < b->n_vips; k++) {
+                        if (!same_vip(a->vips[i], b->vips[k]))
+                                continue;
+                        p.a = a->vips[i];
+                        p.b = b->vips[k];
+                        compare_option(&p, conf_option_find("vip", "routes"), BY_RELOAD);
+                        compare_option(&p, conf_option_find("vip", "rules"), BY_RELOAD);
+                }
+        }
+}
+
 static void compare_elastic_ips(const struct pair *of_service, const struct conf_service *a,
                                 const struct conf_service *b)
 {
@@ -250,6 +272,7 @@ static void compare_service(const struct conf *now, const struct conf *next,
         compare_elastic_ips(&p, a, b);
         compare_vips(&p, a, b, "was removed");
         compare_vips(&p, b, a, "was added");
+        compare_routing(&p, a, b);
         compare_databases(&p, a->observer, b->observer);
         compare_databases(&p, a->database, b->database);
 }

@@ -30,6 +30,7 @@ enum {
         CONF_CHECKS_MAX = 16, /* check blocks in one service */
         CONF_HOOKS_MAX = 16, /* hook blocks in one service */
         CONF_DOMAINS_MAX = 8, /* in the tls block */
+        CONF_ROUTES_MAX = 16, /* routes of one vip block, and as many rules */
         CONF_TEXTS_MAX = 64, /* values in a list of texts */
         CONF_TAGS_BYTES_MAX = 512, /* of all tags together, as a member is told them */
         CONF_GOSSIP_LABEL_MAX = 255, /* bytes */
@@ -194,7 +195,8 @@ enum conf_when {
 
 struct conf_check {
         char *name;
-        char *plugin, *tcp, *http, *file, *unit; /* what it looks at: all but one are "" */
+        /* what it looks at: all but one are "" */
+        char *plugin, *script, *tcp, *http, *file, *unit, *process, *interface;
         usec_t max_age; /* of the file; 0: any */
         char *user; /* who runs the plugin */
         enum conf_when when;
@@ -205,6 +207,12 @@ struct conf_check {
         bool warning_is_bad;
         bool unknown_is_bad;
 };
+
+/* What /bin/sh runs for @c, or "" if the check is built in. */
+static inline const char *conf_check_command(const struct conf_check *c)
+{
+        return c->plugin[0] ? c->plugin : c->script;
+}
 
 enum conf_hook_point {
         CONF_BEFORE_PROMOTE,
@@ -259,6 +267,7 @@ struct conf_vip {
         unsigned prefix; /* length; that of the whole address if none was written */
         char *interface; /* "": the one that has another address of the same network */
         char *label; /* "": none */
+        char **routes, **rules; /* as routing_parse() reads them; both end with NULL */
 };
 
 enum conf_replication {
@@ -289,6 +298,9 @@ struct conf_service {
         enum conf_sync_site sync_site;
         unsigned priority; /* of this node for this service, higher is preferred */
         bool may_be_promoted, may_be_synchronous; /* this node */
+        bool failback; /* to a node with a higher priority, */
+        usec_t failback_delay; /* once that has been ready for so long */
+        bool last_resort; /* a node whose checks are red takes a lease that nobody holds */
         usec_t demote_soft; /* A_soft: what a clean release may take */
         usec_t demote_hard; /* A_hard: what a forced release may take after that */
         enum conf_on_crash on_crash;

@@ -91,7 +91,9 @@ static void advise(const cfg_t *cfg, const char *name, char ret[static CONF_TEXT
         size_t n;
 
         if (strcmp(cfg->name, "check") == 0 && strcmp(name, "command") == 0) {
-                (void)snprintf(ret, CONF_TEXT_SIZE, "did you mean \"plugin\"?");
+                (void)snprintf(ret, CONF_TEXT_SIZE,
+                               "write script = for a command that fails with any status but 0, or plugin = for a "
+                               "Nagios plugin");
                 return;
         }
         if (find_homes(name, homes)) {
@@ -126,12 +128,35 @@ static void complain_unknown(struct file_reader *reader, const cfg_t *cfg, const
                        is_root ? "" : describe_block(cfg, block), advice);
 }
 
+/* What to write instead of that which libconfuse refuses with @message. */
+static void advise_on_syntax(const cfg_t *cfg, const char *message, char ret[static CONF_TEXT_SIZE])
+{
+        const struct conf_section *section = NULL;
+        char name[NAME_SIZE];
+
+        if (sscanf(message, "missing opening brace for section '%63[a-z_]", name) == 1)
+                section = conf_section_find(name);
+        if (section && !section->is_titled)
+                (void)snprintf(ret, CONF_TEXT_SIZE, "this block has no title, so write %s { %s }", name,
+                               strcmp(name, "vip") == 0 ? "address = \"ADDRESS\"" : "NAME = VALUE");
+        else if (strcmp(message, "unexpected token '{'") == 0 &&
+                 (strcmp(cfg->name, "vip") == 0 || strcmp(cfg->name, "elastic_ip") == 0))
+                (void)snprintf(ret, CONF_TEXT_SIZE,
+                               "this option takes one value, so write a block for each address: %s { address = \"A\" } "
+                               "%s { address = \"B\" }",
+                               cfg->name, cfg->name);
+        else
+                (void)snprintf(ret, CONF_TEXT_SIZE,
+                               "write an option as NAME = VALUE, a list as NAME = { VALUE, VALUE }, a block as "
+                               "NAME { } or NAME \"TITLE\" { }");
+}
+
 /* The first complaint is the one to show: the others follow from it. */
 __attribute__((format(printf, 2, 0))) static void on_error(cfg_t *cfg, const char *format,
                                                            va_list ap)
 {
         struct file_reader *reader = reader_of_block(cfg);
-        char message[MESSAGE_SIZE];
+        char message[MESSAGE_SIZE], advice[CONF_TEXT_SIZE];
 
         if (!reader || reader->has_complained)
                 return;
@@ -141,10 +166,8 @@ __attribute__((format(printf, 2, 0))) static void on_error(cfg_t *cfg, const cha
                 return;
         }
         (void)vsnprintf(message, sizeof(message), format, ap);
-        (void)complain(reader->complaint, reader->file, (unsigned)cfg->line,
-                       "%s; write an option as NAME = VALUE, a list as NAME = { VALUE, VALUE }, a "
-                       "block as NAME { } or NAME \"TITLE\" { }",
-                       message);
+        advise_on_syntax(cfg, message, advice);
+        (void)complain(reader->complaint, reader->file, (unsigned)cfg->line, "%s; %s", message, advice);
 }
 
 /*
@@ -359,7 +382,7 @@ static int on_option(cfg_t *cfg, cfg_opt_t *opt, const char *value, void *ret)
         return 0;
 }
 
-enum { OPTIONS_MAX = 32 }; /* of one block, with the blocks in it and with ours */
+enum { OPTIONS_MAX = 48 }; /* of one block, with the blocks in it and with ours */
 
 /*
  * The options of a block as libconfuse wants them, or of the file for NULL; @inner has the arrays of the blocks in it.

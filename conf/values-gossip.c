@@ -57,7 +57,7 @@ static bool is_event(const char *word)
                 "member-join",    "member-leave", "member-failed",   "member-update",
                 "member-reap",    "user",         "query",           "*",
                 "master-changed", "promoted",     "demoted",         "fenced",
-                "certificate-expiring",
+                "certificate-expiring", "standby",
                 "quorum-lost",    "quorum-back",  "split-suspected",
                 "failover-impossible", "failover-possible",
         };
@@ -127,7 +127,7 @@ const struct conf_type type_tags = {
 const struct conf_type type_events = {
         .noun = "an event",
         .accepted = "member-join, member-leave, member-failed, member-update, member-reap, user, user:NAME, query, "
-                    "query:NAME, \"*\", master-changed, promoted, demoted, fenced, certificate-expiring, failover-impossible, failover-possible, quorum-lost, quorum-back or split-suspected",
+                    "query:NAME, \"*\", master-changed, promoted, demoted, standby, fenced, certificate-expiring, failover-impossible, failover-possible, quorum-lost, quorum-back or split-suspected",
         .size = sizeof(char **), .parse = parse_event, .print = text_print, .release = release_texts, .list_max = CONF_TEXTS_MAX,
 };
 const struct conf_type type_key = {

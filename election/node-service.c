@@ -692,6 +692,9 @@ void node_service_configure(struct node *n, const struct node_service_config *se
                 c->max_lost_transactions = next->max_lost_transactions;
                 c->priority = next->priority;
                 c->exclusions = next->exclusions;
+                c->failback = next->failback;
+                c->failback_delay = next->failback_delay;
+                c->last_resort = next->last_resort;
                 c->vips_digest = next->vips_digest;
                 c->sync = next->sync;
                 memcpy(c->site, next->site, sizeof(c->site));

@@ -20,11 +20,14 @@
 
 #include "election/base/cleanup.h"
 #include "election/base/endpoint.h"
+#include "election/base/routing.h"
 #include "election/base/time.h"
 
 enum {
         NETLINK_WAIT_MSEC = 200, /* for one answer of the kernel */
         VIP_TAG = 0xfa, /* protocol number that marks our addresses in the kernel (Linux 5.18) */
+        ROUTING_TAG = 0xfb, /* the same for configured routes and rules */
+        ROUTINGS_OURS_MAX = 32768, /* of these on one host */
         VIP_LABEL_SIZE = IFNAMSIZ, /* the kernel keeps no longer label */
         VIPS_OURS_MAX = 1024, /* addresses with our tag on one host */
         LINK_ADDRESS_MAX = 32, /* bytes of a hardware address; Ethernet 6, InfiniBand 20 */
@@ -158,6 +161,17 @@ unsigned vip_prefix_len_host(const struct vip *vip);
 
 /* Whether the first @prefix_len bits of @a and @b agree; false if the families do not. */
 bool address_in_prefix(const struct address *a, const struct address *b, unsigned prefix_len);
+
+/* Configured routes and rules. Each has a family. They carry our tag, and others' are left alone. */
+
+/* Repeating it is harmless. -ENODEV, -ENETUNREACH: the gateway is not on a connected network. */
+int netlink_routing_add(struct netlink *nl, const struct routing *routing);
+
+/* 0 also if there is none. */
+int netlink_routing_remove(struct netlink *nl, const struct routing *routing);
+
+/* All that carry our tag, as an array for free(). -E2BIG: more than ROUTINGS_OURS_MAX. */
+int netlink_routing_list_ours(struct routing **ret, size_t *ret_n);
 
 /* Links. */
 

@@ -61,6 +61,13 @@ static int check_subject(const struct loading *l, const struct conf_check *c)
 
         if (c->plugin[0] && is_blank(c->plugin))
                 return REFUSE(l, c, "plugin", "plugin: it is empty; write what /bin/sh should run");
+        if (c->script[0] && is_blank(c->script))
+                return REFUSE(l, c, "script", "script: it is empty; write what /bin/sh should run");
+        if (strchr(c->process, '/'))
+                return REFUSE(l, c, "process",
+                              "process: \"%.80s\" is a path; write the name alone, for example "
+                              "\"haproxy\"",
+                              c->process);
         if (c->tcp[0] && (contact_parse(c->tcp, 0, &server) < 0 || server.endpoint.port == 0))
                 return REFUSE(l, c, "tcp",
                               "tcp: \"%.80s\" is not a host with a port; write for example "
@@ -86,14 +93,15 @@ static int check_subject(const struct loading *l, const struct conf_check *c)
 int check_check(const struct loading *l, const void *block)
 {
         const struct conf_check *c = block;
-        int n = !!c->plugin[0] + !!c->tcp[0] + !!c->http[0] + !!c->file[0] + !!c->unit[0];
+        int n = !!c->plugin[0] + !!c->script[0] + !!c->tcp[0] + !!c->http[0] + !!c->file[0] +
+                !!c->unit[0] + !!c->process[0] + !!c->interface[0];
 
         if (n != 1)
-                return REFUSE(
-                        l, c, NULL,
-                        "check \"%s\" tests %s; write one of plugin, tcp, http, file and unit",
-                        c->name, n == 0 ? "nothing" : "several things");
-        if (c->plugin[0])
+                return REFUSE(l, c, NULL,
+                              "check \"%s\" tests %s; write one of plugin, script, tcp, http, "
+                              "file, unit, process and interface",
+                              c->name, n == 0 ? "nothing" : "several things");
+        if (conf_check_command(c)[0])
                 warn_of_user(l, c, c->user);
         return check_subject(l, c);
 }

@@ -8,6 +8,8 @@ static int check_alone(const struct loading *l, const struct conf_vip *vip)
         int r;
 
         r = check_vip_address(l, vip);
+        if (r == 0)
+                r = check_vip_routing(l, vip);
         if (r < 0)
                 return r;
         address_print(&vip->address, address, sizeof(address));

@@ -25,3 +25,4 @@ int check_hook(const struct loading *l, const void *block);
 int check_member_address(const struct loading *l, const struct conf_member *m);
 int check_vip_address(const struct loading *l, const struct conf_vip *vip);
 int check_advertised_address(const struct loading *l);
+int check_vip_routing(const struct loading *l, const struct conf_vip *vip);

@@ -160,7 +160,8 @@ static void count(struct check *c, struct result result)
         if (c->is_void)
                 return;
         c->perfdata.n = 0;
-        if (result.status == RESULT_UNKNOWN && c->tally.conf->unknown_is_bad)
+        if ((result.status == RESULT_UNKNOWN && c->tally.conf->unknown_is_bad) ||
+            (result.status != RESULT_OK && c->tally.conf->script[0]))
                 result.status = RESULT_CRITICAL;
         tally_add(&c->tally, &result, is_excused(c));
         if (tally_color(&c->tally) != before)
@@ -248,7 +249,7 @@ static void end_plugin(struct check *c, const json_t *message)
         end.n_output = output.n;
         end_look(c, result_of_plugin(&end));
         buffer_put_u8(&output, '\0');
-        if (!c->is_void && end.status >= 0 && !end.has_only_errors)
+        if (c->tally.conf->plugin[0] && !c->is_void && end.status >= 0 && !end.has_only_errors)
                 perfdata_parse((const char *)output.bytes, &c->perfdata);
         buffer_done(&output);
 }
@@ -328,7 +329,7 @@ static void begin_look(struct check *c)
         c->look = ++c->all->last_look;
         c->began = clock_now();
         c->is_void = false;
-        r = c->tally.conf->plugin[0] ? start_plugin(c) : start_probe(c);
+        r = conf_check_command(c->tally.conf)[0] ? start_plugin(c) : start_probe(c);
         if (r < 0)
                 end_look(c, result_of(RESULT_UNKNOWN, "cannot start it: %s", strerror(-r)));
         else
@@ -403,7 +404,8 @@ static bool same_subject(const struct conf_check *a, const struct conf_check *b)
         return strcmp(a->name, b->name) == 0 && a->when == b->when &&
                strcmp(a->plugin, b->plugin) == 0 && strcmp(a->tcp, b->tcp) == 0 &&
                strcmp(a->http, b->http) == 0 && strcmp(a->file, b->file) == 0 &&
-               strcmp(a->unit, b->unit) == 0;
+               strcmp(a->unit, b->unit) == 0 && strcmp(a->script, b->script) == 0 &&
+               strcmp(a->process, b->process) == 0 && strcmp(a->interface, b->interface) == 0;
 }
 
 /* The check for @conf, taken out of the list, or a new one. */

@@ -73,10 +73,9 @@ static struct probe *probe_new(const struct conf_check *c)
                 const char *subject;
                 struct result (*look)(const struct probe *p);
         } kinds[] = {
-                { c->tcp, probe_tcp },
-                { c->http, probe_http },
-                { c->file, probe_file },
-                { c->unit, probe_unit },
+                { c->tcp, probe_tcp },         { c->http, probe_http },
+                { c->file, probe_file },       { c->unit, probe_unit },
+                { c->process, probe_process }, { c->interface, probe_interface },
         };
         struct probe *p = must_alloc(1, sizeof(*p));
 

@@ -37,3 +37,5 @@ int probe_start_hooks(const struct conf_service *service);
 struct result probe_tcp(const struct probe *p); /* probe-net.c */
 struct result probe_http(const struct probe *p);
 struct result probe_unit(const struct probe *p); /* probe-unit.c */
+struct result probe_process(const struct probe *p); /* probe-host.c */
+struct result probe_interface(const struct probe *p);

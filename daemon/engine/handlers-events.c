@@ -90,6 +90,13 @@ static void caught_up(struct engine *e)
         }
 }
 
+static void tell_standby(struct engine *e, const struct node_note *note)
+{
+        if (!e->is_standby_told[note->service])
+                tell(e, "standby", note, e->conf->self);
+        e->is_standby_told[note->service] = true;
+}
+
 static void moved(struct engine *e, const struct node_note *note)
 {
         if (note->state_from == FAILOVER_PROMOTING && note->state_to == FAILOVER_MASTER)
@@ -98,6 +105,24 @@ static void moved(struct engine *e, const struct node_note *note)
                 tell(e, "demoted", note, e->conf->self);
         else if (note->state_to == FAILOVER_FENCED)
                 tell(e, "fenced", note, e->conf->self);
+        if (note->state_to == FAILOVER_PROMOTING)
+                e->is_standby_told[note->service] = false;
+        else if (note->state_to == FAILOVER_RELEASING)
+                tell_standby(e, note);
+}
+
+/* It needs no quorum to know that. A master whose failoverd was restarted still has its hold, and is no standby. */
+static void look_at_start(struct engine *e, size_t service)
+{
+        struct instant now = clock_now();
+        struct node_service_view v;
+
+        if (e->is_standby_told[service] || !conf_service_has_member(e->conf->services[service], e->conf->self))
+                return;
+        node_service_view(e->node, service, now, &v);
+        if (failover_stands_by(v.state) && instant_reached(v.valid_until, now))
+                tell_standby(e, &(struct node_note){ .service = service, .epoch = v.epoch,
+                                                     .text = "failoverd has started" });
 }
 
 void engine_handlers_noted(struct engine *e, const struct node_note *note)
@@ -148,8 +173,10 @@ static void look_at_prospect(struct engine *e, size_t service)
 
 void engine_handlers_second(struct engine *e)
 {
-        for (size_t i = 0; i < e->conf->n_services; i++)
+        for (size_t i = 0; i < e->conf->n_services; i++) {
+                look_at_start(e, i);
                 look_at_prospect(e, i);
+        }
 }
 
 /* The pool. */

@@ -83,6 +83,7 @@ struct engine {
         bool had_leader;
         bool has_asked; /* for pre-votes, since the role changed last */
         uint64_t epochs_told[SERVICES_MAX]; /* of the masters that handlers were told of */
+        bool is_standby_told[SERVICES_MAX]; /* since the start, or since it last served */
         struct engine_prospect prospects[SERVICES_MAX];
         struct engine_vitals vitals;
 

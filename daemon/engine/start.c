@@ -115,6 +115,9 @@ static void configure_service(const struct conf *conf, const struct conf_service
                 .max_lost_transactions = s->max_lost_transactions,
                 .sync = sync_policy_of(s),
                 .priority = s->priority,
+                .failback = s->failback,
+                .failback_delay = s->failback_delay,
+                .last_resort = s->last_resort,
                 .exclusions = (s->may_be_promoted ? 0 : CONDITION_NEVER_PROMOTED) |
                               (s->may_be_synchronous ? 0 : CONDITION_NEVER_SYNCHRONOUS),
                 .ttl = s->ttl,

@@ -64,6 +64,7 @@ enum master_event {
         MASTER_STOPPED, /* nobody can, and failoverd ends here */
         MASTER_RESTART_ORDERED, /* all is ready for it */
         MASTER_OUTDATED, /* the database runs old programs, and another node can take over */
+        MASTER_OUTRANKED, /* a node with a higher priority has been ready for long enough */
         MASTER_UNADDRESSED, /* nobody reaches it, and another node can take over */
         MASTER_UNHEALTHY, /* for good, and another node can take over */
         MASTER_TARGET_LOST, /* before anything was closed */
@@ -119,6 +120,13 @@ struct failover_standby {
         bool keeps_up;
         uint64_t lsn; /* where it last went on to, */
         uint64_t goal; /* and where the master was then */
+};
+
+/* See failback.c. */
+struct failover_failback {
+        struct instant ready_since[MEMBERS_MAX + 1]; /* by node; NEVER: it is not */
+        struct instant tried_at; /* the last one */
+        usec_t penalty; /* added to the delay, until a failback has lasted */
 };
 
 /* See sync.c. */
@@ -186,6 +194,7 @@ struct failover {
         enum failover_cause cause_code;
         enum failover_cause yielded;
         struct failover_sync sync;
+        struct failover_failback failback;
 
         /* The database while the service is not ours; see care.c. */
         uint64_t care_step; /* id of the running step, or 0 */

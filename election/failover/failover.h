@@ -369,6 +369,9 @@ struct failover_config {
         char site[NAME_SIZE];
         uint32_t priority;
         unsigned exclusions; /* CONDITION_NEVER_PROMOTED, CONDITION_NEVER_SYNCHRONOUS */
+        bool failback; /* a master hands over to a node with a higher priority, */
+        usec_t failback_delay; /* once that has been ready for so long */
+        bool last_resort; /* red checks do not keep a node from taking a free lease */
         /* between two looks at the database, by which its position is known */
         usec_t health_interval;
         usec_t ttl;

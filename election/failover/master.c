@@ -299,6 +299,7 @@ static const struct master_rule rules[] = {
         { FAILOVER_MASTER,      MASTER_STOPPED,        hand_over,      FAILOVER_SWITCHING,   "failoverd is stopping here, and no other node can take over" },
         { FAILOVER_MASTER,      MASTER_RESTART_ORDERED, renew,         FAILOVER_RESTARTING,  "the operator has requested a restart of the database" },
         { FAILOVER_MASTER,      MASTER_OUTDATED,       hand_over,      FAILOVER_SWITCHING,   "the database's binaries were upgraded, and another node can take over" },
+        { FAILOVER_MASTER,      MASTER_OUTRANKED,      hand_over,      FAILOVER_SWITCHING,   "failing back to a node with a higher priority" },
         { FAILOVER_MASTER,      MASTER_UNADDRESSED,    hand_over,      FAILOVER_SWITCHING,   "clients cannot reach this node, and another node can take over" },
         { FAILOVER_MASTER,      MASTER_UNHEALTHY,      hand_over,      FAILOVER_SWITCHING,   "the service is unhealthy here, and another node can take over" },
         { FAILOVER_MASTER,      MASTER_DATABASE_LOST,  demote,         FAILOVER_DEMOTING,    "the database failed and another node can take over" },

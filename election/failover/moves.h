@@ -25,3 +25,6 @@ bool look_at_checks(struct failover *f, const struct failover_view *v);
 bool look_at_target(struct failover *f, const struct failover_view *v);
 bool look_at_late_handover(struct failover *f, const struct failover_view *v);
 void ask_for_addresses_again(struct failover *f, const struct failover_view *v);
+
+/* failback.c */
+bool look_at_failback(struct failover *f, const struct failover_view *v);

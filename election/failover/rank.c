@@ -118,7 +118,7 @@ static bool fit(const struct failover_config *c, const struct failover_view *v,
                 return reject(ret, "%s", r->reason);
         if (r->drained)
                 return reject(ret, "%s", r->conditions & CONDITION_ADDRESS ? r->reason : "it is being drained");
-        if (is_red(r) && !is_exempt(v, ret->node))
+        if (is_red(r) && !is_exempt(v, ret->node) && !(c->last_resort && v->lease == FAILOVER_LEASE_FREE))
                 return reject(ret, "%s", r->checks.problem);
         if (!c->has_database)
                 return !c->observes || observed_is_primary(r, ret->reason);

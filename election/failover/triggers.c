@@ -247,7 +247,8 @@ static void look(struct failover *f, const struct failover_view *v)
         static bool (*const looks[])(struct failover *, const struct failover_view *) = {
                 look_at_lease,    look_at_steps, look_at_target,       look_at_drain,   look_at_database, look_at_observed,
                 look_at_recovery, look_at_order, look_at_forced_order, look_at_addresses, look_at_health,
-                look_at_checks,   look_at_restart, look_at_upgrade,    look_at_clock,   look_at_choice,
+                look_at_checks,   look_at_restart, look_at_upgrade,    look_at_failback, look_at_clock,
+                look_at_choice,
         };
         /* A bound, not a rule: no chain of moves within one view is longer than the states. */
         unsigned left = FAILOVER_STATES;

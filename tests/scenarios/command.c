@@ -167,6 +167,12 @@ static int run_service(struct line *l)
                         s->hooks = true;
                 else if (strcmp(l->words[i], "gtids") == 0)
                         s->gtids = true;
+                else if (strcmp(l->words[i], "last_resort") == 0)
+                        s->last_resort = true;
+                else if ((v = value_of(l->words[i], "failback")))
+                        r = parse_time(l, v, &s->failback);
+                else if ((v = value_of(l->words[i], "preferred")))
+                        r = parse_node(l, v, &s->preferred);
                 else if ((v = value_of(l->words[i], "max_loss")))
                         r = parse_bytes(l, v, &s->max_loss);
                 else if ((v = value_of(l->words[i], "master")))

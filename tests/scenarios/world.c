@@ -231,6 +231,7 @@ static size_t adopted_by(const struct machine *m, struct node_adopted *ret)
 void world_start_engine(struct world *w, struct machine *m)
 {
         struct node_config config = w->config;
+        struct node_service_config service = w->service;
         struct raft_durable durable = {
                 .term = m->term, .vote = m->vote, .entries = m->entries, .n_entries = m->n_entries
         };
@@ -240,6 +241,8 @@ void world_start_engine(struct world *w, struct machine *m)
         if (m->node || !m->up)
                 return;
         m->life++;
+        service.failover.priority = m->id == w->setup.preferred;
+        config.services = &service;
         config.self = m->id;
         config.incarnation = m->id * 1000u + m->life;
         config.seed = w->seed * 1000000 + config.incarnation;
@@ -473,6 +476,9 @@ static void configure_service(struct world *w)
                                        .has_address = !s->no_vip,
                                        .automatic = !s->manual,
                                        .crash_restart = s->crash_restart,
+                                       .failback = s->failback > 0,
+                                       .failback_delay = s->failback,
+                                       .last_resort = s->last_resort,
                                        .health_failover = true,
                                        .upgrade_restart = true,
                                        .max_loss = s->max_loss,

@@ -37,6 +37,9 @@ struct world_setup {
         bool no_vip;
         bool manual;
         bool crash_restart;
+        node_id preferred; /* has a higher priority than the others; or nobody */
+        usec_t failback; /* its delay; 0: there is none */
+        bool last_resort;
         bool hooks; /* at all four points, and they must succeed */
         uint64_t max_loss;
         bool gtids; /* the databases name their transactions, of which max_loss is a number then */

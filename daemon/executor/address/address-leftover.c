@@ -91,4 +91,5 @@ void addresses_clean(struct executor *x)
                 remove_configured(&x->services[i]);
                 keep_adopted(&x->services[i]);
         }
+        routings_clean(x);
 }

@@ -230,6 +230,7 @@ void slot_free(struct address_slot *a)
                 event_free(a->announce);
         if (a->retry)
                 event_free(a->retry);
+        free(a->routings);
         free(a);
 }
 
@@ -264,6 +265,7 @@ void slot_take_away(struct address_slot *a)
         char text[REASON_SIZE];
         int r = slot_remove(a);
 
+        slot_unroute(a);
         if (r < 0) {
                 slot_describe_failure(a, "remove", r, text, sizeof(text));
                 (void)log_error(0, "%s: %s; the kernel will remove it when the lease expires",

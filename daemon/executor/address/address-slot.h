@@ -55,6 +55,10 @@ struct address_slot {
         struct instant again; /* after the last one it is not tried before, */
         char setback[REASON_SIZE]; /* which was this one */
         struct event *retry;
+
+        struct routing *routings; /* the configured routes and rules that we have added */
+        size_t n_routings;
+        struct instant routings_due; /* they are added again then */
 };
 
 static inline struct netlink *slot_netlink(const struct address_slot *a)
@@ -121,6 +125,17 @@ bool slot_fits(struct address_slot *a, char ret_problem[static REASON_SIZE]);
 __attribute__((format(printf, 3, 4))) void slot_object(const struct address_slot *a,
                                                        char ret[static REASON_SIZE],
                                                        const char *format, ...);
+
+/* address-routing.c: the configured routes and rules of an address. */
+
+/* Adds those of today's configuration and removes the others. A failure becomes the slot's problem. */
+void slot_route(struct address_slot *a);
+/* Whether it is time to do that again. */
+bool slot_route_is_due(const struct address_slot *a);
+/* Removes them; what fails is logged. */
+void slot_unroute(struct address_slot *a);
+/* Removes all of ours from the host that no address has added. */
+void routings_clean(struct executor *x);
 
 /* address-setback.c: an address that does not stay, or cannot be set, is tried again later each time. */
 

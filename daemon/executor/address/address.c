@@ -28,7 +28,9 @@ static void log_problem(const struct service *s)
         const char *name = s->conf->name;
         bool served = addresses_are_served(s);
 
-        if (s->addresses.problem[0])
+        if (s->addresses.problem[0] && s->addresses.present)
+                (void)log_warning(0, "%s is reachable here, but: %s", name, s->addresses.problem);
+        else if (s->addresses.problem[0])
                 (void)log_warning(0, "%s %s: %s", name, served ? "is unreachable here" : "cannot be taken over here",
                                   s->addresses.problem);
         else
@@ -154,6 +156,9 @@ static void look(struct address_slot *a, usec_t budget)
                 slot_object(a, a->problem, "no route to its network: %s", strerror(-r));
                 fits = false;
         }
+        /* Clients reach it without these, and the next master would fail at the same ones: that is no reason to move. */
+        if (served && a->is_here)
+                slot_route(a);
         if (a->problem[0])
                 slot_look_later(a);
         a->is_reached = served && fits && (a->is_here || a->is_foreign || returns);
@@ -218,6 +223,8 @@ int addresses_remove(struct service *s, char *ret_error, size_t size)
                 a->is_reached = false;
                 event_active(a->retry, EV_TIMEOUT, 0);
         }
+        for (size_t i = 0; i < s->addresses.n; i++) /* only the addresses have a deadline */
+                slot_unroute(s->addresses.list[i]);
         if (result == 0) {
                 s->addresses.wanted = false;
                 remember(s);
@@ -242,7 +249,7 @@ void addresses_refresh(struct service *s)
                 struct address_slot *a = s->addresses.list[i];
 
                 /* One that had gone, and for which too little time was left, comes back. */
-                if (!a->is_here || slot_renew(a) < 0)
+                if (!a->is_here || slot_renew(a) < 0 || slot_route_is_due(a))
                         a->is_touched = true;
         }
         addresses_look(s);

@@ -94,7 +94,8 @@ static void on_next(evutil_socket_t fd, short what, void *userdata)
 
 static struct plugin *plugin_add(struct service *s, const struct conf_check *c)
 {
-        const struct run_command command = { RUN_PLUGIN, c->name, c->plugin, c->user, c->timeout };
+        const struct run_command command = { RUN_PLUGIN, c->name, conf_check_command(c), c->user,
+                                             c->timeout };
         struct executor *x = s->executor;
         struct plugins *all = &x->plugins;
         struct plugin *p = must_alloc(1, sizeof(*p));
@@ -126,7 +127,7 @@ static struct plugin *plugin_of(struct service *s, const char *name)
         for (size_t i = 0; i < s->conf->n_checks; i++) {
                 const struct conf_check *c = s->conf->checks[i];
 
-                if (c->plugin[0] && strcmp(c->name, name) == 0)
+                if (conf_check_command(c)[0] && strcmp(c->name, name) == 0)
                         return plugin_add(s, c);
         }
         return NULL;

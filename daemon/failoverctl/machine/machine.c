@@ -135,7 +135,8 @@ static void look_at_scripts(struct machine *m, const struct conf_service *s)
         for (size_t i = 0; i < s->n_checks; i++) {
                 const struct conf_check *c = s->checks[i];
 
-                look_at_command(m, &(struct command){ "check ", c->name, c->plugin, c->user });
+                look_at_command(
+                        m, &(struct command){ "check ", c->name, conf_check_command(c), c->user });
         }
         for (size_t i = 0; i < s->n_hooks; i++) {
                 const struct conf_hook *h = s->hooks[i];

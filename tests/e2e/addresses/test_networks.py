@@ -158,7 +158,7 @@ def test_own_address_survives_whatever_comes_first(lab):
         routes = node.ip("-4", "route", "show", "dev", device).split("\n")
         equal([r.strip() for r in routes if r], ["%s0/24 proto kernel scope link src %s" % (
             own[:own.rindex(".") + 1], own.split("/", maxsplit=1)[0])], "routes of " + device)
-        check("is unreachable here" not in node.log(), "they are back before anybody misses them")
+        check("reachable here" not in node.log(), "they are back before anybody misses them")
 
 
 def test_clients_reach_an_interface_without_an_address_of_its_own(lab):

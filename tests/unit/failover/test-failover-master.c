@@ -33,6 +33,7 @@ static const char *const event_names[MASTER_EVENTS] = {
         [MASTER_STOPPED] = "stopped",
         [MASTER_RESTART_ORDERED] = "restart_ordered",
         [MASTER_OUTDATED] = "outdated",
+        [MASTER_OUTRANKED] = "outranked",
         [MASTER_UNADDRESSED] = "unaddressed",
         [MASTER_UNHEALTHY] = "unhealthy",
         [MASTER_TARGET_LOST] = "target_lost",
