@@ -21,20 +21,15 @@ static int read_files(const struct conf_files *files, const struct loading *l)
                                       .complaint = l->complaint };
         _cleanup_(buffer_done)
         struct buffer text = { 0 };
-        unsigned guessed;
         int r;
 
         for (size_t i = 0; i < files->n; i++) {
                 buffer_clear(&text);
-                r = source_read(files->paths[i], &text, &guessed, l->complaint);
+                r = source_read(files->paths[i], l->conf, &text, l->complaint);
                 if (r == 0)
                         r = file_reader_read(&reader, files->paths[i], &text);
                 if (r < 0)
                         return r;
-                if (guessed > 0)
-                        conf_warn(l->conf, files->paths[i], guessed,
-                                  "this line is not UTF-8 and was read as Windows-1252 (Latin-1); save the file as "
-                                  "UTF-8");
         }
         return 0;
 }

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -19,6 +20,7 @@ enum { DEPTH_MAX = 4 }; /* a list in a block in a block, and one too many */
 
 struct brace {
         unsigned line;
+        const char *word; /* the last one before it, or NULL */
         bool is_list;
         bool is_square; /* a list in [ ], as most other languages have it */
 };
@@ -33,7 +35,9 @@ struct scanner {
         unsigned guessed; /* the first line with a character that is no UTF-8, or 0 */
         struct brace open[DEPTH_MAX];
         unsigned depth;
+        unsigned warned; /* the last line with a warning about a backslash */
         struct buffer *text;
+        struct conf *conf; /* for warnings */
         struct conf_complaint *complaint;
 };
 
@@ -109,6 +113,52 @@ static void clean_title(struct scanner *s, size_t begin)
         buffer_put(s->text, plain, strlen(plain));
 }
 
+static bool is_word(const char *word, const char *name)
+{
+        return word && strncmp(word, name, strlen(name)) == 0 && strchr(" \t\n={", word[strlen(name)]);
+}
+
+/* Whether /bin/sh gets the value that is being read. */
+static bool is_for_shell(const struct scanner *s)
+{
+        const char *block = s->depth > 0 ? s->open[s->depth - 1].word : NULL;
+
+        if (is_word(s->word, "command"))
+                return !is_word(block, "agent") && !is_word(block, "elastic_ip");
+        return is_word(s->word, "plugin") || is_word(s->word, "script");
+}
+
+/* Whether the escape at hand is a quotation mark, or the number of a printable character: \x41 or \101. */
+static bool stands_for_character(const struct scanner *s)
+{
+        bool is_hex = s->at[1] == 'x';
+        char digits[4] = "";
+
+        (void)strncat(digits, s->at + 1 + is_hex, is_hex ? 2 : 3);
+        return strchr("'`", s->at[1]) ||
+               (isxdigit((unsigned char)digits[0]) && strtoul(digits, NULL, is_hex ? 16 : 8) >= ' ');
+}
+
+/*
+ * In double quotes libconfuse drops every backslash, also one that is no escape of ours. A command needs that one, for
+ * a regular expression or for printf. Elsewhere, and where it stands for a character, files may rely on the loss.
+ */
+static void note_backslash(struct scanner *s)
+{
+        bool stays;
+
+        if (strchr("\"\\$\n", s->at[1]))
+                return;
+        stays = is_for_shell(s) && !stands_for_character(s);
+        if (stays)
+                buffer_put_u8(s->text, '\\');
+        if (s->warned != s->line)
+                conf_warn(s->conf, s->path, s->line, "%s; write \\\\ for a backslash, or put the value in single quotes",
+                          stays ? "a single backslash is passed to the shell, but earlier versions dropped it"
+                                : "a single backslash is read as an escape, and is not part of the value");
+        s->warned = s->line;
+}
+
 /*
  * From one quote to the next of its kind. What begins with a “typographic” one may end with any that looks like it.
  * Long strings end here: libconfuse lets them grow by 32 bytes at a time.
@@ -135,8 +185,11 @@ static int copy_string(struct scanner *s)
                                         "the string has more than %d characters", CONF_VALUE_MAX);
                 if (quote == '"' && sees(s, "${"))
                         return refuse_environment(s);
-                if (*s->at == '\\' && s->at + 1 < s->end)
-                        keep(s);
+                if (*s->at != '\\' || s->at + 1 == s->end)
+                        continue;
+                if (quote == '"')
+                        note_backslash(s);
+                keep(s);
         }
         return complain(s->complaint, s->path, s->line, "the string is not closed; write %c",
                         quote);
@@ -196,7 +249,7 @@ static int open_brace(struct scanner *s)
         if (s->depth == DEPTH_MAX)
                 return complain(s->complaint, s->path, s->line,
                                 "blocks are nested too deeply");
-        s->open[s->depth++] = (struct brace){ s->line, is_list, is_square };
+        s->open[s->depth++] = (struct brace){ s->line, s->word, is_list, is_square };
         buffer_put_u8(s->text, '{');
         s->at++;
         if (is_list)
@@ -426,10 +479,9 @@ static int open_regular(const char *path, int *ret)
         return 0;
 }
 
-int source_read(const char *path, struct buffer *ret, unsigned *ret_guessed,
-                struct conf_complaint *ret_complaint)
+int source_read(const char *path, struct conf *conf, struct buffer *ret, struct conf_complaint *ret_complaint)
 {
-        struct scanner s = { .path = path, .line = 1, .text = ret, .complaint = ret_complaint };
+        struct scanner s = { .path = path, .line = 1, .text = ret, .conf = conf, .complaint = ret_complaint };
         _cleanup_(buffer_done)
         struct buffer bytes = { 0 };
         _cleanup_(buffer_done)
@@ -457,6 +509,8 @@ int source_read(const char *path, struct buffer *ret, unsigned *ret_guessed,
         s.at = (const char *)text.bytes;
         s.end = s.at + text.n - 1;
         r = prepare(&s);
-        *ret_guessed = s.guessed;
+        if (s.guessed > 0)
+                conf_warn(conf, path, s.guessed,
+                          "this line is not UTF-8 and was read as Windows-1252 (Latin-1); save the file as UTF-8");
         return r;
 }

@@ -17,8 +17,7 @@
 
 /*
  * Reads @path, however its editor has saved it, and appends its text to @ret in UTF-8, without a final NUL byte.
- * @ret_guessed is the line of the first character outside of comments that was no UTF-8 and was taken for Windows-1252,
- * or 0. Returns 0, or a negative errno with a complaint.
+ * Warnings go to @conf. Returns 0, or a negative errno with a complaint.
  */
-int source_read(const char *path, struct buffer *ret, unsigned *ret_guessed,
+int source_read(const char *path, struct conf *conf, struct buffer *ret,
                 struct conf_complaint *ret_complaint);

@@ -1,13 +1,14 @@
 """An address follows the checks of its service: real plugins, a real HAProxy."""
 
 import os
+import shutil
 import signal
 import statistics
 import time
 
 import pytest
 
-from expect import check, equal, kill_pids, wait_for
+from expect import check, equal, kill_pids, run, wait_for
 from harness.labs import shared_lab
 from lab import SERVICE
 from scripts.scriptlab import AddressLab, AddressRecord, service_at, verdict, write
@@ -169,6 +170,29 @@ def test_files_are_judged(lab):
     expect(lab.db1, "result", fresh="OK", there="OK")
     os.utime(path, (0, time.time() - 3601))
     expect(lab.db1, "result", fresh="CRITICAL", there="OK")
+
+
+def test_scripts_processes_and_links_are_judged(lab):
+    node = lab.db1
+    lab.use(blocks(zero='script = "echo \'up  1\' | grep -E \'^up\\s+1\'"', one='script = "exit 1"',
+                   noisy='script = "echo refused >&2; exit 7"', slow='script = "sleep 1000"  timeout = 100ms'))
+    expect(node, "state", zero="green", one="red", noisy="red", slow="red")
+    lab.use(blocks(warning='plugin = "exit 1"'))
+    wait_for("the warning", lambda: "keeps returning WARNING" in node.ctl("status", check=False), poll=0.2)
+
+    name = "%07d-has-a-long-name" % os.getpid()  # other labs see the same processes
+    lab.use(blocks(whole='process = "%s"' % name, cut='process = "%s"' % name[:15], other='process = "%s2"' % name,
+                   link='interface = "up0"'))
+    expect(node, "state", whole="red", cut="red", other="red", link="red")
+    server = lab.follow_program(lab.client, shutil.copy("/bin/sleep", lab.dir + "/" + name), "1000")
+    expect(node, "state", whole="green", cut="green", other="red")
+    kill_pids([server.process.pid])  # nobody waits for it yet
+    expect(node, "state", whole="red", cut="red")
+    for change, text, result in (("add up0 type veth peer name up1", "is down", "CRITICAL"),
+                                 ("set up0 up", "has no carrier", "CRITICAL"), ("set up1 up", "is up", "OK")):
+        run("ip", "-n", node.namespace, "link", *change.split())
+        expect(node, "text", link="up0 " + text)
+        expect(node, "result", link=result)
 
 
 @pytest.mark.needs("dbus-daemon", "python3-jeepney")
