@@ -55,7 +55,8 @@ class Node(Store):
 
     def shell(self, commands):
         path = "%s/bin:%s:%s" % (self.lab.dir, self.lab.build, os.environ["PATH"])
-        run("ip", "netns", "exec", self.name, "sh", "-ec", commands, env={"PATH": path, "HERE": self.dir}, timeout=LIMIT)
+        run("ip", "netns", "exec", self.name, "sh", "-ec", commands, timeout=LIMIT,
+            env={"PATH": path, "HERE": self.dir})
 
     def start_keepalived(self, text):
         pathlib.Path(self.dir, "keepalived.conf").write_text(text)

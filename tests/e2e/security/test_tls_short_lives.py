@@ -38,7 +38,8 @@ def test_renewals_cause_no_problem_and_no_change_of_master(lab):
     replace(lab.ca, read(authority.certificate))
     for member in lab.stores:
         member.identity = member.dir + "/own"
-        member.tls_block = 'ca_file = "{0}"  cert_file = "{1}.crt"  key_file = "{1}.key"'.format(lab.ca, member.identity)
+        member.tls_block = 'ca_file = "{0}"  cert_file = "{1}.crt"  key_file = "{1}.key"'.format(
+            lab.ca, member.identity)
         member.configure()
         renew(member, authority)
         member.start()
