@@ -187,7 +187,7 @@ static int read_route(const struct nlmsghdr *message, struct routing *ret)
 static int on_answer(const struct nlmsghdr *message, void *userdata)
 {
         struct listing *l = userdata;
-        struct routing found;
+        struct routing found = { .family = 0 };
         int r = message->nlmsg_type == RTM_NEWRULE ? read_rule(message, &found)
                                                    : read_route(message, &found);
 

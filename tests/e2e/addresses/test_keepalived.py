@@ -59,7 +59,8 @@ class Node(Store):
             env={"PATH": path, "HERE": self.dir})
 
     def start_keepalived(self, text):
-        pathlib.Path(self.dir, "keepalived.conf").write_text(text)
+        """A master that has run for a while no longer repeats its announcements."""
+        pathlib.Path(self.dir, "keepalived.conf").write_text("global_defs {\nvrrp_garp_master_delay 0\n}\n" + text)
         self.spawn("keepalived", "--dont-fork", "--log-console", "--vrrp", "--use-file", self.dir + "/keepalived.conf",
                    "--pid", self.dir + "/keepalived.pid", "--vrrp_pid", self.dir + "/vrrp.pid",
                    log=self.dir + "/keepalived-log")
