@@ -37,12 +37,12 @@ void api_health(struct api *a, struct http_request *r, health_answer *answer,
 void api_health_without_service(struct api *a, struct http_request *r, health_answer *answer);
 
 /* status/ */
-form_handler api_status;
-service_handler api_cluster;
+form_handler api_status, api_cluster_history;
+service_handler api_cluster, api_history;
 
 /* service.c */
-form_handler api_who_is_master, api_cluster_history;
-service_handler api_history, api_reply_why_not, api_result, api_progress;
+form_handler api_who_is_master;
+service_handler api_reply_why_not, api_result, api_progress;
 void api_order(struct api *a, struct http_request *r, enum node_order verb,
                const struct api_target *t, const struct form *form);
 
