@@ -17,7 +17,7 @@ LIBS_agent       := jansson libevent_core
 LIBS_postgres    := libpq
 LIBS_mysql       := libmariadb
 LIBS_cloud       := libcurl jansson libevent_core libevent_extra libcrypto expat
-LIBS_failoverctl := libcurl jansson libconfuse libsystemd libssl libcrypto
+LIBS_failoverctl := libcurl jansson libconfuse libsystemd libssl libcrypto ncursesw
 PKG_CONFIG_LIBS  := $(sort $(LIBS_daemon) $(LIBS_netlink) $(LIBS_conf) $(LIBS_gossip) $(LIBS_failoverctl) $(LIBS_agent) \
                            $(LIBS_cloud) $(foreach database,$(DATABASES),$(LIBS_$(database))))
 
@@ -135,6 +135,9 @@ $(BUILD)/%.o: %.c
 	@echo "  CC   $<"
 	$(Q)$(CC) $(CPPFLAGS) $(CFLAGS) $(INCLUDES) -MMD -MP -c -o $@ $<
 
+# The compiler does not report the files that the assembler includes.
+$(BUILD)/daemon/api/page/page.o: $(wildcard daemon/api/page/web/*)
+
 # tests/unit/*/test-ROOM-*.c is linked with what ROOM needs.
 .SECONDEXPANSION:
 unit_object = $(patsubst %.c,$(BUILD)/%.o,$(filter %/test-$(1).c,$(UNIT_SOURCES)))
@@ -160,7 +163,7 @@ demo:
 	$(Q)$(NEED_ROOT)
 	$(Q)tests/lib/deps.sh demo
 	$(Q)$(MAKE) --no-print-directory all $(BUILD)/e2e/writer
-	$(Q)python3 tests/harness/init.py python3 tests/e2e/demo.py --build $(BUILD)
+	$(Q)python3 tests/harness/init.py python3 tests/e2e/demo.py --build $(BUILD) $(if $(filter-out 0,$(STAY)),--stay)
 
 demo-cloud:
 	$(Q)$(NEED_ROOT)
@@ -208,12 +211,12 @@ install: all
 	install -D -m 644 packaging/failoverd.sysusers $(DESTDIR)/usr/lib/sysusers.d/failoverd.conf
 	install -D -m 644 packaging/failoverd.catalog $(DESTDIR)/usr/lib/systemd/catalog/failoverd.catalog
 	install -D -m 640 conf/failoverd.conf $(DESTDIR)/usr/share/doc/failoverd/failoverd.conf.sample
-	install -m 644 docs/*.md $(DESTDIR)/usr/share/doc/failoverd/
+	install -m 644 docs/*.md docs/*.png $(DESTDIR)/usr/share/doc/failoverd/
 	install -D -m 644 -t $(DESTDIR)/usr/share/doc/failoverd/examples docs/examples/*.conf docs/examples/*.cnf docs/examples/agent.py
 	install -m 755 docs/examples/cloud-command.sh docs/examples/redis-guard.py docs/examples/pgbouncer-hook $(DESTDIR)/usr/share/doc/failoverd/examples/
 
 help:
-	@echo 'make demo        show a failover live (root); demo-cloud: with an elastic IP'
+	@echo 'make demo        show a failover live (root); STAY=1 keeps it up; demo-cloud: with an elastic IP'
 	@echo 'make             build the programs into build/'
 	@echo 'make deb         build the package for this release of Debian'
 	@echo 'make install     install; DESTDIR= PREFIX=/usr/local'

@@ -274,6 +274,7 @@ static void note_text(struct node *n, size_t service, const struct failover_effe
 
         note->service = service;
         note->epoch = n->services[service].view.epoch;
+        note->is_change = f->type == FAILOVER_HISTORY;
         note->took = f->took;
         memcpy(note->text, f->text, sizeof(note->text));
 }

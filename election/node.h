@@ -302,6 +302,7 @@ struct node_note {
         enum failover_state state_to;
         bool ok;
         bool is_unrelated; /* INTRUDER: its database never had the data of the service */
+        bool is_change; /* FAILOVER: it goes into the history, as a change of master */
         usec_t took;
         char text[FAILOVER_REASON_SIZE];
 };

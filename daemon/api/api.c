@@ -8,6 +8,7 @@
 #include "daemon/api/auth/gate.h"
 #include "daemon/api/etcd/members.h"
 #include "daemon/api/routes.h"
+#include "daemon/api/status/history.h"
 #include "daemon/api/tls.h"
 #include "system/clock.h"
 
@@ -84,6 +85,7 @@ static void api_close(struct api *a)
                 return;
         http_free(a->http); /* whoever waits is told that the client has gone */
         gate_free(a->gate);
+        api_live_free(a->live);
         buffer_done(&a->body);
         for (size_t i = 0; i < SERVICES_MAX; i++)
                 json_decref(a->sayings[i].lines);
@@ -104,8 +106,10 @@ static void api_second(struct api *a)
         api_keys_tell_progress(a);
         if (a->leader != NODE_NOBODY)
                 a->stats.leader_seen = clock_wall();
-        for (size_t i = 0; i < a->conf->n_services; i++)
+        for (size_t i = 0; i < a->conf->n_services; i++) {
                 tally_look(&a->tallies[i], engine_node(a->engine), i, clock_now());
+                api_sample_lag(a, i, clock_now());
+        }
 }
 
 /* Raft's role, term or leader may have changed. */
@@ -141,8 +145,10 @@ static void api_noted(struct api *a, const struct node_note *note)
 {
         if (!a)
                 return;
-        if (note->service < a->conf->n_services)
+        if (note->service < a->conf->n_services) {
                 tally_note(&a->tallies[note->service], note, clock_now());
+                api_record_steps(a, note);
+        }
         if (note->type == NODE_NOTE_ROLE)
                 note_leader(a);
         else if (note->type == NODE_NOTE_MEMBERS)

@@ -38,7 +38,11 @@ void api_health_without_service(struct api *a, struct http_request *r, health_an
 
 /* status/ */
 form_handler api_status, api_cluster_history;
-service_handler api_cluster, api_history;
+service_handler api_cluster, api_history, api_lag_series;
+
+/* live/, page/ */
+form_handler api_live;
+plain_handler api_page;
 
 /* service.c */
 form_handler api_who_is_master;

@@ -8,6 +8,8 @@
 
 #include "daemon/api/base/form.h"
 #include "daemon/api/monitoring/tally.h"
+#include "daemon/api/status/lag-series.h"
+#include "daemon/api/status/steps.h"
 #include "daemon/engine/engine.h"
 #include "daemon/http/http.h"
 
@@ -68,6 +70,9 @@ struct api {
         struct api_step steps[SERVICES_MAX];
         struct tally tallies[SERVICES_MAX];
         struct api_sayings sayings[SERVICES_MAX];
+        struct live *live; /* NULL until the first client watches /v1/live */
+        struct steps change_steps[SERVICES_MAX];
+        struct lag_series lags[SERVICES_MAX][MEMBERS_MAX + 1];
 };
 
 /* A service as a request names it. */
@@ -169,8 +174,10 @@ bool api_list(struct api *a, struct http_request *r, const struct store_node *no
 json_t *api_status_json(struct api *a);
 /* Adds to @status what monitoring wants to know. */
 void api_add_vitals(struct api *a, json_t *status, struct instant now);
-/* The events in the history of the cluster, and of @service unless that is NULL, oldest first; NULL if none. */
-json_t *api_events(struct api *a, const char *service);
+/* Once a second. */
+void api_sample_lag(struct api *a, size_t service, struct instant now);
+/* When all requests have ended. */
+void api_live_free(struct live *l);
 /* Of microseconds since 1970. */
 json_t *api_json_time(uint64_t wall);
 json_t *api_why_not(struct api *a, const struct api_target *t);

@@ -79,14 +79,19 @@ const struct route routes[] = {
         CHECK("/cluster",          READ,   .service = api_cluster),
         CHECK("/history",          READ,   .service = api_history),
 
+        /* The files of the page hold no data. */
+        { "/ui+",                   GET_HEAD,    OPEN,         CLOSED,         .plain = api_page },
+
         { "/metrics",               GET_HEAD,    ASK(READ),    CLOSED,         .plain = api_metrics },
         { "/v1/status",             GET_HEAD,    ASK(READ),    CLOSED,         .form = api_status },
+        { "/v1/live",               GET,         ASK(READ),    CLOSED,         .form = api_live },
         { "/v1/history",            GET_HEAD,    ASK(READ),    CLOSED,         .form = api_cluster_history },
         { "/v1/who-is-master",      GET_HEAD,    ASK(READ),    CLOSED,         .form = api_who_is_master },
         { "/v1/drain",              GET_POST,    ASK(READ),    ORDER(OPERATE), .form = api_drain },
         { "/v1/backup",             POST,        ASK(READ),    ORDER(ADMIN),   .form = api_backup },
 
         { SERVICE "/why-not",       GET_HEAD,    ASK(READ),    CLOSED,         .service = api_reply_why_not },
+        { SERVICE "/lag",           GET_HEAD,    ASK(READ),    CLOSED,         .service = api_lag_series },
         { SERVICE "/result",        GET_HEAD,    ASK(READ),    CLOSED,         .service = api_result },
         { SERVICE "/progress",      GET_HEAD,    ASK(READ),    CLOSED,         .service = api_progress },
         { SERVICE "/switchover",    POST,        ASK(READ),    ORDER(OPERATE), .order = DO(SWITCHOVER) },

@@ -163,6 +163,7 @@ static void serve(struct connection *c, char *bytes)
                 .content_type = p->content_type ? bytes + p->content_type : NULL,
                 .is_local = c->is_local,
                 .is_from_page = p->is_from_page,
+                .is_from_own_page = p->is_from_own_page,
                 .headers = c->request.headers,
                 .minor = p->minor,
                 .wants_close = p->wants_close,

@@ -68,6 +68,8 @@ struct http_request {
         bool is_form_malformed; /* the type of the body cannot be understood */
         bool is_local; /* the client is on this machine */
         bool is_from_page; /* a browser says that a web page made it */
+        /* It has X-Failoverd-Page. A browser lets another site send that only with our consent (CORS), never given. */
+        bool is_from_own_page;
         void (*gone)(struct http_request *r); /* see http_on_gone() */
         void *userdata;
         void (*turn)(struct http_request *r); /* see http_wait_turn() */

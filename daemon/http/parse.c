@@ -246,6 +246,8 @@ static bool parse_known(struct http_parser *p, const char *bytes, const struct t
                 p->authorization = (size_t)(value.s - bytes);
         } else if (is_text(name, "Origin")) {
                 p->is_from_page = true;
+        } else if (is_text(name, "X-Failoverd-Page")) {
+                p->is_from_page = p->is_from_own_page = true;
         } else if (is_text(name, "Expect")) {
                 p->wants_continue |= is_text(&value, "100-continue");
         } else if (is_text(name, "Content-Type") && !p->has_content_type) {
@@ -259,7 +261,7 @@ static bool parse_known(struct http_parser *p, const char *bytes, const struct t
 /* A name that only begins with a known letter need not be compared with all known names. */
 static bool may_be_known(const struct text *name)
 {
-        return strchr("AaHhCcTtOoEe", name->s[0]) != NULL;
+        return strchr("AaHhCcTtOoEeXx", name->s[0]) != NULL;
 }
 
 static bool parse_header(struct http_parser *p, const char *bytes, struct text line)

@@ -71,6 +71,7 @@ struct http_parser {
         bool has_host;
         bool is_chunked;
         bool is_from_page; /* has an Origin: a browser says that a web page made it */
+        bool is_from_own_page; /* see struct http_request */
         bool wants_close;
         bool wants_keep_alive;
         bool wants_continue; /* waits for 100 before it sends the body */

@@ -79,7 +79,7 @@ enum login gate_identify(struct visit *v)
                 return LOGIN_DONE;
         if (r->authorization && policy_is_enabled(gate_policy(v->gate)))
                 return by_secret(v);
-        /* A web page gets nothing from the user of the browser. */
+        /* Any site can point its name at this host, so no page gets the rights of a local user. */
         if (r->is_local && !r->is_from_page) {
                 enum login login = gate_local_caller(v->gate, r->fd, who);
 
@@ -88,7 +88,7 @@ enum login gate_identify(struct visit *v)
         }
         if (r->authorization)
                 return by_secret(v);
-        if (!r->is_from_page)
+        if (!r->is_from_page || r->is_from_own_page)
                 by_certificate(v);
         return LOGIN_DONE;
 }

@@ -24,8 +24,9 @@ static const char *objection(const struct visit *v)
 
         if (doubt)
                 return doubt;
-        if (v->request->is_from_page && v->demand.right > RIGHT_READ)
-                return "web pages may not send commands";
+        if (v->request->is_from_page && !v->request->is_from_own_page &&
+            v->demand.right > RIGHT_READ)
+                return "web pages of other sites may not send commands";
         if (policy_right(policy, &v->entry.who) < v->demand.right)
                 return needs[v->demand.right];
         if (v->key.path && !policy_allows_key(policy, &v->entry.who, &v->key))
@@ -57,8 +58,11 @@ static void refuse(struct visit *v, const char *why)
 
         v->is_admitted = false;
         audit_refusal(&v->gate->audit, &v->entry, why);
+        /* The status page has its own form, and Basic would make the browser open another one. */
         if (status == 401)
-                http_header(r, "WWW-Authenticate", "Basic realm=\"failoverd\"");
+                http_header(r, "WWW-Authenticate",
+                            r->is_from_own_page ? "Bearer realm=\"failoverd\""
+                                                : "Basic realm=\"failoverd\"");
         if (v->demand.kind == DEMAND_KEYS) {
                 v->gate->calls->refuse_key(v->gate->api, r);
                 return;

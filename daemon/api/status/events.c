@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/api/internal.h"
+#include "daemon/api/status/history.h"
 #include "election/base/memory.h"
 #include "election/history.h"
 
@@ -26,34 +26,66 @@ static json_t *event_json(const struct history_event *e)
                          e->details ? json_loads(e->details, 0, NULL) : NULL);
 }
 
-static void add_kind(struct event_rows *rows, const struct store_node *kind, const char *service)
-{
-        for (const struct store_node *c = store_node_first(kind); c; c = store_node_next(c)) {
-                struct store_view key = store_node_view(c);
-                char *value = key.value ? must_copy(key.value, key.n_value + 1) : NULL;
-                struct history_event event;
+typedef void event_visitor(void *userdata, const struct store_view *key,
+                           struct history_event where);
 
-                if (value && history_event_parse(value, &event)) {
-                        event.service = service;
-                        event.kind = strrchr(store_node_view(kind).path, '/') + 1;
-                        MUST_GROW(rows->list, rows->n, rows->n_max);
-                        rows->list[rows->n++] = (struct event_row){ event.wall, key.created,
-                                                                    event_json(&event) };
-                }
-                free(value);
-        }
-}
-
-static void add_service(struct event_rows *rows, const struct store *store, const char *service)
+static void visit_service(struct api *a, struct events_choice choice, event_visitor *visit,
+                          void *userdata)
 {
         const struct store_node *kinds;
         char path[HISTORY_PATH_SIZE];
 
-        history_directory(service, path);
-        if (store_get(store, path, &kinds) != STORE_OK)
+        history_directory(choice.service, path);
+        if (store_get(api_store(a), path, &kinds) != STORE_OK)
                 return;
-        for (const struct store_node *c = store_node_first(kinds); c; c = store_node_next(c))
-                add_kind(rows, c, service);
+        for (const struct store_node *k = store_node_first(kinds); k; k = store_node_next(k)) {
+                const char *kind = strrchr(store_node_view(k).path, '/') + 1;
+
+                if ((strcmp(kind, STEPS_KIND) == 0) != choice.only_steps)
+                        continue;
+                for (const struct store_node *c = store_node_first(k); c; c = store_node_next(c)) {
+                        const struct store_view key = store_node_view(c);
+
+                        if (key.value && key.created >= choice.since)
+                                visit(userdata, &key,
+                                      (struct history_event){ .service = choice.service,
+                                                              .kind = kind });
+                }
+        }
+}
+
+static void visit_events(struct api *a, struct events_choice choice, event_visitor *visit,
+                         void *userdata)
+{
+        visit_service(a, choice, visit, userdata);
+        choice.service = NULL;
+        if (choice.with_cluster)
+                visit_service(a, choice, visit, userdata);
+}
+
+static void add_row(void *userdata, const struct store_view *key, struct history_event where)
+{
+        _cleanup_(freep) char *value = must_copy(key->value, key->n_value + 1);
+        struct event_rows *rows = userdata;
+        struct history_event event;
+
+        if (!history_event_parse(value, &event))
+                return;
+        event.service = where.service;
+        event.kind = where.kind;
+        MUST_GROW(rows->list, rows->n, rows->n_max);
+        rows->list[rows->n++] = (struct event_row){ event.wall, key->created, event_json(&event) };
+}
+
+static void add_index(void *indexes, const struct store_view *key, struct history_event where)
+{
+        (void)where;
+        buffer_put(indexes, &key->created, sizeof(key->created));
+}
+
+void api_events_indexes(struct api *a, struct events_choice choice, struct buffer *indexes)
+{
+        visit_events(a, choice, add_index, indexes);
 }
 
 static int compare_rows(const void *a, const void *b)
@@ -65,15 +97,12 @@ static int compare_rows(const void *a, const void *b)
         return (x->created > y->created) - (x->created < y->created);
 }
 
-json_t *api_events(struct api *a, const char *service)
+json_t *api_events(struct api *a, struct events_choice choice)
 {
-        const struct store *store = node_store(engine_node(a->engine));
         struct event_rows rows = { 0 };
         json_t *events;
 
-        add_service(&rows, store, NULL);
-        if (service)
-                add_service(&rows, store, service);
+        visit_events(a, choice, add_row, &rows);
         if (rows.n == 0)
                 return NULL;
         events = json_array();

@@ -1,9 +1,15 @@
 /* The history of a service: its changes of master, and the events beside them. */
+#include "daemon/api/status/history.h"
+
 #include <stdlib.h>
 
 #include "daemon/api/handlers.h"
 #include "election/base/memory.h"
+#include "election/history.h"
 #include "election/service-keys.h"
+#include "system/clock.h"
+
+enum { RECENT_MAX = 20 }; /* entries */
 
 /* NULL if the value is something else. */
 static json_t *change_json(const char *value)
@@ -25,44 +31,127 @@ static int compare_created(const void *a, const void *b)
         return (x->created > y->created) - (x->created < y->created);
 }
 
-static json_t *changes_json(const struct store_node *directory)
+/* NULL if there is none. */
+static const struct store_node *first_change(struct api *a, const char *service)
 {
+        const struct store_node *directory;
+        char path[SERVICE_KEY_PATH_SIZE];
+
+        if (!service)
+                return NULL;
+        service_key_path(SERVICE_KEY_HISTORY, service, path);
+        return store_get(api_store(a), path, &directory) == STORE_OK ? store_node_first(directory)
+                                                                     : NULL;
+}
+
+/* Those that were recorded from the index @since on, oldest first. */
+static json_t *changes_json(struct api *a, const char *service, uint64_t since)
+{
+        json_t *list = json_array(), *steps;
         struct store_view *views = NULL;
         size_t n = 0, n_max = 0;
-        json_t *list = json_array();
+        uint64_t earlier = 0; /* the index of the change before the first one that is wanted */
 
-        for (const struct store_node *c = store_node_first(directory); c; c = store_node_next(c)) {
+        for (const struct store_node *c = first_change(a, service); c; c = store_node_next(c)) {
                 MUST_GROW(views, n, n_max);
                 views[n++] = store_node_view(c);
         }
         if (n > 0)
                 qsort(views, n, sizeof(*views), compare_created);
+        /* The steps of an old master are found through the change before, so that one is read too. */
         for (size_t i = 0; i < n; i++) {
-                json_t *change = change_json(views[i].value);
+                bool is_needed = views[i + 1 < n ? i + 1 : i].created >= since;
+                json_t *change = is_needed ? change_json(views[i].value) : NULL;
 
-                if (change)
-                        (void)json_array_append_new(list, change);
+                if (change && json_array_append_new(list, change) == 0 && views[i].created < since)
+                        earlier = views[i].created;
         }
         free(views);
+        if (json_array_size(list) == 0)
+                return list;
+        steps = api_events(a,
+                           (struct events_choice){ service, .only_steps = true, .since = earlier });
+        steps_attach(list, steps);
+        json_decref(steps);
+        if (earlier > 0)
+                (void)json_array_remove(list, 0);
         return list;
 }
 
 void api_history(struct api *a, struct http_request *r, const struct api_target *t)
 {
-        const struct store_node *node;
-        char path[SERVICE_KEY_PATH_SIZE];
-        bool exists;
+        const char *name = t->conf->name;
 
-        service_key_path(SERVICE_KEY_HISTORY, t->conf->name, path);
-        exists = store_get(node_store(engine_node(a->engine)), path, &node) == STORE_OK;
-        api_reply_json(r, HTTP_OK,
-                       json_pack("{s:s, s:o, s:o*}", "service", t->conf->name, "history",
-                                 exists ? changes_json(node) : json_array(), "events",
-                                 api_events(a, t->conf->name)));
+        api_reply_json(
+                r, HTTP_OK,
+                json_pack("{s:s, s:o, s:o*}", "service", name, "history", changes_json(a, name, 0),
+                          "events",
+                          api_events(a, (struct events_choice){ name, .with_cluster = true })));
 }
 
 void api_cluster_history(struct api *a, struct http_request *r, const struct form *form)
 {
         (void)form;
-        api_reply_json(r, HTTP_OK, json_pack("{s:o*}", "events", api_events(a, NULL)));
+        api_reply_json(r, HTTP_OK,
+                       json_pack("{s:o*}", "events", api_events(a, (struct events_choice){ 0 })));
+}
+
+static int compare_indexes(const void *a, const void *b)
+{
+        const uint64_t *x = a, *y = b;
+
+        return (*x > *y) - (*x < *y);
+}
+
+void api_update_recent_history(struct api *a, const char *service, struct recent_history *recent)
+{
+        _cleanup_(buffer_done) struct buffer found = { 0 };
+        struct recent_history next = { 0 };
+        uint64_t *indexes, since = 0;
+        size_t n_entries;
+
+        for (const struct store_node *c = first_change(a, service); c; c = store_node_next(c)) {
+                const struct store_view key = store_node_view(c);
+
+                buffer_put(&found, &key.created, sizeof(key.created));
+        }
+        api_events_indexes(a, (struct events_choice){ .service = service }, &found);
+        n_entries = found.n / sizeof(*indexes);
+        api_events_indexes(a, (struct events_choice){ service, .only_steps = true }, &found);
+        indexes = (void *)found.bytes;
+        next.n_keys = found.n / sizeof(*indexes);
+        for (size_t i = 0; i < next.n_keys; i++)
+                next.newest = indexes[i] > next.newest ? indexes[i] : next.newest;
+        if (recent->json && next.n_keys == recent->n_keys && next.newest == recent->newest)
+                return;
+
+        if (n_entries > RECENT_MAX) {
+                qsort(indexes, n_entries, sizeof(*indexes), compare_indexes);
+                since = indexes[n_entries - RECENT_MAX];
+        }
+        next.json = json_pack("{s:o, s:o*, s:b}", "history", changes_json(a, service, since),
+                              "events",
+                              api_events(a, (struct events_choice){ service, .since = since }),
+                              "more", since > 0);
+        json_decref(recent->json);
+        *recent = next;
+}
+
+void api_record_steps(struct api *a, const struct node_note *note)
+{
+        const struct conf_service *conf = a->conf->services[note->service];
+        json_t *steps = steps_note(&a->change_steps[note->service], note,
+                                   (struct steps_moment){ clock_now(), clock_wall(), conf->ttl });
+        _cleanup_(freep) char *details = NULL;
+        _cleanup_(freep) char *text = NULL;
+
+        if (!steps)
+                return;
+        details = json_dumps(steps, JSON_COMPACT);
+        text = steps_describe(steps);
+        json_decref(steps);
+        engine_history_add(a->engine, &(struct history_event){ .service = conf->name,
+                                                               .kind = STEPS_KIND,
+                                                               .text = text,
+                                                               .details = details });
 }

@@ -211,6 +211,10 @@ static void add_to_raft(const struct api *a, json_t *o)
         for (unsigned i = 0; i < members->n_voters; i++)
                 margin += engine_is_up(a->engine, members->voters[i]);
         set(o, "removed", json_boolean(engine_is_removed(a->engine)));
+        if (raft_leader(raft) == NODE_NOBODY)
+                set(o, "leaderless_since_ms",
+                    api_json_msec(a->stats.leader_since ? a->stats.leader_since
+                                                        : a->stats.started));
         set(o, "quorum_margin", json_integer(margin));
         set(o, "uncommitted", api_json_u64(raft_index_last(raft) - raft_index_committed(raft)));
 }

@@ -18,7 +18,7 @@ static const struct {
         const char *paths;
 } expected[] = {
         { "keys", "keys", "/v2/keys /v2/keys/ /v2/keys/a/b" },
-        { "open", "closed", "/version /version/ /v2/machines" },
+        { "open", "closed", "/version /version/ /v2/machines /ui /ui/ /ui/main.js" },
         { "open", "order admin", "/v2/members /v2/members/ /v2/members/1f /v2/auth/enable" },
         { "ask none", "order admin", "/v1/auth /v1/auth/" },
         { "ask health", "closed",
@@ -29,7 +29,7 @@ static const struct {
           WEB "/quorum " WEB "/async " WEB "/asynchronous " WEB "/read-only-sync " WEB "/read-only-quorum" },
         { "ask read", "closed",
           "/cluster /history /metrics /v1/status /v1/history /v1/who-is-master /v1/members /v1/tls "
-          WEB "/cluster " WEB "/history " WEB "/why-not " WEB "/result " WEB "/progress "
+          WEB "/cluster " WEB "/history " WEB "/why-not " WEB "/result " WEB "/progress " WEB "/lag /v1/live "
           "/v1/gossip /v1/gossip/members /v1/gossip/rtt /v1/gossip/monitor "
           "/v2/stats/self /v2/stats/leader /v2/stats/store /v2/stats/other" },
         { "ask read", "order none", "/v1/tls/certificate" },

@@ -1,0 +1,104 @@
+// The history as a timeline, newest first. A change of master opens into its steps and its losses.
+
+import { ask, servicePath } from "./api.js";
+import { h, redraw, svg } from "./dom.js";
+import { duration, time, words } from "./format.js";
+import { card, disclosure, fields } from "./widgets.js";
+
+const PAGE = 10;
+const FAILOVERS = ["check", "unhealthy", "address", "released", "expired", "unknown"];
+const CAUSES = { handover: "Switchover to", first: "First master:", restart: "Restart on", undone: "Switchover undone on" };
+const KINDS = { order: "Command", lost: "Lost transactions", "refused-tls": "Refused TLS" };
+
+let limit = PAGE;
+const older = new Map(); // by service, "" for the cluster: the whole history, once the user has asked for it
+
+const keyOf = entry => `${entry.service ?? ""} ${entry.at} ${entry.kind} ${entry.node} ${entry.text}`;
+const byTime = (a, b) => Date.parse(a.at) - Date.parse(b.at);
+
+// An old master counts its losses when it returns. They belong to the last change that took the service from it.
+function entriesOf(service, recent) {
+  const all = list => {
+    const entries = [...older.get(service)?.[list] ?? [], ...recent[list] ?? []]
+      .map(entry => ({ service, ...entry }))
+      .filter(entry => (entry.service ?? "") === service);
+    return [...new Map(entries.map(entry => [keyOf(entry), entry])).values()].sort(byTime);
+  };
+  const events = all("events");
+  const changes = all("history").map((change, i, list) => ({ ...change, from: list[i - 1]?.node, losses: [] }));
+  for (const loss of events.filter(event => event.kind === "lost")) {
+    changes.findLast(change => change.from === loss.node && change.node !== loss.node && byTime(change, loss) <= 0)
+      ?.losses.push(loss);
+  }
+  return [...changes, ...events];
+}
+
+function steps(list) {
+  const begin = Math.min(...list.map(step => step.at_ms));
+  const length = Math.max(1, ...list.map(step => step.at_ms + step.took_ms - begin));
+  const percent = ms => 100 * ms / length;
+  return h("ol", { class: "steps" }, list.map(step => h("li", { class: step.ok ? null : "failed" },
+    h("span", {}, words(step.name), !step.ok && " (failed)", h("span", { class: "quiet" }, ` ${step.node}`)),
+    svg("svg", { "aria-hidden": "true" }, svg("rect", {
+      x: `${Math.min(percent(step.at_ms - begin), 98)}%`, width: `${Math.max(percent(step.took_ms), 2)}%`, height: "100%", rx: 2,
+    })),
+    h("span", {}, duration(step.took_ms)))));
+}
+
+function changeDetails(change) {
+  return h("div", { class: "opened" },
+    change.steps ? steps(change.steps) : h("p", { class: "quiet" }, "No steps were recorded."),
+    change.losses.map(loss => h("p", { class: "lost" }, `${loss.node}: ${loss.text}`)),
+    change.losses.length === 0 && FAILOVERS.includes(change.cause) &&
+      h("p", { class: "quiet" }, "No lost transactions are on record. An old master counts them when it returns."));
+}
+
+function item(entry, namesService) {
+  const isChange = !entry.kind;
+  const isFailover = FAILOVERS.includes(entry.cause);
+  const title = isChange ? `${isFailover ? "Failover to" : CAUSES[entry.cause] ?? "New master:"} ${entry.node}`
+    : `${KINDS[entry.kind] ?? words(entry.kind)} on ${entry.node}`;
+  const summary = [
+    h("span", { class: "headline" },
+      h("strong", {}, title),
+      entry.took_ms > 0 && h("span", { class: "tag" }, duration(entry.took_ms)),
+      entry.losses?.length > 0 && h("span", { class: "tag lost" }, "data lost"),
+      h("time", { class: "quiet", datetime: entry.at }, time(entry.at))),
+    h("span", { class: "quiet" }, namesService && entry.service && `${entry.service}: `, entry.text),
+  ];
+  const content = () => (isChange ? changeDetails(entry) : h("div", { class: "opened" }, fields(entry.details)));
+  return h("li", { "data-key": keyOf(entry), class: isFailover ? "change failover" : isChange ? "change" : "event" },
+    isChange || entry.details ? disclosure(keyOf(entry), summary, content) : h("div", {}, summary));
+}
+
+// The stream has only the newest entries of each history. Before the oldest of them, the timeline would have gaps.
+function completeSince([, recent]) {
+  return Math.min(...[...recent.history, ...recent.events ?? []].map(entry => Date.parse(entry.at)));
+}
+
+// A whole history that no longer overlaps the stream has to be fetched again.
+function isCut([name, recent]) {
+  const { history = [], events = [] } = older.get(name) ?? {};
+  const own = [...history, ...events.filter(event => (event.service ?? "") === name)];
+  return recent.more && !own.some(entry => Date.parse(entry.at) >= completeSince([name, recent]));
+}
+
+export function historyCard(history, services) {
+  const sources = [["", history.cluster], ...services.map(({ name }) => [name, history.services[name]])];
+  const cut = sources.filter(isCut).sort((a, b) => completeSince(b) - completeSince(a))[0];
+  const since = cut ? completeSince(cut) : 0;
+  const entries = sources.flatMap(source => entriesOf(...source))
+    .filter(entry => Date.parse(entry.at) >= since).sort(byTime).reverse();
+  const showOlder = async () => {
+    limit += PAGE;
+    if (cut && entries.length < limit) {
+      const whole = await ask(cut[0] ? servicePath(cut[0], "history") : "history").catch(() => null);
+      if (whole) older.set(cut[0], whole);
+    }
+    redraw();
+  };
+  return card("history", "History",
+    entries.length === 0 && h("p", { class: "quiet" }, "Nothing is on record."),
+    h("ol", { class: "timeline" }, entries.slice(0, limit).map(entry => item(entry, services.length > 1))),
+    (entries.length > limit || Boolean(cut)) && h("button", { onclick: showOlder }, "Show older"));
+}

@@ -1,0 +1,85 @@
+// Puts the page together, and draws it again whenever something changes. The page judges nothing:
+// problems, their severity and the prospect of a failover all come from the daemon.
+
+import { drawArrows } from "./arrows.js";
+import { banner, verdict } from "./banner.js";
+import { h, update } from "./dom.js";
+import { connect, feed, isCurrent } from "./feed.js";
+import { historyCard } from "./history.js";
+import { account, closeLogin, loginDialog } from "./login.js";
+import { membersCard } from "./members.js";
+import { closeOrder, orderDialog } from "./orders.js";
+import { overview } from "./overview.js";
+import { problemsCard } from "./problems.js";
+import { serviceCard } from "./service.js";
+
+const CARDS_MAX = 3; // more services begin as a table
+
+const page = document.getElementById("page");
+const dialog = document.getElementById("dialog");
+
+const header = status => h("header", { class: "top" },
+  h("a", { href: "#", class: "name" }, h("img", { src: "icon.svg", alt: "" }), status?.cluster ?? "failoverd"),
+  status && h("span", { class: "quiet" }, `${feed.isLive ? "live from" : "last seen by"} ${status.node}`),
+  account());
+
+function content({ status, history }) {
+  const chosen = status.services.find(service => `#${encodeURIComponent(service.name)}` === location.hash);
+  const services = chosen ? [chosen] : status.services;
+  const problems = status.problems.filter(problem => !chosen || !problem.service || problem.service === chosen.name);
+  return h("div", { "data-key": "content", class: `columns ${feed.isLive ? "" : "old"} ${isCurrent() ? "" : "doubtful"}` },
+    h("div", {},
+      chosen && h("a", { href: "#", class: "back" }, "← All services"),
+      problemsCard(problems),
+      services.length > CARDS_MAX ? overview(status) : services.map(service => serviceCard(status, service))),
+    h("aside", {}, membersCard(status), historyCard(history, services)));
+}
+
+function drawDialog() {
+  const form = loginDialog() ?? orderDialog();
+  update(dialog, [form]);
+  if (form && !dialog.open) dialog.showModal();
+  if (!form && dialog.open) dialog.close();
+}
+
+function draw() {
+  const said = verdict();
+  const status = feed.view?.status;
+  document.title = [!document.hidden && said.title, status?.cluster, "failoverd"].filter(Boolean).join(" · ");
+  try {
+    update(page, [header(status), h("main", {}, banner(said), feed.view && content(feed.view))]);
+  } catch (error) {
+    // What is on the screen would stay there, and look current.
+    update(page, [h("main", {}, banner({ level: "critical", title: "This page has failed; reload it", text: error.message }))]);
+    throw error;
+  }
+  page.querySelectorAll(".topology").forEach(drawArrows);
+  drawDialog();
+}
+
+// Several changes at once are drawn once.
+let isDue = false;
+
+function drawSoon() {
+  if (isDue) return;
+  isDue = true;
+  setTimeout(() => {
+    isDue = false;
+    draw();
+  });
+}
+
+dialog.addEventListener("cancel", () => {
+  closeLogin();
+  closeOrder();
+});
+addEventListener("redraw", drawSoon);
+addEventListener("resize", drawSoon);
+addEventListener("hashchange", () => {
+  scrollTo(0, 0);
+  drawSoon();
+});
+document.addEventListener("visibilitychange", connect);
+setInterval(() => feed.isLive || drawSoon(), 1000); // the age of old data keeps growing
+draw();
+connect();

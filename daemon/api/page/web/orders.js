@@ -1,0 +1,112 @@
+// Switchover, pause and resume: their buttons, the confirmation, and the result.
+
+import { ask, servicePath } from "./api.js";
+import { h, redraw } from "./dom.js";
+import { feed, isCurrent, mayOperate } from "./feed.js";
+import { amount, capital, unitOf } from "./format.js";
+
+const RESULT_POLL_MS = 250;
+const RESULT_MAX_MS = 90000; // longer than a switchover may wait
+const LABELS = { switchover: "Switch over", pause: "Pause", resume: "Resume" };
+
+let order = null; // while the dialog is open: { verb, name, verdicts, target, isSent, outcome, error }
+
+export function closeOrder() {
+  order = null;
+  redraw();
+}
+
+async function open(verb, service) {
+  const opened = order = { verb, name: service.name };
+  redraw();
+  if (verb !== "switchover") return;
+  try {
+    const { verdicts } = await ask(servicePath(service.name, "why-not"));
+    opened.verdicts = verdicts.filter(verdict => verdict.node !== service.holder);
+    opened.target = (opened.verdicts.find(verdict => verdict.eligible) ?? opened.verdicts[0])?.node;
+  } catch (error) {
+    opened.error = error.message;
+  }
+  redraw();
+}
+
+export function orderButtons(service) {
+  const button = verb => h("button", { disabled: !isCurrent(), onclick: () => open(verb, service) }, `${LABELS[verb]}…`);
+  return mayOperate() && h("div", { class: "orders" },
+    service.nodes.length > 1 && button("switchover"), button(service.paused ? "resume" : "pause"));
+}
+
+// The master accepts a switchover first, and records its result when it has ended.
+async function switchOver({ name, target }) {
+  const lastResult = async () => (await ask(servicePath(name, "result"))).result;
+  const before = await lastResult();
+  const accepted = await ask(servicePath(name, `switchover?to=${encodeURIComponent(target)}`), { method: "POST" });
+  for (const end = Date.now() + RESULT_MAX_MS + (accepted.hooks_ms ?? 0); Date.now() < end;) {
+    await new Promise(resolve => setTimeout(resolve, RESULT_POLL_MS));
+    const result = await lastResult().catch(() => null);
+    if (!result || result.index === before?.index) continue;
+    if (result.ok) return `Done: ${target} is the master of ${name}.`;
+    throw Object.assign(new Error(result.text), { isFinal: true });
+  }
+  throw new Error("no result has arrived");
+}
+
+async function pauseOrResume({ name, verb }) {
+  await ask(servicePath(name, verb), { method: "POST" });
+  return `Done: ${name} is ${verb}d.`;
+}
+
+async function send(event) {
+  event.preventDefault();
+  const sent = Object.assign(order, { isSent: true });
+  redraw();
+  try {
+    sent.outcome = await (sent.verb === "switchover" ? switchOver(sent) : pauseOrResume(sent));
+  } catch (error) {
+    const isFinal = error.isFinal || error.status < 500;
+    sent.error = isFinal ? error.message : `${error.message}. The command may still take effect; see the history.`;
+  }
+  redraw();
+}
+
+function target(service, { node: name, reason }) {
+  const node = service.nodes.find(candidate => candidate.node === name);
+  const choose = () => {
+    order.target = name;
+    redraw();
+  };
+  return h("label", { class: "choice", "data-key": name },
+    h("input", { type: "radio", name: "target", checked: order.target === name, onchange: choose }),
+    h("span", {}, h("strong", {}, name), node?.site && ` at ${node.site}`,
+      node?.lag != null && `, ${amount(node.lag, unitOf(node))} behind`, h("span", { class: "quiet" }, reason)));
+}
+
+const loss = text => h("p", {}, h("strong", {}, "Expected loss: none."), ` ${text}`);
+
+function explanation(service) {
+  if (order.verb === "pause") return loss("Until you resume the service, no node takes over if its master fails.");
+  if (order.verb === "resume") {
+    return h("p", {}, "Failover and repairs start again. If the master has failed, a failover follows at once.");
+  }
+  return [
+    h("fieldset", {}, h("legend", {}, `From ${service.holder ?? "no master"} to`),
+      order.verdicts?.map(verdict => target(service, verdict))),
+    loss(service.database ? "Writes stop until the target has received everything. If it does not, the master resumes."
+      : "Clients have to reconnect."),
+  ];
+}
+
+export function orderDialog() {
+  const service = order && feed.view?.status.services.find(({ name }) => name === order.name);
+  if (!service) return null;
+  const isReady = isCurrent() && (order.verb !== "switchover" || order.target);
+  return h("form", { "data-key": "order", onsubmit: send },
+    h("h2", { id: "dialog-title" }, `${LABELS[order.verb]} ${order.name}${order.isSent ? "" : "?"}`),
+    !order.isSent && explanation(service),
+    order.isSent && !order.error && h("p", { role: "status" }, order.outcome ?? "Under way…"),
+    order.error && h("p", { class: "error", role: "alert" }, capital(order.error)),
+    h("footer", {},
+      h("button", { type: "button", autofocus: true, onclick: closeOrder }, order.isSent ? "Close" : "Cancel"),
+      !order.isSent && h("button", { class: "primary", disabled: !isReady },
+        order.target ? `Switch over to ${order.target}` : LABELS[order.verb])));
+}

@@ -1,0 +1,90 @@
+// One service: its master, what a failover would do, its picture, its lag and its checks.
+
+import { h } from "./dom.js";
+import { isCurrent } from "./feed.js";
+import { amount, capital, duration, words } from "./format.js";
+import { lagChart } from "./lag.js";
+import { ifCurrent, mark, worstOf } from "./marks.js";
+import { orderButtons } from "./orders.js";
+import { topology } from "./topology.js";
+import { disclosure, fields, table } from "./widgets.js";
+
+export const addressesOf = service => [...service.vips, ...service.elastic_ips ?? []];
+
+export function prospectOf({ can_failover: prospect }) {
+  if (!isCurrent()) return { title: "Unknown" };
+  if (prospect.possible) return { title: `Ready, to ${prospect.successor}`, text: "if the master died now" };
+  return { title: prospect.possible === false ? "Not possible" : "Unknown", text: prospect.reason };
+}
+
+export function lossOf({ possible_loss: loss }) {
+  if (!isCurrent() || !loss) return { title: "Unknown" };
+  // The position of an unfit standby does not prove that it has the data.
+  if (!loss.eligible && (loss.amount === 0 || loss.promised)) {
+    return { title: "Unknown", text: `${loss.node} cannot take over now` };
+  }
+  if (loss.promised) return { title: "Nothing", text: `${loss.node} has every commit` };
+  return {
+    title: amount(loss.amount, loss.unit),
+    text: `${loss.ms ? `${duration(loss.ms)} of writes, ` : ""}by ${loss.node}'s last report`,
+  };
+}
+
+function masterOf({ holder, order, epoch }) {
+  const text = order ? `${order.type}${order.to ? ` to ${order.to}` : ""} under way` : holder && `epoch ${epoch}`;
+  return { title: holder ?? "None", text };
+}
+
+const fact = (name, label, { title, text }) => h("div", { class: name },
+  h("dt", {}, label), h("dd", {}, h("strong", {}, title), h("span", { class: "quiet" }, text)));
+
+function facts(service) {
+  const [address, ...others] = addressesOf(service);
+  return h("dl", { class: "facts" },
+    fact("master", isCurrent() ? "Master" : "Last known master", masterOf(service)),
+    fact("failover", "Failover", prospectOf(service)),
+    service.database && fact("loss", "It would lose", lossOf(service)),
+    address && fact("addresses", others.length > 0 ? "Addresses" : "Address", { title: address, text: others.join(", ") }));
+}
+
+const CHECK_LEVELS = { green: "ok", red: "critical" };
+
+// The member has the details of its own checks, and a summary from each other node.
+function checks(service, here) {
+  const row = (node, name, { state, result, text }) => ({
+    key: `${node} ${name}`,
+    cells: [[mark(ifCurrent(CHECK_LEVELS[state] ?? "unknown")), name], node, result ? `${state} (${result})` : state, text],
+  });
+  const rows = service.nodes.flatMap(({ node, checks: summary, reporting }) => {
+    if (node === here) return (service.checks_here ?? []).map(check => row(node, check.name, check));
+    return summary ? [row(node, "All checks", reporting ? { ...summary, text: summary.problem } : { state: "unknown" })] : [];
+  });
+  return rows.length > 0 && h("div", { "data-key": "checks" },
+    h("h3", {}, "Checks"), table("checks", ["Check", "Node", "State", "Output"], rows));
+}
+
+function evidence(pieces) {
+  return table("evidence", ["Evidence", "Node", "State", "Age", "Result"], pieces.map(piece => ({
+    cells: [words(piece.kind), piece.node, piece.state, piece.age_ms != null && duration(piece.age_ms), piece.text],
+  })));
+}
+
+export function serviceCard(status, service) {
+  const { name } = service;
+  const problems = status.problems.filter(problem => problem.service === name);
+  const pieces = status.evidence.filter(piece => piece.service === name);
+  const tags = [service.paused && "paused", service.mode !== "automatic" && service.mode,
+    service.observed && "observed", service.replication && `${service.replication.mode} replication`];
+  return h("section", { class: "card service judged", "data-key": `service ${name}` },
+    h("header", {},
+      h("h2", {}, mark(ifCurrent(worstOf(problems))), name,
+        tags.filter(Boolean).map(tag => h("span", { class: "tag" }, capital(tag)))),
+      orderButtons(service)),
+    facts(service),
+    topology(status, service, problems),
+    service.database && lagChart(service),
+    checks(service, status.node),
+    h("div", { class: "foot", "data-key": "more" },
+      pieces.length > 0 && disclosure(`evidence ${name}`, "Evidence", () => evidence(pieces)),
+      disclosure(`fields ${name}`, "All fields of the status", () => fields(service))));
+}

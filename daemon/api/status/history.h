@@ -1,0 +1,30 @@
+/* The history as JSON. Wherever @service is NULL, it stands for the cluster. */
+#pragma once
+
+#include "daemon/api/internal.h"
+
+/* Which events of a service are wanted. */
+struct events_choice {
+        const char *service;
+        bool with_cluster; /* those of the cluster, too */
+        bool only_steps; /* otherwise all kinds except STEPS_KIND */
+        uint64_t since; /* the index in the store from which on they were recorded */
+};
+
+/* Oldest first; NULL if there are none. */
+json_t *api_events(struct api *a, struct events_choice choice);
+
+/* Appends to @indexes when each of these events was recorded, as uint64_t. */
+void api_events_indexes(struct api *a, struct events_choice choice, struct buffer *indexes);
+
+/* The newest entries of one history. All zero at first. */
+struct recent_history {
+        json_t *json; /* { "history", "events", "more" } */
+        uint64_t n_keys, newest; /* of the keys from which it was made */
+};
+
+/* Replaces @recent->json if the history of @service has changed. */
+void api_update_recent_history(struct api *a, const char *service, struct recent_history *recent);
+
+/* Records the steps of a change of master when @note ends them. */
+void api_record_steps(struct api *a, const struct node_note *note);

@@ -1,0 +1,183 @@
+/* Collects the steps of a change of master from the core's notes, and finds them again. */
+#include "daemon/api/status/steps.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "election/base/buffer.h"
+
+static void drop_oldest(struct steps *s)
+{
+        memmove(s->list, s->list + 1, --s->n * sizeof(s->list[0]));
+}
+
+static void add(struct steps *s, struct step step, uint64_t ended)
+{
+        if (s->n == STEPS_MAX)
+                drop_oldest(s);
+        step.began = ended - step.took;
+        s->list[s->n++] = step;
+}
+
+/* The states in which a node waits for the cluster, and runs no step of its own. */
+static const char *wait_name(enum failover_state state)
+{
+        switch (state) {
+        case FAILOVER_CANDIDATE:
+                return "compare_positions";
+        case FAILOVER_CAMPAIGNING:
+                return "acquire_lease";
+        case FAILOVER_RELEASING:
+                return "release_lease";
+        default:
+                return NULL;
+        }
+}
+
+static json_t *finish(struct steps *s, uint64_t released)
+{
+        json_t *list = json_array();
+
+        for (const struct step *step = s->list; step < s->list + s->n; step++)
+                (void)json_array_append_new(
+                        list, json_pack("{s:s, s:I, s:I, s:b}", "name", step->name, "at_ms",
+                                        (json_int_t)(step->began / USEC_PER_MSEC), "took_ms",
+                                        (json_int_t)(step->took / USEC_PER_MSEC), "ok", step->ok));
+        s->n = 0;
+        s->releasing = 0;
+        return json_pack("{s:o*, s:o}", "released",
+                         released ? json_integer((json_int_t)released) : NULL, "steps", list);
+}
+
+static json_t *note_move(struct steps *s, const struct node_note *note, struct steps_moment at)
+{
+        const char *name = wait_name(note->state_from);
+
+        if (name)
+                add(s, (struct step){ name, .took = instant_until(at.now, s->moved), .ok = true },
+                    at.wall);
+        s->moved = at.now;
+        if (note->state_from == FAILOVER_MASTER) {
+                s->n = 0;
+                s->releasing = note->epoch;
+        }
+        if (note->state_to == FAILOVER_MASTER)
+                s->releasing = 0;
+        return note->state_to == FAILOVER_STANDBY && s->releasing ? finish(s, s->releasing) : NULL;
+}
+
+/* For a standby, a change begins with the last renewal of the lease, or with its release. */
+static void note_lease_end(struct steps *s, const struct node_note *note, struct steps_moment at)
+{
+        usec_t waited = note->type == NODE_NOTE_LEASE_EXPIRED ? at.ttl + note->took : 0;
+
+        while (s->n > 0 && s->list[0].began + waited < at.wall)
+                drop_oldest(s);
+        if (waited > 0)
+                add(s, (struct step){ "lease_expiry", .took = waited, .ok = true }, at.wall);
+}
+
+json_t *steps_note(struct steps *s, const struct node_note *note, struct steps_moment at)
+{
+        switch (note->type) {
+        case NODE_NOTE_STEP_ENDED:
+                add(s,
+                    (struct step){ failover_step_name(note->step), .took = note->took,
+                                   .ok = note->ok },
+                    at.wall);
+                return NULL;
+        case NODE_NOTE_LEASE_EXPIRED:
+        case NODE_NOTE_LEASE_RELEASED:
+                if (!s->releasing)
+                        note_lease_end(s, note, at);
+                return NULL;
+        case NODE_NOTE_MOVED:
+                return note_move(s, note, at);
+        case NODE_NOTE_FAILOVER:
+                return note->is_change ? finish(s, 0) : NULL;
+        default:
+                return NULL;
+        }
+}
+
+static json_int_t number_at(const json_t *o, const char *key)
+{
+        return json_integer_value(json_object_get(o, key));
+}
+
+char *steps_describe(const json_t *details)
+{
+        struct buffer b = { 0 };
+        const json_t *step;
+        size_t i;
+
+        buffer_put_text(&b, number_at(details, "released") ? "gave up the service"
+                                                           : "took over the service");
+        json_array_foreach(json_object_get(details, "steps"), i, step) {
+                char text[NAME_SIZE + 32];
+
+                (void)snprintf(text, sizeof(text), "%s %s %lld ms", i == 0 ? ":" : ",",
+                               json_string_value(json_object_get(step, "name")),
+                               number_at(step, "took_ms"));
+                buffer_put_text(&b, text);
+        }
+        buffer_put_u8(&b, '\0');
+        return (char *)b.bytes;
+}
+
+static bool agree_on(const char *key, const json_t *a, const json_t *b)
+{
+        return json_equal(json_object_get(a, key), json_object_get(b, key));
+}
+
+static bool is_about(const json_t *event, const json_t *changes, size_t i)
+{
+        json_int_t released = number_at(json_object_get(event, "details"), "released");
+        const json_t *change = json_array_get(changes, i);
+
+        if (released == 0)
+                return agree_on("at", event, change) && agree_on("node", event, change);
+        return i > 0 && number_at(json_array_get(changes, i - 1), "epoch") == released &&
+               number_at(change, "epoch") != released;
+}
+
+/* Keeps the order in which the steps began. */
+static void insert(json_t *change, json_t *step)
+{
+        json_t *list = json_object_get(change, "steps");
+        size_t i = json_array_size(list);
+
+        if (!list) {
+                (void)json_object_set_new(change, "steps", json_pack("[o]", step));
+                return;
+        }
+        while (i > 0 && number_at(json_array_get(list, i - 1), "at_ms") > number_at(step, "at_ms"))
+                i--;
+        (void)json_array_insert_new(list, i, step);
+}
+
+static void attach(json_t *change, const json_t *event)
+{
+        json_t *step;
+        size_t i;
+
+        json_array_foreach(json_object_get(json_object_get(event, "details"), "steps"), i, step) {
+                (void)json_object_set(step, "node", json_object_get(event, "node"));
+                insert(change, json_incref(step));
+        }
+}
+
+void steps_attach(json_t *changes, const json_t *events)
+{
+        const json_t *event;
+        size_t k;
+
+        json_array_foreach(events, k, event) {
+                size_t i = json_array_size(changes);
+
+                while (i > 0 && !is_about(event, changes, i - 1))
+                        i--;
+                if (i > 0)
+                        attach(json_array_get(changes, i - 1), event);
+        }
+}
