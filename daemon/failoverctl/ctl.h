@@ -358,6 +358,7 @@ const char *ctl_print_msec(int64_t n, char ret[static 32]);
 
 enum ctl_exit ctl_who_is_master(struct ctl *c);
 enum ctl_exit ctl_status(struct ctl *c);
+enum ctl_exit ctl_top(struct ctl *c);
 enum ctl_exit ctl_switchover(struct ctl *c);
 enum ctl_exit ctl_failover(struct ctl *c);
 enum ctl_exit ctl_cancel(struct ctl *c);

@@ -6,7 +6,8 @@
 PKG_CONFIG ?= pkg-config
 
 # $(call pkg_cflags,LIBRARIES), $(call pkg_libs,LIBRARIES). -isystem keeps our warnings out of their headers.
-pkg_cflags = $(patsubst -I%,-isystem %,$(call pkg_config,--cflags,$(1)))
+# _GNU_SOURCE includes the feature macros that ncurses asks for.
+pkg_cflags = $(patsubst -I%,-isystem %,$(filter-out -D_DEFAULT_SOURCE -D_XOPEN_SOURCE=%,$(call pkg_config,--cflags,$(1))))
 pkg_libs   = $(call pkg_config,--libs,$(1))
 
 INCLUDES = $(call pkg_cflags,$(PKG_CONFIG_LIBS))$(uthash_check)

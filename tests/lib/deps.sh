@@ -25,6 +25,7 @@ build libexpat1-dev          library expat
 build libjansson-dev         library jansson
 build libmariadb-dev         library libmariadb
 build libmnl-dev             library libmnl
+build libncurses-dev         library ncursesw
 build libpcre2-dev           library libpcre2-8
 build libpq-dev              library libpq
 build libssl-dev             library openssl
@@ -52,6 +53,7 @@ all   bash-completion debhelper lintian man-db
 all   debootstrap dbus-daemon e2fsprogs systemd systemd-container
 all   haproxy keepalived patroni pgbouncer redis-server
 all   libfaketime monitoring-plugins-basic nagios4-core prometheus
+all   chromium chromium-driver python3-selenium tmux
 all   ca-certificates python3-etcd python3-idna python3-jeepney python3-venv
 '
 

@@ -53,6 +53,7 @@ LIBRARIES = {
     "event2/": ["checks", "access", "cloud", "system", "agent", "postgres", "mysql", "ground", "disk", "http", "peers", "pool", "executor", "engine"],
     "jansson.h": ["checks", "access", "cloud", "system", "agent", "ground", "tls", "pool", "executor", "engine", "problems", "api", "failoverctl"],
     "curl/": ["cloud", "failoverctl"],
+    "curses.h": ["failoverctl"],
     "libpq-fe.h": ["postgres"],
     "mysql.h": ["mysql"],
     "errmsg.h": ["mysql"],

@@ -33,7 +33,7 @@ static void print_promise(const json_t *replication, const char *indent)
         printf(".\n");
 }
 
-static void print_loss(const json_t *loss, const char *indent)
+void ctl_print_loss(FILE *file, const json_t *loss, const char *indent)
 {
         int64_t amount = ctl_number(loss, "amount");
         bool is_unfit = json_is_false(json_object_get(loss, "eligible"));
@@ -41,24 +41,25 @@ static void print_loss(const json_t *loss, const char *indent)
 
         /* The position of an unfit standby does not prove that it has the data. */
         if (is_unfit && (amount == 0 || ctl_bool(loss, "promised"))) {
-                printf("%s%s cannot take over now.\n", indent, ctl_string(loss, "node"));
+                fprintf(file, "%s%s cannot take over now.\n", indent, ctl_string(loss, "node"));
                 return;
         }
         if (is_unfit)
-                printf("%s%s cannot take over now. It lacks ", indent, ctl_string(loss, "node"));
+                fprintf(file, "%s%s cannot take over now. It lacks ", indent,
+                        ctl_string(loss, "node"));
         else
-                printf("%sA failover to %s would lose ", indent, ctl_string(loss, "node"));
+                fprintf(file, "%sA failover to %s would lose ", indent, ctl_string(loss, "node"));
         if (ctl_bool(loss, "promised")) {
-                printf("no acknowledged commit.\n");
+                fprintf(file, "no acknowledged commit.\n");
                 return;
         }
         if (strcmp(ctl_string(loss, "unit"), "bytes") == 0)
-                printf("%s", ctl_print_bytes((uint64_t)amount, text));
+                fprintf(file, "%s", ctl_print_bytes((uint64_t)amount, text));
         else
-                printf("%" PRId64 " transaction%s", amount, amount == 1 ? "" : "s");
+                fprintf(file, "%" PRId64 " transaction%s", amount, amount == 1 ? "" : "s");
         if (ctl_has(loss, "ms"))
-                printf(", %s of writes", ctl_print_msec(ctl_number(loss, "ms"), text));
-        printf(", according to the last reports.\n");
+                fprintf(file, ", %s of writes", ctl_print_msec(ctl_number(loss, "ms"), text));
+        fprintf(file, ", according to the last reports.\n");
 }
 
 void ctl_print_replication(const json_t *service, const char *indent)
@@ -67,7 +68,7 @@ void ctl_print_replication(const json_t *service, const char *indent)
         if (!json_is_null(json_object_get(service, "holder")))
                 print_promise(json_object_get(service, "replication"), indent);
         if (ctl_has(service, "possible_loss"))
-                print_loss(json_object_get(service, "possible_loss"), indent);
+                ctl_print_loss(stdout, json_object_get(service, "possible_loss"), indent);
 }
 
 void ctl_explain_replication(const json_t *service)

@@ -2,6 +2,10 @@
 #pragma once
 
 #include <jansson.h>
+#include <stdio.h>
+
+/* A line on a service's "possible_loss". */
+void ctl_print_loss(FILE *file, const json_t *loss, const char *indent);
 
 /* A line on the promise and one on the possible loss, as far as there is something to say. */
 void ctl_print_replication(const json_t *service, const char *indent);

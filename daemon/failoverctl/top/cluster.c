@@ -1,0 +1,173 @@
+/* The parts of the screen that concern the whole cluster: the verdict, problems and members. */
+#include <inttypes.h>
+#include <string.h>
+#include <time.h>
+
+#include "daemon/failoverctl/top/top.h"
+#include "daemon/problems/problems.h"
+#include "system/clock.h"
+
+#define DAY (24 * 3600 * USEC_PER_SEC)
+
+static const enum ctl_color severity_colors[PROBLEM_SEVERITIES] = { CTL_PLAIN, CTL_YELLOW,
+                                                                    CTL_RED };
+
+const char *top_print_time(uint64_t wall, char ret[static 32])
+{
+        time_t seconds = (time_t)(wall / USEC_PER_SEC);
+        bool is_near = wall + DAY > clock_wall() && wall < clock_wall() + DAY;
+        struct tm tm;
+
+        if (!localtime_r(&seconds, &tm) ||
+            strftime(ret, 32, is_near ? "%H:%M:%S" : "%Y-%m-%d %H:%M", &tm) == 0)
+                ret[0] = '\0';
+        return ret;
+}
+
+static void draw_counts(const json_t *problems, struct sheet *s)
+{
+        size_t counts[PROBLEM_SEVERITIES] = { 0 }, i;
+        const json_t *problem;
+
+        json_array_foreach(problems, i, problem)
+                counts[problem_severity(problem)]++;
+        if (json_array_size(problems) == 0)
+                sheet_put(s, CTL_GREEN, "All is well.");
+        for (i = PROBLEM_SEVERITIES; i-- > 0;)
+                if (counts[i] > 0)
+                        sheet_put(s, severity_colors[i], "%zu %s%s  ", counts[i],
+                                  problem_severity_name((enum problem_severity)i),
+                                  counts[i] == 1 || i == PROBLEM_CRITICAL ? "" : "s");
+}
+
+static void draw_blindness(const struct top_feed *f, struct sheet *s)
+{
+        int64_t since = ctl_number(json_object_get(f->status, "raft"), "leaderless_since_ms");
+        char at[32];
+
+        if (problem_is(top_feed_blinding(f), PROBLEM_NO_QUORUM) && since > 0)
+                sheet_put(s, CTL_RED,
+                          "NO QUORUM since %s. The services may have changed since then.",
+                          top_print_time((uint64_t)since * USEC_PER_MSEC, at));
+        else
+                sheet_put(s, CTL_RED, "NOT CURRENT: %s", ctl_string(top_feed_blinding(f), "text"));
+}
+
+void top_draw_verdict(const struct top *t, struct sheet *s)
+{
+        const struct top_feed *f = &t->feed;
+        char at[32];
+
+        if (!f->status) {
+                sheet_put(s, CTL_RED, "%s", f->is_silent ? "NO ANSWER from any member yet" : "");
+                sheet_end_line(s);
+                sheet_put(s, CTL_PLAIN, "%s", f->problem);
+                return;
+        }
+        sheet_put(s, CTL_BOLD, "%s", ctl_string(f->status, "cluster"));
+        sheet_put(s, CTL_PLAIN, ", as %s saw it at %s", ctl_string(f->status, "node"),
+                  top_print_time(f->heard_wall, at));
+        if (f->left[0])
+                sheet_put(s, CTL_DIM, " (moved from %s)", f->left);
+        sheet_end_line(s);
+        if (top_feed_is_old(f))
+                sheet_put(s, CTL_RED, "NO ANSWER since %s. %s", at, f->is_silent ? f->problem : "");
+        else if (top_feed_blinding(f))
+                draw_blindness(f, s);
+        else
+                draw_counts(json_object_get(f->status, "problems"), s);
+}
+
+static void draw_problem(const json_t *problem, struct sheet *s)
+{
+        char advice[CTL_CELL_SIZE];
+
+        sheet_cell(s, severity_colors[problem_severity(problem)], 10,
+                   ctl_string(problem, "severity"));
+        sheet_wrap(s, CTL_PLAIN, ctl_string(problem, "text"));
+        (void)snprintf(advice, sizeof(advice), "[%s] %s", ctl_string(problem, "code"),
+                       ctl_string(problem, "advice"));
+        s->column = 10;
+        sheet_wrap(s, CTL_DIM, advice);
+}
+
+void top_draw_problems(const struct top *t, struct sheet *s, const char *service)
+{
+        bool is_first = true;
+
+        for (size_t severity = PROBLEM_SEVERITIES; severity-- > 0;) {
+                const json_t *problem;
+                size_t i;
+
+                json_array_foreach(json_object_get(t->feed.status, "problems"), i, problem) {
+                        if (problem_severity(problem) != severity ||
+                            (service && ctl_has(problem, "service") &&
+                             strcmp(ctl_string(problem, "service"), service) != 0))
+                                continue;
+                        if (is_first)
+                                sheet_heading(s, "Problems");
+                        is_first = false;
+                        draw_problem(problem, s);
+                }
+        }
+}
+
+static const char *member_trouble(const json_t *member)
+{
+        if (!ctl_bool(member, "connected"))
+                return "unreachable";
+        return json_is_false(json_object_get(member, "up")) ? "not responding" : NULL;
+}
+
+void top_draw_quorum(const struct top *t, struct sheet *s)
+{
+        const json_t *raft = json_object_get(t->feed.status, "raft"), *member;
+        const json_t *members = json_object_get(t->feed.status, "members");
+        size_t i, n_up = 0;
+
+        json_array_foreach(members, i, member)
+                n_up += !member_trouble(member);
+        sheet_cell(s, CTL_DIM, 10, "Members");
+        sheet_put(s, CTL_PLAIN, "%zu of %zu up; ", n_up, json_array_size(members));
+        if (ctl_has(raft, "leader"))
+                sheet_put(s, CTL_PLAIN, "%s leads; %" PRId64 " more may fail",
+                          ctl_string(raft, "leader"), ctl_number(raft, "quorum_margin"));
+        else
+                sheet_put(s, CTL_RED, "no quorum");
+        sheet_end_line(s);
+}
+
+static void draw_certificate(const json_t *tls, struct sheet *s)
+{
+        char at[32];
+
+        if (ctl_has(tls, "expires"))
+                sheet_put(s, CTL_PLAIN, "until %s",
+                          top_print_time((uint64_t)ctl_number(tls, "expires") * USEC_PER_SEC, at));
+        else
+                sheet_put(s, CTL_DIM, "%s",
+                          strcmp(ctl_string(tls, "connection"), "none") == 0 ? "unknown" : "none");
+}
+
+void top_draw_members(const struct top *t, struct sheet *s)
+{
+        const json_t *tls = json_object_get(json_object_get(t->feed.status, "tls"), "members"),
+                     *member;
+        size_t i;
+
+        top_draw_quorum(t, s);
+        sheet_end_line(s);
+        sheet_put(s, CTL_DIM, "%-15s%-18s%-9s%-15s%s", "MEMBER", "ADDRESS", "ROLE", "STATE",
+                  "CERTIFICATE");
+        sheet_end_line(s);
+        json_array_foreach(json_object_get(t->feed.status, "members"), i, member) {
+                const char *trouble = member_trouble(member);
+
+                sheet_cell(s, CTL_BOLD, 15, ctl_string(member, "name"));
+                sheet_cell(s, CTL_PLAIN, 18, ctl_string(member, "address"));
+                sheet_cell(s, CTL_PLAIN, 9, ctl_string(member, "role"));
+                sheet_cell(s, trouble ? CTL_RED : CTL_GREEN, 15, trouble ? trouble : "up");
+                draw_certificate(top_find(tls, "name", ctl_string(member, "name")), s);
+                sheet_end_line(s);
+        }
+}

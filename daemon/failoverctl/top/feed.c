@@ -1,0 +1,167 @@
+/* Keeps the status up to date, and moves to another member if ours is gone or has no quorum. */
+#include <string.h>
+
+#include "daemon/failoverctl/top/top.h"
+#include "daemon/problems/problems.h"
+#include "system/clock.h"
+
+#define ANSWER_MAX USEC_PER_SEC
+#define AGE_MAX (2 * USEC_PER_SEC)
+#define LAG_INTERVAL (5 * USEC_PER_SEC)
+
+const json_t *top_find(const json_t *list, const char *key, const char *value)
+{
+        const json_t *entry;
+        size_t i;
+
+        json_array_foreach(list, i, entry)
+                if (strcmp(ctl_string(entry, key), value) == 0)
+                        return entry;
+        return NULL;
+}
+
+const json_t *top_service(const struct top *t)
+{
+        return top_find(json_object_get(t->feed.status, "services"), "name", t->service);
+}
+
+static const json_t *blinding_of(const json_t *status)
+{
+        return problems_blinding(json_object_get(status, "problems"), NULL);
+}
+
+const json_t *top_feed_blinding(const struct top_feed *f)
+{
+        return blinding_of(f->status);
+}
+
+bool top_feed_is_old(const struct top_feed *f)
+{
+        return !f->status || f->is_silent || ctl_now() - f->heard > AGE_MAX;
+}
+
+void top_feed_close_service(struct top_feed *f)
+{
+        json_decref(TAKE_PTR(f->history));
+        json_decref(TAKE_PTR(f->lag));
+}
+
+void top_feed_done(struct top_feed *f)
+{
+        top_feed_close_service(f);
+        json_decref(TAKE_PTR(f->status));
+}
+
+static bool is_known(const struct ctl *c, const struct ctl_endpoint *e)
+{
+        for (size_t i = 0; i < c->n_endpoints; i++)
+                if (strcmp(c->endpoints[i].host_port, e->host_port) == 0 ||
+                    strcmp(c->endpoints[i].name, e->name) == 0)
+                        return true;
+        return false;
+}
+
+/* --endpoint may name a single member, and members may join while we run. */
+static void learn_members(struct ctl *c, const json_t *status, bool has_tls)
+{
+        const json_t *member;
+        size_t i;
+
+        json_array_foreach(json_object_get(status, "members"), i, member) {
+                struct endpoint at = { .port = (uint16_t)ctl_number(member, "api_port") };
+                struct ctl_endpoint e = { .has_tls = has_tls };
+
+                if (address_parse(ctl_string(member, "address"), &at.address) < 0)
+                        continue;
+                (void)snprintf(e.name, sizeof(e.name), "%s", ctl_string(member, "name"));
+                endpoint_print(&at, e.host_port, sizeof(e.host_port));
+                if (c->n_endpoints < CTL_ENDPOINTS_MAX && !is_known(c, &e))
+                        c->endpoints[c->n_endpoints++] = e;
+        }
+}
+
+static void take_status(struct top_feed *f, struct ctl *c, struct ctl_answer *a)
+{
+        const char *clients = ctl_string(json_object_get(a->body, "tls"), "clients");
+
+        if (a->endpoint != f->member) {
+                (void)snprintf(f->left, sizeof(f->left), "%s", ctl_string(f->status, "node"));
+                top_feed_close_service(f);
+        }
+        json_decref(f->status);
+        f->status = TAKE_PTR(a->body);
+        (void)json_object_set_new(f->status, "problems", ctl_problems(f->status));
+        f->member = a->endpoint;
+        f->heard = ctl_now();
+        f->heard_wall = clock_wall();
+        f->is_silent = false;
+        learn_members(c, f->status,
+                      c->endpoints[f->member].has_tls || strcmp(clients, "required") == 0);
+}
+
+static void note_silence(struct top_feed *f, const struct ctl_answer *a)
+{
+        f->is_silent = true;
+        if (a->status == 0)
+                (void)snprintf(f->problem, sizeof(f->problem), "%s", a->problem);
+        else
+                (void)snprintf(f->problem, sizeof(f->problem), "HTTP status %d: %s", a->status,
+                               ctl_string(a->body, "error"));
+}
+
+/* Keeps @kept if there is no answer: the next question for the status will notice that too. */
+static void ask_service(const struct top_feed *f, struct ctl *c, const char *path, json_t **kept)
+{
+        struct ctl_answer a;
+
+        ctl_ask_one(c, f->member, &(struct ctl_question){ .path = path, .timeout = ANSWER_MAX },
+                    &a);
+        if (ctl_is_good(&a)) {
+                json_decref(*kept);
+                *kept = TAKE_PTR(a.body);
+        }
+        ctl_answer_done(&a);
+}
+
+static void ask_details(struct top_feed *f, struct ctl *c, const char *service)
+{
+        char url[CTL_URL_SIZE] = "/v1/services/";
+        size_t n;
+
+        ctl_url_append(url, service, false);
+        n = strlen(url);
+        ctl_url_append(url, "/history", true);
+        ask_service(f, c, service[0] ? url : "/v1/history", &f->history);
+        if (!service[0] || (f->lag && ctl_now() - f->lag_heard < LAG_INTERVAL))
+                return;
+        url[n] = '\0';
+        ctl_url_append(url, "/lag", true);
+        ask_service(f, c, url, &f->lag);
+        f->lag_heard = ctl_now();
+}
+
+static size_t next_other(struct top_feed *f, const struct ctl *c)
+{
+        do
+                f->other = (f->other + 1) % c->n_endpoints;
+        while (f->other == f->member);
+        return f->other;
+}
+
+void top_feed_ask(struct top_feed *f, struct ctl *c, const char *service)
+{
+        const struct ctl_question question = { .path = "/v1/status", .timeout = ANSWER_MAX };
+        bool is_other = f->tries_other, is_taken;
+        struct ctl_answer a;
+
+        ctl_ask_one(c, is_other ? next_other(f, c) : f->member, &question, &a);
+        is_taken = ctl_is_good(&a) && (!is_other || f->is_silent || !blinding_of(a.body));
+        if (is_taken)
+                take_status(f, c, &a);
+        else if (!is_other && !a.is_woken)
+                note_silence(f, &a);
+        ctl_answer_done(&a);
+        f->tries_other = !is_other && c->n_endpoints > 1 && (f->is_silent || top_feed_blinding(f));
+        if (is_taken && !top_feed_blinding(f))
+                ask_details(f, c, service);
+}

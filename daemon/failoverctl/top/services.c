@@ -1,0 +1,118 @@
+/* The table of all services, with its filter and its selection. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "daemon/failoverctl/top/top.h"
+#include "daemon/problems/problems.h"
+
+const char *top_print_lag(const json_t *node, int64_t lag, char ret[static 32])
+{
+        if (!ctl_has(node, "gtid"))
+                return ctl_print_bytes((uint64_t)lag, ret);
+        (void)snprintf(ret, 32, "%" PRId64 " trx", lag);
+        return ret;
+}
+
+/* The most severe one, or NULL. */
+static const json_t *problem_of(const struct top *t, const json_t *service)
+{
+        const json_t *problem, *worst = NULL;
+        size_t i;
+
+        json_array_foreach(json_object_get(t->feed.status, "problems"), i, problem)
+                if (strcmp(ctl_string(problem, "service"), ctl_string(service, "name")) == 0 &&
+                    (!worst || problem_severity(problem) > problem_severity(worst)))
+                        worst = problem;
+        return worst;
+}
+
+static bool is_listed(const struct top *t, const json_t *service)
+{
+        return strcasestr(ctl_string(service, "name"), t->filter) ||
+               strcasestr(ctl_string(service, "holder"), t->filter) ||
+               strcasestr(ctl_string(problem_of(t, service), "severity"), t->filter) ||
+               strcasestr(ctl_string(problem_of(t, service), "code"), t->filter);
+}
+
+void top_select(struct top *t, int by)
+{
+        const char *names[SERVICES_MAX];
+        const json_t *service;
+        int n = 0, at = 0;
+        size_t i;
+
+        json_array_foreach(json_object_get(t->feed.status, "services"), i, service) {
+                if (n == SERVICES_MAX || !is_listed(t, service))
+                        continue;
+                names[n] = ctl_string(service, "name");
+                if (strcmp(names[n], t->service) == 0)
+                        at = n + by;
+                n++;
+        }
+        if (at >= n)
+                at = n - 1;
+        (void)snprintf(t->service, sizeof(t->service), "%s", n == 0 ? "" : names[at < 0 ? 0 : at]);
+}
+
+static void draw_state(const struct top *t, const json_t *service, struct sheet *s)
+{
+        const json_t *problem = problem_of(t, service);
+
+        if (top_feed_is_old(&t->feed) || top_feed_blinding(&t->feed))
+                sheet_cell(s, CTL_PLAIN, 9, "unknown");
+        else if (!problem)
+                sheet_cell(s, CTL_GREEN, 9, "ok");
+        else
+                sheet_cell(s, problem_severity(problem) == PROBLEM_CRITICAL ? CTL_RED : CTL_YELLOW,
+                           9, ctl_string(problem, "severity"));
+}
+
+static void draw_prospect(const json_t *service, struct sheet *s)
+{
+        const json_t *prospect = json_object_get(service, "can_failover");
+        const json_t *loss = json_object_get(service, "possible_loss");
+        const json_t *node = top_find(json_object_get(service, "nodes"), "node",
+                                      ctl_string(loss, "node"));
+        const char *lost = "";
+        char amount[32];
+
+        if (!ctl_bool(prospect, "possible")) {
+                sheet_cell(s, CTL_YELLOW, 23, ctl_has(prospect, "possible") ? "no" : "unknown");
+                return;
+        }
+        if (node)
+                lost = ctl_bool(loss, "promised")
+                               ? "nothing"
+                               : top_print_lag(node, ctl_number(loss, "amount"), amount);
+        sheet_put(s, CTL_PLAIN, "to ");
+        sheet_cell(s, CTL_PLAIN, 10, ctl_string(prospect, "successor"));
+        sheet_cell(s, CTL_PLAIN, 10, lost);
+}
+
+int top_draw_services(const struct top *t, struct sheet *s)
+{
+        const json_t *service;
+        int selected = 0;
+        size_t i;
+
+        top_draw_quorum(t, s);
+        sheet_put(s, CTL_DIM, "%-17s%-9s%-11s%-13s%-10s%s", "SERVICE", "STATE", "MASTER",
+                  "FAILOVER", "LOSES", "PROBLEM");
+        sheet_end_line(s);
+        json_array_foreach(json_object_get(t->feed.status, "services"), i, service) {
+                if (!is_listed(t, service))
+                        continue;
+                s->is_selected = strcmp(ctl_string(service, "name"), t->service) == 0;
+                if (s->is_selected)
+                        selected = s->line;
+                sheet_cell(s, CTL_BOLD, 17, ctl_string(service, "name"));
+                draw_state(t, service, s);
+                sheet_cell(s, CTL_PLAIN, 11,
+                           ctl_has(service, "holder") ? ctl_string(service, "holder") : "none");
+                draw_prospect(service, s);
+                sheet_put(s, CTL_PLAIN, "%-20s", ctl_string(problem_of(t, service), "code"));
+                sheet_end_line(s);
+        }
+        s->is_selected = false;
+        return selected;
+}

@@ -1,0 +1,73 @@
+/* The history, newest first. */
+#include <string.h>
+#include <time.h>
+
+#include "daemon/failoverctl/top/top.h"
+
+static const char *time_of(const json_t *entry, char ret[static 32])
+{
+        struct tm tm = { 0 };
+
+        if (!strptime(ctl_string(entry, "at"), "%Y-%m-%dT%H:%M:%S", &tm))
+                return "";
+        return top_print_time((uint64_t)timegm(&tm) * USEC_PER_SEC, ret);
+}
+
+static void draw_step(const json_t *step, struct sheet *s)
+{
+        char took[32];
+
+        s->column = 11;
+        sheet_cell(s, CTL_PLAIN, 12, ctl_string(step, "node"));
+        sheet_cell(s, CTL_PLAIN, 20, ctl_string(step, "name"));
+        sheet_put(s, CTL_PLAIN, "%8s", ctl_print_msec(ctl_number(step, "took_ms"), took));
+        sheet_put(s, CTL_RED, "%s", ctl_bool(step, "ok") ? "" : "  failed");
+        sheet_end_line(s);
+}
+
+static void draw_entry(const json_t *entry, struct sheet *s, bool is_detailed)
+{
+        char text[2 * CTL_CELL_SIZE], at[32], took[32];
+        bool is_change = !ctl_has(entry, "kind");
+        const json_t *step;
+        size_t i;
+
+        if (is_change)
+                (void)snprintf(text, sizeof(text), "%s is master after %s: %s",
+                               ctl_string(entry, "node"),
+                               ctl_print_msec(ctl_number(entry, "took_ms"), took),
+                               ctl_string(entry, "text"));
+        else
+                (void)snprintf(text, sizeof(text), "%s, %s: %s", ctl_string(entry, "kind"),
+                               ctl_string(entry, "node"), ctl_string(entry, "text"));
+        sheet_put(s, CTL_DIM, "%s  ", time_of(entry, at));
+        if (!is_detailed) {
+                sheet_put(s, is_change ? CTL_BOLD : CTL_PLAIN, "%s", text);
+                sheet_end_line(s);
+                return;
+        }
+        sheet_wrap(s, is_change ? CTL_BOLD : CTL_PLAIN, text);
+        json_array_foreach(json_object_get(entry, "steps"), i, step)
+                draw_step(step, s);
+}
+
+void top_draw_history(const json_t *history, struct sheet *s, size_t n_max, bool is_detailed)
+{
+        const json_t *changes = json_object_get(history, "history"),
+                     *events = json_object_get(history, "events");
+        size_t n_changes = json_array_size(changes), n_events = json_array_size(events);
+
+        for (size_t n = 0; n < n_max && n_changes + n_events > 0; n++) {
+                const json_t *change = n_changes > 0 ? json_array_get(changes, n_changes - 1)
+                                                     : NULL;
+                const json_t *event = n_events > 0 ? json_array_get(events, n_events - 1) : NULL;
+
+                if (change && strcmp(ctl_string(change, "at"), ctl_string(event, "at")) >= 0) {
+                        draw_entry(change, s, is_detailed);
+                        n_changes--;
+                } else {
+                        draw_entry(event, s, is_detailed);
+                        n_events--;
+                }
+        }
+}

@@ -1,0 +1,95 @@
+/* What the files of "failoverctl top" share. They show what a member has judged, and judge nothing. */
+#pragma once
+
+#include "daemon/failoverctl/top/sheet.h"
+
+/* What the members have said last. */
+struct top_feed {
+        json_t *status; /* NULL until a member has answered */
+        json_t *history, *lag; /* of the service that is open; or NULL */
+        size_t member; /* the endpoint that they come from */
+        size_t other; /* the endpoint that was last tried in its place */
+        usec_t heard, lag_heard; /* by ctl_now() */
+        uint64_t heard_wall;
+        bool is_silent; /* the last question to @member has failed */
+        bool tries_other; /* the next question goes to another member */
+        char problem[512]; /* why it has failed */
+        char left[NAME_SIZE]; /* the member that was used before, or "" */
+};
+
+enum top_page {
+        TOP_SERVICES,
+        TOP_SERVICE,
+        TOP_HISTORY,
+        TOP_MEMBERS,
+};
+
+/* A command that waits for the user's confirmation. */
+struct top_order {
+        enum ctl_exit (*run)(struct ctl *c); /* NULL: there is none */
+        char service[NAME_SIZE], target[NAME_SIZE];
+};
+
+struct top {
+        struct ctl *ctl;
+        struct top_feed feed;
+        enum top_page page;
+        char service[NAME_SIZE]; /* that is selected or open; "": none */
+        char filter[NAME_SIZE];
+        bool is_filtering; /* keys go into the filter */
+        int scroll;
+        struct top_order order;
+        bool has_color;
+};
+
+/* feed.c */
+
+/* Asks one member, for a second at most. A key ends that at once. @service may be "". */
+void top_feed_ask(struct top_feed *f, struct ctl *c, const char *service);
+/* Forgets what belongs to one service. */
+void top_feed_close_service(struct top_feed *f);
+void top_feed_done(struct top_feed *f);
+bool top_feed_is_old(const struct top_feed *f);
+/* The problem that keeps the member from judging the cluster, or NULL. */
+const json_t *top_feed_blinding(const struct top_feed *f);
+/* The entry of @list whose @key is @value, or NULL. */
+const json_t *top_find(const json_t *list, const char *key, const char *value);
+/* The service that is selected or open, or NULL. */
+const json_t *top_service(const struct top *t);
+
+/* cluster.c */
+
+/* Local time, with the date unless it is less than a day ago. */
+const char *top_print_time(uint64_t wall, char ret[static 32]);
+void top_draw_verdict(const struct top *t, struct sheet *s);
+/* Those of @service and of the whole cluster; all of them if @service is NULL. */
+void top_draw_problems(const struct top *t, struct sheet *s, const char *service);
+void top_draw_quorum(const struct top *t, struct sheet *s);
+void top_draw_members(const struct top *t, struct sheet *s);
+
+/* services.c */
+
+/* Selects the service that is @by rows further in the filtered table. */
+void top_select(struct top *t, int by);
+/* Returns the line of the selected service. */
+int top_draw_services(const struct top *t, struct sheet *s);
+/* An amount of lag on @node, in bytes or transactions. */
+const char *top_print_lag(const json_t *node, int64_t lag, char ret[static 32]);
+
+/* service.c */
+
+void top_draw_service(const struct top *t, struct sheet *s);
+
+/* timeline.c */
+
+/* The newest @n_max entries; with @is_detailed, their whole text and the steps of each change. */
+void top_draw_history(const json_t *history, struct sheet *s, size_t n_max, bool is_detailed);
+
+/* confirm.c */
+
+/* Asks for the confirmation of ctl_switchover(), ctl_pause_service() or ctl_resume_service(). */
+void top_order_begin(struct top *t, enum ctl_exit (*run)(struct ctl *c));
+void top_order_next_target(struct top *t);
+void top_draw_order(const struct top *t, struct sheet *s);
+/* Runs the command as the command line would, on the terminal's normal screen. */
+void top_order_run(struct top *t);
