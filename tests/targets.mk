@@ -18,6 +18,9 @@ suite.e2e-redis             = $(call e2e,failover,redis) $(FAULT_TESTS) -m redis
 suite.commits               = $(call e2e,failover,commits) -s -m $(or $(DATABASE),postgres)
 env.commits                 = FAULTS=$(or $(FAULTS),100) SEED=$(or $(SEED),1)
 
+suite.e2e-page              = $(call e2e,page,page)
+suite.page-crowd            = $(call e2e,page,crowd) -s
+
 suite.e2e-agent             = $(call e2e,postgres,agent_*)
 suite.e2e-database-disk     = $(call e2e,postgres,cluster_disks)
 suite.e2e-first             = $(call e2e,postgres,first_master)
@@ -133,6 +136,13 @@ e2e-openstack:
 	$(Q)tests/cloud/unpack-openstack.sh /var/cache/failoverd-tests/openstack
 	$(Q)$(RUN_SUITE) tests/cloud/test_agent.py -m long
 	$(Q)$(env.cloud-schedules) PROVIDERS=openstack JOBS=2 $(RUN_SUITE) $(suite.cloud-schedules)
+
+# Pictures of the status page in $(BUILD)/screenshots, and the one in the README.
+.PHONY: screenshots
+screenshots: all $(BUILD)/e2e/writer
+	$(Q)tests/lib/deps.sh check chromium chromium-driver python3-selenium fonts-inter
+	$(Q)$(SCRIPT) tests/harness/init.py $(PYTHON) tests/e2e/page/screenshots.py $(BUILD)
+	$(Q)cp $(BUILD)/screenshots/readme.png docs/status-page.png
 
 machines-shell:
 	$(Q)$(SCRIPT) tests/machines/shell.py $(BUILD)

@@ -13,6 +13,7 @@ import time
 
 import environment
 import lab as laboratory
+import visit
 from expect import now, wait_for
 from lab import SERVICE, Lab
 
@@ -128,6 +129,7 @@ def interrupt_once(number, frame):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--build", default="build")
+    parser.add_argument("--stay", action="store_true", help="keep the cluster up for a look at its status page")
     options = parser.parse_args()
     signal.signal(signal.SIGINT, interrupt_once)
     for name in environment.proxies():
@@ -157,6 +159,8 @@ def main():
             (len(acks), len(missing)))
         say()
         say(lab.db1.ctl("history", SERVICE).rstrip())
+        if options.stay:
+            visit.stay(lab)
     say()
     say("%.0f s, %s" % (now() - began, "all as promised" if not failures else "NOT as promised:"))
     for failure in failures:

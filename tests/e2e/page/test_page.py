@@ -1,0 +1,234 @@
+"""The status page in Chromium, and failoverctl top in tmux. They share one lab, whose leases outlast the faults of
+these tests, so that a master changes only where a test says so."""
+
+import os
+import re
+import subprocess
+import time
+
+import pytest
+
+from expect import check, equal, kill_pids, wait_for
+from harness.labs import shared_lab
+from lab import SERVICE, VIP
+from page import browser
+from page.pagelab import SITES, PageLab, requests_of_a_page
+from page.terminal import top
+from pairlab import cut, firewall
+from storelab import ask
+
+pytestmark = pytest.mark.needs("nftables")
+in_chromium = pytest.mark.needs(*browser.PACKAGES)
+
+MARKUP = "<script>document.title = 'run'</script><img src=x onerror=alert(1)>"
+CLOCK = r"since .*\d\d:\d\d:\d\d"
+
+
+@shared_lab
+def lab(build):
+    with PageLab(build, others=["web1", "web2", "web3"], options="ttl = 30s") as lab:
+        yield lab.start_pair()
+
+
+def orders(lab):
+    return lab.status()["services"][0]
+
+
+def in_history(lab, text):
+    wait_for(text + " in the history", lambda: text in lab.witness.ctl("history", SERVICE), poll=0.2)
+
+
+@in_chromium
+def test_a_healthy_cluster_is_seen_at_a_glance(lab):
+    master, standby = lab.wait_well()
+    page = lab.browser
+    page.requests()
+    page.open(master)
+    page.sees("#verdict", "All is well")
+    page.sees("#members", "witness", "leader", "survives the loss of 1 more voter")
+    equal(len(page.texts(".services tbody tr")), 4)
+    page.element("input[type=search]").send_keys("ord")
+    page.sees("#overview h2", "1 of 4")
+    page.element(".services a", SERVICE).send_keys("\n")
+    page.sees(".facts", master.name, "Ready, to " + standby.name, "It would lose", VIP)
+    page.sees(".site", SITES[standby.name], standby.name, "asynchronous", "lag")
+    page.sees(".arrows .asynchronous")
+    page.sees(".lag", standby.name, "peak")
+    equal(page.texts(".orders"), [], "commands without credentials")
+    equal({url.split("#")[0] for url in page.requests() if not url.startswith(("about:", "data:", "chrome"))},
+          {"http://%s:4001%s" % (master.address, path) for path in ["/ui", *requests_of_a_page(SERVICE)]})
+
+    page.resize(360, 700)
+    wait_for("the page to fit a phone", lambda: page.run("return document.documentElement.scrollWidth <= 360"))
+    page.resize(1360, 900)
+
+
+@in_chromium
+def test_the_output_of_a_check_is_text(lab):
+    page = lab.open_service(lab.db1)
+    lab.check_says(MARKUP)
+    page.sees(".checks", MARKUP)
+    equal(page.texts("main script, main img"), [])
+    equal(page.run("try { document.body.innerHTML = '<b>' } catch (error) { return error.name }"), "TypeError")
+    check(any("TrustedHTML" in entry["message"] for entry in page.driver.get_log("browser")), "no policy forbids it")
+
+
+@in_chromium
+def test_a_switchover_by_click_needs_rights_and_is_audited(lab):
+    master, standby = lab.wait_well()
+    page = lab.open_service(lab.witness)
+    page.sign_in("fod.nobody.wrong")
+    page.sees("dialog .error")
+    page.click("dialog button", "Cancel", until="dialog:not([open])")
+    page.sign_in(lab.token("viewer", "read"))
+    page.sees("#account", "token viewer", "read-only")
+    equal(page.texts(".orders"), [], "commands for the role read")
+    equal(page.run("""return import('./api.js').then(api => api.ask('services/orders/pause', {method: 'POST'}))
+                          .catch(error => error.status)"""), 403)
+    page.element("#account button", "Sign out").send_keys("\n")
+    page.sign_in(lab.token("alice", "operate"))
+
+    def command(label, *confirmation):
+        page.click(".orders button", label, until="dialog[open]")
+        page.sees("dialog", *confirmation)
+        page.click("dialog .primary", until="dialog [role]")
+        page.sees("dialog", "Done")
+        page.click("dialog button", "Close", until="dialog:not([open])")
+
+    command("Pause", "no node takes over")
+    page.sees("#problems", "paused", "esume")
+    command("Resume", "start again")
+    lab.wait_well()
+    command("Switch over", "From " + master.name, "Switch over to " + standby.name, "Expected loss: none")
+    page.sees(".facts .master", standby.name)
+    page.click("#history summary", "Switchover to " + standby.name, until="#history [open]")
+    page.sees(".steps", "Demote " + master.name, "Promote " + standby.name)
+    in_history(lab, "token alice from 10.77.0.60: POST /v1/services/orders/switchover to=%s: accepted" % standby.name)
+
+
+@in_chromium
+def test_another_site_cannot_send_a_command(lab):
+    """To the browser, another member is another site. Its /version has no policy that would stop the request."""
+    token, url = lab.token("bob", "operate"), "http://%s:4001/v1/services/orders/pause" % lab.witness.address
+    page = lab.browser
+    page.open(lab.db1, "/version")
+    send = "return fetch(arguments[0], {method: 'POST', ...arguments[1]}).then(r => r.type, error => error.name)"
+    headers = {"Authorization": "Bearer " + token, "X-Failoverd-Page": "1"}
+    equal(page.run(send, url, {"headers": headers}), "TypeError")
+    check(any("CORS" in entry["message"] for entry in page.driver.get_log("browser")), "the browser has not refused")
+    equal(page.run(send, url, {"headers": headers, "mode": "no-cors", "credentials": "include"}), "opaque")
+    in_history(lab, "web pages of other sites may not send commands")
+
+    def status_for_root(*headers):
+        return subprocess.check_output(lab.witness.inside(
+            "curl", "-so", "/dev/null", "-w", "%{http_code}", "-XPOST", *("-H" + h for h in headers), url), text=True)
+
+    equal(status_for_root("X-Failoverd-Page: 1"), "403", "a page in the browser of root")
+    equal(status_for_root("Origin: http://other", "Authorization: Bearer " + token), "403", "stored credentials")
+    equal(orders(lab)["paused"], False)
+
+
+@in_chromium
+def test_a_failover_opens_into_its_steps_and_losses(lab):
+    master, standby = lab.wait_well()
+    page = lab.open_service(lab.witness)
+    page.sees(".facts .master", master.name)
+    firewall(standby, "input tcp sport 5432 drop")
+    master.sql("INSERT INTO ledger (n) VALUES (%d)" % time.time_ns())
+    kill_pids([master.postmaster()])
+    page.sees(".facts .master", standby.name)
+    firewall(standby)
+    page.click("#history summary", "Failover to " + standby.name, until="#history [open]")
+    steps = page.sees(".steps", "Acquire lease", "Promote " + standby.name, "Address add")
+    check(re.search(r"Promote \w+\s+[\d.]+ m?s", steps), steps)
+    page.sees("#history [open] .opened .lost", master.name, "1 transaction lost", "ledger")
+    page.sees("#verdict", "All is well")
+
+
+@in_chromium
+def test_a_blip_comes_and_goes(lab):
+    master, _ = lab.wait_well()
+    epoch = orders(lab)["epoch"]
+    page = lab.open_service(lab.witness)
+    page.sees("#verdict", "All is well")
+    master.isolate()
+    page.sees("#problems [data-code^=member_]", master.name)
+    master.heal()
+    page.sees("#verdict", "All is well")
+    page.sees(".facts .master", master.name, "epoch %d" % epoch)
+
+
+@in_chromium
+def test_old_data_never_look_current(lab):
+    lab.wait_well()
+    page = lab.open_service(lab.witness)
+
+    def admits(words):
+        verdict = page.sees("#verdict", words)
+        check(re.search(CLOCK, verdict) and "db1" in verdict, verdict)
+        equal(page.texts(".service .mark.ok"), [], "signs that all is well")
+        page.sees(".facts", "Last known master", "Unknown")
+
+    page.sees("#verdict", "All is well")
+    cut(lab.witness, lab.db1, lab.db2)
+    admits("witness has had no quorum")
+    firewall(lab.witness)
+    page.sees("#verdict", "All is well")
+
+    lab.witness.isolate()  # the connection stays open, and nothing arrives
+    admits("No contact with witness")
+    lab.witness.heal()
+    page.sees("#verdict", "All is well")
+
+
+@in_chromium
+def test_the_page_needs_the_role_read(lab):
+    token = lab.token("carol", "read")
+    lab.witness.ctl("auth", "enable")
+    wait_for("a refusal", lambda: ask(lab.witness.address, "GET", "/v1/status")[0] == 401, poll=0.1)
+    equal(ask(lab.witness.address, "GET", "/v1/live")[0], 401)
+    page = lab.open_service(lab.witness)
+    page.sees("#verdict", "Sign in")
+    page.sign_in(token)
+    page.sees(".facts", VIP)
+    lab.witness.ctl("token", "remove", "carol")
+    page.sees("#verdict", "Sign in")
+    equal(page.texts(".card"), [])
+    lab.witness.ctl("auth", "disable")
+    wait_for("all to let us in", lambda: all("raft" in lab.status(node) for node in lab.nodes.values()), poll=0.1)
+
+
+@pytest.mark.needs("tmux")
+def test_top_shows_a_switchover_that_it_has_ordered(lab):
+    master, standby = lab.wait_well()
+    with top(*lab.witness.inside(lab.build + "/failoverctl", "-c", lab.witness.conf)) as terminal:
+        terminal.sees("All is well", SERVICE, "web3")
+        terminal.press("/", "ord", "Enter")
+        terminal.sees("Filter: ord", SERVICE, without="web3")
+        terminal.press("Enter")
+        terminal.sees("All is well", "master " + master.name, "would work, to " + standby.name, "would lose",
+                      SITES[standby.name], "<--async-- " + master.name, "Lag, 1 h", "3 of 3 up", "History")
+        terminal.press("s")
+        terminal.sees("from %s to %s?" % (master.name, standby.name), "Expected loss: none")
+        terminal.press("y")
+        terminal.sees("done: %s is the master" % standby.name, "Press Enter")
+        terminal.press("Enter")
+        terminal.sees("master " + standby.name)
+        terminal.press("h")
+        terminal.sees("History of", standby.name + " is master after", "promote", "demote")
+        terminal.press("q")
+        terminal.sees("exit status 0")
+
+
+@pytest.mark.needs("tmux")
+def test_top_moves_to_another_member(lab):
+    """It is given one member, and learns of the others."""
+    lab.wait_well()
+    with top(os.path.join(lab.build, "failoverctl"), "--endpoint", lab.witness.address) as terminal:
+        terminal.sees("All is well")
+        lab.witness.die()
+        terminal.press("m")
+        terminal.sees("as db", "moved from", "2 of 3 up", "cannot fail over")
+        for node in lab.databases():
+            node.isolate()
+        check(re.search(CLOCK, terminal.sees("NO ANSWER")), "since when")
