@@ -7,7 +7,7 @@ import { card, disclosure, fields } from "./widgets.js";
 
 const PAGE = 10;
 const FAILOVERS = ["check", "unhealthy", "address", "released", "expired", "unknown"];
-const CAUSES = { handover: "Switchover to", first: "First master:", restart: "Restart on", undone: "Switchover undone on" };
+const CAUSES = { handover: "Switchover to", first: "Started on", restart: "Restart on", undone: "Switchover undone on" };
 const KINDS = { order: "Command", lost: "Lost transactions", "refused-tls": "Refused TLS" };
 
 let limit = PAGE;
@@ -60,11 +60,11 @@ function item(entry, namesService) {
     : `${KINDS[entry.kind] ?? words(entry.kind)} on ${entry.node}`;
   const summary = [
     h("span", { class: "headline" },
-      h("strong", {}, title),
+      h("strong", {}, namesService && entry.service && `${entry.service} · `, title),
       entry.took_ms > 0 && h("span", { class: "tag" }, duration(entry.took_ms)),
       entry.losses?.length > 0 && h("span", { class: "tag lost" }, "data lost"),
       h("time", { class: "quiet", datetime: entry.at }, time(entry.at))),
-    h("span", { class: "quiet" }, namesService && entry.service && `${entry.service}: `, entry.text),
+    h("span", { class: "quiet" }, entry.text),
   ];
   const content = () => (isChange ? changeDetails(entry) : h("div", { class: "opened" }, fields(entry.details)));
   return h("li", { "data-key": keyOf(entry), class: isFailover ? "change failover" : isChange ? "change" : "event" },

@@ -20,6 +20,9 @@ function matches({ service, problems }) {
     filter.text.toLowerCase().split(" ").every(word => text.includes(word));
 }
 
+// Services that need attention come first. A notice passes too quickly to move a row for it.
+const urgency = ({ problems }) => ["warning", "critical"].indexOf(worstOf(problems));
+
 function row({ service, problems }) {
   const [address, ...others] = addressesOf(service);
   return {
@@ -40,7 +43,7 @@ export function overview(status) {
   const rows = status.services
     .map(service => ({ service, problems: status.problems.filter(p => p.service === service.name).sort(bySeverity) }))
     .filter(matches)
-    .sort((a, b) => a.service.name.localeCompare(b.service.name, "en", { numeric: true }));
+    .sort((a, b) => urgency(b) - urgency(a) || a.service.name.localeCompare(b.service.name, "en", { numeric: true }));
   return h("section", { id: "overview", "data-key": "overview", class: "card judged" },
     h("header", {},
       h("h2", {}, "Services ", h("span", { class: "quiet" }, `${rows.length} of ${status.services.length}`)),
