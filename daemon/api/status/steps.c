@@ -34,7 +34,7 @@ static const char *wait_name(enum failover_state state)
         }
 }
 
-static json_t *finish(struct steps *s, uint64_t released)
+static json_t *finish(struct steps *s, const char *key, uint64_t epoch)
 {
         json_t *list = json_array();
 
@@ -45,8 +45,7 @@ static json_t *finish(struct steps *s, uint64_t released)
                                         (json_int_t)(step->took / USEC_PER_MSEC), "ok", step->ok));
         s->n = 0;
         s->releasing = 0;
-        return json_pack("{s:o*, s:o}", "released",
-                         released ? json_integer((json_int_t)released) : NULL, "steps", list);
+        return json_pack("{s:I, s:o}", key, (json_int_t)epoch, "steps", list);
 }
 
 static json_t *note_move(struct steps *s, const struct node_note *note, struct steps_moment at)
@@ -63,7 +62,9 @@ static json_t *note_move(struct steps *s, const struct node_note *note, struct s
         }
         if (note->state_to == FAILOVER_MASTER)
                 s->releasing = 0;
-        return note->state_to == FAILOVER_STANDBY && s->releasing ? finish(s, s->releasing) : NULL;
+        return note->state_to == FAILOVER_STANDBY && s->releasing
+                       ? finish(s, "released", s->releasing)
+                       : NULL;
 }
 
 /* For a standby, a change begins with the last renewal of the lease, or with its release. */
@@ -94,7 +95,7 @@ json_t *steps_note(struct steps *s, const struct node_note *note, struct steps_m
         case NODE_NOTE_MOVED:
                 return note_move(s, note, at);
         case NODE_NOTE_FAILOVER:
-                return note->is_change ? finish(s, 0) : NULL;
+                return note->is_change ? finish(s, "acquired", note->epoch) : NULL;
         default:
                 return NULL;
         }
@@ -125,18 +126,23 @@ char *steps_describe(const json_t *details)
         return (char *)b.bytes;
 }
 
-static bool agree_on(const char *key, const json_t *a, const json_t *b)
+static const char *time_of(const json_t *entry)
 {
-        return json_equal(json_object_get(a, key), json_object_get(b, key));
+        const char *at = json_string_value(json_object_get(entry, "at"));
+
+        return at ? at : "";
 }
 
+/* A restart in place keeps the epoch, so several changes can have the same one. */
 static bool is_about(const json_t *event, const json_t *changes, size_t i)
 {
-        json_int_t released = number_at(json_object_get(event, "details"), "released");
-        const json_t *change = json_array_get(changes, i);
+        const json_t *details = json_object_get(event, "details"),
+                     *change = json_array_get(changes, i);
+        json_int_t released = number_at(details, "released");
 
         if (released == 0)
-                return agree_on("at", event, change) && agree_on("node", event, change);
+                return number_at(change, "epoch") == number_at(details, "acquired") &&
+                       strcmp(time_of(change), time_of(event)) <= 0;
         return i > 0 && number_at(json_array_get(changes, i - 1), "epoch") == released &&
                number_at(change, "epoch") != released;
 }

@@ -4,7 +4,7 @@
  *
  *      { "released": EPOCH, "steps": [ { "name", "at_ms", "took_ms", "ok" } ] }
  *
- * Only the old master writes "released". The new master's event has the time of the change.
+ * The new master writes "acquired" in place of "released", just after it has recorded the change.
  */
 #pragma once
 

@@ -123,8 +123,9 @@ static void a_takeover_begins_with_the_last_renewal(void **state)
         assert_null(move(&s, 9004, FAILOVER_CAMPAIGNING, FAILOVER_PROMOTING));
         assert_null(note(&s, 9005, (struct node_note){ .type = NODE_NOTE_FAILOVER }));
         assert_null(move(&s, 9020, FAILOVER_PROMOTING, FAILOVER_MASTER));
-        expect(note(&s, 9020, (struct node_note){ NODE_NOTE_FAILOVER, .is_change = true }),
-               "{'steps':[{'name':'freeze','at_ms':7990,'took_ms':10,'ok':true},"
+        expect(note(&s, 9020,
+                    (struct node_note){ NODE_NOTE_FAILOVER, .epoch = 9, .is_change = true }),
+               "{'acquired':9,'steps':[{'name':'freeze','at_ms':7990,'took_ms':10,'ok':true},"
                "{'name':'lease_expiry','at_ms':6000,'took_ms':3000,'ok':true},"
                "{'name':'acquire_lease','at_ms':9000,'took_ms':4,'ok':true}]}");
 }
@@ -156,15 +157,16 @@ static void steps_go_to_their_own_change(void **state)
         json_t *changes = parse("[{'epoch':5,'node':'a','at':'1'},{'epoch':5,'node':'a','at':'2'},"
                                 "{'epoch':9,'node':'b','at':'3'}]");
         json_t *events = parse(
-                "[{'node':'b','at':'3','details':{'steps':[{'at_ms':2}]}},"
+                "[{'node':'b','at':'4','details':{'acquired':9,'steps':[{'at_ms':2}]}},"
                 "{'node':'a','at':'4','details':{'released':5,'steps':[{'at_ms':1}]}},"
                 "{'node':'b','at':'5','details':{'released':9,'steps':[{'at_ms':3}]}},"
-                "{'node':'b','at':'1','details':{'steps':[{'at_ms':4}]}},{'node':'a','at':'2'}]");
+                "{'node':'a','at':'1','details':{'acquired':5,'steps':[{'at_ms':4}]}},{'node':'a','at':'2'}]");
 
         (void)state;
         steps_attach(changes, events);
         expect(changes,
-               "[{'epoch':5,'node':'a','at':'1'},{'epoch':5,'node':'a','at':'2'},"
+               "[{'epoch':5,'node':'a','at':'1','steps':[{'at_ms':4,'node':'a'}]},"
+               "{'epoch':5,'node':'a','at':'2'},"
                "{'epoch':9,'node':'b','at':'3','steps':[{'at_ms':1,'node':'a'},{'at_ms':2,'node':'b'}]}]");
         json_decref(events);
 }

@@ -23,7 +23,7 @@ export function lossOf({ possible_loss: loss }) {
   if (!loss.eligible && (loss.amount === 0 || loss.promised)) {
     return { title: "Unknown", text: `${loss.node} cannot take over now` };
   }
-  if (loss.promised) return { title: "Nothing", text: `${loss.node} has every commit` };
+  if (loss.promised) return { title: "Nothing", text: "that was acknowledged" };
   return {
     title: amount(loss.amount, loss.unit),
     text: `${loss.ms ? `${duration(loss.ms)} of writes, ` : ""}by ${loss.node}'s last report`,
