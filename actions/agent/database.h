@@ -110,8 +110,9 @@ struct database {
 
         /* --- Proofs (proofs.h) */
 
-        work_job *probe_credentials; /* logs in to order.primary, the standby's upstream */
-        work_job *probe_standbys; /* on the master: logs in to each standby that streams from it */
+        work_job *try_login; /* has a standby of order.primary all the access that it needs? */
+        /* On the master. Sets @ret[i] if member i of the settings streams from it. */
+        int (*find_streaming)(struct work *w, bool *ret);
 
         /* --- The disk (disk.h) */
 

@@ -142,7 +142,9 @@ static void prepare_login(struct agent *a, struct work_order *order, struct deta
 
 static int log_in(struct work *w)
 {
-        return w->database->probe_credentials(w);
+        work_prove(w, PROOF_CREDENTIALS, w->database->try_login(w),
+                   "this standby can log in to the master, to replicate and to rejoin");
+        return 0;
 }
 
 const struct task_kind credentials_probe = {
@@ -155,9 +157,29 @@ const struct task_kind credentials_probe = {
         .on_done = proofs_take,
 };
 
+/* A standby that does not stream has a problem of its own, and may well be closed. */
 static int visit_standbys(struct work *w)
 {
-        return w->database->probe_standbys(w);
+        const struct settings *s = w->settings;
+        bool streams[MEMBERS_MAX] = { false };
+        unsigned n_tried = 0;
+        int r = w->database->find_streaming(w, streams);
+
+        if (r < 0)
+                return r;
+        for (size_t i = 0; r == 0 && i < s->n_members; i++) {
+                if (&s->members[i] == settings_self(s) || !streams[i])
+                        continue;
+                w->order.primary = s->members[i];
+                r = w->database->try_login(w);
+                n_tried++;
+        }
+        work_prove(w, PROOF_STANDBYS, r,
+                   n_tried > 0 ? "the master can log in to each standby that streams from it"
+                               : "the last probe found no member among the streaming standbys");
+        if (n_tried == 0)
+                w->proofs[PROOF_STANDBYS].state = PROOF_UNPROVED;
+        return 0;
 }
 
 static bool may_visit_standbys(const struct agent *a)

@@ -35,5 +35,5 @@ json_t *proofs_json(struct agent *a);
 bool proofs_may_probe(const struct agent *a);
 void proofs_take(struct agent *a, struct task *t, const struct work_result *result);
 
-/* The rows that run the database's probe_credentials and probe_standbys. */
+/* The rows that run the database's try_login and find_streaming. */
 extern const struct task_kind credentials_probe, standbys_probe;

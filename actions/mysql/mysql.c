@@ -198,8 +198,8 @@ const struct database mysql = {
         .grants = work_grants,
         .preflight = work_preflight,
 
-        .probe_credentials = work_probe_credentials,
-        .probe_standbys = work_probe_standbys,
+        .try_login = work_try_login,
+        .find_streaming = work_find_streaming,
         .more_proofs = 1U << PROOF_STANDBYS | 1U << PROOF_RECEIVER,
 
         .log_name = "the binary log",

@@ -171,8 +171,8 @@ const struct database postgres = {
         .grants = work_grants,
         .preflight = work_preflight,
 
-        .probe_credentials = work_probe_credentials,
-        .probe_standbys = work_probe_standbys,
+        .try_login = work_try_login,
+        .find_streaming = work_find_streaming,
 
         .log_name = "pg_wal",
         .scratch_name = "pgsql_tmp.failoverd",

@@ -62,8 +62,8 @@ work_job work_follow; /* replicates from order.primary, if that has all that is 
 work_job work_unfreeze; /* receives again, from the same one */
 work_job work_synchronize; /* keeps it to the order of synchronous replication */
 work_job work_probe_server; /* PROOF_SETTINGS, and on a standby PROOF_PROMOTION */
-work_job work_probe_credentials; /* PROOF_CREDENTIALS, at order.primary */
-work_job work_probe_standbys; /* PROOF_STANDBYS */
+work_job work_try_login; /* at order.primary, as its standby */
+int work_find_streaming(struct work *w, bool *ret); /* see struct database */
 work_job work_settle; /* what a new master has time for: accounts of the members, events */
 work_job work_keep_settled; /* the same later: what an administrator has changed since counts */
 work_job work_evidence; /* saves the transactions that order.primary does not have */

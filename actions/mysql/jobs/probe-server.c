@@ -136,22 +136,14 @@ int work_probe_server(struct work *w)
         return 0;
 }
 
-/* What a standby of @source needs. */
-static int check_login(struct work *w, const struct member *source)
+int work_try_login(struct work *w)
 {
         _cleanup_(sql_closep) MYSQL *m = NULL;
-        int r = sql_probe_member(w, source, &m);
+        int r = sql_probe_member(w, &w->order.primary, &m);
 
         return r < 0 ? r
                      : check_rights(w, m, sql_dialect(m)->rights->members,
                                     w->settings->replication_user);
-}
-
-int work_probe_credentials(struct work *w)
-{
-        work_prove(w, PROOF_CREDENTIALS, check_login(w, &w->order.primary),
-                   "this standby can log in to the master, and may replicate and copy");
-        return 0;
 }
 
 /* The server lists a client by its name, unless it has skip_name_resolve. */
@@ -202,26 +194,12 @@ static int list_receivers(struct work *w, MYSQL_RES **ret)
                                ret);
 }
 
-/* A standby that does not stream has a problem of its own, and may well be closed. */
-int work_probe_standbys(struct work *w)
+int work_find_streaming(struct work *w, bool *ret)
 {
-        const struct settings *s = w->settings;
         _cleanup_(sql_freep) MYSQL_RES *hosts = NULL;
-        unsigned n_tried = 0;
         int r = list_receivers(w, &hosts);
 
-        if (r < 0)
-                return r;
-        for (size_t i = 0; r == 0 && i < s->n_members; i++) {
-                if (&s->members[i] == settings_self(s) || !lists(hosts, &s->members[i]))
-                        continue;
-                r = check_login(w, &s->members[i]);
-                n_tried++;
-        }
-        work_prove(w, PROOF_STANDBYS, r,
-                   n_tried > 0 ? "the master can log in to each standby that streams from it"
-                               : "no standby streams from a member's address");
-        if (n_tried == 0)
-                w->proofs[PROOF_STANDBYS].state = PROOF_UNPROVED;
-        return 0;
+        for (size_t i = 0; r == 0 && i < w->settings->n_members; i++)
+                ret[i] = lists(hosts, &w->settings->members[i]);
+        return r;
 }

@@ -93,8 +93,8 @@ work_job work_synchronize; /* sets whom commits wait for */
 work_job work_fitness; /* whether a running standby could take over */
 work_job work_probe_commit; /* PROOF_COMMIT */
 work_job work_probe_server; /* PROOF_SETTINGS, and on a standby PROOF_PROMOTION */
-work_job work_probe_credentials; /* PROOF_CREDENTIALS, at order.primary */
-work_job work_probe_standbys; /* PROOF_STANDBYS */
+work_job work_try_login; /* at order.primary, as its standby */
+int work_find_streaming(struct work *w, bool *ret); /* see struct database */
 work_job work_limits; /* only whether its settings are enough */
 work_job work_hidden_limits; /* whether a primary that others have started has what the files say */
 work_job work_lost; /* tells which transactions the running standby has and order.primary has not */

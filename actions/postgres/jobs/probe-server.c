@@ -209,19 +209,11 @@ static int check_rewind_rights(struct work *w)
                          w->settings->replication_user, w->order.primary.name);
 }
 
-/* What a standby of order.primary needs. */
-static int check_logins(struct work *w)
+int work_try_login(struct work *w)
 {
         int r = source_try_replication(w);
 
         return r < 0 ? r : check_rewind_rights(w);
-}
-
-int work_probe_credentials(struct work *w)
-{
-        work_prove(w, PROOF_CREDENTIALS, check_logins(w),
-                   "this standby can log in to the master for replication and for pg_rewind");
-        return 0;
 }
 
 static bool lists(const PGresult *names, const char *name)
@@ -232,34 +224,18 @@ static bool lists(const PGresult *names, const char *name)
         return false;
 }
 
-/* A standby that does not stream has a problem of its own, and may well be closed. */
-int work_probe_standbys(struct work *w)
+int work_find_streaming(struct work *w, bool *ret)
 {
-        const struct settings *s = w->settings;
         _cleanup_(finishp) PGconn *conn = NULL;
         _cleanup_(clearp) PGresult *streaming = NULL;
-        unsigned n_tried = 0;
-        int r;
+        int r = work_connect_locally(w, NULL, NULL, &conn);
 
-        r = work_connect_locally(w, NULL, NULL, &conn);
         if (r < 0)
                 return r;
         streaming = PQexec(conn, streaming_sql);
         if (PQresultStatus(streaming) != PGRES_TUPLES_OK)
                 return work_fail(w, "%s", PQerrorMessage(conn));
-        PQfinish(TAKE_PTR(conn));
-
-        for (size_t i = 0; r == 0 && i < s->n_members; i++) {
-                if (&s->members[i] == settings_self(s) || !lists(streaming, s->members[i].name))
-                        continue;
-                w->order.primary = s->members[i];
-                r = check_logins(w);
-                n_tried++;
-        }
-        work_prove(w, PROOF_STANDBYS, r,
-                   n_tried > 0 ? "the master can log in to each standby that streams from it"
-                               : "no standby streams from the master");
-        if (n_tried == 0)
-                w->proofs[PROOF_STANDBYS].state = PROOF_UNPROVED;
+        for (size_t i = 0; i < w->settings->n_members; i++)
+                ret[i] = lists(streaming, w->settings->members[i].name);
         return 0;
 }
