@@ -29,6 +29,7 @@ class Node(lab.Node):
     user = "mysql"
     programs = ("mariadbd", "mysqld")
     options = OPTIONS
+    is_mysql = False
 
     def configure(self):
         super().configure()

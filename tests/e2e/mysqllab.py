@@ -14,6 +14,7 @@ performance_schema_events_statements_history_long_size = 0
 
 class Node(marialab.Node):
     options = mysqls.OPTIONS + "skip_name_resolve = ON\n" + SMALL
+    is_mysql = True
 
     def write_by_force(self, statement):
         self.sql("SET GLOBAL super_read_only = OFF; %s; SET GLOBAL super_read_only = ON" % statement)

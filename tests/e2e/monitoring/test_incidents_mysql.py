@@ -8,11 +8,12 @@ import os
 import pytest
 
 from databases import lab_class  # noqa: F401
-from expect import check, equal, run, wait_for
+from expect import check, equal, wait_for
 from harness.labs import shared_lab
 from harness.selection import databases
 from lab import SERVICE
 from monitoring.incidents import POLL, added, get, live_through, table, wait_commits_wait, wait_quiet
+from pairlab import firewall
 
 pytestmark = pytest.mark.needs("curl")
 
@@ -33,16 +34,12 @@ def locked(node, statement):
     node.sql("KILL " + session)
 
 
-def is_mysql(node):
-    return "MariaDB" not in node.sql("SELECT version()")
-
-
 @contextlib.contextmanager
 def thread_stopped(node, state):
     """The one thread of the server that is in this state. A signal would stop them all."""
     seize, interrupt, detach, all_children = 0x4206, 0x4207, 17, 0x40000000
     question = ("SELECT thread_os_id FROM performance_schema.threads WHERE processlist_state LIKE '%s'"
-                if is_mysql(node) else "SELECT tid FROM information_schema.processlist WHERE state LIKE '%s'")
+                if node.is_mysql else "SELECT tid FROM information_schema.processlist WHERE state LIKE '%s'")
     thread = int(wait_for("the thread", lambda: node.sql(question % state), poll=POLL))
 
     def ptrace(request):
@@ -57,17 +54,8 @@ def thread_stopped(node, state):
         ptrace(detach)
 
 
-@contextlib.contextmanager
-def dropped(node, rule):
-    """Packets that arrive at the node."""
-    run(*node.inside("nft", "add table ip cut; add chain ip cut input { type filter hook input priority 0; };"
-                     " add rule ip cut input %s drop" % rule))
-    yield
-    run(*node.inside("nft", "delete table ip cut"))
-
-
 def change_source(standby, option, value):
-    change = "CHANGE REPLICATION SOURCE TO source" if is_mysql(standby) else "CHANGE MASTER TO master"
+    change = "CHANGE REPLICATION SOURCE TO source" if standby.is_mysql else "CHANGE MASTER TO master"
     standby.sql("STOP REPLICA; %s_%s = %s; START REPLICA" % (change, option, value))
 
 
@@ -75,7 +63,7 @@ def change_source(standby, option, value):
 def patient(standby):
     """With the servers' own default, the receiver does not give up a silent connection for a minute."""
     def set_timeout(seconds):
-        standby.sql("SET GLOBAL %s_net_timeout = %d" % ("replica" if is_mysql(standby) else "slave", seconds))
+        standby.sql("SET GLOBAL %s_net_timeout = %d" % ("replica" if standby.is_mysql else "slave", seconds))
         change_source(standby, "heartbeat_period", 1)
 
     set_timeout(60)
@@ -132,8 +120,9 @@ def applier_is_stopped(lab, master, standby):
 
 
 def standbys_port_is_closed(lab, master, standby):
-    with dropped(standby, "tcp dport 3306"):
-        yield
+    firewall(standby, "input tcp dport 3306 drop")
+    yield
+    firewall(standby)
 
 
 def standby_is_delayed(lab, master, standby):
@@ -154,18 +143,21 @@ def receiver_of_an_idle_pair_hangs(lab, master, standby):
 
 
 def idle_masters_packets_are_lost(lab, master, standby):
-    with dropped(standby, "ip saddr %s tcp sport 3306" % master.address):
-        yield
+    firewall(standby, "input ip saddr %s tcp sport 3306 drop" % master.address)
+    yield
+    firewall(standby)
 
 
 def idle_standbys_packets_are_lost(lab, master, standby):
     """The master's heartbeats stop too, because TCP gets no acknowledgement for them."""
-    with patient(standby), dropped(master, "ip saddr %s tcp dport 3306" % standby.address):
+    with patient(standby):
+        firewall(master, "input ip saddr %s tcp dport 3306 drop" % standby.address)
         yield
+        firewall(master)
 
 
 def standby_filters_a_database(lab, master, standby):
-    change = ("CHANGE REPLICATION FILTER replicate_ignore_db = (%s)" if is_mysql(standby) else
+    change = ("CHANGE REPLICATION FILTER replicate_ignore_db = (%s)" if standby.is_mysql else
               "SET GLOBAL replicate_ignore_db = '%s'")
     standby.sql("STOP REPLICA; %s; START REPLICA" % (change % "shop"))
     yield
@@ -213,7 +205,7 @@ def test_standby_without_heartbeats_is_unproved(lab):
     master, standby = lab.wait_whole()
     change_source(standby, "heartbeat_period", 0)
     standby.sql("SET GLOBAL %s_net_timeout = 60; STOP REPLICA; START REPLICA"
-                % ("replica" if is_mysql(standby) else "slave"))
+                % ("replica" if standby.is_mysql else "slave"))
     wait_for("no proof", lambda: evidence(master, "receiver") == "unproved", poll=POLL)
     standby.ctl("restart", SERVICE)
     wait_quiet(master)
