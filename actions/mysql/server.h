@@ -10,6 +10,7 @@
 #include "actions/mysql/tasks/admin-port.h"
 #include "actions/mysql/tasks/filtered.h"
 #include "actions/mysql/tasks/jam.h"
+#include "actions/mysql/tasks/links.h"
 #include "actions/mysql/tasks/log-filter.h"
 #include "actions/mysql/tasks/login.h"
 #include "actions/mysql/tasks/probe.h"
@@ -34,6 +35,7 @@ struct server {
         struct pulse pulse;
         struct login login;
         struct probe probe;
+        struct links links;
         struct veto veto;
         struct jam jam;
         struct log_filter log_filter;

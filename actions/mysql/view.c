@@ -133,12 +133,14 @@ static void on_waiting(MYSQL_RES *result, int error, const char *why, void *user
         MYSQL_ROW row;
 
         while (result && (row = mysql_fetch_row(result)) && row[0] && row[1])
-                if (strstr(row[0], "_clients"))
-                        v->lacks_standby = strtoul(row[1], NULL, 10) < a->sync.found.number;
-                else if (strstr(row[0], "_status"))
+                if (strstr(row[0], "_clients")) {
+                        v->has_counted = true;
+                        v->n_standbys = strtoul(row[1], NULL, 10);
+                } else if (strstr(row[0], "_status")) {
                         v->is_semi_sync = strcmp(row[1], "ON") == 0;
-                else
+                } else {
                         v->waits_for_standby |= strtoul(row[1], NULL, 10) > 0;
+                }
         finish(a, error == -EPROTO ? 0 : error, why);
 }
 

@@ -35,7 +35,8 @@ struct view {
         char log_index[PATH_SIZE];
         /* a commit does, to be confirmed; asked only while nothing is committed */
         bool waits_for_standby;
-        bool lacks_standby; /* the next commit would wait; asked only then, too */
+        bool has_counted; /* the semi-synchronous standbys; asked only then, too */
+        unsigned long n_standbys;
         bool is_semi_sync; /* commits need an acknowledgement; asked only then, too */
         bool wants_copy; /* another member, of this server */
         const char *filter; /* by which it does not apply all that comes; or NULL */

@@ -5,6 +5,7 @@
 
 #include "actions/agent/cluster.h"
 #include "actions/agent/work.h"
+#include "actions/mysql/acks.h"
 #include "actions/mysql/own-settings.h"
 #include "actions/mysql/session.h"
 #include "election/base/gtid.h"
@@ -41,6 +42,7 @@ struct findings {
         struct gtid_set gtids; /* of a clean or flushed one: all transactions of its binary log */
         unsigned long max_connections; /* see jam.h */
         uint32_t good_files; /* the checksum of option files that were found to load, or 0 */
+        struct acks_sample acks;
         struct admin_login admin;
         char log_filter[NAME_SIZE]; /* see log-filter.h */
         char copy_warning[TEXT_SIZE]; /* why no clone could be sent or received; or empty */

@@ -135,18 +135,23 @@ static bool is_late(struct instant begun)
 
 /*
  * Our write does not pass through semi-synchronous replication, since it is not in the binary log.
- * Only the commits of clients show that acknowledgements arrive.
+ * Only the commits of clients show that acknowledgements arrive. The last result stands until a
+ * sample has seen the last of them.
  */
 static void note_write(struct agent *a)
 {
-        struct instant stale = instant_after(a->server->probe.advanced, PROOF_COMMIT_INTERVAL);
+        const struct links *l = &a->server->links;
 
         if (!a->server->view.is_semi_sync)
                 proof_pass(a, PROOF_COMMIT, "a test write committed, outside of the binary log");
-        else if (instant_reached(stale, clock_now()))
+        else if (l->acks.is_proved)
+                proof_pass(a, PROOF_COMMIT,
+                           "a test write committed, and the present replication connections have "
+                           "acknowledged a client's commit");
+        else if (l->sampled.usec > a->server->probe.advanced.usec)
                 proof_skip(a, PROOF_COMMIT,
-                           "no client commits, so no acknowledgement is tested; a test write "
-                           "committed locally, and semi-synchronous standbys are connected");
+                           "no acknowledgement was seen on the present replication connections; "
+                           "the next commit of a client will test them");
 }
 
 void probe_prove(struct agent *a)
@@ -158,10 +163,12 @@ void probe_prove(struct agent *a)
 
         if (has_advanced)
                 p->advanced = v->asked;
+        if (v->has_counted)
+                links_count(a, v->is_semi_sync ? v->n_standbys : 0);
         if (v->waits_for_standby)
                 proof_commit_waits(a, COMMIT_WAIT_STANDBY,
                                    "no semi-synchronous standby acknowledges them");
-        else if (v->lacks_standby)
+        else if (v->has_counted && v->n_standbys < a->sync.found.number)
                 proof_commit_waits(a, COMMIT_WAIT_STANDBY,
                                    "too few semi-synchronous standbys are connected");
         else if (has_advanced)

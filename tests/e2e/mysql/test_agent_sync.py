@@ -1,5 +1,6 @@
 """Under an order of synchronous replication no commit is acknowledged that no standby has, and none waits in vain."""
 
+import itertools
 import os
 import signal
 from pathlib import Path
@@ -81,16 +82,27 @@ def test_repeated_acknowledgements_count_once_for_each_standby(w):
 
 
 @databases(long=["mariadb", "mysql"])
-def test_only_a_clients_commit_proves_that_acknowledgements_arrive(w):
-    def state():
-        return a1.status()["proofs"]["commit"]["state"]
+def test_a_clients_commit_proves_acknowledgements_until_the_standby_reconnects(w):
+    def proof():
+        return a1.status()["proofs"]["commit"]
 
-    one, a1, _, a2 = w.pair()
+    def is_proved_while_idle():
+        """A commit that comes before the first sample of a new link does not count."""
+        if proof()["state"] == "unproved":
+            one.sql("REPLACE INTO test.t VALUES (%d)" % next(numbers))
+        return "have acknowledged" in proof()["text"]
+
+    numbers = itertools.count(1)
+    one, a1, two, a2 = w.pair()
     order(a2, STRICT)
     order(a1, STRICT)
-    wait_for("no proof", lambda: state() == "unproved")
-    one.sql("INSERT INTO test.t VALUES (1)")
-    wait_for("a proof", lambda: state() == "passed")
+    wait_for("no proof", lambda: proof()["state"] == "unproved")
+    wait_for("a proof", is_proved_while_idle, poll=POLL)
+    since = proof()["at"]
+    wait_for("two more samples", lambda: proof()["at"] > since + 9000000, poll=POLL)
+    assert proof()["state"] == "passed"
+    two.sql("STOP REPLICA IO_THREAD; START REPLICA IO_THREAD")
+    wait_for("the end of the proof", lambda: proof()["state"] == "unproved")
 
 
 @on_both
