@@ -44,6 +44,12 @@ static void put_reason(struct failover_report *r, const char *errant, const char
                     errant[0] && reason[0] ? "; " : "", reason);
 }
 
+/* It streams, and its agent knows what is wrong with it, so waiting will not help. */
+static bool has_joined_unfit(const struct node_service *s)
+{
+        return s->status.streaming && is_unhealthy(s) && s->status.reason[0] != '\0';
+}
+
 /* A switchover waits for a node that is rejoining, so that counts only if nothing else is in the way. */
 static unsigned conditions_of(const struct node_service *s)
 {
@@ -55,7 +61,7 @@ static unsigned conditions_of(const struct node_service *s)
                 conditions |= CONDITION_BARRED;
         if (failover_is_ahead(s->failover))
                 conditions |= CONDITION_AHEAD;
-        if (conditions == 0 && failover_is_rejoining(s->failover, &s->view))
+        if (conditions == 0 && !has_joined_unfit(s) && failover_is_rejoining(s->failover, &s->view))
                 conditions |= CONDITION_REJOINING;
         if (s->status.delay > 0)
                 conditions |= CONDITION_NEVER_PROMOTED | CONDITION_NEVER_SYNCHRONOUS;

@@ -160,6 +160,13 @@ def standby_filters_a_database(lab, master, standby):
     change = ("CHANGE REPLICATION FILTER replicate_ignore_db = (%s)" if standby.is_mysql else
               "SET GLOBAL replicate_ignore_db = '%s'")
     standby.sql("STOP REPLICA; %s; START REPLICA" % (change % "shop"))
+
+    def entry():
+        nodes = json.loads(get(master, "/v1/status"))["services"][0]["nodes"]
+        return next(node for node in nodes if node["node"] == standby.name)
+
+    found = wait_for("the filter", lambda: (e := entry())["streaming"] and not e["healthy"] and e, poll=POLL)
+    equal(found["conditions"], [], "it is not just rejoining")
     yield
     standby.sql("STOP REPLICA; %s; START REPLICA" % (change % ""))
     said = standby.ctl("restart", SERVICE, check=False)
