@@ -48,9 +48,8 @@ static void tell(struct observer *o, json_t *message)
 static void tell_status(struct observer *o)
 {
         static const char *const roles[] = {
-                [GROUP_OUTSIDE] = "none",
-                [GROUP_READER] = "standby",
-                [GROUP_DONOR] = "primary",
+                [GROUP_OUTSIDE] = "none",      [GROUP_READER] = "standby",
+                [GROUP_BYSTANDER] = "standby", [GROUP_DONOR] = "primary",
                 [GROUP_WRITER] = "primary",
         };
         const struct finding *f = &o->found;

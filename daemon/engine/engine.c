@@ -617,6 +617,10 @@ static void on_message(struct link *l, const char *type, json_t *message, void *
                 engine_checks_retrying(e, message);
         else if (strcmp(type, "lost") == 0)
                 lost_record(e, message);
+        else if (strcmp(type, "files") == 0)
+                engine_vitals_keep(&e->vitals.files, message, "files");
+        else if (strcmp(type, "strays") == 0)
+                engine_vitals_keep(&e->vitals.strays, message, "services");
         else if (strcmp(type, "reload") == 0)
                 engine_reload(e, message_get_string(message, "path"));
         else if (hands_read_event(e->conf, type, message, &hands)) {

@@ -82,6 +82,10 @@ uint64_t engine_hook_failures(const struct engine *e, size_t service, enum failo
 const json_t *engine_agent_status(const struct engine *e, size_t service);
 /* When failoverd, at its start, found the database serving past its lease; or INSTANT_NEVER. */
 struct instant engine_found_serving(const struct engine *e, size_t service);
+/* What is wrong with this machine's configuration files, as { error, differences }; or NULL. */
+const json_t *engine_files(const struct engine *e);
+/* Whether this member is a witness, and has a virtual IP of @service all the same. */
+bool engine_has_stray_vip(const struct engine *e, size_t service);
 bool engine_is_disk_full(const struct engine *e);
 /* By how much the loop was late, at most, in the last minute. */
 usec_t engine_longest_stall(const struct engine *e);

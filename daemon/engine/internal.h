@@ -31,6 +31,7 @@ enum { ENGINE_STALL_SECONDS = 60 };
 /* Kept for monitoring only. */
 struct engine_vitals {
         json_t *statuses[SERVICES_MAX];
+        json_t *files, *strays; /* from the last messages of these types, or NULL */
         struct instant timer_due;
         usec_t stalls[ENGINE_STALL_SECONDS]; /* the longest of each second: a ring */
         size_t second;
@@ -202,6 +203,8 @@ void engine_vitals_greeted(struct engine *e, const json_t *hello);
 void engine_vitals_heard(struct engine *e, const struct node_event *event, json_t *message);
 void engine_vitals_timer_ended(struct engine *e);
 void engine_vitals_second(struct engine *e);
+/* Replaces @kept by the value of @key in @message. */
+void engine_vitals_keep(json_t **kept, const json_t *message, const char *key);
 void engine_vitals_done(struct engine *e);
 
 /* gossip.c */

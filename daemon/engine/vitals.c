@@ -83,6 +83,22 @@ const json_t *engine_agent_status(const struct engine *e, size_t service)
         return e->vitals.statuses[service];
 }
 
+void engine_vitals_keep(json_t **kept, const json_t *message, const char *key)
+{
+        json_decref(*kept);
+        *kept = json_incref(json_object_get(message, key));
+}
+
+const json_t *engine_files(const struct engine *e)
+{
+        return e->vitals.files;
+}
+
+bool engine_has_stray_vip(const struct engine *e, size_t service)
+{
+        return message_is_true(e->vitals.strays, e->conf->services[service]->name);
+}
+
 bool engine_is_disk_full(const struct engine *e)
 {
         return e->space_error < 0;
@@ -117,4 +133,6 @@ void engine_vitals_done(struct engine *e)
 {
         for (size_t i = 0; i < SERVICES_MAX; i++)
                 json_decref(e->vitals.statuses[i]);
+        json_decref(e->vitals.files);
+        json_decref(e->vitals.strays);
 }

@@ -6,6 +6,7 @@
 
 #include "daemon/base/journal.h"
 #include "daemon/base/systemd.h"
+#include "daemon/executor/address/address-stray.h"
 #include "daemon/executor/address/address.h"
 #include "daemon/executor/agent/agent.h"
 #include "daemon/executor/engine-child.h"
@@ -77,6 +78,8 @@ void engine_greet(struct executor *x)
                         agent_tell_status(s->agents[j]);
                 grip_tell_closed(s);
         }
+        conf_watch_tell(x);
+        addresses_tell_strays(x);
 }
 
 static void on_received(struct executor *x, struct service *s, json_t *message)

@@ -329,6 +329,7 @@ static void begin(struct executor *x)
                 grip_adopt(&x->services[i]);
         gates_begin(x);
         addresses_clean(x);
+        conf_watch_begin(x);
         x->checked = clock_now();
         for (size_t i = 0; i < x->n_services; i++)
                 for (size_t j = 0; j < x->services[i].n_agents; j++)
@@ -350,6 +351,7 @@ static void tear_down(struct executor *x)
         plugins_done(&x->plugins);
         control_free(x->control);
         reload_done(x);
+        conf_watch_done(&x->conf_watch);
         json_decref(x->members);
         json_decref(x->received);
         for (size_t i = 0; i < x->n_services; i++) {

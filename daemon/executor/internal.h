@@ -10,6 +10,7 @@
 #include <stddef.h>
 
 #include "conf/conf.h"
+#include "daemon/executor/conf-watch.h"
 #include "daemon/executor/engine-child.h"
 #include "daemon/executor/executor.h"
 #include "daemon/executor/gate/gates.h"
@@ -36,6 +37,7 @@ struct executor {
         struct conf *conf;
         char conf_path[CONF_PATH_SIZE * 4]; /* what is in force, for the engine to read */
         struct reload reload;
+        struct conf_watch conf_watch;
         struct control *control;
         json_t *members; /* the cluster's own list, as the engine told it last; NULL: not yet */
         json_t *received; /* when entries of the log were; for the next engine; NULL: not known */

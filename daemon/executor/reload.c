@@ -12,6 +12,7 @@
 
 #include "daemon/base/journal.h"
 #include "daemon/executor/address/address-reload.h"
+#include "daemon/executor/address/address-stray.h"
 #include "daemon/executor/agent/agent.h"
 #include "daemon/executor/control.h"
 #include "daemon/executor/engine-child.h"
@@ -100,6 +101,7 @@ static void take(struct executor *x, struct conf *next)
                         (void)log_error(0, "cannot prepare the hooks of %s",
                                         x->services[i].conf->name);
         }
+        addresses_tell_strays(x);
         hand_on(x);
 }
 
@@ -130,6 +132,7 @@ static void begin(struct executor *x)
 
         x->reload.is_wanted = false;
         control_mark(x->control);
+        conf_watch_read(x);
         r = read_files(x, &next, why, sizeof(why));
         if (r == 0)
                 r = change_addresses(x, next, why, sizeof(why));

@@ -1,4 +1,4 @@
-/* Problems that concern no single service: the quorum, the members, certificates, the log's disk. */
+/* Problems that concern no single service: the quorum, the members, certificates, local files. */
 #include <inttypes.h>
 
 #include "daemon/problems/internal.h"
@@ -58,6 +58,23 @@ static void judge_certificates(const struct subject *s, const json_t *status)
         }
 }
 
+static void judge_files(const struct subject *s, const json_t *files)
+{
+        const json_t *difference;
+        size_t i;
+
+        if (has_text(files, "error"))
+                problem_add(s, PROBLEM_CONFIG_INVALID,
+                            "failoverd on %s would not start again: there is an error in %s",
+                            s->node, text_at(files, "error"));
+        json_array_foreach(json_object_get(files, "differences"), i, difference)
+                problem_advise(problem_add(s, PROBLEM_MEMBERS_DIFFER, "%s (on %s)",
+                                           text_at(difference, "text"), s->node),
+                               "the cluster's value applies; correct the files or, if they are "
+                               "right, run: %s",
+                               text_at(difference, "command"));
+}
+
 void problems_of_cluster(json_t *list, const json_t *status)
 {
         const struct subject s = { .list = list, .node = text_at(status, "node") };
@@ -71,6 +88,7 @@ void problems_of_cluster(json_t *list, const json_t *status)
                 return;
         }
         judge_certificates(&s, status);
+        judge_files(&s, json_object_get(status, "files"));
         if (!has_text(raft, "leader"))
                 problem_add(&s, PROBLEM_NO_QUORUM,
                             "no quorum: %s cannot reach a majority of the members", s.node);

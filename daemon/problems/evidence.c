@@ -79,13 +79,6 @@ static void add_piece(const struct subject *s, const json_t *problems, const str
                                 problem ? text_at(problem, "text") : p->text, age_ms });
 }
 
-static const char *why_not_probed(const json_t *service)
-{
-        return is_true(service, "database")
-                       ? "its agent or its version of failoverd has no such probe"
-                       : "failoverd only observes this database";
-}
-
 static void add_proofs(const struct subject *s, const json_t *service, const json_t *node)
 {
         for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++) {
@@ -101,7 +94,7 @@ static void add_proofs(const struct subject *s, const json_t *service, const jso
                             &(struct entry){ name, is_missing ? "missing" : text_at(proof, "state"),
                                              text_at(proof, "text"), number_at(proof, "age_ms") });
                 else
-                        add_unproved(s, name, why_not_probed(service));
+                        add_unproved(s, name, proof_why_absent(service));
         }
 }
 

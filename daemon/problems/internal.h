@@ -30,13 +30,16 @@ void problems_of_disk_space(const struct subject *s, const json_t *disk, const c
 bool problems_of_failed_proofs(const struct subject *s, const json_t *service, const json_t *node,
                                const char *reason);
 void problems_of_delay(const struct subject *s, const json_t *service, const json_t *node);
-void problems_of_missing_proofs(const struct subject *s, const json_t *node);
+void problems_of_missing_proofs(const struct subject *s, const json_t *service, const json_t *node);
+/* Names the first probe that the node skips or does not have. */
+void problems_of_unproved(const struct subject *s, const json_t *service, const json_t *node);
 void problems_of_replication(const struct subject *s, const json_t *replication);
 /* Lowers the severity of problems that are in the list already. */
 void problems_excuse_planned_work(const struct subject *s, const json_t *service);
 
 /* NULL if the member or its agent knows nothing of it. */
 const json_t *proof_at(const json_t *node, enum proof_kind kind);
+const char *proof_why_absent(const json_t *service);
 /* For an entry of a node's "proofs". */
 bool proof_is_old(const json_t *proof);
 

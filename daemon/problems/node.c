@@ -176,7 +176,7 @@ static void judge_database(const struct subject *s, const json_t *service, const
         else if (reason[0] && !is_reason_said)
                 problem_add(s, PROBLEM_DATABASE_WARNING, "the database on %s: %s", s->node, reason);
         else
-                problems_of_missing_proofs(s, node);
+                problems_of_missing_proofs(s, service, node);
         if (is_true(node, "outdated"))
                 problem_advise(
                         problem_add(s, PROBLEM_DATABASE_OUTDATED,
@@ -186,7 +186,8 @@ static void judge_database(const struct subject *s, const json_t *service, const
 }
 
 /* Addresses alone, or with a database that elects its own primary. */
-static void judge_unmanaged(const struct subject *s, const json_t *node, const char *reason)
+static void judge_unmanaged(const struct subject *s, const json_t *service, const json_t *node,
+                            const char *reason)
 {
         if (reason[0])
                 problem_add(s, PROBLEM_DATABASE_UNHEALTHY, "the database on %s: %s", s->node,
@@ -195,6 +196,8 @@ static void judge_unmanaged(const struct subject *s, const json_t *node, const c
                 problem_add(s, PROBLEM_NOT_WRITABLE, "the database on %s is not writable", s->node);
         else if (holds_without_serving(s, node))
                 add_not_serving(s, node, reason);
+        else if (s->is_master && is_true(service, "observed"))
+                problems_of_unproved(s, service, node);
 }
 
 /* Before the first master no database needs to run, but none can be created without an agent. */
@@ -246,7 +249,7 @@ void problems_of_node(const struct subject *s, const json_t *service, const json
         if (judge_obstacle(s, node) || is_word(node, "divergence", reason))
                 reason = ""; /* it has been said */
         if (!is_true(service, "database"))
-                judge_unmanaged(s, node, reason);
+                judge_unmanaged(s, service, node, reason);
         else if (!needs_no_database_yet(service, node))
                 judge_database(s, service, node, reason);
 }

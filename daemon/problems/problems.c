@@ -23,7 +23,7 @@ static const struct {
         [PROBLEM_MEMBER_UNREACHABLE]  = { "member_unreachable",  WARNING,  "check the network, that machine, and failoverd on it" },
         [PROBLEM_MEMBER_SILENT]       = { "member_silent",       WARNING,  "check whether that machine is frozen or overloaded" },
         [PROBLEM_MEMBERS_DIFFER]      = { "members_differ",      WARNING,  "correct the configuration files" },
-        [PROBLEM_CONFIG_INVALID]      = { "config_invalid",      WARNING,  "correct the configuration files" },
+        [PROBLEM_CONFIG_INVALID]      = { "config_invalid",      WARNING,  "run \"failoverctl config check\" there, and correct the files" },
         [PROBLEM_CERTIFICATE]         = { "certificate",         WARNING,  "run \"failoverctl tls status\", and renew the certificate" },
         [PROBLEM_LOG_DISK]            = { "log_disk",            CRITICAL, "free some space in failoverd's data directory" },
         [PROBLEM_DISK_LOW]            = { "disk_low",            WARNING,  "free some space, or enlarge the file system" },
@@ -40,7 +40,7 @@ static const struct {
 
         [PROBLEM_DATABASE_ABSENT]     = { "database_absent",     BY_ROLE,  "clone it from the master" },
         [PROBLEM_DATABASE_DOWN]       = { "database_down",       BY_ROLE,  "if this lasts, read the journal and the database's log on that node" },
-        [PROBLEM_DATABASE_UNHEALTHY]  = { "database_unhealthy",  BY_ROLE,  "read the database's log on that node" },
+        [PROBLEM_DATABASE_UNHEALTHY]  = { "database_unhealthy",  BY_ROLE,  "unless the text names a remedy, read the database's log on that node" },
         [PROBLEM_DATABASE_WARNING]    = { "database_warning",    WARNING,  "correct this before the next failover" },
         [PROBLEM_DATABASE_OUTDATED]   = { "database_outdated",   WARNING,  "restart it with failoverctl on that node" },
         [PROBLEM_DATABASE_DISK]       = { "database_disk",       CRITICAL, "free some space, or repair the disk" },
@@ -79,6 +79,7 @@ static const struct {
         [PROBLEM_CONNECTIONS_FULL]    = { "connections_full",    WARNING,  "end idle sessions on that database, or raise its connection limit" },
         [PROBLEM_EVIDENCE_PENDING]    = { "evidence_pending",    NOTICE,   "wait a few seconds" },
         [PROBLEM_EVIDENCE_MISSING]    = { "evidence_missing",    WARNING,  "check whether that database still answers new connections" },
+        [PROBLEM_EVIDENCE_UNPROVED]   = { "evidence_unproved",   NOTICE,   "\"failoverctl status --verbose\" shows what is tested and what is not" },
 };
 /* clang-format on */
 
@@ -138,12 +139,6 @@ void problem_escalate(json_t *problem)
 {
         (void)json_string_set(json_object_get(problem, "severity"),
                               problem_severity_name(PROBLEM_CRITICAL)); /* or it stays */
-}
-
-void problems_append(json_t *list, enum problem_code code, const char *text, const char *advice)
-{
-        problem_advise(problem_add(&(struct subject){ .list = list }, code, "%s", text), "%s",
-                       advice);
 }
 
 json_t *problems_find(const json_t *status)

@@ -76,11 +76,12 @@ enum problem_code {
         PROBLEM_CONNECTIONS_FULL,
         PROBLEM_EVIDENCE_PENDING,
         PROBLEM_EVIDENCE_MISSING,
+        PROBLEM_EVIDENCE_UNPROVED,
         PROBLEM_CODES,
 };
 
 enum problem_severity {
-        PROBLEM_NOTICE, /* expected to pass within seconds; no reason for an alarm */
+        PROBLEM_NOTICE, /* passes within seconds, or is no fault; no reason for an alarm */
         PROBLEM_WARNING,
         PROBLEM_CRITICAL,
         PROBLEM_SEVERITIES,
@@ -100,9 +101,6 @@ json_t *problems_evidence(const json_t *status, const json_t *problems);
 
 /* Only those of synchronous replication, from any object with the key "replication". */
 json_t *problems_find_in_replication(const json_t *object, const char *service);
-
-/* Appends a problem that only the caller can know of. It concerns no service or node. */
-void problems_append(json_t *list, enum problem_code code, const char *text, const char *advice);
 
 const char *problem_code_name(enum problem_code code);
 const char *problem_severity_name(enum problem_severity severity);

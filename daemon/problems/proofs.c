@@ -152,8 +152,43 @@ void problems_of_delay(const struct subject *s, const json_t *service, const jso
                             s->node, colon_before(text), text);
 }
 
+static bool has_streaming_standby(const json_t *service)
+{
+        const json_t *node;
+        size_t i;
+
+        json_array_foreach(json_object_get(service, "nodes"), i, node)
+                if (is_true(node, "streaming") && is_up(service, node))
+                        return true;
+        return false;
+}
+
+const char *proof_why_absent(const json_t *service)
+{
+        return is_true(service, "database")
+                       ? "its agent or its version of failoverd has no such probe"
+                       : "failoverd only observes this database";
+}
+
+void problems_of_unproved(const struct subject *s, const json_t *service, const json_t *node)
+{
+        for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++) {
+                const json_t *proof = proof_at(node, kind);
+
+                if (!proof_applies(kind, s->is_master) ||
+                    (proof && !is_word(proof, "state", "unproved")) ||
+                    (kind == PROOF_STANDBYS && !has_streaming_standby(service)))
+                        continue;
+                problem_add(s, PROBLEM_EVIDENCE_UNPROVED,
+                            "it is not proved that the database on %s %s: %s", s->node,
+                            kinds[kind].claim,
+                            proof ? text_at(proof, "text") : proof_why_absent(service));
+                return;
+        }
+}
+
 /* One problem for the node: its probes mostly lack a result for the same reason. */
-void problems_of_missing_proofs(const struct subject *s, const json_t *node)
+void problems_of_missing_proofs(const struct subject *s, const json_t *service, const json_t *node)
 {
         const char *pending = NULL;
 
@@ -182,4 +217,6 @@ void problems_of_missing_proofs(const struct subject *s, const json_t *node)
         if (pending)
                 problem_add(s, PROBLEM_EVIDENCE_PENDING, "checking that the database on %s %s",
                             s->node, pending);
+        else
+                problems_of_unproved(s, service, node);
 }

@@ -81,7 +81,7 @@ static void judge_lease(const struct subject *s, const json_t *service)
                                "run \"failoverctl resume %s\" when you are done", s->service);
 }
 
-/* A node that knows why it lacks its addresses reports that itself. */
+/* A node that knows why it lacks its addresses reports that itself. A witness has no @node. */
 static void judge_addresses_here(const struct subject *here, const json_t *service,
                                  const json_t *node)
 {
@@ -133,10 +133,18 @@ static void judge_failover(const struct subject *s, const json_t *service, bool 
                                                   : text_at(prospect, "reason"));
 }
 
-static void judge_nodes(const struct subject *s, const json_t *service, const char *here)
+static bool has_fault_from(const json_t *list, size_t first)
 {
+        for (size_t i = first; i < json_array_size(list); i++)
+                if (problem_severity(json_array_get(list, i)) != PROBLEM_NOTICE)
+                        return true;
+        return false;
+}
+
+static void judge_nodes(const struct subject *s, const json_t *service, const struct subject *here)
+{
+        const json_t *node, *own = NULL;
         bool has_faulty_standby = false;
-        const json_t *node;
         size_t i;
 
         json_array_foreach(json_object_get(service, "nodes"), i, node) {
@@ -144,10 +152,11 @@ static void judge_nodes(const struct subject *s, const json_t *service, const ch
                 size_t n_before = json_array_size(s->list);
 
                 problems_of_node(&n, service, node);
-                if (strcmp(n.node, here) == 0)
-                        judge_addresses_here(&n, service, node);
-                has_faulty_standby |= !n.is_master && json_array_size(s->list) > n_before;
+                if (strcmp(n.node, here->node) == 0)
+                        own = node;
+                has_faulty_standby |= !n.is_master && has_fault_from(s->list, n_before);
         }
+        judge_addresses_here(here, service, own);
         judge_failover(s, service, has_faulty_standby);
 }
 
@@ -175,7 +184,7 @@ void problems_of_service(json_t *list, const json_t *status, const json_t *servi
                             here.node, s.service);
                 return;
         }
-        judge_nodes(&s, service, here.node);
+        judge_nodes(&s, service, &here);
         problems_of_replication(&s, json_object_get(service, "replication"));
         problems_excuse_planned_work(&s, service);
 }

@@ -79,7 +79,7 @@ static enum group_standing judge_galera(const struct group_facts *facts, char *r
                 return outside(ret_reason, "wsrep_reject_queries is ",
                                facts->values[GROUP_WSREP_REJECTS]);
         if (!is(facts, GROUP_READ_ONLY, "OFF"))
-                return GROUP_READER;
+                return GROUP_BYSTANDER;
         if (is(facts, GROUP_WSREP_STATE, "Synced"))
                 return GROUP_WRITER;
         snprintf(ret_reason, TEXT_SIZE, "it is not synced: its state in Galera is %s", state);

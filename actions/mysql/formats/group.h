@@ -27,7 +27,8 @@ struct group_facts {
 
 enum group_standing {
         GROUP_OUTSIDE, /* no part of a cluster that works */
-        GROUP_READER,
+        GROUP_READER, /* its cluster would make it a primary */
+        GROUP_BYSTANDER, /* read-only, and stays so */
         GROUP_DONOR, /* accepts writes, but may be behind or hold them up: better than nobody */
         GROUP_WRITER,
 };

@@ -130,6 +130,8 @@ static json_t *loss_json(const struct api *a, const struct api_target *t,
 
         for (unsigned i = 0; i < n; i++) {
                 node_id id = verdicts[i].node;
+                bool is_fit = verdicts[i].eligible &&
+                              !(v->reports[id].conditions & CONDITION_PROMOTION_WOULD_FAIL);
                 bool has_all = verdicts[i].eligible && is_promise_kept(t, v);
                 bool is_up = is_heard(t, &v->reports[id]) &&
                              v->reports[id].database == FAILOVER_DATABASE_RUNNING;
@@ -137,13 +139,13 @@ static json_t *loss_json(const struct api *a, const struct api_target *t,
 
                 if (id == v->holder || !is_up || (!has_all && !api_lag(v, id, &lag)))
                         continue;
-                return json_pack(
-                        "{s:o, s:b, s:b, s:o, s:s, s:o}", "node",
-                        api_json_string(api_member_name(a, id)), "eligible", verdicts[i].eligible,
-                        "promised", has_all, "amount", api_json_u64(lag), "unit",
-                        position_counts_transactions(&v->reports[id].position) ? "transactions"
-                                                                               : "bytes",
-                        "ms", loss_time_json(&a->tallies[t->service].trail, v, lag));
+                return json_pack("{s:o, s:b, s:b, s:o, s:s, s:o}", "node",
+                                 api_json_string(api_member_name(a, id)), "eligible", is_fit,
+                                 "promised", has_all, "amount", api_json_u64(lag), "unit",
+                                 position_counts_transactions(&v->reports[id].position)
+                                         ? "transactions"
+                                         : "bytes",
+                                 "ms", loss_time_json(&a->tallies[t->service].trail, v, lag));
         }
         return json_null();
 }

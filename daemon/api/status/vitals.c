@@ -183,6 +183,8 @@ static void add_to_service(struct api *a, size_t index, json_t *status, struct i
             splits_json(tally, engine_found_serving(a->engine, index), now));
         if (conf->database && agent)
                 set(service, "disk_here", database_disk_json(agent));
+        if (engine_has_stray_vip(a->engine, index))
+                set(service, "addresses_here", json_true());
         compare_vips(a, conf, &v, json_object_get(service, "nodes"));
         for (size_t i = 0; i < conf->n_members; i++) {
                 json_t *node = json_array_get(json_object_get(service, "nodes"), i);
@@ -242,6 +244,7 @@ void api_add_vitals(struct api *a, json_t *status, struct instant now)
         set(status, "started_ms", api_json_msec(a->stats.started));
         set(status, "longest_stall_ms", api_json_msec(engine_longest_stall(a->engine)));
         set(status, "disk", disk_json(a));
+        set(status, "files", json_deep_copy(engine_files(a->engine)));
         add_to_raft(a, json_object_get(status, "raft"));
         json_array_foreach(json_object_get(status, "members"), i, o)
                 set(o, "up",

@@ -11,6 +11,7 @@
 
 #include "daemon/base/journal.h"
 #include "daemon/executor/address/address-slot.h"
+#include "daemon/executor/address/address-stray.h"
 #include "daemon/executor/engine-child.h"
 #include "daemon/executor/grip.h"
 #include "daemon/executor/hold-file.h"
@@ -335,6 +336,7 @@ static void on_monitor_readable(evutil_socket_t fd, short what, void *userdata)
         }
         for (size_t i = 0; i < x->n_services; i++)
                 addresses_look(&x->services[i]);
+        addresses_tell_strays(x);
 }
 
 /* Beginning and end. */

@@ -1,9 +1,7 @@
 /* status: members and services in a table, and in plain words what is wrong. */
 #include <inttypes.h>
 #include <string.h>
-#include <unistd.h>
 
-#include "daemon/executor/member-list.h"
 #include "daemon/failoverctl/ctl.h"
 #include "daemon/failoverctl/services/replication.h"
 #include "daemon/problems/problems.h"
@@ -24,26 +22,6 @@ static bool is_holder(const json_t *service, const json_t *node)
 {
         return ctl_has(service, "holder") &&
                strcmp(ctl_string(service, "holder"), ctl_string(node, "node")) == 0;
-}
-
-/* Whoever has changed the files of this machine expects it to count. The daemon does not see those files. */
-static void find_moved_members(const struct ctl *c, json_t *problems)
-{
-        struct conf_place places[MEMBERS_MAX];
-        struct conf_changes changes = { 0 };
-
-        if (!c->conf)
-                return;
-        conf_compare_members(c->conf, places, member_list_read(c->conf, places), &changes);
-        for (size_t i = 0; i < changes.n; i++) {
-                char advice[CONF_ADVICE_SIZE + 128];
-
-                (void)snprintf(advice, sizeof(advice),
-                               "the cluster's value applies; correct the files or, if they are right, run: %s",
-                               changes.list[i].advice);
-                problems_append(problems, PROBLEM_MEMBERS_DIFFER, changes.list[i].text, advice);
-        }
-        conf_changes_done(&changes);
 }
 
 /* For people. */
@@ -326,6 +304,17 @@ static void print_evidence(const struct ctl *c, const json_t *status, const json
         json_decref(evidence);
 }
 
+static bool lacks_only_proof(const json_t *problems)
+{
+        const json_t *p;
+        size_t i;
+
+        json_array_foreach(problems, i, p)
+                if (!problem_is(p, PROBLEM_EVIDENCE_UNPROVED))
+                        return false;
+        return true;
+}
+
 static void print_status(const struct ctl *c, const json_t *status, const json_t *problems)
 {
         const json_t *service;
@@ -350,6 +339,8 @@ static void print_status(const struct ctl *c, const json_t *status, const json_t
         if (json_array_size(problems) == 0) {
                 ctl_print_colored(c, stdout, CTL_GREEN, "All is well.");
                 putchar('\n');
+        } else if (lacks_only_proof(problems)) {
+                puts("No fault is known.");
         }
 }
 
@@ -369,16 +360,9 @@ static json_t *complaints_of(const json_t *problems)
 
 static enum ctl_exit show(struct ctl *c, json_t *status)
 {
-        json_t *problems = ctl_problems(status), *complaints;
+        json_t *problems = ctl_problems(status), *complaints = complaints_of(problems);
         enum ctl_exit exit_status;
 
-        find_moved_members(c, problems);
-        if (c->is_config_refused && geteuid() == 0) /* others may just be unable to read it */
-                problems_append(
-                        problems, PROBLEM_CONFIG_INVALID,
-                        "the configuration on this machine has an error, so failoverd would not start again",
-                        "run \"failoverctl config check\", and correct the files");
-        complaints = complaints_of(problems);
         exit_status = json_array_size(complaints) > 0 ? CTL_NO : CTL_YES;
         if (!has_quorum(status))
                 exit_status = CTL_UNKNOWN;

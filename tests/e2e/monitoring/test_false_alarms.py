@@ -38,6 +38,7 @@ ALLOWED = {
     ("rejoining", "old"): REJOINED,
     ("evidence_pending", "new"): PROBED,
     ("evidence_pending", "old"): REJOINED + PROBED,
+    ("evidence_unproved", "new"): REJOINED + PROBED + HEARD,  # until it has logged in to the old master
 }
 
 Switchover = collections.namedtuple("Switchover", "began ended old new")

@@ -203,6 +203,14 @@ def master_has_no_password_for_the_standby(lab, primary, standby):
         yield
 
 
+def standby_lacks_a_needed_hook(lab, primary, standby):
+    with configured(lab, 'hook "before_promote" { command = "/usr/local/bin/gone"  must_succeed = true }'):
+        yield
+        said = wait_for("the possible loss", lambda: re.search(
+            r"would lose|cannot take over now", primary.ctl("status", check=False)), poll=POLL)
+        equal(said[0], "cannot take over now")
+
+
 def long(incident, codes):
     return pytest.param(incident, codes, marks=pytest.mark.long)
 
@@ -229,6 +237,7 @@ INCIDENTS = [
     long(master_has_no_password_for_the_standby, "standby_closed"),
     long(replay_is_delayed, "cannot_fail_over"),
     long(receiver_hangs_without_test_commits, "standby_stalled"),
+    long(standby_lacks_a_needed_hook, "hook_unusable cannot_fail_over"),
     long(receiver_hangs, "standby_stalled"),
     long(replay_hangs, "replay_stalled"),
     long(role_commits_asynchronously, "sync_bypassed"),
@@ -322,7 +331,11 @@ def test_no_test_commit_is_written_if_nothing_may_be_lost(lab):
     before = last_test_commit(primary)
     wait_for_next_probe(primary)
     equal((commit_evidence(primary)["state"], last_test_commit(primary)), ("unproved", before))
-    wait_quiet(primary)
+    wait_for("no other problem", lambda: "No fault is known" in primary.ctl("status", check=False), poll=POLL)
+    said = primary.ctl("status")
+    check("not proved that the database on %s completes commits" % primary.name in said, said)
+    check("All is well" not in said, said)
+    check("[evidence_unproved]" in primary.ctl("check", "service"), "the plugin does not name it")
     write(primary.conf, lab.configuration(primary))
     primary.ctl("reload")
     wait_for("a test commit", lambda: commit_evidence(primary)["state"] == "passed", poll=POLL)

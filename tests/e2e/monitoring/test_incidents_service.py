@@ -1,6 +1,7 @@
 """Incidents of addresses, checks and hooks, which need no database; see incidents.py."""
 
 import contextlib
+import copy
 import json
 import os
 import re
@@ -10,7 +11,7 @@ import pytest
 from expect import check, equal, run, wait_for
 from harness.labs import shared_lab
 from lab import SERVICE, VIP
-from monitoring.incidents import POLL, get, live_through, table, wait_named, wait_quiet
+from monitoring.incidents import POLL, added, get, live_through, table, wait_named, wait_quiet
 from monitoring.watched import can_failover, configured, paused
 from scripts.scriptlab import AddressLab, write
 
@@ -170,6 +171,41 @@ def standby_has_another_address(lab, master, standby):
     standby.ctl("reload")
 
 
+def witness_has_the_address(lab, master, standby):
+    command = ("ip", "-n", lab.witness.namespace, "address")
+    add_link(lab.witness)
+    run(*command, "add", "10.78.0.100/32", "dev", "front")
+    yield lab.witness
+    run(*command, "delete", "10.78.0.100/32", "dev", "front")
+
+
+def with_good_files(node):
+    """The node, for failoverctl only. That would look for the daemon's copy of broken files in the usual place."""
+    twin = copy.copy(node)
+    twin.conf = node.run_dir + "/failoverd.conf"
+    return twin
+
+
+def configuration_has_a_typo(lab, master, standby):
+    with added(standby.conf, after="servise {\n"):
+        yield with_good_files(standby)
+
+
+def new_drop_in_has_a_typo(lab, master, standby):
+    os.mkdir(standby.dir + "/conf.d")
+    write(standby.dir + "/conf.d/typo.conf", "s3cret = 1\n")
+    yield with_good_files(standby)
+    served = get(standby, "/v1/status")
+    check("conf.d/typo.conf:1" in served and "s3cret" not in served, served)
+    os.unlink(standby.dir + "/conf.d/typo.conf")
+
+
+def files_give_a_member_another_address(lab, master, standby):
+    write(standby.conf, lab.configuration(standby).replace(lab.witness.address, "192.0.2.9"))
+    yield standby
+    write(standby.conf, lab.configuration(standby))
+
+
 INCIDENTS = [
     (service_is_paused, "paused"),
     (standbys_link_has_no_carrier, "address cannot_fail_over"),
@@ -186,6 +222,10 @@ INCIDENTS = [
     (after_promote_fails_and_is_retried, "hook_failed"),
     (after_demote_fails, "hook_failed"),
     pytest.param(standbys_hook_program_is_deleted, "hook_unusable cannot_fail_over", marks=pytest.mark.long),
+    (configuration_has_a_typo, "config_invalid"),
+    pytest.param(new_drop_in_has_a_typo, "config_invalid", marks=pytest.mark.long),
+    (files_give_a_member_another_address, "members_differ"),
+    (witness_has_the_address, "address_stray"),
     pytest.param(standby_has_another_address, "addresses_differ", marks=pytest.mark.long),
 ]
 
@@ -204,17 +244,6 @@ def test_the_list_is_served_and_scripts_still_get_strings(lab):
     equal((served["severity"], served["service"], served["node"]), ("warning", SERVICE, None))
     check(served in printed["problem_details"], printed)
     check("%(text)s; %(advice)s" % served in printed["problems"], printed)
-
-
-@pytest.mark.long
-def test_status_reports_a_local_configuration_that_does_not_load(lab):
-    """failoverctl then falls back on the daemon's copy, which it expects in the usual place."""
-    wait_quiet(lab.db1)
-    write(lab.dir + "/typo.conf", "servise {")
-    script = 'mount -t tmpfs none /run && install -D "$1" /run/failoverd/failoverd.conf && "$2" -c "$3" status'
-    said = run(*lab.db1.inside("unshare", "-m", "sh", "-c", script, "sh", lab.db1.conf,
-                               lab.db1.build + "/failoverctl", lab.dir + "/typo.conf"), check=False)
-    check("[config_invalid]" in said and "All is well" not in said, said)
 
 
 def test_a_refused_command_is_recorded_as_refused(lab):

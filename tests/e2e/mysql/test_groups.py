@@ -112,7 +112,7 @@ class Cluster(marialab.Lab):
         return self.holders()[0]
 
     def wait_whole(self):
-        self.wait_for_words("All is well")
+        self.wait_for_words("No fault is known")
         return self.wait_served(self.databases())
 
     def check_observer(self):
@@ -219,6 +219,17 @@ def test_node_under_maintenance_gives_way(lab):
         old.sql("SET GLOBAL %s = %s" % (name, on))
         lab.wait_served(lab.others(old))
         old.sql("SET GLOBAL %s = %s" % (name, off))
+
+
+@databases(long=["mariadb"])
+def test_a_read_only_galera_node_is_no_standby(lab):
+    others = lab.others(lab.wait_whole())
+    for node in others:
+        node.sql("SET GLOBAL read_only = ON")
+    lab.wait_for_words("[cannot_fail_over]")
+    others[0].sql("SET GLOBAL read_only = OFF")
+    lab.wait_whole()  # the other one is read-only on purpose, which is no fault
+    others[1].sql("SET GLOBAL read_only = OFF")
 
 
 @databases(long=["mariadb", "mysql"])

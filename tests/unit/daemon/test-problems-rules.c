@@ -12,6 +12,11 @@
 #include "daemon/problems/problems.h"
 
 /* clang-format off */
+#define PASSED "{'state': 'passed'}"
+#define ALL_PASSED "'proofs': {'commit': " PASSED ", 'settings': " PASSED ", 'credentials': " PASSED ", 'replay': " PASSED "," \
+                   " 'promotion': " PASSED ", 'standbys': " PASSED ", 'receiver': " PASSED "}"
+#define NO_PROOFS "'proofs': null"
+
 static const char healthy[] =
         "{'node': 'a', 'time_ms': 5000, 'raft': {'leader': 'a', 'current': true}, 'disk': {'state': 'well'},"
         " 'tls': {'expires': 9, 'problems': []},"
@@ -21,9 +26,9 @@ static const char healthy[] =
         "   'can_failover': {'possible': true, 'candidates': 1},"
         "   'replication': {'mode': 'sync', 'copies': 1, 'wanted': 1, 'since': 'noon'},"
         "   'nodes': [{'node': 'a', 'known': true, 'state': 'master', 'database': 'running', 'healthy': true,"
-        "              'writable': true, 'conditions': []},"
+        "              'writable': true, 'conditions': [], " ALL_PASSED "},"
         "             {'node': 'b', 'known': true, 'state': 'standby', 'database': 'running', 'healthy': true,"
-        "              'streaming': true, 'conditions': []}]}]}";
+        "              'streaming': true, 'conditions': [], " ALL_PASSED "}]}]}";
 
 #define NO_STANDBY "'can_failover': {'possible': false, 'candidates': 0}"
 #define RESTART "'conditions': ['restart']"
@@ -33,8 +38,9 @@ static const char healthy[] =
 #define PROOF(kind, state, age_ms) "'proofs': {'" kind "': {'state': '" state "', 'age_ms': " #age_ms ", 'ttl_ms': 15000, 'text': 'x'}}"
 #define FULL(kind) "'proofs': {'" kind "': {'state': 'failed', 'server_full': true}}"
 #define DELAYED_AND_C(keys) \
-        "'nodes': [{'node': 'b', 'known': true, 'database': 'running', 'healthy': true, 'streaming': true, 'priority': 1, " PROOF("replay", "delayed", 0) "}," \
-        "          {'node': 'c', 'known': true, 'database': 'running', 'healthy': true, " keys "}]"
+        "'nodes': [{'node': 'b', 'known': true, 'database': 'running', 'healthy': true, 'streaming': true, 'priority': 1," \
+        "           'proofs': {'settings': " PASSED ", 'credentials': " PASSED ", 'promotion': " PASSED ", 'receiver': " PASSED ", 'replay': {'state': 'delayed'}}}," \
+        "          {'node': 'c', 'known': true, 'database': 'running', 'healthy': true, " ALL_PASSED ", " keys "}]"
 #define WAITS(cause) PROOF("commit", "failed", 0) ", 'writable': false, 'commits_wait_for': '" cause "'"
 
 /* The keys to replace in each part. A problem is written CODE@NODE, with "!" if critical and "?" for a notice. */
@@ -50,6 +56,8 @@ static const struct example {
         { "not_voting@a",            .service = "'can_failover': {'possible': null}", .standby = "'known': false" },
         { "member_unreachable@w",    .witness = "'connected': false, 'up': false" },
         { "member_silent@w cannot_fail_over!", .witness = "'up': false", .service = "'can_failover': {'possible': false}" },
+        { "config_invalid@a",        .status = "'files': {'error': 'x'}" },
+        { "members_differ@a",        .status = "'files': {'error': null, 'differences': [{'text': 'x', 'command': 'y'}]}" },
         { "certificate@a",           .status = "'tls': {'problems': ['x']}" },
         { "certificate@a!",          .status = "'tls': {'problems': ['x'], 'expires': 4}" },
         { "log_disk@a!",             .status = "'disk': {'state': 'refuses'}" },
@@ -79,7 +87,7 @@ static const struct example {
         { "database_down@b",         .standby = "'database': 'crashed', 'healthy': false, 'streaming': false" },
         { "database_down@a!",        .master = "'database': 'hung'" },
         { "database_unhealthy@a!",   .master = "'healthy': false" },
-        { "database_unhealthy@b",    .service = "'database': false, 'observed': true", .standby = "'reason': 'x'" },
+        { "evidence_unproved@a? database_unhealthy@b", .service = "'database': false, 'observed': true", .master = NO_PROOFS, .standby = "'reason': 'x'" },
         { "database_warning@a",      .master = "'reason': 'x'" },
         { "database_outdated@a",     .master = "'outdated': true" },
         { "database_disk@a!",        .service = "'disk_here': {'state': 'hangs'}" },
@@ -103,6 +111,8 @@ static const struct example {
         { "address@a!",              .service = "'addresses_here': false", .master = "'conditions': ['address'], 'reason': 'x'" },
         { "address@a!",              .service = "'addresses_here': false" },
         { "address_stray@b!",        .status = "'node': 'b'" },
+        { "address_stray@w!",        .status = "'node': 'w'" },
+        { "",                        .status = "'node': 'w'", .service = "'addresses_here': false" },
         { "addresses_differ@b",      .standby = "'vips_differ_from': 'a'" },
         { "gate@a",                  .master = "'gate': 'failing'" },
         { "",                        .master = "'gate': 'off'", .standby = "'gate': 'unavailable'" },
@@ -155,6 +165,13 @@ static const struct example {
         { "evidence_pending@b?",     .standby = "'checks': {'state': 'undecided'}" },
         { "not_streaming@b",         .standby = PROOF("credentials", "pending", 15001) ", 'streaming': false" },
         { "",                        .master = PROOF("replay", "failed", 0), .standby = PROOF("commit", "pending", 15001) },
+        { "evidence_unproved@a?",    .master = PROOF("commit", "unproved", 0) },
+        { "evidence_missing@a",      .master = PROOF("commit", "unproved", 15001) },
+        { "evidence_unproved@b?",    .standby = PROOF("receiver", "unproved", 0) },
+        { "evidence_unproved@a?",    .master = PROOF("standbys", "unproved", 0) },
+        { "not_streaming@b",         .master = PROOF("standbys", "unproved", 0), .standby = "'streaming': false" },
+        { "evidence_unproved@a? evidence_unproved@b?", .master = NO_PROOFS, .standby = NO_PROOFS },
+        { "",                        .service = "'database': false", .master = NO_PROOFS, .standby = NO_PROOFS },
 
         /* Planned work excuses only what it causes. */
         { "handover_pending@a?",     .master = SWITCHING ", 'may_write': true" },
@@ -272,8 +289,6 @@ static void each_code_has_an_example(void **state)
         json_t *all = json_array();
 
         (void)state;
-        problems_append(all, PROBLEM_MEMBERS_DIFFER, "only failoverctl", "can know this one");
-        problems_append(all, PROBLEM_CONFIG_INVALID, "and", "this one");
         for (size_t i = 0; i < N_EXAMPLES; i++) {
                 json_t *problems = problems_in(&examples[i]);
 
@@ -319,7 +334,7 @@ static void expect_evidence(const struct example *e, const char *wanted)
 static void evidence_tells_what_is_shown_and_what_is_not(void **state)
 {
         (void)state;
-        expect_evidence(&(struct example){ 0 }, "commit@a unproved");
+        expect_evidence(&(struct example){ .master = NO_PROOFS }, "commit@a unproved");
         expect_evidence(&(struct example){ 0 }, "position@b unproved");
         expect_evidence(&(struct example){ 0 }, "member@w passed");
         expect_evidence(&(struct example){ .witness = "'up': false" }, "member@w failed");
@@ -334,7 +349,8 @@ static void evidence_tells_what_is_shown_and_what_is_not(void **state)
         expect_evidence(&(struct example){ .service = "'addresses_here': false" },
                         "addresses@a failed");
         expect_evidence(&(struct example){ .service = "'database': false" }, "checks@a unproved");
-        expect_evidence(&(struct example){ .service = "'database': false, 'observed': true" },
+        expect_evidence(&(struct example){ .service = "'database': false, 'observed': true",
+                                           .master = NO_PROOFS },
                         "commit@a unproved");
 }
 
@@ -466,6 +482,17 @@ static void a_rejoining_standby_is_named_as_the_obstacle(void **state)
                                "b is still rejoining"));
 }
 
+static void a_notice_does_not_explain_why_no_standby_is_ready(void **state)
+{
+        json_auto_t *problems = problems_in(&(struct example){
+                .service = "'can_failover': {'possible': false, 'candidates': 0, 'reason': 'why'}",
+                .standby = NO_PROOFS });
+
+        (void)state;
+        assert_string_equal(json_string_value(json_object_get(json_array_get(problems, 1), "text")),
+                            "service s cannot fail over: why");
+}
+
 static void only_a_divergence_that_stays_calls_for_a_clone(void **state)
 {
         json_auto_t *stays = problems_in(&(struct example){ .standby = "'divergence': 'x'" });
@@ -491,6 +518,7 @@ int main(void)
                 cmocka_unit_test(alerts_about_the_present_select_from_the_list),
                 cmocka_unit_test(can_failover_follows_the_list),
                 cmocka_unit_test(a_rejoining_standby_is_named_as_the_obstacle),
+                cmocka_unit_test(a_notice_does_not_explain_why_no_standby_is_ready),
                 cmocka_unit_test(only_a_divergence_that_stays_calls_for_a_clone),
         };
 

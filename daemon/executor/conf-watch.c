@@ -1,0 +1,169 @@
+/*
+ * The files are read only just after somebody has changed them. Polling could block the loop, and
+ * with it the deadlines, on a file system that hangs.
+ */
+#include "daemon/executor/conf-watch.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdalign.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/inotify.h>
+#include <unistd.h>
+
+#include "daemon/base/journal.h"
+#include "daemon/executor/internal.h"
+#include "system/io.h"
+
+#define SETTLE (300 * USEC_PER_MSEC) /* an editor saves a file in several steps */
+#define DROPIN_DIR "conf.d"
+
+static const char *file_name_of(const char *path)
+{
+        const char *slash = strrchr(path, '/');
+
+        return slash ? slash + 1 : path;
+}
+
+/* Watching a directory twice is harmless. One that does not exist yet is watched later. */
+static void watch_beside(const struct conf_watch *w, const char *path, const char *name)
+{
+        char dir[PATH_MAX + sizeof(DROPIN_DIR)];
+
+        (void)snprintf(dir, sizeof(dir), "%.*s%s", (int)(file_name_of(path) - path), path, name);
+        (void)inotify_add_watch(event_get_fd(w->changed), dir,
+                                IN_CLOSE_WRITE | IN_MOVE | IN_CREATE | IN_DELETE | IN_ATTRIB);
+}
+
+/* Returns the path of the main file, for free(); or NULL. A link may lead elsewhere now. */
+static char *watch_directories(const struct executor *x)
+{
+        const struct conf_watch *w = &x->conf_watch;
+        char *path = realpath(x->config->path, NULL);
+
+        if (w->changed)
+                watch_beside(w, x->config->path, ".");
+        if (w->changed && path) {
+                watch_beside(w, path, ".");
+                watch_beside(w, path, DROPIN_DIR);
+        }
+        return path;
+}
+
+void conf_watch_tell(struct executor *x)
+{
+        const struct conf_watch *w = &x->conf_watch;
+        struct conf_changes changes = { 0 };
+        json_t *differences = json_array();
+
+        conf_compare_members(w->files ? w->files : x->conf, x->places, x->n_places, &changes);
+        for (size_t i = 0; i < changes.n; i++)
+                (void)json_array_append_new(differences,
+                                            json_pack("{s:s, s:s}", "text", changes.list[i].text,
+                                                      "command", changes.list[i].advice));
+        conf_changes_done(&changes);
+        executor_tell_engine(x, json_pack("{s:s, s:{s:O?, s:o}}", "type", "files", "files", "error",
+                                          w->error, "differences", differences));
+}
+
+/* The complaint's text stays on this machine, because it can quote a secret. */
+static json_t *place_of(const struct conf_complaint *c)
+{
+        json_t *place = c->line > 0 ? json_sprintf("%s:%u", c->file, c->line)
+                                    : json_string(c->file);
+
+        return place ? place : json_string("a file whose name is not UTF-8");
+}
+
+void conf_watch_read(struct executor *x)
+{
+        _cleanup_(freep) char *path = watch_directories(x);
+        struct conf_watch *w = &x->conf_watch;
+        struct conf_complaint complaint;
+        struct conf *files;
+
+        json_decref(TAKE_PTR(w->error));
+        if (conf_load(path ? path : x->config->path, &files, &complaint) < 0) {
+                w->error = place_of(&complaint);
+        } else {
+                conf_free(w->files);
+                w->files = files;
+        }
+        conf_watch_tell(x);
+}
+
+static void on_settled(evutil_socket_t fd, short what, void *userdata)
+{
+        (void)fd;
+        (void)what;
+        conf_watch_read(userdata);
+}
+
+/* An event without a name is about a directory itself, or says that events were lost. */
+static bool may_matter(const struct executor *x, const struct inotify_event *e)
+{
+        const char *suffix = e->len > 0 ? strrchr(e->name, '.') : NULL;
+
+        return e->len == 0 || (suffix && strcmp(suffix, ".conf") == 0) ||
+               strcmp(e->name, DROPIN_DIR) == 0 ||
+               strcmp(e->name, file_name_of(x->config->path)) == 0;
+}
+
+static void on_changed(evutil_socket_t fd, short what, void *userdata)
+{
+        const struct timeval settle = timeval_of(SETTLE);
+        alignas(struct inotify_event) char bytes[4096];
+        ssize_t n = read(fd, bytes, sizeof(bytes));
+        struct executor *x = userdata;
+
+        (void)what;
+        for (size_t at = 0; n > 0 && at < (size_t)n;) {
+                const struct inotify_event *e = (const void *)(bytes + at);
+
+                if (may_matter(x, e))
+                        (void)event_add(x->conf_watch.settled, &settle); /* or a reload shows it */
+                at += sizeof(*e) + e->len;
+        }
+}
+
+static int open_watch(struct executor *x)
+{
+        _cleanup_(closep) int fd = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
+        struct conf_watch *w = &x->conf_watch;
+
+        if (fd < 0)
+                return -errno;
+        w->settled = event_new(x->base, -1, 0, on_settled, x);
+        if (w->settled)
+                w->changed = event_new(x->base, fd, EV_READ | EV_PERSIST, on_changed, x);
+        if (!w->changed)
+                return -ENOMEM;
+        fd = -1;
+        return event_add(w->changed, NULL) < 0 ? -ENOMEM : 0;
+}
+
+void conf_watch_begin(struct executor *x)
+{
+        int r = open_watch(x);
+
+        if (r < 0)
+                (void)log_warning(r, "cannot watch the configuration files with inotify, so an "
+                                     "error in them shows only at a reload");
+        free(watch_directories(x));
+}
+
+void conf_watch_done(struct conf_watch *w)
+{
+        if (w->changed) {
+                int fd = event_get_fd(w->changed);
+
+                event_free(w->changed);
+                (void)close(fd); /* only read from */
+        }
+        if (w->settled)
+                event_free(w->settled);
+        conf_free(w->files);
+        json_decref(w->error);
+}
