@@ -15,7 +15,6 @@
 
 #include "daemon/base/journal.h"
 #include "daemon/executor/internal.h"
-#include "system/io.h"
 
 #define SETTLE (300 * USEC_PER_MSEC) /* an editor saves a file in several steps */
 #define DROPIN_DIR "conf.d"
@@ -130,7 +129,7 @@ static void on_changed(evutil_socket_t fd, short what, void *userdata)
 
 static int open_watch(struct executor *x)
 {
-        _cleanup_(closep) int fd = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
+        int fd = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
         struct conf_watch *w = &x->conf_watch;
 
         if (fd < 0)
@@ -138,9 +137,10 @@ static int open_watch(struct executor *x)
         w->settled = event_new(x->base, -1, 0, on_settled, x);
         if (w->settled)
                 w->changed = event_new(x->base, fd, EV_READ | EV_PERSIST, on_changed, x);
-        if (!w->changed)
+        if (!w->changed) {
+                (void)close(fd); /* never used */
                 return -ENOMEM;
-        fd = -1;
+        }
         return event_add(w->changed, NULL) < 0 ? -ENOMEM : 0;
 }
 
