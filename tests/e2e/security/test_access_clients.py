@@ -56,6 +56,12 @@ def test_failoverctl_and_curl_give_orders(lab):
         lab.first.wait_said("order: %s from %s1: POST /v1/services/%s/%s: accepted" % (who, NETWORK, SERVICE, verb))
 
 
+def test_a_certificate_in_a_browser_serves_only_the_status_page(lab):
+    command = lab.example("curl").splitlines()[1] + " -so /dev/null -w '%{http_code}' -H 'Origin: https://any'"
+    equal(lab.shell(command), "401")
+    check(lab.shell(command + " -H 'X-Failoverd-Page: 1'") in ("200", "202"), "the page's command was refused")
+
+
 @pytest.mark.needs("etcd-client", "python3-etcd")
 def test_etcds_clients_log_in(lab):
     etcdctl, python = lab.example("etcdctl and python-etcd").splitlines()
