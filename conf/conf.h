@@ -307,6 +307,7 @@ struct conf_service {
         enum conf_mode on_unhealthy;
         enum conf_mode on_upgrade;
         enum conf_gate gate;
+        usec_t suspend_timeout; /* 0: a master is never suspended */
         node_id members[MEMBERS_MAX]; /* ascending; who may hold the service */
         size_t n_members;
         bool has_member_list; /* they were named; otherwise all that may hold a service */

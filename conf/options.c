@@ -194,6 +194,9 @@ const struct conf_option conf_options[] = {
           .meaning = "Whether failoverd restarts a database after its binaries were upgraded (automatic), or leaves that to an operator (manual). Before an automatic restart, a master switches over." },
         { "service", "gate", &type_gate, SERVICE(gate), BY_RELOAD, .defaults = { "on" },
           .meaning = "Whether the kernel cuts clients off from the server and the virtual IPs when the lease ends, even if failoverd hangs. The option has no effect on a host where failoverd cannot set nftables rules." },
+        { "service", "suspend_timeout", &type_duration, SERVICE(suspend_timeout), BY_RELOAD, RANGE(0, SEC(300)),
+          .defaults = { "30s" },
+          .meaning = "How long a master that cannot renew its lease keeps its server and its connections, behind the closed gate, before it shuts down. With 0, it shuts down at once." },
         { "service", "members", &type_members, 0, BY_ALL, .computed = "all members with role = member",
           .meaning = "The members that can hold the service. \"*\" in the list stands for all members with role = member, including those that join later." },
 

@@ -62,6 +62,7 @@ static bool is_settled(const struct node *n, const struct node_service *s)
         case FAILOVER_SWITCHING:
         case FAILOVER_RESTARTING:
         case FAILOVER_DEMOTING:
+        case FAILOVER_SUSPENDED:
         case FAILOVER_STATES:
                 return false;
         }

@@ -168,6 +168,21 @@ static void propose_agreed(struct node *n)
         node_propose(n, &c);
 }
 
+/* Removes the leases that are over, but must not be expired yet. Returns how many are left. */
+static size_t drop_spared(const struct node *n, struct store_expiry *due, size_t n_due)
+{
+        size_t n_left = 0;
+
+        for (size_t i = 0; i < n_due; i++) {
+                size_t service = node_service_find(n, due[i].name);
+
+                if (due[i].kind != STORE_LEASE_MASTER || service == n->config.n_services ||
+                    !node_suspend_awaits(n, service))
+                        due[n_left++] = due[i];
+        }
+        return n_left;
+}
+
 static void ask(struct node *n)
 {
         struct store_expiry due[NODE_ATTEST_MAX];
@@ -178,6 +193,7 @@ static void ask(struct node *n)
         forget(q);
         q->number++;
         q->again = instant_after(n->now, n->config.heartbeat);
+        n_due = drop_spared(n, due, n_due);
         if (n_due == 0)
                 return;
         q->open = true;

@@ -60,6 +60,7 @@ void node_hint_heard(struct node *n, node_id from)
 {
         struct node_doubt *d = &n->doubts[from];
 
+        n->contact.heard[from] = n->now;
         /* What was under way when the hint came proves nothing. */
         if (d->stands && instant_reached(instant_after(d->since, n->config.heartbeat), n->now))
                 end_doubt(n, d);

@@ -42,6 +42,9 @@ struct node_holder {
         struct instant renew_at;
         struct instant
                 hands_asked; /* the oldest hold that the hands have not confirmed; or NEVER */
+        struct instant suspend_until; /* of the last hold */
+        bool hands_suspend; /* as they said last */
+        uint64_t resumes; /* see struct node_hold */
         struct node_stamp stamps[NODE_STAMPS_MAX]; /* ring by sequence */
 };
 
@@ -206,6 +209,14 @@ struct node_disk {
         struct milestone last;
 };
 
+/* When this node was in contact with a majority; see node-suspend.c. */
+struct node_contact {
+        struct instant heard[MEMBERS_MAX + 1]; /* by id */
+        struct instant last;
+        bool is_lost; /* there is no leader */
+        struct instant grace_until; /* masters have until then to answer */
+};
+
 struct node {
         struct node_config config;
         struct members members;
@@ -228,6 +239,7 @@ struct node {
         struct instant started;
         struct instant leader_known; /* when there was a leader last */
         struct instant leader_since; /* when leader, term or role changed last */
+        struct node_contact contact;
         struct node_space space;
         struct node_drain drain;
         struct node_history_entry *history; /* what the store does not have yet, oldest first */
@@ -327,7 +339,21 @@ void node_lease_campaign(struct node *n, size_t service);
 void node_lease_release(struct node *n, size_t service, node_id reserved_for);
 enum failover_lease_state node_lease_state(const struct node *n, size_t service);
 bool node_lease_wanted(const struct node_service *s);
+bool node_lease_hands_answer(const struct node *n, const struct node_service *s);
 struct instant node_lease_deadline(const struct node *n);
+
+/* node-suspend.c */
+/* For a hold that begins to end at @demote_at; see struct node_hold. */
+struct instant node_suspend_until(const struct node_service *s, struct instant demote_at);
+/* When the holder must forget its epoch: at the end of its validity, or of its suspension. */
+struct instant node_suspend_end(const struct node_service *s);
+bool node_is_suspended(const struct node_service *s);
+/* Before the expiries are looked at. */
+void node_suspend_look(struct node *n);
+/* Whether the holder of a lease that is over gets more time to answer. */
+bool node_suspend_awaits(const struct node *n, size_t service);
+void node_suspend_ended(struct node *n, const struct node_service *s,
+                        const struct failover_effect *f);
 
 /* node-expiry.c */
 void node_expiry_look(struct node *n);

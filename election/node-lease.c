@@ -49,6 +49,11 @@ static bool hands_alive(const struct node *n, const struct node_service *s)
         return s->holder.hands_asked.usec == 0 || !instant_reached(limit, n->now);
 }
 
+bool node_lease_hands_answer(const struct node *n, const struct node_service *s)
+{
+        return hands_alive(n, s);
+}
+
 /* Rules L1 and L2: each attempt is a request of its own, stamped when it is made. */
 static void stamp(struct node *n, struct node_holder *h, uint64_t sequence)
 {
@@ -122,6 +127,7 @@ static void extend(struct node *n, size_t service, struct instant stamped)
         h->valid_until = valid_until;
         h->demote_at = instant_after(stamped, chain.demote);
         h->close_by = instant_after(stamped, chain.end);
+        h->suspend_until = node_suspend_until(s, h->demote_at);
         s->looked_at = false;
         if (h->hands_asked.usec == 0)
                 h->hands_asked = n->now;
@@ -132,7 +138,9 @@ static void extend(struct node *n, size_t service, struct instant stamped)
                                       .demote_at = h->demote_at,
                                       .close_by = h->close_by,
                                       .valid_until = h->valid_until,
-                                      .ttl = ttl_held(n, s) };
+                                      .ttl = ttl_held(n, s),
+                                      .suspend_until = h->suspend_until,
+                                      .resumes = h->resumes };
 }
 
 static struct node_note *note_lease(struct node *n, enum node_note_type type, size_t service,
@@ -167,6 +175,9 @@ static void granted(struct node *n, size_t service, const struct store_result *r
         if (r->origin.node != n->config.self || r->origin.incarnation != n->config.incarnation)
                 return;
         stamped = stamp_of(h, r->origin.sequence);
+        /* Rule S3: it has asked only while the free lease was the suspended one. */
+        h->resumes = node_is_suspended(&n->services[service]) && n->services[service].view.is_in_turn ? h->epoch : 0;
+        h->hands_suspend = false;
         h->epoch = r->epoch;
         h->old_incarnation = 0;
         h->valid_until = h->demote_at = h->close_by = INSTANT_NEVER;
@@ -186,7 +197,7 @@ static void look_at_end(struct node *n, size_t service)
 {
         struct node_holder *h = &n->services[service].holder;
 
-        if (h->epoch == 0 || h->over || !instant_reached(h->valid_until, n->now))
+        if (h->epoch == 0 || h->over || !instant_reached(node_suspend_end(&n->services[service]), n->now))
                 return;
         h->over = true;
         n->services[service].looked_at = false;
@@ -226,7 +237,7 @@ static void renewed(struct node *n, const struct store_result *r, const struct s
         stamped = stamp_of(h, o->sequence);
         if (o->epoch != h->epoch)
                 return;
-        look_at_end(n, service); /* rule L12: validity is contiguous */
+        look_at_end(n, service); /* rule L12: only a suspension outlasts a gap */
         if (h->over)
                 return;
         n->services[service].looked_at = false;
@@ -430,7 +441,7 @@ struct instant node_lease_deadline(const struct node *n)
                 const struct node_service *s = &n->services[i];
 
                 if (s->holder.epoch != 0 && !s->holder.over)
-                        deadline = instant_earlier(deadline, s->holder.valid_until);
+                        deadline = instant_earlier(deadline, node_suspend_end(s));
                 if (node_lease_wanted(s))
                         deadline = instant_earlier(deadline, s->holder.renew_at);
         }

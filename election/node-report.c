@@ -24,6 +24,7 @@ enum extension {
         EXTENSION_VIPS_DIGEST = 11,
         EXTENSION_DELAY = 12,
         EXTENSION_PROOF = 16, /* once for each */
+        EXTENSION_SUSPENDED = 24, /* earlier versions see a master that is not writable */
 };
 
 static void put_text(struct buffer *b, enum extension tag, const char *text)
@@ -171,6 +172,7 @@ static void put_extensions(struct buffer *b, const struct failover_report *r)
                 put_proof(b, kind, &r->proofs[kind]);
         put_number(b, EXTENSION_YIELDED, r->yielded);
         put_number(b, EXTENSION_GATE, r->gate);
+        put_number(b, EXTENSION_SUSPENDED, r->state == FAILOVER_SUSPENDED);
         put_number(b, EXTENSION_VIPS_DIGEST, r->vips_digest);
         put_number(b, EXTENSION_DELAY, r->delay);
 }
@@ -209,6 +211,10 @@ static void get_extension(struct reader *r, struct failover_report *ret)
                 break;
         case EXTENSION_YIELDED:
                 ret->yielded = get_cause(r);
+                break;
+        case EXTENSION_SUSPENDED:
+                if (get_number(r) != 0)
+                        ret->state = FAILOVER_SUSPENDED;
                 break;
         case EXTENSION_GATE:
                 ret->gate = get_gate(r);
@@ -260,7 +266,7 @@ void node_message_put_report(struct buffer *b, const struct failover_report *r)
                                   r->frozen << 3 | r->clean << 4 | r->closed << 5 |
                                   r->drained << 6 | r->outdated << 7);
 
-        buffer_put_u8(b, (uint8_t)r->state);
+        buffer_put_u8(b, (uint8_t)(r->state == FAILOVER_SUSPENDED ? FAILOVER_MASTER : r->state));
         buffer_put_u8(b, (uint8_t)r->database);
         buffer_put_u8(b, (uint8_t)r->role);
         buffer_put_u8(b, flags);
@@ -279,7 +285,7 @@ void node_message_get_report(struct reader *r, struct failover_report *ret)
         uint8_t state = reader_get_u8(r), database = reader_get_u8(r), role = reader_get_u8(r);
         uint8_t flags = reader_get_u8(r);
 
-        if (state >= FAILOVER_STATES || database > FAILOVER_DATABASE_FOREIGN ||
+        if (state > FAILOVER_FENCED || database > FAILOVER_DATABASE_FOREIGN ||
             role > FAILOVER_ROLE_STANDBY)
                 r->failed = true;
         *ret = (struct failover_report){ .known = true,

@@ -118,7 +118,7 @@ static void own_report(struct node *n, struct node_service *s)
                 r->writable = false;
         if (failover_is_ahead(s->failover))
                 r->healthy = r->streaming = false;
-        if (!s->config.failover.has_database)
+        if (!s->config.failover.has_database || r->state == FAILOVER_SUSPENDED)
                 r->writable = r->state == FAILOVER_MASTER;
         r->conditions = conditions_of(s) | r->checks.conditions;
         if (r->conditions & CONDITION_ADDRESS)
@@ -165,6 +165,12 @@ void node_service_refresh(struct node *n, size_t service)
         v->lease = node_lease_state(n, service);
         v->valid_until = s->holder.valid_until;
         v->demote_at = s->holder.demote_at;
+        v->tenure = (struct failover_tenure){
+                .epoch = s->holder.epoch,
+                .resumes = s->holder.resumes,
+                .suspend_until = s->holder.hands_suspend ? s->holder.suspend_until : INSTANT_NEVER,
+                .hands_answer = node_lease_hands_answer(n, s),
+        };
         v->has_addresses = s->addresses;
         v->sync_answer = s->status.sync;
         v->has_address_problem = s->address_problem[0] != '\0';
@@ -344,6 +350,10 @@ static bool carry_out(struct node *n, size_t service, const struct failover_effe
                 return false;
         case FAILOVER_HISTORY:
                 node_order_history(n, s, f);
+                note_text(n, service, f);
+                return false;
+        case FAILOVER_SUSPENSION:
+                node_suspend_ended(n, s, f);
                 note_text(n, service, f);
                 return false;
         case FAILOVER_MOVED:
@@ -547,12 +557,14 @@ static void got_done(struct node *n, const struct node_event *event)
 static void got_closed(struct node *n, const struct node_event *event)
 {
         struct node_service *s = &n->services[event->service];
+        /* What has ended a suspension has also ended the epoch that was to continue it. */
+        bool is_ours = event->epoch == s->holder.epoch || (event->epoch != 0 && event->epoch == s->holder.resumes);
 
-        if (event->epoch == s->holder.epoch)
+        if (is_ours)
                 s->holder.over = true;
         s->looked_at = false;
         /* Said of an earlier tenure it proves nothing about what acts under this one. */
-        if (n->current && event->epoch >= s->holder.epoch)
+        if (n->current && (is_ours || event->epoch > s->holder.epoch))
                 node_service_event(n, event->service,
                                    &(struct failover_event){ .type = FAILOVER_EVENT_CLOSED,
                                                              .ok = event->ok,
@@ -598,8 +610,10 @@ void node_service_hands(struct node *n, const struct node_event *event)
                 send_report(n, event->service);
                 break;
         case NODE_HANDS_ACK:
-                if (event->epoch == s->holder.epoch)
-                        s->holder.hands_asked = INSTANT_NEVER;
+                if (event->epoch != s->holder.epoch)
+                        break;
+                s->holder.hands_asked = INSTANT_NEVER;
+                s->holder.hands_suspend = event->ok;
                 break;
         case NODE_HANDS_DONE:
                 got_done(n, event);
@@ -704,6 +718,7 @@ void node_service_configure(struct node *n, const struct node_service_config *se
                 c->last_resort = next->last_resort;
                 c->vips_digest = next->vips_digest;
                 c->sync = next->sync;
+                c->suspend_timeout = next->suspend_timeout;
                 memcpy(c->site, next->site, sizeof(c->site));
                 s->looked_at = false;
                 if (s->failover)

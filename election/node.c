@@ -515,6 +515,7 @@ void node_step(struct node *n, const struct node_event *event, struct node_effec
                 apply_some(n);
         if (raft_leader(n->raft) != NODE_NOBODY)
                 n->leader_known = n->now;
+        node_suspend_look(n);
         look_at_catch_up(n);
         node_space_look(n);
         node_service_look(n);

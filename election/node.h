@@ -148,7 +148,7 @@ enum node_event_type {
          */
         NODE_CONFIGURED,
         NODE_HANDS_STATUS, /* @status of the database of @service */
-        NODE_HANDS_ACK, /* the hold of @service and @epoch is armed */
+        NODE_HANDS_ACK, /* the hold of @service and @epoch is armed; @ok: they would suspend */
         NODE_CHECKED, /* the checks of @service have new @findings */
         NODE_HANDS_DONE, /* step @id of @service ended: @ok, @text, @status->position */
         NODE_HANDS_CLOSED, /* the hands let go of @service by themselves: @ok if it is proved */
@@ -248,6 +248,9 @@ struct node_hold {
         struct instant close_by;
         struct instant valid_until;
         usec_t ttl; /* from which these follow */
+        /* suspend the service at @demote_at, and give up then; NEVER: close it */
+        struct instant suspend_until;
+        uint64_t resumes; /* the suspended epoch that this one continues, or 0 */
 };
 
 struct node_run {

@@ -75,6 +75,7 @@ static bool addresses_equal(const struct gate_addresses *a, const struct gate_ad
 bool netlink_gate_equal(const struct netlink_gate *a, const struct netlink_gate *b)
 {
         return strcmp(a->name, b->name) == 0 && a->n_ports == b->n_ports &&
+               a->keeps_connections == b->keeps_connections &&
                memcmp(a->ports, b->ports, a->n_ports * sizeof(a->ports[0])) == 0 &&
                addresses_equal(&a->local, &b->local) && addresses_equal(&a->peers, &b->peers) &&
                addresses_equal(&a->vips, &b->vips);
@@ -164,8 +165,8 @@ static void drop_advertisements(struct nft_batch *b, const struct address *vip)
 }
 
 /* @local is NULL for every address. */
-static void stop_ports(struct nft_batch *b, const struct nft_chain *chain,
-                       const struct address *local)
+static void match_ports(struct nft_batch *b, const struct nft_chain *chain,
+                        const struct address *local)
 {
         bool is_input = chain == &input;
 
@@ -177,7 +178,23 @@ static void stop_ports(struct nft_batch *b, const struct nft_chain *chain,
                                              : offsetof(struct tcphdr, th_sport),
                                     ports.key_size));
         nft_test_in_set(b, &ports);
-        if (is_input)
+}
+
+static void refuse_new_connections(struct nft_batch *b, const struct address *local)
+{
+        match_ports(b, &input, local);
+        nft_load_field(b, transport(TCP_FLAGS_OFFSET, 1));
+        nft_test_bit(b, TH_SYN);
+        nft_reject_with_reset(b);
+}
+
+static void stop_ports(struct nft_batch *b, const struct netlink_gate *g,
+                       const struct nft_chain *chain, const struct address *local)
+{
+        if (chain == &input && g->keeps_connections)
+                refuse_new_connections(b, local);
+        match_ports(b, chain, local);
+        if (chain == &input && !g->keeps_connections)
                 nft_reject_with_reset(b);
         else
                 nft_drop(b);
@@ -194,6 +211,8 @@ static void put_chain(struct nft_batch *b, const struct netlink_gate *g,
         if (!is_input)
                 accept_resets(b);
         for (size_t i = 0; i < g->vips.n; i++) {
+                if (is_input && g->keeps_connections && g->n_ports > 0)
+                        refuse_new_connections(b, &g->vips.list[i]);
                 nft_rule(b, chain);
                 match_address(b, is_input ? DESTINATION : SOURCE, &g->vips.list[i]);
                 nft_drop(b);
@@ -208,9 +227,9 @@ static void put_chain(struct nft_batch *b, const struct netlink_gate *g,
                 nft_accept(b);
         }
         for (size_t i = 0; i < g->local.n; i++)
-                stop_ports(b, chain, &g->local.list[i]);
+                stop_ports(b, g, chain, &g->local.list[i]);
         if (g->local.n == 0)
-                stop_ports(b, chain, NULL);
+                stop_ports(b, g, chain, NULL);
 }
 
 static void put_inet_table(struct nft_batch *b, const struct netlink_gate *g)

@@ -39,6 +39,7 @@ struct netlink_gate {
         struct gate_addresses local; /* where it listens on them; none: at every address */
         struct gate_addresses peers; /* these reach the ports anyway, but not at a virtual IP */
         struct gate_addresses vips; /* no traffic, no ARP, no neighbor advertisement */
+        bool keeps_connections; /* established ones wait, instead of being reset */
 };
 
 /* Both ignore what is in the list already, and return false if the list is full. */

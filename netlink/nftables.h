@@ -9,7 +9,7 @@
 
 #include "netlink/socket.h"
 
-enum { NFT_BATCH_SIZE = 65536 }; /* bytes; enough for the largest gate */
+enum { NFT_BATCH_SIZE = 96 * 1024 }; /* bytes; enough for the largest gate */
 
 /* A transaction that is being written. What does not fit makes it fail with -EMSGSIZE. */
 struct nft_batch {

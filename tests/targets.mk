@@ -12,6 +12,9 @@ MYSQL_MATRIX = $(call e2e,mysql,matrix)
 suite.e2e                   = $(FAULT_TESTS) -m postgres
 suite.isolation             = $(call e2e,failover,faults)::test_isolated_primary_lets_go_first -m postgres --repeat 20
 suite.adverse               = $(call e2e,failover,*_faults member_disks operators)
+suite.e2e-suspension        = $(call e2e,failover,suspension) -m $(or $(DATABASE),postgres)
+suite.blips                 = $(call e2e,failover,blips) -s -m $(or $(DATABASE),postgres)
+env.blips                   = ROUNDS=$(or $(ROUNDS),50) SEED=$(or $(SEED),1)
 suite.e2e-three             = $(call e2e,failover,three)
 suite.e2e-lost              = $(call e2e,failover,lost) -m $(or $(DATABASE),postgres)
 suite.e2e-redis             = $(call e2e,failover,redis) $(FAULT_TESTS) -m redis

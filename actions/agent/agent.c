@@ -57,6 +57,7 @@ void agent_server_gone(struct agent *a, bool crashed)
 {
         a->may_write = false;
         a->promoting = false;
+        (void)suspension_abort(a); /* nothing is left of it */
         a->database->gone(a);
         upgrade_forget(a);
         sync_forget(a);
@@ -96,9 +97,9 @@ void agent_locked(struct agent *a)
                 agent_log(a, "error", "cannot read the epoch in %s: %s", a->settings.state_dir,
                           strerror(-r));
         epoch_keep(a);
-        (void)link_send(a->link, json_pack("{s:s, s:i, s:s, s:i}", "type", "hello", "protocol",
+        (void)link_send(a->link, json_pack("{s:s, s:i, s:s, s:i, s:b}", "type", "hello", "protocol",
                                            AGENT_PROTOCOL, "agent", a->database->name, "pid",
-                                           (int)getpid()));
+                                           (int)getpid(), "suspends", 1));
         watch_look(a);
         a->database->begin(a);
         loss_tell_again(a);
@@ -117,6 +118,8 @@ static int begin(struct agent *a)
                 r = closing_init(a);
         if (r == 0)
                 r = hold_init(a);
+        if (r == 0)
+                r = suspension_init(a);
         if (r == 0)
                 r = epoch_load(a);
         if (r == 0)
@@ -178,6 +181,7 @@ static void take_hello(struct agent *a, const json_t *message)
 static void take_run(struct agent *a, const json_t *message)
 {
         step_run(a, message);
+        suspension_look(a);
         status_send(a, false);
 }
 
@@ -233,6 +237,7 @@ static void on_closed(struct link *l, int r, void *userdata)
         (void)l;
         (void)r; /* whatever it is, nobody speaks to us any more */
         a->input_ended = true;
+        suspension_look(a);
         agent_maybe_exit(a);
 }
 
@@ -283,6 +288,7 @@ void agent_free(struct agent *a)
         event_freep(a->closing.timer);
         event_freep(a->lock.timer);
         timer_free(a->hold.timer);
+        timer_free(a->suspension.timer);
         if (a->watch.pidfd >= 0)
                 close(a->watch.pidfd);
         if (a->lock.fd >= 0)

@@ -20,6 +20,7 @@
 #include "actions/agent/settings.h"
 #include "actions/agent/status.h"
 #include "actions/agent/step.h"
+#include "actions/agent/suspension.h"
 #include "actions/agent/sync.h"
 #include "actions/agent/upgrade.h"
 #include "actions/agent/watch.h"
@@ -54,6 +55,7 @@ struct agent {
         struct lock lock;
         struct epoch epoch;
         struct hold hold;
+        struct suspension suspension;
         struct watch watch;
         struct closing closing;
         struct health health;

@@ -126,6 +126,8 @@ void closing_begin(struct agent *a, enum close_mode mode, struct instant immedia
         struct closing *c = &a->closing;
         const struct timeval at_once = { 0 };
 
+        if (suspension_abort(a))
+                mode = CLOSE_KILL;
         if (c->active) {
                 c->immediate_at = instant_earlier(c->immediate_at, immediate_at);
                 c->kill_at = instant_earlier(c->kill_at, kill_at);

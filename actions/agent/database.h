@@ -88,6 +88,10 @@ struct database {
         /* Whether a fast one could break a promise to clients, and is skipped; or NULL. */
         bool (*is_shutdown_unsafe)(const struct agent *a);
 
+        /* --- Suspending (suspension.h) */
+
+        void (*socket_path)(const struct agent *a, char *ret, size_t size);
+
         /* --- Jobs (work.h) */
 
         size_t details_size, findings_size;

@@ -12,6 +12,8 @@ void health_note(struct agent *a, enum look look, const char *reason)
         struct health *h = &a->health;
         bool good = look == LOOK_GOOD;
 
+        if (!good && suspension_excuses(a))
+                return;
         h->good = good ? h->good + 1 : 0;
         h->bad = good ? 0 : h->bad + 1;
         if (h->good >= a->settings.rise || h->bad >= a->settings.fall) {
@@ -45,6 +47,11 @@ static void on_tick(evutil_socket_t fd, short what, void *userdata)
         if (!a->locked)
                 return;
         watch_look(a);
+        suspension_look(a);
+        if (a->suspension.is_active) {
+                status_send(a, true);
+                return;
+        }
         upgrade_look(a);
         a->database->look(a);
         disk_look(a);

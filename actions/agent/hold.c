@@ -1,4 +1,5 @@
 /* The hold: the database may be writable until it ends, and is closed before that. */
+#include <assert.h>
 #include <stdio.h>
 
 #include "actions/agent/agent.h"
@@ -51,6 +52,12 @@ static void on_demote_at(void *userdata)
                 agent_maybe_exit(a);
                 return;
         }
+        if (!suspension_begin(a))
+                close_now(a);
+}
+
+void hold_close(struct agent *a)
+{
         close_now(a);
 }
 
@@ -75,13 +82,16 @@ void hold_take(struct agent *a, const json_t *message)
                 acknowledge(a, a->epoch.highest, false);
                 return;
         }
+        assert(epoch == a->epoch.highest); /* epochs only grow */
         h->armed = true;
         h->epoch = epoch;
         h->demote_at = take_instant(message, "demote_at");
         h->close_by = take_instant(message, "close_by");
         h->demote_at = instant_earlier(h->demote_at, h->close_by);
+        h->suspend_until = take_instant(message, "suspend_until");
         timer_arm(h->timer, h->demote_at);
         acknowledge(a, epoch, true);
+        suspension_look(a);
 }
 
 void hold_release(struct agent *a, const json_t *message)

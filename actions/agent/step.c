@@ -1,6 +1,7 @@
 /* Running one step at a time: beginning, stages, deadline, end. */
 #include "actions/agent/step.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -410,6 +411,7 @@ static int begin(struct agent *a, struct step *s)
         s->timer = event_new(a->base, -1, EV_PERSIST, on_timer, a);
         if (!s->timer || event_add(s->timer, &tv) < 0)
                 return -ENOMEM;
+        assert(!protocol[s->type].needs_hold || (a->hold.armed && a->hold.epoch == s->epoch)); /* L11 */
         a->step = s;
         sync_yield(a);
         step_poll(a);

@@ -85,7 +85,8 @@ static void on_done(struct agent *a, const struct work_result *result)
 static bool is_undisturbed(const struct agent *a)
 {
         return a->locked && a->watch.state == WATCH_ALIVE && !a->watch.foreign &&
-               !a->closing.active && a->database->role(a) != ROLE_UNKNOWN &&
+               !a->closing.active && !a->suspension.is_active &&
+               a->database->role(a) != ROLE_UNKNOWN &&
                (!a->step || a->step->type == TYPE_CHECKPOINT);
 }
 

@@ -159,6 +159,11 @@ static bool find_log(const char *data_dir, struct commit_log *ret)
         return snprintf(ret->dir, sizeof(ret->dir), "%s", data_dir) < (int)sizeof(ret->dir);
 }
 
+static void socket_path(const struct agent *a, char *ret, size_t size)
+{
+        snprintf(ret, size, "%s", a->settings.own->socket);
+}
+
 const struct database mysql = {
         .name = "mysql",
         .settings = &mysql_settings,
@@ -185,6 +190,7 @@ const struct database mysql = {
 
         /* InnoDB recovers what a killed server had committed; there is no quicker way to end one. */
         .signals = { [CLOSE_FAST] = SIGTERM, [CLOSE_IMMEDIATE] = SIGKILL },
+        .socket_path = socket_path,
         .is_rest_needless = leave_server,
         .is_shutdown_unsafe = is_shutdown_unsafe,
 

@@ -128,6 +128,11 @@ static void look(struct agent *a)
         recovery_look(a);
 }
 
+static void socket_path(const struct agent *a, char *ret, size_t size)
+{
+        snprintf(ret, size, "%s/.s.PGSQL.%u", a->settings.own->socket_dir, a->settings.port);
+}
+
 const struct database postgres = {
         .name = "postgres",
         .settings = &postgres_settings,
@@ -158,6 +163,7 @@ const struct database postgres = {
 
         .signals = { [CLOSE_FAST] = SIGINT, [CLOSE_IMMEDIATE] = SIGQUIT },
         .is_rest_needless = shutdown_is_rest_needless,
+        .socket_path = socket_path,
 
         .details_size = sizeof(struct details),
         .findings_size = sizeof(struct findings),

@@ -378,7 +378,7 @@ void view_look(struct agent *a)
 
         if (a->watch.state != WATCH_ALIVE || a->watch.foreign)
                 return;
-        if (s->pulse.ticks++ % PROBE_TICKS == 0 || !a->health.healthy || a->health.bad > 0)
+        if (s->pulse.ticks++ % PROBE_TICKS == 0 || !a->health.healthy || a->health.bad > 0 || s->pulse.probe_bad)
                 probe_ask(s->probe);
         session_ensure(s->watching);
         keep_acting(a);

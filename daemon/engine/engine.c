@@ -108,6 +108,8 @@ static int priority_of(const struct node_note *note)
         case NODE_NOTE_STEP_ENDED:
                 return note->ok ? LOG_INFO : LOG_WARNING;
         case NODE_NOTE_MOVED:
+                if (note->state_to == FAILOVER_SUSPENDED)
+                        return LOG_WARNING;
                 return note->state_to == FAILOVER_FENCED ? LOG_ALERT : LOG_NOTICE;
         case NODE_NOTE_ROLE:
         case NODE_NOTE_LEASE_GRANTED:

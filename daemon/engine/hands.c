@@ -92,11 +92,12 @@ static json_t *step_arguments(const struct conf *conf, const struct conf_service
 
 static json_t *hold_object(const struct conf_service *s, const struct node_effect *e)
 {
-        return json_pack("{s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:I}", "type", "hold", "service", s->name,
+        return json_pack("{s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "type", "hold", "service", s->name,
                          "epoch", integer(e->epoch), "incarnation", integer(e->hold.incarnation),
                          "demote_at", integer(e->hold.demote_at.usec), "close_by",
                          integer(e->hold.close_by.usec), "valid_until",
-                         integer(e->hold.valid_until.usec), "ttl", integer(e->hold.ttl));
+                         integer(e->hold.valid_until.usec), "ttl", integer(e->hold.ttl), "suspend_until",
+                         integer(e->hold.suspend_until.usec), "resumes", integer(e->hold.resumes));
 }
 
 void hands_tell(struct link *l, const struct conf *conf, const struct node_effect *effect)
@@ -355,6 +356,7 @@ bool hands_read_event(const struct conf *conf, const char *type, json_t *message
         (void)message_get_u64(message, "id", &e->id);
         if (strcmp(type, "ack") == 0) {
                 e->type = NODE_HANDS_ACK;
+                e->ok = message_is_true(message, "suspends");
         } else if (strcmp(type, "status") == 0) {
                 e->type = NODE_HANDS_STATUS;
                 read_status(conf, message, &ret->status);

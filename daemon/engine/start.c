@@ -124,6 +124,7 @@ static void configure_service(const struct conf *conf, const struct conf_service
                 .report_interval = s->renew > REPORT_INTERVAL_MIN ? s->renew : REPORT_INTERVAL_MIN,
                 .demote_soft = s->demote_soft,
                 .demote_hard = s->demote_hard,
+                .suspend_timeout = s->suspend_timeout,
         };
         memcpy(f->members, s->members, sizeof(f->members));
         engine_hooks_configure(s, f);

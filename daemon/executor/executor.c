@@ -69,6 +69,7 @@ static void on_engine_ended(struct executor *x)
         for (size_t i = 0; i < x->n_services; i++) {
                 struct service *s = &x->services[i];
 
+                grip_end_suspension(s, "the engine has ended");
                 step_forget(s);
                 for (size_t j = 0; j < s->n_agents; j++)
                         steps_engine_ended(&s->agents[j]->steps);
@@ -154,6 +155,7 @@ static void on_check(evutil_socket_t fd, short what, void *userdata)
         for (size_t i = 0; i < x->n_services; i++) {
                 for (size_t j = 0; j < x->services[i].n_agents; j++)
                         agent_check(x->services[i].agents[j], now);
+                grip_check(&x->services[i]);
         }
 }
 

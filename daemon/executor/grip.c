@@ -4,6 +4,7 @@
  */
 #include "daemon/executor/grip.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -25,9 +26,12 @@
 /* What could not be proved closed is tried again that often. */
 #define UNPROVED_RETRY (200 * USEC_PER_MSEC)
 
+/* An executor that is late itself still gives the agent so long to freeze the database. */
+#define FREEZE_MIN (100 * USEC_PER_MSEC)
+
 static bool is_letting_go(const struct service *s)
 {
-        return s->grip > GRIP_HELD;
+        return s->grip >= GRIP_SOFT;
 }
 
 /* When the next thing happens in the state that @s is in. */
@@ -40,6 +44,10 @@ static struct instant next_alarm(const struct service *s, struct instant now)
                 return INSTANT_FOREVER;
         case GRIP_HELD:
                 return s->hold.demote_at;
+        case GRIP_SUSPENDING:
+                return instant_later(instant_before(s->hold.close_by, hard), instant_after(now, FREEZE_MIN));
+        case GRIP_SUSPENDED:
+                return s->hold.suspend_until;
         case GRIP_SOFT:
                 return instant_before(s->hold.close_by, hard);
         case GRIP_HARD:
@@ -188,6 +196,60 @@ static void begin_letting_go(struct service *s)
         climb_down(s);
 }
 
+bool grip_may_suspend(const struct service *s)
+{
+        return !instant_reached(s->hold.suspend_until, clock_now()) && holdings_can_suspend(s) &&
+               hooks_allow_suspension(s);
+}
+
+void grip_end_suspension(struct service *s, const char *why)
+{
+        struct instant now = clock_now();
+
+        if (s->grip == GRIP_NONE || s->hold.suspend_until.usec == INSTANT_NEVER.usec)
+                return;
+        s->hold.suspend_until = INSTANT_NEVER;
+        if (!grip_is_suspended(s->grip)) {
+                if (s->grip == GRIP_HELD)
+                        holdings_held(s);
+                return;
+        }
+        log_event(&(struct log_fields){ .priority = LOG_WARNING, .service = s->conf->name, .epoch = s->hold.epoch },
+                  "the suspension ends: %s", why);
+        /* What is proved to serve nobody is in no hurry. */
+        if (s->grip == GRIP_SUSPENDED)
+                s->hold.close_by = instant_after(now, s->conf->demote_soft + s->conf->demote_hard);
+        s->grip = GRIP_HELD;
+        begin_letting_go(s);
+}
+
+void grip_check(struct service *s)
+{
+        if (!grip_is_suspended(s->grip))
+                return;
+        if (instant_reached(s->hold.suspend_until, clock_now()))
+                grip_end_suspension(s, "suspend_timeout is over");
+        else if (!grip_may_suspend(s))
+                grip_end_suspension(s, "the gate, the agent or the server has failed");
+        else
+                holdings_suspend(s);
+}
+
+/* Rule S1: a suspension takes the place of a release only where it is proved in the same time. */
+static void go_on_suspending(struct service *s)
+{
+        if (s->grip == GRIP_SUSPENDING && !holdings_are_suspended(s)) {
+                grip_end_suspension(s, "the agent has not frozen the database in time");
+                return;
+        }
+        if (s->grip == GRIP_HELD)
+                log_event(&(struct log_fields){ .service = s->conf->name, .epoch = s->hold.epoch },
+                          "the lease was not renewed in time: suspending the service");
+        if (s->grip != GRIP_SUSPENDED && set_grip(s, s->grip == GRIP_HELD ? GRIP_SUSPENDING : GRIP_SUSPENDED) < 0)
+                return;
+        grip_check(s);
+}
+
 void grip_let_go(struct service *s)
 {
         if (s->grip == GRIP_HELD)
@@ -212,10 +274,18 @@ static void on_alarm(evutil_socket_t fd, short what, void *userdata)
                 (void)arm(s); /* the timer is early by design; a failure is logged */
                 return;
         }
-        if (s->grip == GRIP_HELD)
+        if (grip_is_suspended(s->grip) || (s->grip == GRIP_HELD && grip_may_suspend(s)))
+                go_on_suspending(s);
+        else if (s->grip == GRIP_HELD)
                 begin_letting_go(s);
         else
                 climb_down(s);
+}
+
+/* Rule S3: only such a hold may deliver the answers that a suspension has held back. */
+static bool continues(const struct service *s, const struct hold *hold)
+{
+        return s->grip != GRIP_NONE && (hold->epoch == s->hold.epoch || hold->resumes == s->hold.epoch);
 }
 
 /* Why @hold is refused, or NULL. */
@@ -229,19 +299,32 @@ static const char *hold_refusal(const struct service *s, const struct hold *hold
                 return "this epoch has already been released";
         if (is_letting_go(s))
                 return "the service is being released";
+        if (hold->resumes != 0 && !continues(s, hold))
+                return "the suspension that it continues has ended";
         if (hold->demote_at.usec > hold->close_by.usec)
                 return "it ends before the release begins";
         if (hold->close_by.usec > instant_after(now, s->conf->ttl).usec)
                 return "it is longer than the TTL";
-        if (instant_reached(hold->demote_at, now))
+        if (instant_reached(hold->demote_at, now) && !grip_is_suspended(s->grip))
                 return "it has already expired";
         return NULL;
+}
+
+static void acknowledge(struct service *s, uint64_t epoch)
+{
+        executor_tell_engine(s->executor,
+                             json_pack("{s:s, s:s, s:I, s:I, s:b}", "type", "ack", "service", s->conf->name,
+                                       "epoch", (json_int_t)epoch, "at", (json_int_t)clock_now().usec,
+                                       "suspends", (int)grip_may_suspend(s)));
 }
 
 static void grip_take(struct service *s, const struct hold *hold)
 {
         bool is_new = s->grip != GRIP_HELD || s->hold.epoch != hold->epoch;
+        bool resumes = grip_is_suspended(s->grip);
 
+        assert(hold->epoch >= s->epoch_seen && hold->epoch > s->epoch_dead); /* rule L7 */
+        assert(!resumes || continues(s, hold));
         s->hold = *hold;
         s->hold.ttl = s->conf->ttl;
         s->epoch_seen = hold->epoch;
@@ -249,10 +332,11 @@ static void grip_take(struct service *s, const struct hold *hold)
                 return;
         hold_file_write(s);
         holdings_held(s);
-        executor_tell_engine(s->executor,
-                             json_pack("{s:s, s:s, s:I, s:I}", "type", "ack", "service",
-                                       s->conf->name, "epoch", (json_int_t)hold->epoch, "at",
-                                       (json_int_t)clock_now().usec));
+        if (resumes) {
+                addresses_resume(s);
+                hooks_resumed(s);
+        }
+        acknowledge(s, hold->epoch);
         if (is_new)
                 log_event(&(struct log_fields){ .service = s->conf->name, .epoch = hold->epoch },
                           "held");
@@ -271,17 +355,27 @@ void grip_hold(struct service *s, const json_t *message)
                 return;
         }
         (void)message_get_u64(message, "ttl", &hold.lease_ttl); /* or it stays 0 */
+        (void)message_get_u64(message, "suspend_until", &hold.suspend_until.usec); /* both are optional */
+        (void)message_get_u64(message, "resumes", &hold.resumes);
+        if (grip_is_suspended(s->grip) && hold.epoch > s->hold.epoch && !continues(s, &hold))
+                grip_end_suspension(s, "another node may have had the lease");
         refusal = hold_refusal(s, &hold);
         if (refusal) {
                 (void)log_warning(0, "refused the hold of %s under epoch %" PRIu64 ": %s",
                                   s->conf->name, hold.epoch, refusal);
                 return;
         }
-        grip_take(s, &hold);
+        /* Renewals that an outage has delayed are of no use, but the engine must know that we live. */
+        if (grip_is_suspended(s->grip) && instant_reached(hold.demote_at, clock_now()))
+                acknowledge(s, hold.epoch);
+        else
+                grip_take(s, &hold);
 }
 
 void grip_release(struct service *s, uint64_t epoch)
 {
+        if (grip_is_suspended(s->grip) && epoch >= s->hold.epoch)
+                grip_end_suspension(s, "the lease is given back");
         if (s->grip != GRIP_HELD || s->hold.epoch != epoch) {
                 log_debug("nothing to release of %s under epoch %" PRIu64, s->conf->name, epoch);
                 return;

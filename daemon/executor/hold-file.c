@@ -103,7 +103,7 @@ enum hold_file hold_file_read(struct service *s)
 {
         json_t *object = read_object(s);
         struct instant now = clock_now();
-        struct hold hold = { 0 };
+        struct hold hold = { 0 }; /* a successor does not suspend */
 
         if (!read_hold(s, object, &hold)) {
                 json_decref(object);

@@ -52,6 +52,38 @@ void holdings_released(struct service *s)
         }
 }
 
+bool holdings_can_suspend(const struct service *s)
+{
+        for (size_t i = 0; i < s->holdings.n; i++) {
+                const struct holding *h = s->holdings.list[i];
+
+                if (h->kind->can_suspend && !h->kind->can_suspend(h))
+                        return false;
+        }
+        return true;
+}
+
+void holdings_suspend(struct service *s)
+{
+        for (size_t i = 0; i < s->holdings.n; i++) {
+                struct holding *h = s->holdings.list[i];
+
+                if (h->kind->suspend)
+                        h->kind->suspend(h);
+        }
+}
+
+bool holdings_are_suspended(const struct service *s)
+{
+        for (size_t i = 0; i < s->holdings.n; i++) {
+                const struct holding *h = s->holdings.list[i];
+
+                if (h->kind->is_suspended && !h->kind->is_suspended(h))
+                        return false;
+        }
+        return true;
+}
+
 int holdings_save(const struct service *s, json_t *file)
 {
         int r = 0;

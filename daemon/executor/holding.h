@@ -39,6 +39,13 @@ struct holding_kind {
         /* Nothing of the service acts: the deadline of the last hold counts no more. Or NULL. */
         void (*released)(struct holding *h);
 
+        /* Whether it can stop serving and go on later, as things are. NULL: it always can. */
+        bool (*can_suspend)(const struct holding *h);
+        /* Stops serving until the next held(). It is called again and again; the grip says how far that is. */
+        void (*suspend)(struct holding *h);
+        /* Whether it is proved that it has stopped. NULL: suspend() sees to that. */
+        bool (*is_suspended)(const struct holding *h);
+
         /* What a successor must know, into the file of the hold and out of it. 0, or -1 without memory. */
         int (*save)(const struct holding *h, json_t *file);
         void (*load)(struct holding *h, const json_t *file);
@@ -66,6 +73,9 @@ void holdings_held(struct service *s);
 void holdings_let_go(struct service *s, enum let_go how);
 bool holdings_may_serve(const struct service *s);
 void holdings_released(struct service *s);
+bool holdings_can_suspend(const struct service *s);
+void holdings_suspend(struct service *s);
+bool holdings_are_suspended(const struct service *s);
 int holdings_save(const struct service *s, json_t *file);
 void holdings_load(struct service *s, const json_t *file);
 bool holdings_are_left_over(const struct service *s);

@@ -178,6 +178,8 @@ static void run_now(struct service *s, json_t *message)
                 refuse(s, &q, why);
                 return;
         }
+        /* A role change is never suspended. The next hold says what follows this step. */
+        grip_end_suspension(s, "the engine has given up");
         s->epoch_seen = q.epoch;
         if (q.kind->may_write)
                 service_gate_guard_server(s);

@@ -51,6 +51,7 @@ enum master_event {
         MASTER_LEASE_EARLIER, /* held in our name, but not by this process, or not any more */
         MASTER_LEASE_THEIRS,
         MASTER_LEASE_ENDED, /* not ours any more, or too close to its end */
+        MASTER_LEASE_LATE, /* too close to its end, and the hands suspend the service */
         MASTER_CHOSEN, /* this node should take the lease */
         MASTER_STEPS_DONE,
         MASTER_STEPS_FAILED,
@@ -134,11 +135,18 @@ struct failover_sync {
         uint64_t campaign_lsn; /* with which this node asked for the lease */
         /* the mastership that this process has begun, until a standby follows */
         uint64_t new_epoch;
+        uint64_t resumed_epoch; /* continues the one in the record, after a suspension */
         uint64_t doubted; /* the version of the record at which the last standby was lost; or 0 */
         uint64_t written_over; /* the version that the last write replaces */
         struct instant written_at;
         bool is_watching;
         struct failover_standby standbys[MEMBERS_MAX + 1]; /* by node */
+};
+
+/* See suspension.c. */
+struct failover_suspension {
+        uint64_t epoch; /* that is suspended */
+        struct instant campaign_at; /* the next request for a free lease */
 };
 
 struct failover {
@@ -195,6 +203,7 @@ struct failover {
         enum failover_cause yielded;
         struct failover_sync sync;
         struct failover_failback failback;
+        struct failover_suspension suspension;
 
         /* The database while the service is not ours; see care.c. */
         uint64_t care_step; /* id of the running step, or 0 */

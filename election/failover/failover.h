@@ -36,6 +36,7 @@ enum failover_state {
         FAILOVER_DEMOTING, /* closing because it must */
         FAILOVER_RELEASING, /* all is closed, the lease is being given back */
         FAILOVER_FENCED, /* closing could not be proved: hands off until it can */
+        FAILOVER_SUSPENDED, /* serves nobody, but keeps its server until the lease is back */
         FAILOVER_STATES,
 };
 
@@ -257,6 +258,15 @@ struct failover_order {
         uint64_t id; /* tells it from an order of the same words before */
 };
 
+/* The lease that this process holds or held last, as far as a suspension depends on it. */
+struct failover_tenure {
+        uint64_t epoch;
+        uint64_t resumes; /* the suspended epoch that this one directly follows, or 0 */
+        /* the hands suspend the service at demote_at, and give up then; NEVER: they close it */
+        struct instant suspend_until;
+        bool hands_answer;
+};
+
 /* The world at one moment. */
 struct failover_view {
         struct instant now;
@@ -274,6 +284,7 @@ struct failover_view {
         struct instant closed_by; /* THEIRS: unless it renews, the holder has closed by then */
         struct instant valid_until; /* OURS: act only before */
         struct instant demote_at; /* OURS: closing begins here at the latest */
+        struct failover_tenure tenure;
         bool has_addresses; /* they are here */
         /* the hands know what is wrong with the addresses here, and try again; perhaps: */
         bool has_address_problem;
@@ -321,6 +332,7 @@ enum failover_effect_type {
         /* the restart that was ordered here has ended: @ok, @took without the database, @text */
         FAILOVER_RESTARTED,
         FAILOVER_HISTORY, /* a change of master is complete: @cause and @text say why, @took how long */
+        FAILOVER_SUSPENSION, /* one has ended after @took: @ok if the master continues, @text */
         FAILOVER_MOVED, /* state changed from @from to @to because of @text */
         FAILOVER_NOTE, /* @text for the journal */
 };
@@ -379,6 +391,7 @@ struct failover_config {
         usec_t demote_soft;
         usec_t demote_hard;
         usec_t elastic_budget; /* the longest one; 0: there are no elastic addresses */
+        usec_t suspend_timeout;
         /* how long the hooks of a step may take together; 0: it has none */
         usec_t hook_limits[FAILOVER_STEPS];
 };
@@ -426,6 +439,8 @@ enum failover_state failover_state(const struct failover *f);
 struct instant failover_since(const struct failover *f);
 /* Whether the lease should be renewed: acting, or about to act. */
 bool failover_wants_lease(const struct failover *f);
+/* Whether the hands should suspend the service, rather than close it, if renewals stop now. */
+bool failover_may_suspend(const struct failover *f);
 /* Whether another node is meant to have the service next. */
 bool failover_hands_over(const struct failover *f);
 /* The fault for which this node last began to hand over; none if it has been the master since. */

@@ -108,6 +108,15 @@ void ask_for_addresses_again(struct failover *f, const struct failover_view *v)
                 f->wake = instant_earlier(f->wake, f->addresses_again);
 }
 
+/* Whether any other member of the service was heard after @since. */
+static bool hears_others(const struct failover *f, const struct failover_view *v, struct instant since)
+{
+        for (unsigned i = 0; i < f->config.n_members; i++)
+                if (f->config.members[i] != f->config.self && !instant_reached(v->reports[f->config.members[i]].heard, since))
+                        return true;
+        return false;
+}
+
 /* The hands go on trying to put the addresses back. Whoever can have them at once is better. */
 bool look_at_addresses(struct failover *f, const struct failover_view *v)
 {
@@ -122,7 +131,8 @@ bool look_at_addresses(struct failover *f, const struct failover_view *v)
         /* A switchover that has failed is taken back in any mode. */
         if (f->state != FAILOVER_MASTER || ((v->paused || !f->config.automatic) && !arrival_is_awaited(f, v)))
                 return false;
-        if (f->unaddressed_until.usec == 0)
+        /* The wait begins when the others are heard: if the whole network is down, there is nobody to hand over to. */
+        if (f->unaddressed_until.usec == 0 || !hears_others(f, v, instant_before(f->unaddressed_until, f->address_patience)))
                 f->unaddressed_until = instant_after(v->now, f->address_patience);
         /* The cloud's agent has been patient already. */
         if (arrival_has_failed(f, v) && f->address_patience == FAILOVER_ADDRESS_PATIENCE)

@@ -4,6 +4,7 @@
  */
 #include "election/failover/master.h"
 
+#include <assert.h>
 #include <stdarg.h>
 #include <string.h>
 
@@ -65,6 +66,7 @@ static void campaign(struct failover *f, const struct failover_view *v)
         else
                 set_cause(f, FAILOVER_CAUSE_RELEASED, "%s" CHANGE_RELEASED "%s", last,
                           v->reports[v->holder].yielded == FAILOVER_CAUSE_UNHEALTHY ? " after its database failed" : "");
+        assert(v->lease == FAILOVER_LEASE_FREE || v->lease == FAILOVER_LEASE_UNUSED);
         f->began = v->freed_at.usec ? v->freed_at : v->now;
         sync_campaign(f, v);
         failover_add(f, FAILOVER_CAMPAIGN);
@@ -83,6 +85,7 @@ static void promote(struct failover *f, const struct failover_view *v)
 {
         const struct failover_report *own = own_report(f, v);
 
+        assert(holds_lease(v)); /* L11 */
         /* Without a campaign, the process before this one had the lease: was it through with it? */
         if (!f->cause[0] && is_known_not_to_be_primary(own))
                 set_cause(f, FAILOVER_CAUSE_UNKNOWN, CHANGE_AFTER_RESTART);
@@ -188,6 +191,7 @@ static void hand_over(struct failover *f, const struct failover_view *v)
 
 static void give_to_target(struct failover *f, const struct failover_view *v)
 {
+        assert(failover_is_closed(f)); /* L7 */
         plan_drop(f);
         f->release_reserved = true;
         f->handed_epoch = v->epoch;
@@ -328,6 +332,15 @@ static const struct master_rule rules[] = {
         { FAILOVER_SWITCHING,   MASTER_LEASE_ENDED,    demote,         FAILOVER_DEMOTING,    "lost the lease during the switchover" },
         { FAILOVER_RESTARTING,  MASTER_LEASE_ENDED,    demote,         FAILOVER_DEMOTING,    "lost the lease during the restart" },
 
+        /* A master that is only late waits for its lease, and serves nobody meanwhile. */
+        { FAILOVER_MASTER,      MASTER_LEASE_LATE,     suspension_begin, FAILOVER_SUSPENDED, "cannot renew the lease: clients have to wait" },
+        { FAILOVER_SUSPENDED,   MASTER_LEASE_OURS,     suspension_resume, FAILOVER_MASTER,   "has the lease again, and no other node has had it" },
+        { FAILOVER_SUSPENDED,   MASTER_LEASE_ENDED,    demote,         FAILOVER_DEMOTING,    "lost the lease" },
+        { FAILOVER_SUSPENDED,   MASTER_TIMED_OUT,      demote,         FAILOVER_DEMOTING,    "lost the lease: suspend_timeout is over" },
+        { FAILOVER_SUSPENDED,   MASTER_NOT_PRIMARY,    demote,         FAILOVER_DEMOTING,    "this node no longer has a primary" },
+        { FAILOVER_SUSPENDED,   MASTER_CLOSED,         release,        FAILOVER_RELEASING,   "the executor has released the service" },
+        { FAILOVER_SUSPENDED,   MASTER_UNPROVED,       fence,          FAILOVER_FENCED,      "cannot verify that writes have stopped" },
+
         /* The hands know best: what they closed is closed. */
         { FAILOVER_PROMOTING,   MASTER_CLOSED,         release,        FAILOVER_RELEASING,   "the executor has released the service" },
         { FAILOVER_MASTER,      MASTER_CLOSED,         release,        FAILOVER_RELEASING,   "the executor has released the service" },
@@ -382,6 +395,8 @@ static void move(struct failover *f, const struct failover_view *v, const struct
                 return;
         }
         *failover_add(f, FAILOVER_MOVED) = moved;
+        if (f->state == FAILOVER_SUSPENDED)
+                suspension_ended(f, v, &moved);
         if (rule->event != MASTER_RESTART_ORDERED)
                 restart_moved(f, v, &moved);
         if (rule->action)

@@ -4,6 +4,12 @@
 #include "election/base/outcome.h"
 #include "election/failover/failover-internal.h"
 
+/* Whether this node may act as the master now. */
+static inline bool holds_lease(const struct failover_view *v)
+{
+        return v->lease == FAILOVER_LEASE_OURS && !instant_reached(v->demote_at, v->now);
+}
+
 /* master.c */
 bool happen(struct failover *f, const struct failover_view *v, enum master_event event,
             const char *detail);
@@ -14,6 +20,16 @@ __attribute__((format(printf, 2, 3))) void set_stays(struct failover *f, const c
 __attribute__((format(printf, 4, 5))) void end_order(struct failover *f,
                                                      const struct failover_view *v,
                                                      enum outcome outcome, const char *format, ...);
+
+/* suspension.c */
+/* Whether a master whose lease has ended is suspended, rather than demoted. */
+bool suspension_begins(const struct failover *f, const struct failover_view *v);
+bool look_at_suspension(struct failover *f, const struct failover_view *v);
+void suspension_begin(struct failover *f, const struct failover_view *v);
+void suspension_resume(struct failover *f, const struct failover_view *v);
+/* The state changes from suspended to another one. */
+void suspension_ended(struct failover *f, const struct failover_view *v,
+                      const struct failover_effect *moved);
 
 /* handover.c. Each look_at_…() returns whether it has changed what the others see. */
 bool look_at_order(struct failover *f, const struct failover_view *v);

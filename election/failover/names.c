@@ -16,6 +16,7 @@ const char *failover_state_name(enum failover_state s)
                 [FAILOVER_MASTER] = "master",           [FAILOVER_SWITCHING] = "switching",
                 [FAILOVER_RESTARTING] = "restarting",   [FAILOVER_DEMOTING] = "demoting",
                 [FAILOVER_RELEASING] = "releasing",     [FAILOVER_FENCED] = "fenced",
+                [FAILOVER_SUSPENDED] = "suspended",
         };
 
         return NAME_OF(names, s);
@@ -48,6 +49,7 @@ const char *failover_state_phrase(enum failover_state s)
                 [FAILOVER_DEMOTING] = "is shutting the service down",
                 [FAILOVER_RELEASING] = "has shut the service down and is releasing the lease",
                 [FAILOVER_FENCED] = "cannot verify that it has shut the service down",
+                [FAILOVER_SUSPENDED] = "is suspended until it has its lease again",
         };
 
         return NAME_OF(phrases, s);

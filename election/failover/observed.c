@@ -29,7 +29,8 @@ bool observed_is_lost(const struct failover *f, const struct failover_view *v,
         const struct failover_report *own = own_report(f, v);
         node_id other;
 
-        if (!f->config.observes || f->state != FAILOVER_MASTER || v->paused ||
+        if (!f->config.observes ||
+            (f->state != FAILOVER_MASTER && f->state != FAILOVER_SUSPENDED) || v->paused ||
             !f->config.automatic || observed_is_primary(own, ret_why))
                 return false;
         if (own->database != FAILOVER_DATABASE_UNKNOWN)

@@ -216,6 +216,15 @@ static void approach(struct failover *f, const struct failover_view *v, struct s
                 narrow(f, v);
 }
 
+/* S3: the same server goes on under the same order, so all that the record says stays true. */
+static struct sync_record carried_over(const struct failover_view *v)
+{
+        struct sync_record r = v->sync;
+
+        r.epoch = v->epoch;
+        return r;
+}
+
 static bool is_serving(const struct failover *f, const struct failover_view *v)
 {
         const struct failover_report *own = own_report(f, v);
@@ -232,8 +241,10 @@ void sync_look(struct failover *f, const struct failover_view *v)
                 return;
         }
         standbys_watch(f, v);
-        if (v->sync.epoch != v->epoch)
-                write_record(f, v, claimed(f, v, alone(f, v)));
-        else
+        if (v->sync.epoch == v->epoch)
                 approach(f, v, standbys_choose(f, v));
+        else if (f->sync.resumed_epoch == v->epoch && v->sync.master == f->config.self)
+                write_record(f, v, carried_over(v));
+        else
+                write_record(f, v, claimed(f, v, alone(f, v)));
 }

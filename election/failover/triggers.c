@@ -22,11 +22,13 @@ static bool look_at_grant(struct failover *f, const struct failover_view *v)
 
 static bool look_at_lease(struct failover *f, const struct failover_view *v)
 {
-        bool ours = v->lease == FAILOVER_LEASE_OURS && !instant_reached(v->demote_at, v->now);
+        bool ours = holds_lease(v);
 
+        if (f->state == FAILOVER_SUSPENDED)
+                return look_at_suspension(f, v);
         if (is_acting(f)) {
                 f->wake = instant_earlier(f->wake, v->demote_at);
-                return !ours && happen(f, v, MASTER_LEASE_ENDED, "");
+                return !ours && happen(f, v, suspension_begins(f, v) ? MASTER_LEASE_LATE : MASTER_LEASE_ENDED, "");
         }
         if (ours)
                 return look_at_grant(f, v);
@@ -367,6 +369,8 @@ void failover_step(struct failover *f, const struct failover_event *event,
                 break;
         }
         look(f, view);
+        assert(!is_acting(f) || holds_lease(view)); /* L11 */
+        assert(f->state != FAILOVER_SUSPENDED || f->plan_step == 0);
         planned_look(f, view);
         *ret = (struct failover_effects){ .list = f->effects, .n = f->n_effects };
 }

@@ -76,8 +76,32 @@ def act(lab, writer, title, why, fault, recover=None, limit=None):
     return outage
 
 
+def blip(lab, writer):
+    headline("1. The switch forwards nothing for five seconds")
+    say("  Nobody can take over. The primary is suspended, and continues when the network is back.")
+    primary = lab.nodes[lab.master()]
+    patient = lab.write_by_address(first=10 ** 9, patience_msec=60000)
+    wait_for("a client that keeps its connection", patient.last_ack, 20)
+    postmaster, since, since_wall = primary.postmaster(), now(), time.time()
+    for node in lab.nodes.values():
+        node.isolate()
+    time.sleep(5)
+    for node in lab.nodes.values():
+        node.heal()
+    healed = now()
+    wait_for("that client to write again", lambda: patient.last_ack() > healed, 40)
+    patient.stop()
+    after, _ = settled(lab, writer, since)
+    print_timeline(lab, since_wall)
+    if after is primary and after.postmaster() == postmaster and not patient.errors(since):
+        say("  master: still %s, with the same server process; the client has kept its connection" % after.name)
+    else:
+        failures.append("the blip has cost the primary or a connection")
+    return writer.outage(since)
+
+
 def show(lab, writer):
-    outages = []
+    outages = [("network blip", blip(lab, writer))]
 
     def master_node():
         return lab.nodes[lab.master()]
@@ -86,7 +110,7 @@ def show(lab, writer):
         laboratory.kill_pids([master_node().postmaster()])
 
     outages.append(("postmaster killed", act(
-        lab, writer, "1. The primary's postmaster is killed (SIGKILL)",
+        lab, writer, "2. The primary's postmaster is killed (SIGKILL)",
         "Its machine lives: the agent sees the death at once, and the lease is released.",
         kill_postmaster, limit=2.0)))
 
@@ -97,7 +121,7 @@ def show(lab, writer):
         dead[0].die()
 
     outages.append(("node killed", act(
-        lab, writer, "2. The whole machine of the primary dies",
+        lab, writer, "3. The whole machine of the primary dies",
         "Nobody releases its lease: it must expire by the clocks of a quorum (TTL 3 s).",
         kill_node, recover=lambda: dead[0].boot(), limit=5.0)))
 
@@ -108,12 +132,12 @@ def show(lab, writer):
         cut[0].isolate()
 
     outages.append(("node isolated", act(
-        lab, writer, "3. The primary is cut off from the network",
-        "It cannot renew its lease, and releases the service before another node may take over.",
+        lab, writer, "4. The primary is cut off from the network",
+        "It cannot renew its lease, and stops serving before another node may take over.",
         isolate, recover=lambda: cut[0].heal(), limit=5.0)))
 
     outages.append(("switchover", act(
-        lab, writer, "4. An operator moves the service: failoverctl switchover",
+        lab, writer, "5. An operator moves the service: failoverctl switchover",
         "Planned: the old primary closes cleanly, and the other has everything before it begins.",
         lambda: say("  " + lab.witness.ctl("switchover", SERVICE).strip().replace("\n", "\n  ")),
         limit=3.0)))

@@ -326,7 +326,7 @@ static bool is_writable(const struct sim *s, const struct machine *m, size_t ser
 {
         const struct database *d = &m->hands[service].database;
 
-        return machine_is_awake(s, m) && d->running && d->open && !d->hung;
+        return machine_is_awake(s, m) && d->running && d->open && !d->hung && !d->suspended;
 }
 
 static bool is_addressed(const struct sim *s, const struct machine *m, size_t service)

@@ -22,8 +22,8 @@ static void order_arrives(struct sim *s, struct occurrence *o)
 {
         const struct database *d = &o->machine->hands[o->service].database;
 
-        if (!hands_agent_awake(s, o->machine) || !d->running || d->hung || d->recovering ||
-            d->answer.id == d->ordered.id)
+        if (!hands_agent_awake(s, o->machine) || !d->running || d->hung || d->suspended ||
+            d->recovering || d->answer.id == d->ordered.id)
                 return;
         take_up(s, o->machine, o->service);
         hands_report(s, o->machine, o->service);

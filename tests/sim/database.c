@@ -113,7 +113,7 @@ static bool can_stream(struct sim *s, struct machine *m, size_t service, node_id
                 return false;
         peer = sim_machine(s, from);
         d = database_of(peer, service);
-        return machine_is_awake(s, peer) && d->running && !d->hung && d->primary && d->open &&
+        return machine_is_awake(s, peer) && d->running && !d->hung && !d->suspended && d->primary && d->open &&
                !network_is_cut(s, from, m->id) && !network_is_cut(s, m->id, from);
 }
 
@@ -207,6 +207,8 @@ void database_close(struct sim *s, struct machine *m, size_t service, bool clean
 
         if (!d->running)
                 return;
+        clean = clean && !d->suspended;
+        d->suspended = false;
         if (clean && d->open)
                 drain(s, m, service);
         STORY(s, m, "its database is closed%s", clean ? "" : " by force");
@@ -229,6 +231,7 @@ void database_crash(struct sim *s, struct machine *m, size_t service)
         if (!d->running || !machine_is_awake(s, m))
                 return;
         STORY(s, m, "its database crashes");
+        d->suspended = false;
         d->running = false;
         d->hung = false;
         d->noticed = false;
@@ -302,7 +305,7 @@ void database_recover(struct sim *s, struct machine *m, size_t service, usec_t l
         struct database *d = database_of(m, service);
         struct occurrence *o;
 
-        if (!d->running || d->hung || !d->open || !machine_is_awake(s, m))
+        if (!d->running || d->hung || d->suspended || !d->open || !machine_is_awake(s, m))
                 return;
         STORY(s, m, "its database recovers for %llu ms",
               (unsigned long long)(length / USEC_PER_MSEC));
@@ -331,6 +334,7 @@ void database_lag(struct sim *s, struct machine *m, size_t service, usec_t lengt
 static void run_as(struct database *d, bool primary)
 {
         d->exists = true;
+        d->suspended = false;
         d->running = true;
         d->hung = false;
         d->noticed = false;

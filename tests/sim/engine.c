@@ -188,6 +188,7 @@ void engine_crash(struct sim *s, struct machine *m)
         e->life++;
         disk_crash(s, m);
         hint_engine_died(s, m);
+        hands_engine_gone(s, m);
         if (m->executor_up)
                 hands_start_engine(s, m, fault_length(s, restart_delay(s)));
 }

@@ -562,7 +562,9 @@ void fault_start(struct sim *s)
         s->heal_at = s->now + s->plan.length;
         STORY(s, NULL, "the faults begin");
         (void)sim_plan_at(s, s->heal_at, stop, NULL);
-        if (s->plan.fault_every != 0)
+        if (s->plan.only_blips)
+                blips_start(s);
+        else if (s->plan.fault_every != 0)
                 (void)sim_plan_at(s, s->now + sim_about(s, s->plan.fault_every), strike_randomly,
                                   NULL);
 }

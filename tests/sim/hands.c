@@ -18,6 +18,7 @@
 #define KERNEL_LATE_MAX (80 * USEC_PER_MSEC)
 #define ADDRESS_STEP_MAX (20 * USEC_PER_MSEC)
 #define AGENT_RESTART_MAX (1 * USEC_PER_SEC)
+#define SUSPENSION_LOOK (100 * USEC_PER_MSEC)
 #define REPORT_EVERY (1 * USEC_PER_SEC)
 #define UNPLUGGED "address 10.0.0.100: eth1 has no carrier"
 
@@ -121,12 +122,21 @@ static void tell_addresses(struct sim *s, struct machine *m, size_t service)
                                          .text = is_unplugged(s, m) ? UNPLUGGED : NULL });
 }
 
+static bool has_gate(const struct sim *s, const struct machine *m)
+{
+        return !(s->plan.ungated >> m->id & 1);
+}
+
 void hands_greet(struct sim *s, struct machine *m)
 {
         for (size_t i = 0; i < s->plan.n_services && m->id <= s->plan.n_candidates; i++) {
                 hands_report(s, m, i);
                 if (s->plan.has_address)
                         tell_addresses(s, m, i);
+                hands_tell(s, m,
+                           &(struct node_event){ .type = NODE_HANDS_GATE,
+                                                 .service = i,
+                                                 .gate = has_gate(s, m) ? GATE_ON : GATE_OFF });
         }
 }
 
@@ -172,7 +182,7 @@ static void prolong_address(struct sim *s, struct machine *m, size_t service)
         usec_t whole = instant_until(h->hold.close_by, now) / USEC_PER_SEC * USEC_PER_SEC;
         struct occurrence *o;
 
-        if (whole == 0)
+        if (whole == 0 || h->suspended)
                 return;
         h->address_until = instant_after(now, whole);
         o = sim_plan_at(s,
@@ -290,7 +300,7 @@ static void let_go_now(struct sim *s, struct machine *m, size_t service)
         remove_address(s, m, service);
         h->armed = false;
         h->epoch_dead = h->epoch;
-        h->letting_go = false;
+        h->letting_go = h->suspended = false;
         h->deadline_life++;
         s->tally.let_go++;
         STORY(s, m, "the hands have let go of epoch %llu", (unsigned long long)h->epoch);
@@ -358,6 +368,7 @@ static void begin_to_let_go(struct sim *s, struct machine *m, size_t service)
         usec_t at;
 
         h->letting_go = true;
+        h->suspended = false;
         STORY(s, m, "the hands begin to let go of epoch %llu", (unsigned long long)h->epoch);
         if (hands_executor_awake(s, m)) {
                 cancel_steps(s, m, service, "the deadline came");
@@ -374,6 +385,84 @@ static void begin_to_let_go(struct sim *s, struct machine *m, size_t service)
         o->life = ++h->deadline_life;
 }
 
+/* Suspending. An address behind the closed gate counts as absent. */
+
+static bool may_suspend(const struct sim *s, const struct machine *m, size_t service)
+{
+        const struct hands *h = &m->hands[service];
+
+        return has_gate(s, m) && m->executor_up &&
+               !instant_reached(h->hold.suspend_until, machine_clock(s, m)) &&
+               (!s->plan.has_database || (m->agent_up && h->database.running && h->database.open));
+}
+
+static void end_suspension(struct sim *s, struct machine *m, size_t service)
+{
+        m->hands[service].hold.suspend_until = INSTANT_NEVER;
+        if (m->hands[service].suspended)
+                begin_to_let_go(s, m, service);
+}
+
+static void look_at_suspension(struct sim *s, struct occurrence *o)
+{
+        struct machine *m = o->machine;
+        struct hands *h = &m->hands[o->service];
+        struct database *d = &h->database;
+
+        if (!m->up || !h->suspended || o->life != h->deadline_life)
+                return;
+        queue_plan_again(&s->queue, o, s->now + SUSPENSION_LOOK);
+        if (!hands_executor_awake(s, m) && !hands_agent_awake(s, m))
+                return;
+        if (may_suspend(s, m, o->service) && s->plan.has_database && hands_agent_awake(s, m) &&
+            !d->suspended) {
+                STORY(s, m, "its database is frozen");
+                d->suspended = true;
+                check_resources(s, m, o->service);
+        }
+        if (!may_suspend(s, m, o->service) || (s->plan.has_database && !d->suspended))
+                end_suspension(s, m, o->service);
+}
+
+static void suspend(struct sim *s, struct machine *m, size_t service)
+{
+        struct hands *h = &m->hands[service];
+        usec_t by = sim_clock_when(&m->clock, h->hold.close_by, s->now);
+        struct occurrence *o = sim_plan_at(s, sim_between(s, s->now, later(by, s->now)),
+                                           look_at_suspension, m);
+
+        STORY(s, m, "the hands suspend epoch %llu", (unsigned long long)h->epoch);
+        s->tally.suspensions++;
+        h->suspended = true;
+        o->service = service;
+        o->life = ++h->deadline_life;
+        if (!hands_executor_awake(s, m) || !s->plan.has_address)
+                return;
+        h->address = false;
+        check_resources(s, m, service);
+        tell_addresses(s, m, service);
+}
+
+/* The answers that were held back reach their clients now. */
+static void resume(struct sim *s, struct machine *m, const struct node_effect *e)
+{
+        struct hands *h = &m->hands[e->service];
+
+        if (s->epoch_accepted[e->service] > h->epoch)
+                sim_fail(s, "%s continues after a suspension, but %s was master meanwhile",
+                         sim_node_name(s, m->id), sim_node_name(s, s->accepted_last[e->service]));
+        STORY(s, m, "the hands continue under epoch %llu", (unsigned long long)e->epoch);
+        s->tally.resumed++;
+        s->tally.resumed_anew += e->epoch != h->epoch;
+        h->suspended = h->database.suspended = false;
+}
+
+void hands_engine_gone(struct sim *s, struct machine *m)
+{
+        for (size_t i = 0; i < s->plan.n_services; i++)
+                end_suspension(s, m, i);
+}
+
 static void deadline_comes(struct sim *s, struct occurrence *o)
 {
         struct machine *m = o->machine;
@@ -388,7 +477,10 @@ static void deadline_comes(struct sim *s, struct occurrence *o)
                         queue_plan_again(&s->queue, o, at);
                 return;
         }
-        begin_to_let_go(s, m, o->service);
+        if (may_suspend(s, m, o->service))
+                suspend(s, m, o->service);
+        else
+                begin_to_let_go(s, m, o->service);
 }
 
 static void arm_deadline(struct sim *s, struct machine *m, size_t service)
@@ -412,6 +504,8 @@ void hands_catch_up(struct sim *s, struct machine *m)
                         h->address = false;
                 if (!h->armed || !instant_reached(h->hold.close_by, now))
                         continue;
+                if (h->suspended && !h->address && (h->database.suspended || !s->plan.has_database))
+                        continue;
                 if (hands_executor_awake(s, m))
                         let_go_now(s, m, i);
                 else if (hands_agent_awake(s, m))
@@ -421,18 +515,38 @@ void hands_catch_up(struct sim *s, struct machine *m)
 
 /* From the engine. */
 
+static void acknowledge(struct sim *s, struct machine *m, const struct node_effect *e)
+{
+        hands_tell(s, m,
+                   &(struct node_event){ .type = NODE_HANDS_ACK,
+                                         .service = e->service,
+                                         .epoch = e->epoch,
+                                         .ok = may_suspend(s, m, e->service) });
+}
+
 static void take_hold(struct sim *s, struct machine *m, const struct node_effect *e)
 {
         struct hands *h = &m->hands[e->service];
+        bool continues = h->armed && (e->epoch == h->epoch || e->hold.resumes == h->epoch);
 
-        if (h->letting_go || e->epoch < h->epoch_seen || e->epoch <= h->epoch_dead)
+        if (e->epoch > h->epoch && !continues && h->suspended)
+                end_suspension(s, m, e->service);
+        if (h->letting_go || e->epoch < h->epoch_seen || e->epoch <= h->epoch_dead ||
+            (e->hold.resumes != 0 && !continues))
                 return;
+        if (h->suspended && instant_reached(e->hold.demote_at, machine_clock(s, m))) {
+                acknowledge(s, m, e);
+                return;
+        }
+        if (h->suspended)
+                resume(s, m, e);
         if (!h->armed || e->epoch > h->epoch) {
                 h->hold = e->hold;
                 h->epoch = e->epoch;
                 h->armed = true;
         } else {
                 h->hold.incarnation = e->hold.incarnation;
+                h->hold.suspend_until = e->hold.suspend_until;
                 h->hold.demote_at = instant_later(h->hold.demote_at, e->hold.demote_at);
                 h->hold.close_by = instant_later(h->hold.close_by, e->hold.close_by);
                 h->hold.valid_until = instant_later(h->hold.valid_until, e->hold.valid_until);
@@ -442,15 +556,16 @@ static void take_hold(struct sim *s, struct machine *m, const struct node_effect
         renew_gate(s, m, e->service);
         if (h->address || h->address_wanted)
                 prolong_address(s, m, e->service);
-        hands_tell(s, m,
-                   &(struct node_event){
-                           .type = NODE_HANDS_ACK, .service = e->service, .epoch = e->epoch });
+        check_resources(s, m, e->service);
+        acknowledge(s, m, e);
 }
 
 static void take_let_go(struct sim *s, struct machine *m, const struct node_effect *e)
 {
         struct hands *h = &m->hands[e->service];
 
+        if (h->suspended && e->epoch >= h->epoch)
+                end_suspension(s, m, e->service);
         if (!h->armed || h->epoch != e->epoch)
                 return;
         h->armed = false;
@@ -608,6 +723,9 @@ static void take_run(struct sim *s, struct machine *m, const struct node_effect 
                 end_step(s, m, e->service, step, "an older epoch");
                 return;
         }
+        if (h->suspended &&
+            (e->run.step == FAILOVER_STEP_DEMOTE || e->run.step == FAILOVER_STEP_ADDRESS_REMOVE))
+                let_go_now(s, m, e->service);
         h->epoch_seen = e->epoch;
         h->database.ordered = e->sync;
         begin_step(s, m, e->service, step);
@@ -634,6 +752,8 @@ static void executor_hears(struct sim *s, struct occurrence *o)
         switch (e->type) {
         case NODE_HOLD:
                 take_hold(s, m, e);
+                if (o->number != m->engine.life)
+                        end_suspension(s, m, e->service);
                 return;
         case NODE_LET_GO:
                 take_let_go(s, m, e);
@@ -729,7 +849,8 @@ static void take_up(struct sim *s, struct machine *m, size_t service)
 {
         struct hands *h = &m->hands[service];
 
-        h->letting_go = false;
+        h->letting_go = h->suspended = false;
+        h->hold.suspend_until = INSTANT_NEVER;
         for (size_t i = 0; i < SIM_STEPS_MAX; i++)
                 h->steps[i].running = false;
         h->database.busy_until = s->now;
@@ -829,7 +950,7 @@ void hands_machine_crash(struct sim *s, struct machine *m)
                 struct database *d = &h->database;
 
                 h->armed = false;
-                h->letting_go = false;
+                h->letting_go = h->suspended = d->suspended = false;
                 h->address = false;
                 h->address_wanted = false;
                 h->deadline_life++;

@@ -194,6 +194,12 @@ static void draw_hints(struct sim_plan *p, struct random *r)
         p->lie_every = between(r, 20 * USEC_PER_MSEC, 3 * USEC_PER_SEC);
 }
 
+static void draw_suspension(struct sim_plan *p, struct random *r)
+{
+        p->suspend_timeout = chance(r, 500) ? 30 * USEC_PER_SEC : between(r, 0, 3 * p->ttl);
+        p->ungated = chance(r, 600) ? 0 : chance(r, 500) ? UINT16_MAX : (uint16_t)random_next(r);
+}
+
 void sim_plan_draw(struct sim_plan *p, uint64_t seed, usec_t length, bool members)
 {
         struct random r = { .state = seed * 0x9e3779b97f4a7c15u + 1 };
@@ -218,6 +224,7 @@ void sim_plan_draw(struct sim_plan *p, uint64_t seed, usec_t length, bool member
         p->setup_max = 10 * USEC_PER_SEC;
         p->heal_bound = 30 * USEC_PER_SEC + 6 * p->ttl;
         draw_hints(p, &r);
+        draw_suspension(p, &r);
 }
 
 void sim_plan_draw_sync(struct sim_plan *p)

@@ -80,7 +80,8 @@ static void configure_service(struct sim *s, size_t i)
                                                 .ttl = p->ttl,
                                                 .report_interval = p->renew,
                                                 .demote_soft = p->demote_soft,
-                                                .demote_hard = p->demote_hard };
+                                                .demote_hard = p->demote_hard,
+                                                .suspend_timeout = p->suspend_timeout };
         for (unsigned k = 1; k <= p->n_candidates; k++) {
                 c->failover.members[k - 1] = (node_id)k;
                 c->failover.names[k] = sim_node_name(s, (node_id)k);
@@ -94,6 +95,7 @@ static struct sim *sim_new(const struct sim_options *options)
         sim_plan_draw(&s->plan, options->seed, options->length, options->members);
         if (options->sync)
                 sim_plan_draw_sync(&s->plan);
+        blips_plan(&s->plan);
         s->history = history_new();
         s->random.state = options->seed ^ 0x6a09e667f3bcc908u;
         s->story.recording = options->record || options->print;

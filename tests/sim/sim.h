@@ -112,6 +112,9 @@ struct sim_plan {
         usec_t renew;
         usec_t demote_soft;
         usec_t demote_hard;
+        usec_t suspend_timeout;
+        uint16_t ungated; /* machines that cannot suspend a service; bit by machine */
+        bool only_blips; /* no fault gives a reason to shut the master down: see blips.c */
         usec_t heartbeat;
         usec_t election_timeout;
         usec_t request_timeout;
@@ -219,6 +222,7 @@ struct database {
         bool hung; /* stopped: serves nothing, but is there */
         bool primary; /* by its files */
         bool open; /* accepts writes as soon as somebody reaches it */
+        bool suspended; /* frozen by its agent */
         bool clean;
         bool frozen;
         bool streaming;
@@ -254,6 +258,7 @@ struct hands {
         uint64_t epoch_seen; /* on the agent's disk: older steps are refused */
         uint64_t epoch_dead; /* what was let go of is never held again */
         bool letting_go;
+        bool suspended; /* instead of letting go */
         bool address;
         bool address_wanted; /* the executor puts it back when it vanishes */
         struct instant address_until; /* kernel lifetime */
@@ -376,6 +381,10 @@ struct tally {
         uint64_t renewals_refused;
         uint64_t leases_ran_out;
         uint64_t let_go; /* the hands let go by themselves */
+        uint64_t suspensions;
+        uint64_t resumed; /* under the same epoch, */
+        uint64_t resumed_anew; /* or the next one */
+        uint64_t blips; /* that a master has outlived */
         uint64_t adopted; /* leases that outlived a restart */
         uint64_t promotions;
         uint64_t recoveries; /* of a primary, after the crash of a process */
@@ -652,6 +661,8 @@ size_t hands_adopted(const struct sim *s, const struct machine *m, struct node_a
 bool hands_executor_awake(const struct sim *s, const struct machine *m);
 bool hands_gate_is_closed(const struct sim *s, const struct machine *m, size_t service);
 bool hands_agent_awake(const struct sim *s, const struct machine *m);
+/* The engine has ended, and with it each suspension. */
+void hands_engine_gone(struct sim *s, struct machine *m);
 /* Tells the engine how the database of @service is, a little later. */
 void hands_report(struct sim *s, struct machine *m, size_t service);
 /* Tells the engine @event, a little later and in order; text must be static. */
@@ -731,6 +742,10 @@ void fault_strike(struct sim *s, struct machine *m, enum sim_fault fault);
 
 /* At most @length, but never beyond the end of the faults. */
 usec_t fault_length(struct sim *s, usec_t length);
+
+/* blips.c: outages that a master must outlive. They take the place of all other faults. */
+void blips_plan(struct sim_plan *p);
+void blips_start(struct sim *s);
 
 /* hint.c: what members hear of one another's health, true or not. */
 void hint_start(struct sim *s);

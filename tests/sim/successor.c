@@ -11,6 +11,8 @@
 
 /* An agent or engine that is started again, a link that comes back. */
 #define DISTURBED_MAX (2 * USEC_PER_SEC)
+/* If that has cost the quorum, the lost master gets time to answer (rule S6). */
+#define GRACE_MAX (4 * USEC_PER_SEC)
 
 /*
  * From the loss on: the lease, an election, questions, and what the hands have to do. Whoever starts
@@ -21,7 +23,7 @@ static usec_t patience(const struct sim *s, bool disturbed)
         usec_t most = s->plan.ttl + s->plan.renew + 4 * s->plan.election_timeout +
                       s->plan.step_max / 2;
 
-        return disturbed ? most + s->plan.ttl + DISTURBED_MAX : most;
+        return disturbed ? most + s->plan.ttl + DISTURBED_MAX + GRACE_MAX : most;
 }
 
 /* What the first living candidate thinks of itself. */

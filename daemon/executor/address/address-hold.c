@@ -33,6 +33,49 @@ static bool may_serve(const struct holding *h)
         return h->service->addresses.wanted;
 }
 
+/* Only from an address that is here can the kernel refuse a database's clients, or reset them. */
+static void keep_behind_gate(struct address_slot *a)
+{
+        if (!a->is_here || slot_renew(a) < 0)
+                (void)slot_put(a); /* without it, clients wait instead */
+}
+
+/*
+ * Connections outlive their address. Without a database it goes, because programs on this machine
+ * may take it as a sign that they are to act.
+ */
+static void suspend(struct holding *h)
+{
+        struct service *s = h->service;
+        bool keeps = s->conf->database && service_gate_is_closed(s);
+
+        for (size_t i = 0; s->addresses.wanted && i < s->addresses.n; i++) {
+                struct address_slot *a = s->addresses.list[i];
+
+                slot_unroute(a);
+                if (keeps && !a->is_foreign)
+                        keep_behind_gate(a);
+                else if (a->is_here)
+                        (void)slot_remove(
+                                a); /* the gate blocks it, and the next call tries again */
+                a->is_touched |= a->is_reached;
+        }
+        addresses_look(s);
+}
+
+void addresses_resume(struct service *s)
+{
+        char error[REASON_SIZE];
+
+        if (!s->addresses.wanted)
+                return;
+        (void)addresses_add(s, error,
+                            sizeof(error)); /* the engine is told, and it is tried again */
+        for (size_t i = 0; i < s->addresses.n; i++)
+                if (s->addresses.list[i]->is_here)
+                        slot_announce_anew(s->addresses.list[i]);
+}
+
 /* Whether they are to be here, and which of them we have set under this hold. */
 static int save(const struct holding *h, json_t *file)
 {
@@ -75,6 +118,7 @@ static const struct holding_kind address_holding = {
         .held = held,
         .let_go = let_go,
         .may_serve = may_serve,
+        .suspend = suspend,
         .save = save,
         .load = load,
 };

@@ -48,6 +48,9 @@ int addresses_remove(struct service *s, char *ret_error, size_t size);
 /* Whether @address was added to this host outside failoverd. */
 bool addresses_is_foreign(const struct service *s, const struct address *address);
 
+/* After a suspension: they are put in place and announced again. */
+void addresses_resume(struct service *s);
+
 /* A newer hold: the kernel's lifetimes are renewed. */
 void addresses_refresh(struct service *s);
 

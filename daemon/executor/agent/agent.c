@@ -87,16 +87,19 @@ static void tell(struct agent *a, json_t *message)
 
 static void tell_hold(struct agent *a)
 {
-        const struct hold *hold = &a->holding.service->hold;
+        const struct service *s = a->holding.service;
+        const struct hold *hold = &s->hold;
+        bool suspends = s->grip == GRIP_HELD && grip_may_suspend(s);
 
         if (!a->supervisor.link || a->conf->observed_by)
                 return;
         if (a->hold_unanswered.usec == INSTANT_NEVER.usec)
                 a->hold_unanswered = clock_now();
         tell(a,
-             json_pack("{s:s, s:I, s:I, s:I}", "type", "hold", "epoch", (json_int_t)hold->epoch,
+             json_pack("{s:s, s:I, s:I, s:I, s:o*}", "type", "hold", "epoch", (json_int_t)hold->epoch,
                        "demote_at", (json_int_t)hold->demote_at.usec, "close_by",
-                       (json_int_t)hold->close_by.usec));
+                       (json_int_t)hold->close_by.usec, "suspend_until",
+                       suspends ? json_integer((json_int_t)hold->suspend_until.usec) : NULL));
 }
 
 void agent_kill(struct agent *a, const char *why)
@@ -174,6 +177,19 @@ static bool may_serve(const struct holding *h)
         return database_may_serve((const struct agent *)h);
 }
 
+static bool can_suspend(const struct holding *h)
+{
+        const struct agent *a = (const struct agent *)h;
+
+        return a->is_ready && a->can_freeze && a->database.is_running && a->database.may_write;
+}
+
+/* The agent freezes the database by its own clock. */
+static bool is_suspended(const struct holding *h)
+{
+        return ((const struct agent *)h)->frozen_for.usec == h->service->hold.demote_at.usec;
+}
+
 static void released(struct holding *h)
 {
         struct agent *a = (struct agent *)h;
@@ -203,6 +219,8 @@ static const struct holding_kind agent_holding = {
         .let_go = let_go,
         .may_serve = may_serve,
         .released = released,
+        .can_suspend = can_suspend,
+        .is_suspended = is_suspended,
         .save = save,
         .load = load,
         .is_left_over = is_left_over,
@@ -225,6 +243,7 @@ static void on_hello(struct agent *a, json_t *message)
                 return;
         }
         a->is_ready = true;
+        a->can_freeze = conf_database_is_ours(a->conf) && message_is_true(message, "suspends");
         a->last_status = clock_now();
         if (a->hold_unanswered.usec != INSTANT_NEVER.usec)
                 a->hold_unanswered = a->last_status;
@@ -298,6 +317,11 @@ static void on_log(struct agent *a, json_t *message)
                   "agent: %s", text);
 }
 
+static void on_suspended(struct agent *a, json_t *message)
+{
+        (void)message_get_u64(message, "demote_at", &a->frozen_for.usec); /* or it proves nothing */
+}
+
 static void on_lost(struct agent *a, json_t *message)
 {
         if (json_object_set_new(message, "service", json_string(service_name(a))) == 0)
@@ -310,6 +334,7 @@ static const struct {
 } messages[] = {
         { "hello", on_hello }, { "ack", on_ack }, { "status", on_status },
         { "done", on_done },   { "log", on_log }, { "lost", on_lost },
+        { "suspended", on_suspended },
 };
 
 static void on_message(void *userdata, const char *type, json_t *message)

@@ -19,6 +19,8 @@ struct agent {
         struct supervisor supervisor;
         struct user user;
         bool is_ready; /* it said hello: it has the lock of its state directory */
+        bool can_freeze; /* by its hello */
+        struct instant frozen_for; /* the demote_at at which it last froze the database */
         struct instant started;
         struct instant hold_unanswered; /* when the oldest one without ack was sent; NEVER: none */
         struct instant last_status;

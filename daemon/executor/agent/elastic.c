@@ -126,6 +126,12 @@ static void let_go(struct holding *h, enum let_go how)
                         child_signal(&e->agents[i]->supervisor.child, SIGKILL);
 }
 
+/* The cloud knows no gate, so these are released. addresses_resume() asks for them again. */
+static void suspend(struct holding *h)
+{
+        let_go(h, h->service->grip == GRIP_SUSPENDED ? LET_GO_HARD : LET_GO_SOFTLY);
+}
+
 static bool may_serve(const struct holding *h)
 {
         return h->service->elastic.is_wanted || may_act(&h->service->elastic);
@@ -149,6 +155,7 @@ static const struct holding_kind elastic_holding = {
         .held = held,
         .let_go = let_go,
         .may_serve = may_serve,
+        .suspend = suspend,
         .save = save,
         .load = load,
 };

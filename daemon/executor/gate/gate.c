@@ -53,7 +53,7 @@ static bool has_rules(const struct service_gate *g, const struct netlink_gate *r
         return g->is_present && !g->is_damaged && netlink_gate_equal(&g->rules, rules);
 }
 
-/* A gate that has gone or closed may be set anew: the hold shows that the lease had no gap (L12). */
+/* A gate that has gone or closed may be set anew: the hold shows that nobody else was master (S3). */
 static int put(struct service *s, const struct netlink_gate *rules, usec_t open_for)
 {
         struct service_gate *g = &s->gate;
@@ -100,7 +100,7 @@ static int keep_closed(struct service *s, const struct netlink_gate *rules)
         if (has_rules(g, rules) && g->open_until.usec == INSTANT_NEVER.usec)
                 return 0;
         r = put(s, rules, 0);
-        if (r < 0)
+        if (r < 0 || g->keeps_connections)
                 return r;
         log_event(&(struct log_fields){ .service = s->conf->name, .epoch = s->hold.epoch },
                   "the gate is closed: clients are cut off until the release is verified");
@@ -206,6 +206,7 @@ void service_gate_leave(struct service *s)
 static void take_hold(struct service *s)
 {
         s->gate.is_held = true;
+        s->gate.keeps_connections = s->gate.stops_members = false;
         s->gate.closes_at = lease_gate_closes_at(s->hold.ttl, s->hold.demote_at, s->hold.close_by);
 }
 
@@ -219,10 +220,14 @@ static void held(struct holding *h)
         service_gate_update(s);
 }
 
-/* A gate with time left stays open, so that the shutdown can finish its transactions. */
+/*
+ * A gate with time left stays open, so that the shutdown can finish its transactions. After a
+ * suspension it stays closed, and the clients are reset while the virtual IPs are still here (S4).
+ */
 static void let_go(struct holding *h, enum let_go how)
 {
         (void)how;
+        h->service->gate.keeps_connections = false;
         service_gate_update(h->service);
 }
 
@@ -232,10 +237,42 @@ static void released(struct holding *h)
         struct service_gate *g = &h->service->gate;
 
         g->is_held = g->guards_server = false;
+        g->keeps_connections = g->stops_members = false;
         g->n_listeners = 0;
         g->owes_reset = g->is_present;
         g->retry_at = INSTANT_NEVER;
         service_gate_update(h->service);
+}
+
+bool service_gate_is_closed(const struct service *s)
+{
+        const struct service_gate *g = &s->gate;
+
+        return g->is_present && g->error == 0 && g->open_until.usec == INSTANT_NEVER.usec;
+}
+
+static bool can_suspend(const struct holding *h)
+{
+        const struct service *s = h->service;
+
+        return is_enabled(s) && s->gate.is_present && s->gate.error == 0 &&
+               (!s->conf->database || s->gate.rules.n_ports > 0);
+}
+
+/* Members pass at first, so that the standbys get all that was acknowledged. */
+static void suspend(struct holding *h)
+{
+        struct service *s = h->service;
+
+        s->gate.closes_at = INSTANT_NEVER;
+        s->gate.keeps_connections = true;
+        s->gate.stops_members = s->grip == GRIP_SUSPENDED;
+        service_gate_update(s);
+}
+
+static bool is_suspended(const struct holding *h)
+{
+        return service_gate_is_closed(h->service);
 }
 
 static int save(const struct holding *h, json_t *file)
@@ -260,6 +297,9 @@ static const struct holding_kind gate_holding = {
         .held = held,
         .let_go = let_go,
         .released = released,
+        .can_suspend = can_suspend,
+        .suspend = suspend,
+        .is_suspended = is_suspended,
         .save = save,
         .load = load,
 };

@@ -14,6 +14,8 @@ struct service_gate {
         /* What the hold asks for. */
         bool is_held;
         struct instant closes_at;
+        bool keeps_connections; /* it is closed for a suspension */
+        bool stops_members; /* the server is frozen, so there is nothing to replicate */
         bool guards_server; /* it may have become writable under this hold */
         struct endpoint listeners[GATE_LISTENERS_MAX]; /* the server's, as last reported */
         size_t n_listeners;
@@ -38,6 +40,9 @@ void service_gate_guard_server(struct service *s);
 
 /* Makes the kernel agree with hold, configuration and members. Cheap if nothing has changed. */
 void service_gate_update(struct service *s);
+
+/* Whether the kernel is known to stop the clients now. */
+bool service_gate_is_closed(const struct service *s);
 
 /* Tells a new engine the state. */
 void service_gate_report(struct service *s);

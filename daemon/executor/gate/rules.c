@@ -90,7 +90,7 @@ bool gate_rules_make(const struct service *s, struct netlink_gate *ret)
 {
         const struct conf_database *database = s->conf->database;
 
-        *ret = (struct netlink_gate){ 0 };
+        *ret = (struct netlink_gate){ .keeps_connections = s->gate.keeps_connections };
         (void)snprintf(ret->name, sizeof(ret->name), "%s%s", s->executor->gates.prefix,
                        s->conf->name);
         /* A foreign address may be the machine's own, by which the administrator logs in. */
@@ -99,7 +99,8 @@ bool gate_rules_make(const struct service *s, struct netlink_gate *ret)
                         (void)gate_addresses_add(&ret->vips, &s->conf->vips[i]->address);
         if (s->gate.guards_server && database && database->port != 0) {
                 add_server(&s->gate, database->port, ret);
-                add_peers(service_database(s), ret);
+                if (!s->gate.stops_members)
+                        add_peers(service_database(s), ret);
         }
         return ret->vips.n > 0 || ret->n_ports > 0;
 }

@@ -50,6 +50,7 @@ struct hooks {
         struct round round;
         struct attempt attempt;
         uint64_t epoch_demoted; /* after_demote was begun for this hold */
+        uint64_t epoch_cut; /* after_promote was cut short at the end of this hold */
 };
 
 static bool is_before(enum conf_hook_point point)
@@ -253,8 +254,11 @@ static void advance(void *userdata)
         const struct round *r = &h->round;
         struct instant now = clock_now();
 
-        if (r->point != CONF_AFTER_DEMOTE && !grip_allows(h->service, r->step.epoch, 0))
+        if (r->point != CONF_AFTER_DEMOTE && !grip_allows(h->service, r->step.epoch, 0)) {
+                if (r->is_active && r->point == CONF_AFTER_PROMOTE)
+                        h->epoch_cut = r->step.epoch;
                 end_round(h, "the lease has ended");
+        }
         if (r->step.id != 0 && instant_reached(r->step.deadline, now))
                 stop_waiting(h, "the time limit for hooks was reached");
         if (r->is_active && !h->attempt.run && instant_reached(r->retry_at, now))
@@ -297,6 +301,25 @@ void hooks_closing(struct service *s)
 {
         if (s->hooks && s->hooks->round.point != CONF_AFTER_DEMOTE)
                 supersede(s->hooks);
+}
+
+bool hooks_allow_suspension(const struct service *s)
+{
+        for (size_t i = 0; !s->conf->database && i < s->conf->n_hooks; i++)
+                if (s->conf->hooks[i]->on == CONF_AFTER_DEMOTE)
+                        return false;
+        return true;
+}
+
+void hooks_resumed(struct service *s)
+{
+        struct hooks *h = s->hooks;
+
+        if (!h || h->epoch_cut == 0 ||
+            (h->epoch_cut != s->hold.epoch && h->epoch_cut != s->hold.resumes))
+                return;
+        h->epoch_cut = 0;
+        begin_round(h, CONF_AFTER_PROMOTE, &(struct step){ .epoch = s->hold.epoch });
 }
 
 void hooks_released(struct service *s)

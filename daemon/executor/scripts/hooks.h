@@ -24,5 +24,10 @@ void hooks_cancel(struct service *s, uint64_t id);
 void hooks_opening(struct service *s);
 void hooks_closing(struct service *s);
 
+/* Without a database, after_demote may be what stops the application. That cannot wait. */
+bool hooks_allow_suspension(const struct service *s);
+/* A suspension is over: after_promote runs again if it was cut short. */
+void hooks_resumed(struct service *s);
+
 /* Nothing of the service acts any more: time for after_demote, unless the engine has asked for that before. */
 void hooks_released(struct service *s);

@@ -4,12 +4,14 @@ import pathlib
 import select
 import signal
 import socket
+import sys
 
 import pytest
 
 from addresses.holders import ADDRESS, HolderLab, has_address, holder_of, reaches
-from expect import check, kill_pids, run, wait_for
+from expect import LIMIT, check, kill_pids, now, run, wait_for
 from harness.labs import shared_lab
+from pairlab import hold_fault
 
 
 @shared_lab
@@ -41,6 +43,33 @@ def test_stopped_holder_does_not_answer_at_an_address_that_it_still_has(lab):
         kill_pids(pids, signal.SIGCONT)
     check(lab.wait_whole() is not old, "the address is back on the old holder")
     wait_for("a client to reach the new holder", lambda: reaches(ADDRESS))
+
+
+ECHO = """
+import socket
+connection = socket.create_server(("", 7777)).accept()[0]
+while data := connection.recv(1):
+    connection.sendall(data)
+"""
+
+
+def test_blip_of_the_whole_network_moves_nothing_and_costs_no_connection(lab):
+    holder = lab.wait_whole()
+    server = holder.spawn(sys.executable, "-ISc", ECHO)
+    with wait_for("a connection", lambda: socket.create_connection((ADDRESS, 7777), timeout=LIMIT)) as client:
+        since, said = now(), len(holder.log())
+        for machine in lab.stores:
+            machine.isolate()
+        wait_for("the suspension", lambda: "suspending the service" in holder.log()[said:], poll=0.05)
+        wait_for("the address to go", lambda: not has_address(holder, ADDRESS), poll=0.05)
+        client.sendall(b"x")
+        hold_fault(since + 6 - now())
+        for machine in lab.stores:
+            machine.heal()
+        check(client.recv(1) == b"x", "the connection was lost")
+    server.wait(LIMIT)
+    holder.children.remove(server)
+    check(lab.wait_whole() is holder, "the address has moved")
 
 
 def test_a_node_without_the_gate_gets_a_note_and_no_alarm(lab):

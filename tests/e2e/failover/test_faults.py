@@ -114,15 +114,19 @@ def test_killed_node_fails_over_and_comes_back(lab):
     assert after is standby
 
 
+@pytest.mark.needs("nftables")
 @databases("mariadb", "mysql", "redis", quick=["postgres"])
 def test_isolated_primary_lets_go_first(lab):
-    """Its address is gone and its database refuses writes before the other accepts its first."""
+    """Its address is gone or behind the closed gate, and its database acknowledges nothing, before the other
+    accepts its first write."""
     primary, standby = fit_pair(lab)
     observer = Observer(lab)
     since = now()
     primary.isolate()
     try:
         wait_for("a write on the other node", lambda: observer.local[standby].last_ack() > since)
+        rules = run(*primary.inside("nft", "list", "ruleset"))
+        assert not primary.has_address() or (VIP in rules and "expires" not in rules), "the old address is usable"
         lab.outlast_lease(terms=0.2)  # the former primary's client goes on trying
     finally:
         primary.heal()

@@ -20,6 +20,7 @@ static const char *const event_names[MASTER_EVENTS] = {
         [MASTER_LEASE_EARLIER] = "lease_earlier",
         [MASTER_LEASE_THEIRS] = "lease_theirs",
         [MASTER_LEASE_ENDED] = "lease_ended",
+        [MASTER_LEASE_LATE] = "lease_late",
         [MASTER_CHOSEN] = "chosen",
         [MASTER_STEPS_DONE] = "steps_done",
         [MASTER_STEPS_FAILED] = "steps_failed",

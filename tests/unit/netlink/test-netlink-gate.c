@@ -322,6 +322,7 @@ static void largest_gate_fits(void **state)
         struct netlink_gate *g = &lab->gate;
         struct address a = { .family = AF_INET6 };
 
+        g->keeps_connections = true;
         memset(g->name, 'g', sizeof(g->name) - 1);
         for (uint16_t port = 1; netlink_gate_add_port(g, port); port++)
                 ;
@@ -434,6 +435,33 @@ static void answer_that_was_held_back_never_arrives(void **state)
                 assert_int_equal(netlink_gate_remove(lab->filter, "gate"), 0);
                 for (size_t i = 0; i < 3; i++)
                         assert_int_equal(receive_error(c[i].client), ECONNRESET);
+        }
+}
+
+static void suspension_refuses_new_clients_and_lets_the_others_wait(void **state)
+{
+        struct lab *lab = *state;
+
+        for (const struct family *f = families; f < families + 2; f++) {
+                const char *const addresses[] = { f->server, f->vip };
+
+                for (size_t i = 0; i < 2; i++) {
+                        struct connection c;
+
+                        set_gate(lab, LONG);
+                        c = connect_to(lab, f->client, addresses[i], PORT);
+                        lab->gate.keeps_connections = true;
+                        set_gate(lab, 0);
+                        send_byte(c.client);
+                        send_byte(c.server);
+                        assert_true(is_refused(lab, f->client, addresses[i]));
+                        assert_false(is_ready(c.client, POLLIN, 0));
+                        assert_false(is_ready(c.server, POLLIN, 0));
+                        lab->gate.keeps_connections = false;
+                        set_gate(lab, LONG);
+                        assert_int_equal(receive_error(c.client), 0);
+                        assert_int_equal(receive_error(c.server), 0);
+                }
         }
 }
 
@@ -567,6 +595,7 @@ int main(void)
                 TEST(members_and_other_ports_pass_a_closed_gate),
                 TEST(server_on_the_same_port_of_another_address_is_left_alone),
                 TEST(answer_that_was_held_back_never_arrives),
+                TEST(suspension_refuses_new_clients_and_lets_the_others_wait),
                 TEST(closed_gate_does_not_answer_for_a_virtual_ip),
                 TEST(sweep_resets_clients_only_behind_a_closed_gate),
                 TEST(sweep_counts_a_restored_gate_once),

@@ -1,0 +1,171 @@
+/* Freezing the server and letting it go on. docs/leases.md has the rules, S1 to S6. */
+#include "actions/agent/suspension.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "actions/agent/agent.h"
+#include "system/proc.h"
+
+#define HIDDEN_SUFFIX ".suspended"
+#define ROUND (2 * USEC_PER_MSEC) /* until the main process has stopped */
+#define FREEZE_MIN (100 * USEC_PER_MSEC) /* that this may take, even if we are late */
+/* The gate closes first, so that the standbys can get the last commits that passed it. */
+#define DRAIN_MAX (20 * USEC_PER_MSEC)
+
+/* Without its executor, no newer hold can come and nobody resets the clients. */
+static bool may_suspend(const struct agent *a)
+{
+        return a->hold.armed && !instant_reached(a->hold.suspend_until, clock_now()) &&
+               !a->input_ended && a->watch.state == WATCH_ALIVE && !a->watch.foreign &&
+               !a->closing.active && !a->promoting &&
+               (!a->step || a->step->type == TYPE_CHECKPOINT);
+}
+
+/* Returns whether no process was left out. */
+static bool signal_all(struct agent *a, int signal)
+{
+        pid_t pids[CLUSTER_PROCESSES_MAX];
+        int n;
+
+        watch_signal(a, signal);
+        n = cluster_processes(a->database->signs, a->watch.data_dir, pids);
+        for (int i = 0; i < n; i++)
+                (void)kill(pids[i], signal); /* may have ended meanwhile */
+        return n > 0 && n < CLUSTER_PROCESSES_MAX;
+}
+
+/*
+ * Once the main process has stopped, so have its threads, and it has no more children than a scan
+ * finds. A child with the signal pending never returns to its program.
+ */
+static bool freeze(struct agent *a)
+{
+        bool was_stopped;
+
+        a->suspension.has_stopped = true;
+        watch_signal(a, SIGSTOP);
+        was_stopped = proc_is_stopped(a->watch.pid);
+        return signal_all(a, SIGSTOP) && was_stopped;
+}
+
+/* A frozen server's Unix socket would let new clients wait. Under another name, they fail at once. */
+static void hide_socket(struct agent *a, bool hides)
+{
+        char path[PATH_SIZE + 32], hidden[sizeof(path) + sizeof(HIDDEN_SUFFIX)];
+
+        if (a->suspension.hides_socket == hides)
+                return;
+        a->database->socket_path(a, path, sizeof(path));
+        snprintf(hidden, sizeof(hidden), "%s" HIDDEN_SUFFIX, path);
+        a->suspension.hides_socket = hides && rename(path, hidden) == 0;
+        if (!hides && rename(hidden, path) < 0)
+                agent_log(a, "error", "cannot rename %s back: %s", hidden, strerror(errno));
+}
+
+static void thaw(struct agent *a)
+{
+        struct suspension *s = &a->suspension;
+        const struct settings *c = &a->settings;
+
+        assert(a->hold.armed && !a->closing.active); /* S2 */
+        s->is_active = false;
+        if (!s->has_stopped)
+                return;
+        s->has_stopped = false;
+        hide_socket(a, false);
+        /* If some stay stopped, the health check finds that the server hangs. */
+        (void)signal_all(a, SIGCONT);
+        a->watch.stopped = false;
+        s->calm_at = instant_after(clock_now(), c->health_timeout + 2 * c->health_interval);
+        agent_log(a, "info", "the server continues");
+}
+
+static void tell_frozen(struct agent *a)
+{
+        struct suspension *s = &a->suspension;
+
+        if (s->told_for.usec == a->hold.demote_at.usec)
+                return;
+        s->told_for = a->hold.demote_at;
+        (void)link_send(a->link, json_pack("{s:s, s:I}", "type", "suspended", "demote_at",
+                                           (json_int_t)s->told_for.usec));
+        agent_log(a, "warning", "the server is frozen: the hold was not renewed in time");
+}
+
+void suspension_look(struct agent *a)
+{
+        struct suspension *s = &a->suspension;
+        struct instant now = clock_now();
+
+        if (!s->is_active)
+                return;
+        if (hold_covers(a, a->hold.epoch, 0)) {
+                thaw(a);
+        } else if (!may_suspend(a)) {
+                hold_close(a);
+        } else if (!instant_reached(s->freeze_at, now)) {
+                timer_arm(s->timer, s->freeze_at);
+        } else if (freeze(a)) {
+                tell_frozen(a);
+                hide_socket(a, true);
+                s->frozen_by = INSTANT_NEVER; /* whoever lets it run again has it killed */
+                timer_arm(s->timer, a->hold.suspend_until);
+        } else if (instant_reached(s->frozen_by, now)) {
+                hold_close(a);
+        } else {
+                timer_arm(s->timer, instant_after(now, ROUND));
+        }
+}
+
+bool suspension_begin(struct agent *a)
+{
+        struct suspension *s = &a->suspension;
+        const struct hold *h = &a->hold;
+        usec_t window = instant_until(h->close_by, h->demote_at);
+
+        assert(instant_reached(h->demote_at, clock_now()));
+        if (!may_suspend(a))
+                return false;
+        if (!s->is_active) {
+                s->is_active = true;
+                s->freeze_at = instant_after(h->demote_at,
+                                             window / 8 < DRAIN_MAX ? window / 8 : DRAIN_MAX);
+                s->frozen_by = instant_later(instant_before(h->close_by, window / 4),
+                                             instant_after(clock_now(), FREEZE_MIN));
+        }
+        suspension_look(a);
+        return true;
+}
+
+/* S4: a server that ran for another moment could send an answer that it has held back. */
+bool suspension_abort(struct agent *a)
+{
+        struct suspension *s = &a->suspension;
+        bool has_stopped = s->has_stopped;
+
+        /* The socket stays hidden: a rename could delay the kill, and the next server makes its own. */
+        s->is_active = s->has_stopped = s->hides_socket = false;
+        return has_stopped;
+}
+
+bool suspension_excuses(const struct agent *a)
+{
+        return a->suspension.is_active || !instant_reached(a->suspension.calm_at, clock_now());
+}
+
+static void on_timer(void *userdata)
+{
+        struct agent *a = userdata;
+
+        link_read(a->link); /* a newer hold may be waiting */
+        suspension_look(a);
+}
+
+int suspension_init(struct agent *a)
+{
+        return timer_new(a->base, on_timer, a, &a->suspension.timer);
+}

@@ -1,0 +1,88 @@
+/*
+ * What a suspended master needs of the lease: its holder keeps the epoch, and a cluster that has just
+ * regained its quorum waits for it. The rules S1 to S6 are in docs/leases.md.
+ */
+#include "election/node-internal.h"
+
+/* A connection between members takes up to two seconds to come back. */
+#define GRACE (3 * USEC_PER_SEC)
+
+/* In a mere election, the candidates are heard more often than once in so many timeouts. */
+enum { OUTAGE_TIMEOUTS = 3 };
+
+bool node_is_suspended(const struct node_service *s)
+{
+        return s->failover && failover_state(s->failover) == FAILOVER_SUSPENDED;
+}
+
+struct instant node_suspend_until(const struct node_service *s, struct instant demote_at)
+{
+        if (!s->failover || !failover_may_suspend(s->failover))
+                return INSTANT_NEVER;
+        return instant_after(demote_at, s->config.failover.suspend_timeout);
+}
+
+struct instant node_suspend_end(const struct node_service *s)
+{
+        const struct node_holder *h = &s->holder;
+
+        if (!h->hands_suspend || !s->failover || !failover_may_suspend(s->failover))
+                return h->valid_until;
+        return instant_later(h->valid_until, h->suspend_until);
+}
+
+/* The latest time since which a majority of the voters was heard. */
+static struct instant majority_heard(const struct node *n)
+{
+        const struct raft_members *m = raft_members(n->raft);
+        const struct instant *heard = n->contact.heard;
+        struct instant latest = INSTANT_NEVER;
+
+        for (unsigned i = 0; i < m->n_voters; i++) {
+                struct instant since = heard[m->voters[i]];
+                unsigned count = 0;
+
+                for (unsigned k = 0; k < m->n_voters; k++)
+                        count += m->voters[k] == n->config.self ||
+                                 instant_reached(since, heard[m->voters[k]]);
+                if (count >= node_quorum(n))
+                        latest = instant_later(latest, since);
+        }
+        return latest;
+}
+
+void node_suspend_look(struct node *n)
+{
+        struct node_contact *c = &n->contact;
+        usec_t timeout = n->config.election_timeout;
+        bool is_lost = raft_leader(n->raft) == NODE_NOBODY;
+        struct instant last = is_lost ? instant_later(majority_heard(n), c->last) : n->now;
+
+        if (c->is_lost && c->last.usec != INSTANT_NEVER.usec &&
+            instant_until(last, c->last) > OUTAGE_TIMEOUTS * timeout)
+                c->grace_until = instant_after(n->now, GRACE + 2 * timeout);
+        c->last = last;
+        c->is_lost = is_lost;
+}
+
+/* S6. A master without a gate has shut down by now. */
+bool node_suspend_awaits(const struct node *n, size_t service)
+{
+        const struct failover_view *v = &n->services[service].view;
+
+        return !instant_reached(n->contact.grace_until, n->now) &&
+               v->reports[v->holder].gate == GATE_ON;
+}
+
+void node_suspend_ended(struct node *n, const struct node_service *s,
+                        const struct failover_effect *f)
+{
+        node_history_add(n,
+                         &(struct history_event){ .service = s->config.name,
+                                                  .kind = "suspended",
+                                                  .wall = n->wall > f->took ? n->wall - f->took : 0,
+                                                  .took = f->took,
+                                                  .text = f->text,
+                                                  .details = f->ok ? "{\"continued\":true}"
+                                                                   : "{\"continued\":false}" });
+}

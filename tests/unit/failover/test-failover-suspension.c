@@ -1,0 +1,222 @@
+/* When a master is suspended, when it continues, and when it gives up. */
+#include "tests/lib/failover-rig.h"
+
+#define TIMEOUT (30 * USEC_PER_SEC)
+
+enum { EPOCH = 20 };
+
+static const struct failover_effect *find(const struct world *w, enum failover_effect_type type)
+{
+        for (size_t i = 0; i < w->effects.n; i++)
+                if (w->effects.list[i].type == type)
+                        return &w->effects.list[i];
+        return NULL;
+}
+
+static void pass(struct world *w, usec_t length)
+{
+        w->view.now = instant_after(w->view.now, length);
+        look(w);
+}
+
+static void hold(struct world *w, uint64_t epoch, uint64_t resumes)
+{
+        struct failover_view *v = &w->view;
+
+        v->lease = FAILOVER_LEASE_OURS;
+        v->holder = 1;
+        v->epoch = epoch;
+        v->demote_at = instant_after(v->now, 2 * USEC_PER_SEC);
+        v->tenure = (struct failover_tenure){ .epoch = epoch,
+                                              .resumes = resumes,
+                                              .suspend_until = instant_after(v->demote_at, TIMEOUT),
+                                              .hands_answer = true };
+}
+
+static int make_master(void **state)
+{
+        const struct failover_config c = { .self = 1,
+                                           .members = { 1, 2 },
+                                           .n_members = 2,
+                                           .has_database = true,
+                                           .has_address = true,
+                                           .automatic = true,
+                                           .ttl = 3 * USEC_PER_SEC,
+                                           .report_interval = 300 * USEC_PER_MSEC,
+                                           .suspend_timeout = TIMEOUT };
+        struct world *w = test_calloc(1, sizeof(*w));
+
+        w->view.now = (struct instant){ USEC_PER_SEC };
+        w->view.reports[1] = primary(EPOCH, 5000);
+        w->f = failover_new(&c, w->view.now);
+        hold(w, EPOCH, 0);
+        look(w);
+        assert_false(failover_may_suspend(w->f));
+        end_step(w, FAILOVER_STEP_PROMOTE, true, 0);
+        end_step(w, FAILOVER_STEP_ADDRESS_ADD, true, 0);
+        assert_true(failover_may_suspend(w->f));
+        *state = w;
+        return 0;
+}
+
+static int free_world(void **state)
+{
+        struct world *w = *state;
+
+        failover_free(w->f);
+        test_free(w);
+        return 0;
+}
+
+static struct world *suspend(struct world *w)
+{
+        pass(w, 2 * USEC_PER_SEC);
+        assert_int_equal(failover_state(w->f), FAILOVER_SUSPENDED);
+        assert_null(find(w, FAILOVER_RUN));
+        assert_true(failover_wants_lease(w->f) && !failover_is_closed(w->f));
+        w->view.lease = FAILOVER_LEASE_EARLIER;
+        return w;
+}
+
+static void assert_continues(struct world *w)
+{
+        look(w);
+        assert_int_equal(failover_state(w->f), FAILOVER_MASTER);
+        assert_true(find(w, FAILOVER_SUSPENSION)->ok);
+        assert_null(find(w, FAILOVER_RUN));
+        assert_null(find(w, FAILOVER_HISTORY));
+}
+
+static void assert_gives_up(struct world *w)
+{
+        look(w);
+        assert_int_equal(failover_state(w->f), FAILOVER_DEMOTING);
+        assert_false(find(w, FAILOVER_SUSPENSION)->ok);
+        assert_null(find(w, FAILOVER_CAMPAIGN));
+}
+
+static void renewal_ends_the_suspension_without_a_step(void **state)
+{
+        struct world *w = suspend(*state);
+
+        pass(w, 5 * USEC_PER_SEC);
+        hold(w, EPOCH, 0);
+        assert_continues(w);
+        assert_int_equal(find(w, FAILOVER_SUSPENSION)->took, 5 * USEC_PER_SEC);
+}
+
+static void hands_that_cannot_suspend_mean_a_shutdown(void **state)
+{
+        struct world *w = *state;
+
+        w->view.tenure.suspend_until = INSTANT_NEVER;
+        pass(w, 2 * USEC_PER_SEC);
+        assert_int_equal(failover_state(w->f), FAILOVER_DEMOTING);
+}
+
+static void lease_that_is_taken_early_means_a_shutdown(void **state)
+{
+        struct world *w = *state;
+
+        w->view.lease = FAILOVER_LEASE_FREE;
+        look(w);
+        assert_int_equal(failover_state(w->f), FAILOVER_DEMOTING);
+}
+
+static void free_lease_is_requested_even_in_a_pause_but_not_without_hands(void **state)
+{
+        struct world *w = suspend(*state);
+
+        w->view.lease = FAILOVER_LEASE_FREE;
+        w->view.paused = true;
+        look(w);
+        assert_non_null(find(w, FAILOVER_CAMPAIGN));
+        w->view.tenure.hands_answer = false;
+        pass(w, USEC_PER_SEC);
+        assert_null(find(w, FAILOVER_CAMPAIGN));
+        hold(w, EPOCH + 5, EPOCH);
+        assert_continues(w);
+}
+
+static void new_epoch_keeps_the_record_of_synchronous_replication(void **state)
+{
+        struct world *w = suspend(*state);
+        const struct sync_record *next;
+
+        w->view.sync = (struct sync_record){ .epoch = EPOCH,
+                                             .master = 1,
+                                             .members = node_set_of(1) | node_set_of(2),
+                                             .copies = 1,
+                                             .floor = 4000,
+                                             .order = { .id = 3, .number = 1 } };
+        hold(w, EPOCH + 5, EPOCH);
+        assert_continues(w);
+        next = &find(w, FAILOVER_RECORD)->record;
+        assert_int_equal(next->epoch, EPOCH + 5);
+        assert_true(next->copies == 1 && next->floor == 4000 && node_set_has(next->members, 2));
+}
+
+static void grant_that_may_follow_another_master_ends_it(void **state)
+{
+        struct world *w = suspend(*state);
+
+        hold(w, EPOCH + 5, 0);
+        assert_gives_up(w);
+}
+
+static void another_masters_epoch_ends_it_even_when_that_is_over(void **state)
+{
+        struct world *w = suspend(*state);
+
+        w->view.lease = FAILOVER_LEASE_FREE;
+        w->view.holder = 2;
+        w->view.epoch = EPOCH + 5;
+        assert_gives_up(w);
+}
+
+static void operators_choice_ends_it(void **state)
+{
+        struct world *w = suspend(*state);
+
+        w->view.lease = FAILOVER_LEASE_FREE;
+        w->view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, EPOCH, 2, 1 };
+        assert_gives_up(w);
+}
+
+static void stop_of_failoverd_ends_it(void **state)
+{
+        struct world *w = suspend(*state);
+
+        w->view.drain = FAILOVER_DRAIN_STOP;
+        assert_gives_up(w);
+}
+
+static void timeout_ends_it(void **state)
+{
+        struct world *w = suspend(*state);
+
+        pass(w, TIMEOUT - 1);
+        assert_int_equal(failover_state(w->f), FAILOVER_SUSPENDED);
+        w->view.now = failover_deadline(w->f);
+        assert_gives_up(w);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, make_master, free_world)
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                TEST(renewal_ends_the_suspension_without_a_step),
+                TEST(hands_that_cannot_suspend_mean_a_shutdown),
+                TEST(lease_that_is_taken_early_means_a_shutdown),
+                TEST(free_lease_is_requested_even_in_a_pause_but_not_without_hands),
+                TEST(new_epoch_keeps_the_record_of_synchronous_replication),
+                TEST(grant_that_may_follow_another_master_ends_it),
+                TEST(another_masters_epoch_ends_it_even_when_that_is_over),
+                TEST(operators_choice_ends_it),
+                TEST(stop_of_failoverd_ends_it),
+                TEST(timeout_ends_it),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}
