@@ -159,6 +159,8 @@ struct conf_postgres {
         char *listen;
         char *replication_user;
         char *passfile; /* "": none */
+        unsigned sslmode; /* see type_sslmode */
+        char *sslrootcert, *sslcert, *sslkey; /* "": libpq's default */
         char *start_command; /* "": pg_ctl */
         char *stop_command; /* "": pg_ctl */
         usec_t health_timeout;

@@ -368,6 +368,7 @@ const char *const conf_hook_points[] = { "before_promote", "after_promote", "bef
 static const char *const gates[] = { "on", "off", NULL };
 static const char *const modes[] = { "automatic", "manual", NULL };
 static const char *const replications[] = { "async", "sync", "strict", NULL };
+static const char *const sslmodes[] = { "disable", "prefer", "require", "verify-ca", "verify-full", NULL };
 static const char *const sync_sites[] = { "any", "other", NULL };
 static const char *const on_crash[] = { "failover", "restart", NULL };
 static const char *const gossip_profiles[] = { "lan", "wan", "local", NULL };
@@ -474,6 +475,10 @@ const struct conf_type type_replication = {
 const struct conf_type type_sync_site = {
         .noun = "a choice of sites", .accepted = "any or other",
         .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = sync_sites, .is_bare = true,
+};
+const struct conf_type type_sslmode = {
+        .noun = "a TLS mode", .accepted = "disable, prefer, require, verify-ca or verify-full",
+        .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = sslmodes, .is_bare = true,
 };
 const struct conf_type type_standbys = {
         .noun = "a number of standbys", .accepted = "1 to 8, or \"ANY 1\" to \"ANY 8\"",

@@ -66,6 +66,7 @@ extern const struct conf_type type_on_crash;
 extern const struct conf_type type_gate;
 extern const struct conf_type type_replication;
 extern const struct conf_type type_sync_site;
+extern const struct conf_type type_sslmode;
 extern const struct conf_type type_rejoin; /* unsigned: bits of enum conf_rejoin */
 extern const struct conf_type type_mysql_rejoin; /* unsigned: the place of the word in its list */
 extern const struct conf_type type_gossip_profile;

@@ -140,6 +140,8 @@ static void take_later_hello(struct agent *a, const json_t *message)
                 return;
         }
         settings_follow(&a->settings, &next);
+        if (a->database->settings->follow_own)
+                a->database->settings->follow_own(a->settings.own, next.own);
         settings_done(&next);
         if (a->database->follow)
                 a->database->follow(a);

@@ -67,6 +67,8 @@ struct settings_kind {
          * was not given of the rest. Returns 0, or -EINVAL with what is wrong in @why of TEXT_SIZE bytes.
          */
         int (*read_own)(const json_t *config, struct settings *s, char *why);
+        /* Takes over from @next what can change while the server runs; or NULL. */
+        void (*follow_own)(struct own_settings *own, const struct own_settings *next);
 };
 
 /*

@@ -58,6 +58,10 @@ static int read_own(const json_t *config, struct settings *s, char *why)
         if (settings_path(config, "config_file", own->config_file, why) < 0 ||
             settings_path(config, "socket_dir", own->socket_dir, why) < 0 ||
             settings_text(config, "listen", own->listen, sizeof(own->listen), why) < 0 ||
+            settings_text(config, "sslmode", own->tls.mode, sizeof(own->tls.mode), why) < 0 ||
+            settings_path(config, "sslrootcert", own->tls.rootcert, why) < 0 ||
+            settings_path(config, "sslcert", own->tls.cert, why) < 0 ||
+            settings_path(config, "sslkey", own->tls.key, why) < 0 ||
             take_version(config, s, own, why) < 0)
                 return -EINVAL;
         if (s->bin_dir[0] == '\0')
@@ -69,7 +73,13 @@ static int read_own(const json_t *config, struct settings *s, char *why)
         return 0;
 }
 
+static void follow_own(struct own_settings *own, const struct own_settings *next)
+{
+        own->tls = next->tls;
+}
+
 const struct settings_kind postgres_settings = {
         .port = 5432,
         .read_own = read_own,
+        .follow_own = follow_own,
 };

@@ -10,7 +10,14 @@ enum {
         DBNAME_SIZE = 64, /* NAMEDATALEN, with the final NUL */
 };
 
+/* For connections to other members, as libpq names them; empty: its default. */
+struct tls_settings {
+        char mode[16];
+        char rootcert[PATH_SIZE], cert[PATH_SIZE], key[PATH_SIZE];
+};
+
 struct own_settings {
+        struct tls_settings tls;
         const struct version_facts *facts;
         char config_file[PATH_SIZE]; /* empty: in the data directory */
         bool config_is_found; /* there, and not given: see outside.h */

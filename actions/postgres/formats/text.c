@@ -190,22 +190,33 @@ static const char *find_line(const char *text, const char *line)
         return NULL;
 }
 
+char *text_block(const char *text, const char *begin, const char *end)
+{
+        const char *from = find_line(text, begin);
+        const char *to = from ? find_line(from, end) : NULL;
+
+        if (!to)
+                return must_copy("", 0);
+        from += strlen(begin) + 1;
+        return must_copy(from, (size_t)(to - from));
+}
+
 char *text_with_block(const char *text, const char *begin, const char *end, const char *block)
 {
         const char *from = find_line(text, begin);
         const char *to = from ? find_line(from, end) : NULL;
         struct buffer b = { 0 };
 
-        buffer_put_text(&b, begin);
-        buffer_put_text(&b, "\n");
-        buffer_put_text(&b, block);
-        buffer_put_text(&b, end);
-        buffer_put_text(&b, "\n");
         if (from && to) {
                 buffer_put(&b, text, (size_t)(from - text));
                 to += strlen(end);
                 text = *to == '\n' ? to + 1 : to;
         }
+        buffer_put_text(&b, begin);
+        buffer_put_text(&b, "\n");
+        buffer_put_text(&b, block);
+        buffer_put_text(&b, end);
+        buffer_put_text(&b, "\n");
         buffer_put_text(&b, text);
         return take(&b);
 }

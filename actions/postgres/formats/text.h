@@ -42,8 +42,8 @@ char *text_settings(const char *text, const char *const *names);
 /* What @text, a postgresql.conf, sets @name to, without quotes; the last line counts. NULL: nothing. */
 char *text_setting_value(const char *text, const char *name);
 
-/*
- * @text with @block, which begins and ends with the lines @begin and @end, at its top; an earlier
- * block between these lines is replaced.
- */
+/* What stands between the lines @begin and @end of @text; empty if they are not there. */
+char *text_block(const char *text, const char *begin, const char *end);
+
+/* @text with @block between the lines @begin and @end: where these are, or else at the top. */
 char *text_with_block(const char *text, const char *begin, const char *end, const char *block);

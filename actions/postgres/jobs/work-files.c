@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "actions/agent/jobs/place.h"
+#include "actions/postgres/formats/hba.h"
 #include "actions/postgres/formats/text.h"
 #include "actions/postgres/jobs/work-limits.h"
 #include "election/base/cleanup.h"
@@ -18,8 +19,6 @@
 
 #define CONF_SHARED "failoverd.conf"
 #define CONF_STANDBY "standby.conf" /* in the state directory */
-#define HBA_BEGIN "# failoverd begins here: members may replicate and rewind"
-#define HBA_END "# failoverd ends here"
 
 enum {
         PATH_IN_DIR_SIZE = PATH_SIZE + 64,
@@ -92,6 +91,17 @@ int work_after_close(struct work *w)
 
 /* --- Configuration */
 
+static void put_tls(struct buffer *b, const struct tls_settings *tls)
+{
+        const char *const options[][2] = {
+                { "sslmode", tls->mode }, { "sslrootcert", tls->rootcert }, { "sslcert", tls->cert }, { "sslkey", tls->key },
+        };
+
+        for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++)
+                if (options[i][1][0] != '\0')
+                        text_conninfo_put(b, options[i][0], options[i][1]);
+}
+
 char *work_conninfo(const struct work *w, const struct member *primary, const char *dbname)
 {
         const struct settings *s = w->settings;
@@ -106,6 +116,7 @@ char *work_conninfo(const struct work *w, const struct member *primary, const ch
                 text_conninfo_put(&b, "dbname", dbname);
         if (s->passfile[0] != '\0')
                 text_conninfo_put(&b, "passfile", s->passfile);
+        put_tls(&b, &s->own->tls);
         text_conninfo_put(&b, "application_name", s->node);
         text_conninfo_put(&b, "connect_timeout", "3");
         /* A primary that vanished is given up after a few seconds, not after hours. */
@@ -407,34 +418,39 @@ int work_include_conf(struct work *w, const char *dir)
 
 /* --- Who may connect */
 
-static void put_hba_line(struct buffer *b, const struct work *w, const struct member *m,
-                         const char *database)
+static char *with_members(const struct settings *s, const char *text)
 {
         _cleanup_(freep)
-        char *user = text_sql_identifier(w->settings->replication_user);
-        char line[TEXT_SIZE * 2];
-        struct address a;
+        char *user = text_sql_identifier(s->replication_user);
+        const char *mode = s->own->tls.mode, *list[MEMBERS_MAX + 1] = { NULL };
+        char addresses[MEMBERS_MAX][ADDRESS_SIZE + 4];
 
-        if (address_parse(m->address, &a) < 0)
-                return; /* checked when it was read */
-        snprintf(line, sizeof(line), "host %s %s %s/%u %s\n", database, user, m->address,
-                 a.family == AF_INET ? 32u : 128u,
-                 w->settings->passfile[0] != '\0' ? "scram-sha-256" : "trust");
-        buffer_put_text(b, line);
+        for (size_t i = 0; i < s->n_members; i++) {
+                snprintf(addresses[i], sizeof(addresses[i]), "%s%s", s->members[i].address,
+                         strchr(s->members[i].address, ':') ? "/128" : "/32");
+                list[i] = addresses[i];
+        }
+        return hba_with_members(text, &(struct hba_members){
+                .user = user,
+                .addresses = list,
+                .method = s->passfile[0] != '\0' ? "scram-sha-256" : "trust",
+                .needs_tls = strcmp(mode, "require") == 0 || strncmp(mode, "verify-", strlen("verify-")) == 0,
+        });
 }
 
 /*
  * Lets in the agent itself, as the user that it runs as. This line comes before those of the administrator, who may
  * want something else for that user, so it is there only if his have none that works.
  */
-static void put_own_line(struct buffer *b, const struct work *w)
+static void put_own_line(struct buffer *b, const struct work *w, const char *rest)
 {
         _cleanup_(freep)
         char *user = text_sql_identifier(w->settings->user);
+        char line[TEXT_SIZE];
 
-        buffer_put_text(b, "local all ");
-        buffer_put_text(b, user);
-        buffer_put_text(b, " peer\n");
+        snprintf(line, sizeof(line), "local all %s peer # for failoverd\n", user);
+        if (strncmp(rest, line, strlen(line)) != 0)
+                buffer_put_text(b, line);
 }
 
 enum hba {
@@ -443,25 +459,15 @@ enum hba {
         HBA_RETURN, /* with one for ourselves */
 };
 
-static bool is_in_block(const char *text, const char *line)
-{
-        const char *begin = strstr(text, HBA_BEGIN), *end = begin ? strstr(begin, HBA_END) : NULL;
-        const char *found = begin ? strstr(begin, line) : NULL;
-
-        return found && end && found < end;
-}
-
 /* Returns 1 if the file has changed. */
 static int put_hba(struct work *w, const char *path, enum hba what)
 {
         _cleanup_(buffer_done)
-        struct buffer block = { 0 };
-        _cleanup_(buffer_done)
-        struct buffer own = { 0 };
+        struct buffer changed = { 0 };
         _cleanup_(freep)
         char *text = NULL;
         _cleanup_(freep)
-        char *changed = NULL;
+        char *rest = NULL;
         int r;
 
         r = file_read(path, &text);
@@ -469,19 +475,14 @@ static int put_hba(struct work *w, const char *path, enum hba what)
                 return work_fail_errno(w, r, "cannot read %s", path);
         if (what == HBA_RENEW && !strstr(text, HBA_BEGIN))
                 return 0;
-        put_own_line(&own, w);
-        buffer_put_u8(&own, '\0');
-        if (what == HBA_RETURN || is_in_block(text, (const char *)own.bytes))
-                buffer_put_text(&block, (const char *)own.bytes);
-        for (size_t i = 0; i < w->settings->n_members; i++) {
-                put_hba_line(&block, w, &w->settings->members[i], "replication");
-                put_hba_line(&block, w, &w->settings->members[i], "all");
-        }
-        buffer_put_u8(&block, '\0');
-        changed = text_with_block(text, HBA_BEGIN, HBA_END, (const char *)block.bytes);
-        if (strcmp(changed, text) == 0)
+        rest = with_members(w->settings, text);
+        if (what == HBA_RETURN)
+                put_own_line(&changed, w, rest);
+        buffer_put_text(&changed, rest);
+        buffer_put_u8(&changed, '\0');
+        if (strcmp((const char *)changed.bytes, text) == 0)
                 return 0;
-        r = file_write(path, changed, 0600);
+        r = file_write(path, (const char *)changed.bytes, 0600);
         return r < 0 ? work_fail_errno(w, r, "cannot write %s", path) : 1;
 }
 

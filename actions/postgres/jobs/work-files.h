@@ -72,7 +72,7 @@ int work_include_conf(struct work *w, const char *dir);
 /* The same, but returns 1 if the lines were missing. */
 int work_restore_includes(struct work *w, const char *dir);
 
-/* Puts the lines that let the members connect at the top of @path, a pg_hba.conf. */
+/* Puts the lines that let the members connect into @path, a pg_hba.conf: see hba.h. */
 int work_write_hba(struct work *w, const char *path);
 /* The same where there are such lines already. Returns 1 if they were others, else 0 or a negative errno. */
 int work_renew_hba(struct work *w, const char *path);

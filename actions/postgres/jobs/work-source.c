@@ -15,6 +15,8 @@
 #include "system/clock.h"
 #include "system/files.h"
 
+enum { CONNINFO_SIZE = 9 * PATH_SIZE }; /* four paths, in which every character is escaped */
+
 #define WAL_ANSWER (500 * USEC_PER_MSEC)
 
 static void clearp(PGresult **r)
@@ -40,7 +42,7 @@ static int connect_for_replication(struct work *w, PGconn **ret)
 {
         _cleanup_(freep)
         char *conninfo = work_conninfo(w, &w->order.primary, NULL);
-        char whole[PATH_SIZE * 3];
+        char whole[CONNINFO_SIZE];
 
         snprintf(whole, sizeof(whole), "%s replication='true'", conninfo);
         return work_connect(w, w->order.primary.name, whole, "replication", NULL, ret);
@@ -50,7 +52,7 @@ int source_try_replication(struct work *w)
 {
         _cleanup_(freep) char *conninfo = work_conninfo(w, &w->order.primary, NULL);
         _cleanup_(finishp) PGconn *conn = NULL;
-        char whole[PATH_SIZE * 3];
+        char whole[CONNINFO_SIZE];
 
         /* Under this node's name it would look like the standby in pg_stat_replication. */
         snprintf(whole, sizeof(whole), "%s replication='true' application_name='failoverd'", conninfo);

@@ -2,9 +2,12 @@
 import os
 import shutil
 import signal
+import subprocess
 import threading
 
-from agents import USER, clock
+import pytest
+
+from agents import BIN, USER, clock
 from expect import wait_for
 
 
@@ -168,3 +171,37 @@ def test_socket_that_is_gone_is_named(w):
     os.rename(path + ".away", path)
     agent.wait_status(state="running", healthy=True, reason="")
     agent.run("checkpoint", 1)
+
+
+@pytest.mark.needs("openssl")
+def test_members_verify_each_other_and_plain_connections_stay_rejected(w):
+    one, a1, _ = w.primary()
+    two = w.nodes[1]
+    for name in ("server", "other"):
+        subprocess.run(one.inside("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
+                                  "-nodes", "-subj", "/CN=127.0.0.1", "-keyout", name + ".key", "-out", name + ".crt"),
+                       cwd=w.dir, check=True, capture_output=True)
+    cert, key = w.dir + "/server.crt", w.dir + "/server.key"
+    for name, value in {"ssl_cert_file": cert, "ssl_key_file": key, "ssl_ca_file": cert, "ssl": "on"}.items():
+        one.sql("ALTER SYSTEM SET %s = '%s'" % (name, value))
+    hba = one.data + "/pg_hba.conf"
+    with open(hba) as f:
+        text = f.read().replace("/32 scram-sha-256", "/32 scram-sha-256 clientcert=verify-ca")
+    write_hba(one, hba, "hostnossl all,replication all all reject", text.replace("\nhost ", "\nhostssl "))
+    moved = one.hello()
+    moved["members"].append({"name": "db3", "address": "127.0.0.3", "port": one.port})
+    a1.send(moved)
+    wait_for("the new member's lines", lambda: one.sql(
+        "SELECT count(*) FROM pg_hba_file_rules WHERE address = '127.0.0.3' AND type = 'hostssl'"
+        " AND options::text ~ 'clientcert'") == "2")
+    plain = subprocess.run([BIN + "/psql", "-wc", "", "host=127.0.0.1 port=%d user=replicator dbname=postgres "
+                            "sslmode=disable" % one.port], capture_output=True, text=True)
+    assert "rejects connection" in plain.stderr, plain
+
+    tls = dict(sslmode="verify-full", sslcert=cert, sslkey=key)
+    a2 = two.start_agent(sslrootcert=w.dir + "/other.crt", **tls)
+    assert "certificate verify failed" in a2.run("clone", 1, ok=False, primary=one.member())["error"]
+    a2.send(two.hello(sslrootcert=cert, **tls))
+    a2.run("clone", 1, primary=one.member())
+    assert one.sql("SELECT DISTINCT client_dn FROM pg_stat_ssl JOIN pg_stat_replication USING (pid)"
+                   " WHERE state <> 'startup'") == "/CN=127.0.0.1"

@@ -123,15 +123,15 @@ static void block_is_put_on_top_and_replaced(void **state)
 {
         char *once = text_with_block("a\nb\n", "# begin", "# end", "x\n");
         char *twice = text_with_block(once, "# begin", "# end", "y\nz\n");
-        char *moved = text_with_block("a\n# begin\nold\n# end\nb", "# begin", "# end", "");
+        char *kept = text_with_block("a\n# begin\nold\n# end\nb", "# begin", "# end", "");
 
         (void)state;
         assert_string_equal(once, "# begin\nx\n# end\na\nb\n");
         assert_string_equal(twice, "# begin\ny\nz\n# end\na\nb\n");
-        assert_string_equal(moved, "# begin\n# end\na\nb");
+        assert_string_equal(kept, "a\n# begin\n# end\nb");
         free(once);
         free(twice);
-        free(moved);
+        free(kept);
 }
 
 static void setting_of_a_file_is_found(void **state)
