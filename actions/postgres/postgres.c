@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "actions/postgres/stages.h"
+#include "actions/postgres/tasks/log.h"
 #include "actions/postgres/titles.h"
 
 enum {
@@ -152,7 +153,7 @@ const struct database postgres = {
         .look = look,
         .tend = round_keep,
         .tasks = { &access_task, &fitness_task, &logical_task, &archive_keep_task, &archive_task,
-                   &crash_task, &unit_task, &starters_task, &commit_probe, &server_probe,
+                   &crash_task, &unit_task, &log_task, &starters_task, &commit_probe, &server_probe,
                    &credentials_probe, &standbys_probe },
         .more_proofs = 1U << PROOF_STANDBYS | 1U << PROOF_RECEIVER,
         .role = server_role,

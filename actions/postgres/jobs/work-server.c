@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "actions/postgres/formats/pidfile.h"
+#include "actions/postgres/jobs/server-log.h"
 #include "actions/postgres/jobs/work-files.h"
 #include "actions/postgres/jobs/work-limits.h"
 #include "actions/postgres/jobs/work-local.h"
@@ -21,7 +22,6 @@
 
 enum {
         ENVIRONMENT_MAX = 128, /* variables that the server is given */
-        LOG_SIZE_MAX = 16 * 1024 * 1024, /* then it becomes postmaster.log.old */
 };
 
 #define ROOM_MIN (UINT64_C(16) << 20) /* a server wants that for the next file of its WAL */
@@ -85,45 +85,16 @@ static int launch(struct work *w, int fd_log, bool plain, pid_t *ret)
         return work_launch(w, argv, environment, fd_log, ret);
 }
 
+/* A server that never stays up is not seen by the task that rotates its log. */
 static int open_log(struct work *w, char path[static PATH_SIZE])
 {
-        char old[PATH_SIZE];
         struct stat st;
 
-        work_state_path(w, "postmaster.log", path);
-        work_state_path(w, "postmaster.log.old", old);
-        if (stat(path, &st) == 0 && st.st_size > LOG_SIZE_MAX)
-                (void)rename(path, old); /* else it grows on */
-        return open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW, 0600);
-}
-
-/* Why a server ends, from a line of its log. What it tells to clients that come too early is no reason. */
-static const char *reason_in(const char *line)
-{
-        const char *words = strstr(line, "FATAL:");
-
-        if (!words)
-                words = strstr(line, "PANIC:");
-        return words && strstr(words, "the database system is ") ? NULL : words;
-}
-
-/* The last reason behind @from in the log; the server's own log directory may have more. */
-static void find_reason(const char *path, off_t from, char ret[static TEXT_SIZE])
-{
-        _cleanup_(freep)
-        char *text = NULL;
-        char *line, *rest;
-
-        snprintf(ret, TEXT_SIZE, "see %.180s and the server's own log", path);
-        if (file_read(path, &text) < 0 || (size_t)from > strlen(text))
-                return;
-        rest = text + from;
-        while ((line = strsep(&rest, "\n"))) {
-                const char *words = reason_in(line);
-
-                if (words)
-                        snprintf(ret, TEXT_SIZE, "%.200s", words);
-        }
+        work_state_path(w, SERVER_LOG_OWN, path);
+        if (stat(path, &st) == 0 && st.st_size > SERVER_LOG_SIZE_MAX && server_log_rotate(w) < 0)
+                w->error[0] = '\0'; /* it grows on */
+        server_log_path(w, path);
+        return open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
 }
 
 static bool is_full(const char *path)
@@ -178,11 +149,11 @@ int work_explain(struct work *w)
 {
         char log[PATH_SIZE], reason[TEXT_SIZE];
 
-        work_state_path(w, "postmaster.log", log);
+        server_log_path(w, log);
         if (has_foreign_log(w))
                 return work_fail(w, "the server exited during startup; the next start will show why, or see %.150s",
                                  log);
-        find_reason(log, 0, reason);
+        server_log_reason(log, 0, reason);
         return explain_room(w, work_fail(w, "the server exited during startup: %s", reason));
 }
 
@@ -226,7 +197,7 @@ static int wait_for_server(struct work *w, pid_t pid, const char *log, off_t log
                 if (pid > 0 && waitpid(pid, NULL, WNOHANG) == pid)
                         pid = 0;
                 if (pid == 0 && !work_finds_server(w)) {
-                        find_reason(log, log_size, reason);
+                        server_log_reason(log, log_size, reason);
                         return work_fail(w, "the server did not start: %s", reason);
                 }
                 if (!work_wait(w))

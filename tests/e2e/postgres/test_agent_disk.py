@@ -197,3 +197,15 @@ def test_wal_that_fills_its_disk_is_no_reason_to_wait(w):
         agent.wait_status(disk="well")
         agent.run("restart", 1)
         agent.wait_status(state="running", role="primary", healthy=True)
+
+
+def test_the_log_of_a_running_server_is_rotated(w):
+    node, _, _ = w.primary()
+    log = node.state + "/postmaster.log"
+    node.sql("DO $$ BEGIN RAISE LOG '%', repeat('x', 17 << 20); END $$")
+    wait_for("the rotation", lambda: os.path.exists(log + ".old"))
+    node.sql("DO $$ BEGIN RAISE LOG 'afterwards'; END $$")
+    assert os.path.getsize(log + ".old") == 16 << 20
+    with open(log, encoding="utf-8") as f:
+        text = f.read()
+    assert "afterwards" in text and len(text) < 1 << 20
