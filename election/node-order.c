@@ -147,13 +147,14 @@ static const char *local_objection(const struct node *n, const struct node_event
                 return "this node has not caught up with the cluster yet";
         if (event->order == NODE_ORDER_RESTART)
                 return failover_restart_objection(s->failover, &s->view);
+        if (event->order == NODE_ORDER_BOOTSTRAP) {
+                const char *objection = failover_bootstrap_objection(s->failover, &s->view, event->bootstrap);
+
+                return objection || s->address_problem[0] == '\0' ? objection : s->address_problem;
+        }
         if (failover_state(s->failover) != FAILOVER_STANDBY)
                 return "this node is busy with a change of master";
-        if (event->order == NODE_ORDER_BOOTSTRAP && s->view.lease != FAILOVER_LEASE_UNUSED)
-                return "the service has already had a master";
-        if (event->order == NODE_ORDER_BOOTSTRAP && s->address_problem[0] != '\0')
-                return s->address_problem;
-        if (event->order == NODE_ORDER_CLONE && s->view.lease != FAILOVER_LEASE_THEIRS)
+        if (s->view.lease != FAILOVER_LEASE_THEIRS)
                 return "no other node is master: there is nothing to clone";
         return NULL;
 }

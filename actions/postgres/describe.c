@@ -51,6 +51,15 @@ static void describe_stopped(const struct agent *a, struct status *s)
         }
 }
 
+static const char *restore_trouble(const struct view *v)
+{
+        if (!v->has_target)
+                return "";
+        return v->paused
+                       ? "a restored backup has reached its recovery target, and waits for \"failoverctl restore --open\""
+                       : "a restored backup is recovering to its target";
+}
+
 static const char *delay_trouble(const struct view *v)
 {
         return v->awaits_delay && !v->receiver
@@ -63,6 +72,7 @@ static void describe_reason(const struct agent *a, struct status *s)
 {
         const char *const reasons[] = {
                 recovery_trouble(a),
+                restore_trouble(&a->server->view),
                 a->health.reason,
                 a->disk.reason,
                 access_trouble(a),
@@ -86,7 +96,7 @@ static void describe_alive(const struct agent *a, struct status *s)
 
         if (a->watch.state == WATCH_ALIVE && !a->watch.stuck && is_of_another_version(a))
                 s->state = "foreign";
-        s->healthy = s->healthy && !a->server->fitness.is_short;
+        s->healthy = s->healthy && !a->server->fitness.is_short && !v->has_target;
         describe_reason(a, s);
         if (!v->known && a->server->crash.end != 0) {
                 s->role = "primary";
@@ -121,7 +131,9 @@ enum role server_role(const struct agent *a)
 {
         const struct view *v = &a->server->view;
 
-        return !v->known ? ROLE_UNKNOWN : v->in_recovery ? ROLE_STANDBY : ROLE_PRIMARY;
+        return !v->known || v->has_target ? ROLE_UNKNOWN
+               : v->in_recovery           ? ROLE_STANDBY
+                                          : ROLE_PRIMARY;
 }
 
 void server_position(const struct agent *a, struct position *ret)

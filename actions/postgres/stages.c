@@ -87,27 +87,36 @@ enum progress stage_look(struct agent *a, struct step *s)
         return STEP_WAIT;
 }
 
-static const char *take_method(const struct agent *a, struct details *d, const json_t *args)
+static const char *take_bootstrap_method(struct step *s, const char *method)
 {
-        const char *method = json_string_value(json_object_get(args, "method"));
+        struct details *d = &s->notes->details;
 
-        d->rewind = a->settings.may_rewind;
-        d->clone = a->settings.may_clone;
-        if (!method || strcmp(method, "auto") == 0)
-                return NULL;
         d->may_restart = strcmp(method, "adopt-restart") == 0;
-        d->adopt = d->may_restart || strcmp(method, "adopt") == 0;
-        d->rewind = strcmp(method, "rewind") == 0;
-        d->clone = d->copy = strcmp(method, "clone") == 0;
-        if (d->adopt || d->rewind || d->clone || strcmp(method, "initdb") == 0)
-                return NULL;
-        return "unknown method";
+        d->may_be_standby = strcmp(method, "adopt-standby") == 0;
+        if (strcmp(method, "recover") == 0)
+                s->kind = &step_recover;
+        else if (strcmp(method, "adopt-recovered") == 0)
+                s->kind = &step_adopt_recovered;
+        d->adopt = d->may_restart || d->may_be_standby || s->kind != &step_bootstrap ||
+                   strcmp(method, "adopt") == 0;
+        return d->adopt || strcmp(method, "initdb") == 0 ? NULL : "unknown method";
 }
 
 const char *stages_take_args(const struct agent *a, struct step *s, const json_t *args)
 {
+        const char *method = json_string_value(json_object_get(args, "method"));
+        struct details *d = &s->notes->details;
+
         s->notes->before_restart = json_is_true(json_object_get(args, "restart"));
-        return take_method(a, &s->notes->details, args);
+        d->rewind = a->settings.may_rewind;
+        d->clone = a->settings.may_clone;
+        if (!method || strcmp(method, "auto") == 0)
+                return NULL;
+        if (s->type == TYPE_BOOTSTRAP)
+                return take_bootstrap_method(s, method);
+        d->rewind = strcmp(method, "rewind") == 0;
+        d->clone = d->copy = strcmp(method, "clone") == 0;
+        return d->rewind || d->clone ? NULL : "unknown method";
 }
 
 void stages_end_step(struct agent *a, struct step *s)

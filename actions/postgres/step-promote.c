@@ -50,6 +50,8 @@ enum progress stage_open(struct agent *a, struct step *s)
 
         if (s->fresh && is_writable(a))
                 return STEP_NEXT;
+        if (s->fresh && a->server->view.has_target)
+                return step_fail(s, "a restored backup is recovering here; only \"failoverctl restore --open\" opens it");
         if (s->fresh) {
                 if (!session_is_free(a->server->acting)) {
                         session_ensure(a->server->acting);

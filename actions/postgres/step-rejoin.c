@@ -297,6 +297,8 @@ static enum progress bootstrap_work(struct agent *a, struct step *s)
 
         if (s->fresh && a->watch.state == WATCH_ALIVE && !s->notes->details.adopt)
                 return step_fail(s, "a server is already running here: use its database with --adopt");
+        if (s->fresh && a->watch.state == WATCH_ALIVE && a->server->view.streaming)
+                return step_fail(s, "the database is a standby that still streams from %s: adopt that one", a->server->view.upstream);
         progress = stage_work(a, s, work_bootstrap);
         if (progress == STEP_NEXT) {
                 watch_signal(a, SIGHUP);
@@ -323,4 +325,18 @@ static step_stage *const bootstrap_stages[] = {
 const struct step_kind step_bootstrap = {
         .stages = bootstrap_stages,
         .limit = 600 * USEC_PER_SEC,
+};
+
+static enum progress end_recovery(struct agent *a, struct step *s)
+{
+        return stage_work(a, s, work_end_recovery);
+}
+
+static step_stage *const recovered_stages[] = {
+        stage_leave_target, end_recovery, bootstrap_work, set_up_starters, stage_inspect, NULL,
+};
+
+const struct step_kind step_adopt_recovered = {
+        .stages = recovered_stages,
+        .limit = REJOIN_LIMIT,
 };

@@ -38,6 +38,7 @@ enum column {
         COLUMN_SENDER_SPOKE,
         COLUMN_FROZEN,
         COLUMN_HAS_ARCHIVE,
+        COLUMN_HAS_TARGET,
         COLUMN_PAUSED,
         COLUMN_HAS_MORE,
         COLUMN_DELAY_MSEC,
@@ -68,6 +69,11 @@ const char view_sql[] =
         " w.pid, w.status, w.received_tli, w.sender_host, w.sender_port,"
         " w.last_msg_send_time <> w.last_msg_receipt_time,"
         " current_setting('primary_conninfo') = '', current_setting('restore_command') <> '',"
+        " CASE WHEN pg_is_in_recovery() AND concat(current_setting('recovery_target'),"
+        "  current_setting('recovery_target_lsn'), current_setting('recovery_target_name'),"
+        "  current_setting('recovery_target_time'), current_setting('recovery_target_xid')) <> '' THEN"
+        "  (pg_stat_file('recovery.signal', true)).size IS NOT NULL"
+        " END,"
         " CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END,"
         " CASE WHEN pg_is_in_recovery() AND pg_last_wal_receive_lsn() IS NULL THEN NOT EXISTS"
         "  (SELECT FROM pg_stat_get_activity(NULL)"
@@ -146,6 +152,7 @@ static void take_standby(struct agent *a, const PGresult *result)
         v->receiver = *text_of(result, COLUMN_RECEIVER) != '\0';
         v->streaming = does_stream(v, result);
         v->has_archive = is_true(result, COLUMN_HAS_ARCHIVE);
+        v->has_target = is_true(result, COLUMN_HAS_TARGET);
         v->paused = is_true(result, COLUMN_PAUSED);
         v->delay = number_of(result, COLUMN_DELAY_MSEC) * USEC_PER_MSEC;
         v->awaits_delay = is_true(result, COLUMN_AWAITS_DELAY);
@@ -165,7 +172,7 @@ static void take_primary(struct agent *a, const PGresult *result)
         v->timeline = number_of(result, COLUMN_WRITE_TIMELINE);
         v->lsn = lsn_of(result, COLUMN_FLUSHED);
         v->replayed = v->lsn;
-        v->receiver = v->streaming = v->frozen = v->paused = v->has_more = v->awaits_delay = false;
+        v->receiver = v->streaming = v->frozen = v->paused = v->has_more = v->awaits_delay = v->has_target = false;
         v->delay = 0;
         v->upstream[0] = '\0';
         a->needs_rewind = false;

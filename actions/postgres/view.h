@@ -17,6 +17,7 @@ struct view {
         bool pings_sender; /* the receiver does, when nothing arrives */
         bool sender_is_silent; /* for longer than such a ping takes */
         bool has_archive; /* WAL may come from there, too */
+        bool has_target; /* it is a restored backup that recovers to a point in time, and no standby */
         bool frozen;
         bool paused; /* replay is, by hand or because a setting is too low */
         usec_t delay; /* of replay, on purpose */

@@ -211,21 +211,25 @@ static bool take_target(struct api *a, struct http_request *r, const struct api_
         return true;
 }
 
-static bool take_method(struct http_request *r, const char *method, struct engine_order *order)
+static bool take_method(struct http_request *r, const struct api_target *t, const struct form *form,
+                        struct engine_order *order)
 {
+        const char *method = form_value(form, "method");
+        bool is_postgres = conf_service_postgres(t->conf) != NULL;
+        enum failover_bootstrap last = is_postgres ? FAILOVER_BOOTSTRAP_ADOPT_RECOVERED : FAILOVER_BOOTSTRAP_ADOPT_RESTART;
+
         if (order->order != NODE_ORDER_BOOTSTRAP)
                 return true;
-        if (method && strcmp(method, "initdb") == 0)
-                order->bootstrap = FAILOVER_BOOTSTRAP_INITDB;
-        else if (method && strcmp(method, "adopt") == 0)
-                order->bootstrap = FAILOVER_BOOTSTRAP_ADOPT;
-        else if (method && strcmp(method, "adopt-restart") == 0)
-                order->bootstrap = FAILOVER_BOOTSTRAP_ADOPT_RESTART;
-        else {
-                api_reply_error(r, HTTP_BADREQUEST, "add ?method=initdb, adopt or adopt-restart");
-                return false;
+        for (enum failover_bootstrap how = 0; method && how <= last; how++) {
+                if (strcmp(method, failover_bootstrap_name(how)) != 0)
+                        continue;
+                order->bootstrap = how == FAILOVER_BOOTSTRAP_ADOPT && is_postgres && form_value(form, "confirmed")
+                                           ? FAILOVER_BOOTSTRAP_ADOPT_STANDBY
+                                           : how;
+                return true;
         }
-        return true;
+        api_reply_error(r, HTTP_BADREQUEST, "add ?method=initdb, adopt or adopt-restart; only PostgreSQL can be restored");
+        return false;
 }
 
 void api_order(struct api *a, struct http_request *r, enum node_order verb,
@@ -234,6 +238,6 @@ void api_order(struct api *a, struct http_request *r, enum node_order verb,
         struct engine_order order = { .order = verb, .service = t->service };
 
         if (take_target(a, r, t, form_value(form, "to"), &order) &&
-            take_method(r, form_value(form, "method"), &order))
+            take_method(r, t, form, &order))
                 begin_order(a, r, t, &order);
 }

@@ -103,6 +103,7 @@ static void configure_service(const struct conf *conf, const struct conf_service
                 .self = conf->self,
                 .n_members = (unsigned)s->n_members,
                 .has_database = s->database != NULL,
+                .is_replaceable = conf_service_postgres(s) != NULL,
                 .observes = s->observer != NULL,
                 .has_address = true, /* the executor knows which, and one may come while we run */
                 .vips_digest = conf_service_vips_digest(s),

@@ -76,7 +76,13 @@ static const struct ctl_command commands[] = {
           "--initdb creates a new database, --adopt uses the one in the data directory. If new settings\n"
           "require a restart of its server, --restart allows that; without it, the command reports what is\n"
           "missing. If another node's database has seen more writes, it asks first; --yes skips the question.\n"
+          "In a paused PostgreSQL service, --adopt replaces the service's database, as after pg_upgrade.\n"
           "Waits until this node is the master, or prints what failed." },
+        { "restore", "SERVICE [--open]", "recover a restored PostgreSQL backup to a point in time",
+          1, 1, CTL_OPTION_OPEN | CTL_OPTION_YES, false, true, ctl_restore,
+          "Pause the service, stop the master's database, and put the backup with its recovery settings in\n"
+          "place. The command recovers it to the target, where you can inspect it. --open then makes it the\n"
+          "master and resumes the service; the standbys give up all later data. It asks first; --yes skips that." },
         { "clone", "SERVICE", "make this node a standby by cloning the master's database",
           1, 1, 0, false, true, ctl_clone,
           "Waits until the local database streams from the master, or prints what failed." },

@@ -75,6 +75,7 @@ enum ctl_option {
         CTL_OPTION_PLUGIN = 1 << 29,
         CTL_OPTION_COALESCE = 1 << 22,
         CTL_OPTION_FOR_STOP = 1 << 23,
+        CTL_OPTION_OPEN = 1 << 25,
         CTL_OPTION_VERBOSE = 1 << 28,
 };
 
@@ -99,6 +100,7 @@ struct ctl_options {
         bool initdb;
         bool adopt;
         bool restart;
+        bool open;
         bool recursive;
         bool dir;
         bool sort;
@@ -366,10 +368,11 @@ enum ctl_exit ctl_drain(struct ctl *c);
 enum ctl_exit ctl_pause_service(struct ctl *c);
 enum ctl_exit ctl_resume_service(struct ctl *c);
 enum ctl_exit ctl_bootstrap(struct ctl *c);
+enum ctl_exit ctl_restore(struct ctl *c);
 enum ctl_exit ctl_clone(struct ctl *c);
 /* Whether an agent has yet to look at its database for the first time, so that its position is unknown. */
 bool ctl_awaits_position(const json_t *service);
-/* Whether the first master may be made @here: no other node's database was in use for longer, or the user wants it. */
+/* Whether the database @here may become the service's: that gives up no other one, or the user wants it. */
 bool ctl_may_be_first(const struct ctl *c, const json_t *service, const char *here);
 enum ctl_exit ctl_restart(struct ctl *c);
 enum ctl_exit ctl_preflight(struct ctl *c);

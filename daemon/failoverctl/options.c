@@ -234,6 +234,7 @@ static const struct ctl_option_row rows[] = {
         { "initdb",          0,   CTL_OPTION_BOOTSTRAP, FLAG(initdb),        NULL,             "create a new database" },
         { "adopt",           0,   CTL_OPTION_BOOTSTRAP, FLAG(adopt),         NULL,             "use the existing database" },
         { "restart",         0,   CTL_OPTION_BOOTSTRAP, FLAG(restart),       NULL,             "restart its server if settings need it" },
+        { "open",            0,   CTL_OPTION_OPEN,      FLAG(open),          NULL,             "end the recovery, and open the database to clients" },
         { "warning",         0,   CTL_OPTION_PLUGIN,    TAKE(take_warning),  "RANGE",          "or -w: warn if the value is outside of RANGE" },
         { "critical",        0,   CTL_OPTION_PLUGIN,    TAKE(take_critical), "RANGE",          "or -c: critical if the value is outside of RANGE" },
         { "hostname",        0,   CTL_OPTION_PLUGIN,    TAKE(take_host),     "HOST",           "or -H: the member to check; default: this machine" },

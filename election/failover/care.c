@@ -78,7 +78,7 @@ void care_step_ended(struct failover *f, const struct failover_view *v, bool ok,
         if (kind == FAILOVER_STEP_DEMOTE)
                 delay_rejoin(f, v);
         if (kind == FAILOVER_STEP_BOOTSTRAP)
-                f->bootstrapped = true;
+                f->first.is_ready = f->first.how != FAILOVER_BOOTSTRAP_RECOVER;
         if (kind == FAILOVER_STEP_FREEZE) {
                 f->frozen_epoch = f->care_epoch;
                 failover_add(f, FAILOVER_REPORT);
@@ -335,6 +335,7 @@ void care_look(struct failover *f, const struct failover_view *v)
         const struct failover_report *own = own_report(f, v);
         bool ends;
 
+        bootstrap_look(f, v);
         if (!f->config.has_database || v->lease == FAILOVER_LEASE_UNUSED)
                 return;
         look_whether_apart(f, v);
@@ -372,11 +373,4 @@ void care_clone(struct failover *f, const struct failover_view *v)
                 return; /* what is being closed here must be closed first */
         care_drop(f);
         care_run(f, v, FAILOVER_STEP_CLONE, FAILOVER_CLONE_LIMIT, v->holder);
-}
-
-void care_bootstrap(struct failover *f, const struct failover_view *v, enum failover_bootstrap how)
-{
-        care_drop(f);
-        care_run(f, v, FAILOVER_STEP_BOOTSTRAP, FAILOVER_REJOIN_LIMIT, NODE_NOBODY);
-        f->effects[f->n_effects - 1].bootstrap = how;
 }

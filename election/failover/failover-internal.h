@@ -130,6 +130,14 @@ struct failover_failback {
         usec_t penalty; /* added to the delay, until a failback has lasted */
 };
 
+/* The operator makes the database here the service's; see bootstrap.c. */
+struct failover_first {
+        enum failover_bootstrap how;
+        uint64_t epoch; /* of the last mastership at that time; another one voids the order */
+        bool is_wanted; /* the step waits until this node has released the lease */
+        bool is_ready; /* the step has succeeded */
+};
+
 /* See sync.c. */
 struct failover_sync {
         uint64_t campaign_lsn; /* with which this node asked for the lease */
@@ -226,7 +234,7 @@ struct failover {
         uint64_t care_epoch; /* of the mastership that it was started in, or behind */
         uint64_t frozen_epoch; /* the end of this mastership finds us frozen; 0: none */
         uint64_t started_round; /* the free lease for which the database had to be started */
-        bool bootstrapped; /* the operator made this node the first master */
+        struct failover_first first;
         struct instant waited_since; /* the free lease was seen */
         uint64_t waited_round;
         struct instant turn_since; /* our rank among the candidates is */
@@ -272,10 +280,17 @@ void care_drop(struct failover *f);
 /* Whether the master is far enough for others to follow it. */
 bool care_master_serves(const struct failover *f, const struct failover_view *v);
 void care_clone(struct failover *f, const struct failover_view *v);
-void care_bootstrap(struct failover *f, const struct failover_view *v, enum failover_bootstrap how);
 
 void care_run(struct failover *f, const struct failover_view *v, enum failover_step step,
               usec_t limit, node_id peer);
+
+/* bootstrap.c */
+void bootstrap_begin(struct failover *f, const struct failover_view *v,
+                     enum failover_bootstrap how);
+/* On a node that does not hold the lease. */
+void bootstrap_look(struct failover *f, const struct failover_view *v);
+/* Whether this node is to take the lease, whatever the last master had. */
+bool bootstrap_is_ready(const struct failover *f, const struct failover_view *v);
 
 /* sync.c */
 enum sync_claim {

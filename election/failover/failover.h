@@ -84,6 +84,10 @@ enum failover_bootstrap {
         FAILOVER_BOOTSTRAP_INITDB,
         FAILOVER_BOOTSTRAP_ADOPT,
         FAILOVER_BOOTSTRAP_ADOPT_RESTART, /* the server may be restarted for it */
+        /* The rest is only for a database that is replaceable. */
+        FAILOVER_BOOTSTRAP_ADOPT_STANDBY, /* it may be a standby that has lost its primary */
+        FAILOVER_BOOTSTRAP_RECOVER, /* a restored backup, up to its target; this makes no master */
+        FAILOVER_BOOTSTRAP_ADOPT_RECOVERED, /* its recovery ends at that target */
 };
 
 enum failover_database_state {
@@ -368,6 +372,7 @@ struct failover_config {
         const char *names[MEMBERS_MAX + 1]; /* by node; borrowed for as long as the service lives */
         bool observes; /* a database that elects for itself, and is not ours: see observed.h */
         bool has_database;
+        bool is_replaceable; /* its agent can adopt a database for a service that has had one */
         bool has_address;
         uint64_t vips_digest; /* for the report */
         bool automatic; /* otherwise only an operator makes a master */
@@ -460,6 +465,9 @@ uint64_t failover_errant(const struct failover *f, const char **ret_text);
 bool failover_is_rejoining(const struct failover *f, const struct failover_view *view);
 /* CONDITION_RESTART, CONDITION_SWITCHOVER or 0. */
 unsigned failover_planned(const struct failover *f, const struct failover_view *v);
+/* Why this node's database cannot become the service's now, or NULL. */
+const char *failover_bootstrap_objection(const struct failover *f, const struct failover_view *v,
+                                         enum failover_bootstrap how);
 /* Why the database of this node cannot be restarted now, or NULL. Valid until the next call. */
 const char *failover_restart_objection(const struct failover *f, const struct failover_view *view);
 /* Whether nothing of the service may be serving here. */

@@ -59,6 +59,8 @@ static void campaign(struct failover *f, const struct failover_view *v)
 
         if (v->lease == FAILOVER_LEASE_UNUSED || v->holder == NODE_NOBODY)
                 set_cause(f, FAILOVER_CAUSE_FIRST, "the first master");
+        else if (bootstrap_is_ready(f, v))
+                set_cause(f, FAILOVER_CAUSE_FIRST, "the operator replaced the database");
         else if (v->reserved_for == f->config.self)
                 set_cause_of_handover(f, v);
         else if (v->expired)
@@ -91,7 +93,7 @@ static void promote(struct failover *f, const struct failover_view *v)
                 set_cause(f, FAILOVER_CAUSE_UNKNOWN, CHANGE_AFTER_RESTART);
         care_drop(f);
         f->apart_since = INSTANT_NEVER;
-        f->bootstrapped = false;
+        f->first = (struct failover_first){ 0 };
         f->frozen_epoch = 0;
         if (f->began.usec == 0)
                 f->began = v->now;

@@ -137,6 +137,9 @@ const char *failover_bootstrap_name(enum failover_bootstrap b)
                 [FAILOVER_BOOTSTRAP_INITDB] = "initdb",
                 [FAILOVER_BOOTSTRAP_ADOPT] = "adopt",
                 [FAILOVER_BOOTSTRAP_ADOPT_RESTART] = "adopt-restart",
+                [FAILOVER_BOOTSTRAP_ADOPT_STANDBY] = "adopt-standby",
+                [FAILOVER_BOOTSTRAP_RECOVER] = "recover",
+                [FAILOVER_BOOTSTRAP_ADOPT_RECOVERED] = "adopt-recovered",
         };
 
         return NAME_OF(names, b);

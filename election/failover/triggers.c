@@ -51,8 +51,7 @@ static bool look_at_lease(struct failover *f, const struct failover_view *v)
 static bool look_at_choice(struct failover *f, const struct failover_view *v)
 {
         if (f->state == FAILOVER_STANDBY)
-                return v->lease == FAILOVER_LEASE_UNUSED && f->bootstrapped &&
-                       happen(f, v, MASTER_CHOSEN, "");
+                return bootstrap_is_ready(f, v) && happen(f, v, MASTER_CHOSEN, "");
         if (f->state != FAILOVER_CANDIDATE)
                 return false;
         if (!candidate_may_run(f, v))
@@ -359,7 +358,7 @@ void failover_step(struct failover *f, const struct failover_event *event,
                              event->text ? event->text : "");
                 break;
         case FAILOVER_EVENT_BOOTSTRAP:
-                care_bootstrap(f, view, event->bootstrap);
+                bootstrap_begin(f, view, event->bootstrap);
                 break;
         case FAILOVER_EVENT_CLONE:
                 care_clone(f, view);

@@ -105,8 +105,14 @@ static bool sets(const char *line, size_t n, const char *name)
         return !isalnum((unsigned char)line[n_name]) && line[n_name] != '_' && line[n_name] != '.';
 }
 
-/* The lines of @text that set one of @names, or all others. */
-static char *pick_lines(const char *text, const char *const *names, bool that_set)
+static bool contains(const char *line, size_t n, const char *word)
+{
+        return memmem(line, n, word, strlen(word)) != NULL;
+}
+
+/* The lines of @text that match one of @names, or all others. */
+static char *pick_lines(const char *text, bool (*matches)(const char *line, size_t n, const char *name),
+                        const char *const *names, bool that_match)
 {
         struct buffer b = { 0 };
 
@@ -115,9 +121,9 @@ static char *pick_lines(const char *text, const char *const *names, bool that_se
                 bool found = false;
 
                 for (const char *const *name = names; *name; name++)
-                        found |= sets(text, n, *name);
+                        found |= matches(text, n, *name);
                 n += text[n] == '\n';
-                if (found == that_set)
+                if (found == that_match)
                         buffer_put(&b, text, n);
                 text += n;
         }
@@ -126,12 +132,17 @@ static char *pick_lines(const char *text, const char *const *names, bool that_se
 
 char *text_without_settings(const char *text, const char *const *names)
 {
-        return pick_lines(text, names, false);
+        return pick_lines(text, sets, names, false);
+}
+
+char *text_without_lines(const char *text, const char *const *words)
+{
+        return pick_lines(text, contains, words, false);
 }
 
 char *text_settings(const char *text, const char *const *names)
 {
-        return pick_lines(text, names, true);
+        return pick_lines(text, sets, names, true);
 }
 
 /* What stands in quotes behind @s, in which a doubled quote and what follows a backslash stand for themselves. */

@@ -36,7 +36,10 @@ void text_slot_name(const char *member, char ret[static SLOT_NAME_SIZE]);
 /* @text without the lines that set one of @names (NULL at the end). */
 char *text_without_settings(const char *text, const char *const *names);
 
-/* Only these lines. */
+/* @text without the lines that contain one of @words (NULL at the end). */
+char *text_without_lines(const char *text, const char *const *words);
+
+/* Only the lines that set one of @names. */
 char *text_settings(const char *text, const char *const *names);
 
 /* What @text, a postgresql.conf, sets @name to, without quotes; the last line counts. NULL: nothing. */

@@ -39,8 +39,10 @@ struct details {
         bool force; /* as it is, the directory did not do: a rewind at least */
         bool adopt; /* bootstrap takes what is there */
         bool may_restart; /* and may restart the server for it */
+        bool may_be_standby; /* and may take a standby */
         bool running; /* the server runs */
         bool promoting; /* and becomes the primary now */
+        bool to_target; /* a restored backup is started, and pauses at its recovery target */
         bool without_archive; /* a standby is started that asks no archive for WAL */
         struct idle_mark idle;
 };
@@ -59,6 +61,7 @@ struct findings {
         struct idle_mark idle;
         char unit[NAME_SIZE]; /* of Debian's service for it: VERSION-NAME, or empty */
         char dbname[DBNAME_SIZE]; /* that our connections are to use here, or empty */
+        bool has_target; /* a restored backup is to be recovered to a point, not to the end */
         bool absent; /* there is no data directory */
         bool needs_restart; /* the running server lacks settings that count from a start on */
         bool has_control;
@@ -87,6 +90,9 @@ work_job work_check_restart; /* the same, and what only a running server can fin
 work_job work_explain; /* fails with the reason why the server ended */
 work_job work_find_end; /* where the WAL ends behind order.lsn, into control.recovery_end */
 work_job work_restart; /* starts the server as the primary that it was */
+work_job work_recover; /* starts a restored backup that has a target */
+work_job work_tell_recovered; /* tells where its recovery has paused */
+work_job work_end_recovery; /* ends it there, without any client, and leaves a stopped primary */
 work_job work_follow; /* points a running standby to order.primary */
 work_job work_freeze; /* points it to nobody */
 work_job work_synchronize; /* sets whom commits wait for */

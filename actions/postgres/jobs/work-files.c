@@ -17,7 +17,7 @@
 #include "election/base/memory.h"
 #include "system/files.h"
 
-#define CONF_SHARED "failoverd.conf"
+#define INCLUDES_NOTE "# Added by failoverd, and must stay last: later lines win."
 #define CONF_STANDBY "standby.conf" /* in the state directory */
 
 enum {
@@ -250,6 +250,18 @@ static int write_standby_conf(struct work *w, enum archive_use archive)
         return archive == ARCHIVE_AS_IT_WAS && file_exists(path) ? 0 : write_if_new(w, path, text);
 }
 
+/* Connection strings may hold passwords, and are ours to write in any case. */
+static void tell_removed_targets(const char *text, const char *const *names)
+{
+        for (const char *const *name = names; *name; name++) {
+                _cleanup_(freep)
+                char *value = text_setting_value(text, *name);
+
+                if (value && strncmp(*name, "recovery_target", strlen("recovery_target")) == 0)
+                        work_log("info", "removing %s = '%s' from postgresql.auto.conf", *name, value);
+        }
+}
+
 int work_clean_auto_conf(struct work *w, const char *dir, const char *const *names)
 {
         _cleanup_(freep)
@@ -264,6 +276,7 @@ int work_clean_auto_conf(struct work *w, const char *dir, const char *const *nam
         if (r == -ENOENT)
                 return 0;
         if (r == 0) {
+                tell_removed_targets(text, names);
                 clean = text_without_settings(text, names);
                 if (strcmp(clean, text) != 0)
                         r = file_write(path, clean, 0600);
@@ -351,6 +364,19 @@ int work_write_replication_conf(struct work *w, const char *dir, const struct me
         return r;
 }
 
+int work_write_restore_conf(struct work *w)
+{
+        _cleanup_(buffer_done)
+        struct buffer b = { 0 };
+        char path[PATH_SIZE];
+
+        buffer_put_text(&b, WORK_FILE_HEAD " for this node; changes here are lost.\n" WORK_RESTORE_NOTE);
+        put_place(&b, w->settings);
+        buffer_put_u8(&b, '\0');
+        work_path(w, WORK_REPLICATION_CONF, path);
+        return write_if_new(w, path, (const char *)b.bytes);
+}
+
 int work_write_sync_conf(struct work *w, const char *text)
 {
         _cleanup_(buffer_done)
@@ -395,11 +421,11 @@ int work_restore_includes(struct work *w, const char *dir)
         if (strstr(text, WORK_REPLICATION_CONF))
                 return 0;
         buffer_put_text(&b, text);
-        buffer_put_text(&b, "\n# Added by failoverd, and must stay last: later lines win.\n");
+        buffer_put_text(&b, "\n" INCLUDES_NOTE "\n");
         for (unsigned i = 0; i < 2; i++) {
                 snprintf(line, sizeof(line), "include_if_exists = '%s%s%s'\n",
                          inside ? "" : s->data_dir, inside ? "" : "/",
-                         i == 0 ? CONF_SHARED : WORK_REPLICATION_CONF);
+                         i == 0 ? WORK_SHARED_CONF : WORK_REPLICATION_CONF);
                 buffer_put_text(&b, line);
         }
         buffer_put_u8(&b, '\0');
@@ -414,6 +440,25 @@ int work_include_conf(struct work *w, const char *dir)
         int r = work_restore_includes(w, dir);
 
         return r < 0 ? r : 0;
+}
+
+int work_renew_includes(struct work *w)
+{
+        static const char *const ours[] = { INCLUDES_NOTE, "/" WORK_SHARED_CONF "'", "/" WORK_REPLICATION_CONF "'", NULL };
+        _cleanup_(freep)
+        char *text = NULL;
+        _cleanup_(freep)
+        char *clean = NULL;
+        char path[PATH_IN_DIR_SIZE], wanted[PATH_IN_DIR_SIZE];
+        int r = 0;
+
+        path_of_conf(w, w->settings->data_dir, path);
+        path_in(w->settings->data_dir, WORK_REPLICATION_CONF, wanted);
+        if (file_read(path, &text) == 0 && strstr(text, "/" WORK_REPLICATION_CONF) && !strstr(text, wanted)) {
+                clean = text_without_lines(text, ours);
+                r = write_if_new(w, path, clean);
+        }
+        return r < 0 ? r : work_include_conf(w, w->settings->data_dir);
 }
 
 /* --- Who may connect */

@@ -5,6 +5,9 @@
 
 /* In each data directory that was bootstrapped or copied. */
 #define WORK_REPLICATION_CONF "failoverd.replication.conf"
+#define WORK_SHARED_CONF "failoverd.conf"
+/* In WORK_REPLICATION_CONF, from the start of a restore until its database is adopted. */
+#define WORK_RESTORE_NOTE "# A restore is in progress.\n"
 /* How configuration begins that belongs to one node alone. */
 #define WORK_FILE_HEAD "# Written by failoverd"
 /* In the state directory: a rewind of the data directory has begun and has not ended. */
@@ -64,6 +67,9 @@ enum archive_use {
 int work_write_replication_conf(struct work *w, const char *dir, const struct member *primary,
                                 enum archive_use archive);
 
+/* Writes this node's settings without any that concern recovery. */
+int work_write_restore_conf(struct work *w);
+
 /* Writes @text as WORK_SYNC_CONF, and sees to it that the server reads that. */
 int work_write_sync_conf(struct work *w, const char *text);
 
@@ -71,6 +77,8 @@ int work_write_sync_conf(struct work *w, const char *text);
 int work_include_conf(struct work *w, const char *dir);
 /* The same, but returns 1 if the lines were missing. */
 int work_restore_includes(struct work *w, const char *dir);
+/* The same for a configuration that may have come from another data directory, with lines that name that one. */
+int work_renew_includes(struct work *w);
 
 /* Puts the lines that let the members connect into @path, a pg_hba.conf: see hba.h. */
 int work_write_hba(struct work *w, const char *path);

@@ -5,6 +5,7 @@
 
 #include "actions/postgres/formats/lsn.h"
 #include "actions/postgres/jobs/work-files.h"
+#include "actions/postgres/jobs/work-restore.h"
 #include "actions/postgres/jobs/work-source.h"
 #include "actions/postgres/jobs/work-timeline.h"
 #include "election/base/cleanup.h"
@@ -52,6 +53,8 @@ int work_follow(struct work *w)
         if (!w->order.has_primary && work_read_upstream(w, &w->order.primary) < 0)
                 return work_fail(w, "the previous primary of this server is unknown");
         r = work_look(w, w->settings->data_dir);
+        if (r == 0)
+                r = restore_refuse_targeted(w);
         if (r < 0)
                 return r;
         r = source_open(w, &s);

@@ -15,6 +15,7 @@
 #include "actions/postgres/jobs/work-limits.h"
 #include "actions/postgres/jobs/work-local.h"
 #include "actions/postgres/jobs/work-parts.h"
+#include "actions/postgres/jobs/work-restore.h"
 #include "actions/postgres/jobs/work-timeline.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
@@ -63,7 +64,7 @@ static int launch(struct work *w, int fd_log, bool plain, pid_t *ret)
         const struct settings *s = w->settings;
         const char *environment[ENVIRONMENT_MAX + 4];
         char program[PATH_SIZE + 16], config[PATH_SIZE + 32];
-        const char *argv[10] = { program, "-D", s->data_dir };
+        const char *argv[16] = { program, "-D", s->data_dir };
         size_t n = 3;
 
         make_environment(environment);
@@ -77,6 +78,12 @@ static int launch(struct work *w, int fd_log, bool plain, pid_t *ret)
         if (w->order.details->without_archive) {
                 argv[n++] = "-c";
                 argv[n++] = "restore_command=";
+        }
+        if (w->order.details->to_target) {
+                argv[n++] = "-c";
+                argv[n++] = "recovery_target_action=pause";
+                argv[n++] = "-c";
+                argv[n++] = "hot_standby=on";
         }
         if (plain) {
                 argv[n++] = "-c";
@@ -263,12 +270,13 @@ static struct timespec options_written(struct work *w)
 static int start(struct work *w)
 {
         struct timespec before = options_written(w), now;
+        bool by_command = w->settings->start_command.n > 0 && !w->order.details->to_target;
         int r;
 
         work_release_stale_locks(w);
         oom_spare(); /* the server, which begins as a child of ours */
-        r = w->settings->start_command.n > 0 ? start_by_command(w) : start_directly(w);
-        if (r < 0 && w->settings->start_command.n == 0 && !work_finds_server(w) && has_foreign_log(w))
+        r = by_command ? start_by_command(w) : start_directly(w);
+        if (r < 0 && !by_command && !work_finds_server(w) && has_foreign_log(w))
                 r = start_directly(w);
         oom_expose();
         now = options_written(w);
@@ -300,15 +308,20 @@ static int check_directory(struct work *w)
         return work_include_conf(w, w->settings->data_dir);
 }
 
-/* A copy has the control file of its primary, and a label; it is a part of that one's history. */
-static enum archive_use may_use_archive(struct work *w)
+static bool has_label(const struct work *w)
 {
         char label[PATH_SIZE];
 
         work_path(w, "backup_label", label);
+        return file_exists(label);
+}
+
+/* A copy has the control file of its primary, and a label; it is a part of that one's history. */
+static enum archive_use may_use_archive(struct work *w)
+{
         if (w->order.details->without_archive || work_is_guarded(w))
                 return ARCHIVE_OFF;
-        if (file_exists(label))
+        if (has_label(w))
                 return ARCHIVE_ON;
         return controldata_was_primary(&w->found->control) ? ARCHIVE_OFF : ARCHIVE_AS_IT_WAS;
 }
@@ -321,6 +334,10 @@ int work_start(struct work *w)
 
         r = check_directory(w);
         archive = may_use_archive(w); /* before the marks change */
+        if (r == 0)
+                r = w->order.has_primary ? restore_refuse_targeted(w) : restore_refuse_pending(w);
+        if (r == 0 && has_label(w))
+                r = restore_move_command(w);
         if (r == 0)
                 r = work_keep_own_timeline(w);
         if (r == 0)
@@ -349,6 +366,8 @@ int work_restart(struct work *w)
         int r;
 
         r = check_directory(w);
+        if (r == 0)
+                r = restore_refuse_pending(w);
         if (r < 0)
                 return r;
         if (!controldata_was_primary(&w->found->control) && !work_is_guarded(w))
@@ -367,4 +386,22 @@ int work_restart(struct work *w)
         if (r < 0)
                 (void)file_touch(path); /* the first error is what matters */
         return r;
+}
+
+/* With standby.signal, a target that the archive does not reach would be waited for for ever. */
+int work_recover(struct work *w)
+{
+        int r;
+
+        r = check_directory(w);
+        if (r == 0)
+                r = work_renew_includes(w);
+        if (r == 0)
+                r = restore_prepare(w);
+        if (r < 0 || !w->found->has_target)
+                return r;
+        r = work_raise_limits(w, w->settings->data_dir);
+        if (r == 0)
+                r = remove_signal(w, "standby.signal");
+        return r < 0 ? r : start(w);
 }

@@ -58,15 +58,21 @@ bool ctl_awaits_position(const json_t *service)
 
 bool ctl_may_be_first(const struct ctl *c, const json_t *service, const char *here)
 {
+        bool is_first = strcmp(ctl_string(service, "lease"), "unused") == 0;
         const json_t *other = find_other(service, here);
         char line[16];
 
-        if (!other || c->options.yes)
+        /* Outside a pause the member refuses to replace a database. */
+        if (c->options.yes || (is_first ? !other : !ctl_bool(service, "paused")))
                 return true;
-        fprintf(stderr,
-                "failoverctl: the database on %s has seen more writes than the one here, and would be shut down. To keep "
-                "it, run\nthis command there instead.\n",
-                ctl_string(other, "node"));
+        if (is_first)
+                fprintf(stderr,
+                        "failoverctl: the database on %s has seen more writes than the one here, and would be shut down. To keep "
+                        "it, run\nthis command there instead.\n",
+                        ctl_string(other, "node"));
+        else
+                fputs("failoverctl: the database here would replace the service's. All data that it lacks is given up.\n",
+                      stderr);
         if (!isatty(STDIN_FILENO)) {
                 fputs("failoverctl: to use the database here anyway, repeat with --yes\n", stderr);
                 return false;

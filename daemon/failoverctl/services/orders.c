@@ -1,4 +1,4 @@
-/* switchover, failover, pause, resume, bootstrap, clone, restart: orders, and waiting for their end. */
+/* switchover, failover, pause, resume, bootstrap, restore, clone, restart: orders, and waiting for their end. */
 #include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
@@ -52,7 +52,7 @@ static bool was_accepted(const struct ctl_answer *a)
         return a->status == 202 || a->status == 200;
 }
 
-/* Sends an order that is done at once. */
+/* Sends an order that is done at once. Without @done, only a failure is printed. */
 static enum ctl_exit send_order(struct ctl *c, const char *verb, const char *done)
 {
         char url[CTL_URL_SIZE];
@@ -63,9 +63,9 @@ static enum ctl_exit send_order(struct ctl *c, const char *verb, const char *don
         ask_here(c, CTL_POST, url, &a);
         if (!was_accepted(&a))
                 exit_status = ctl_complain(c, &a);
-        else if (c->options.json)
+        else if (done && c->options.json)
                 ctl_print_json(a.body);
-        else
+        else if (done)
                 printf("%s %s%s%s\n", c->options.arguments[0], done,
                        ctl_has(a.body, "text") ? ": " : "", ctl_string(a.body, "text"));
         ctl_answer_done(&a);
@@ -389,6 +389,14 @@ static bool is_master_here(const json_t *status, const json_t *service, char tex
                strcmp(ctl_string(node_of(service, here), "state"), "master") == 0;
 }
 
+static bool is_recovered_here(const json_t *status, const json_t *service, char text[static 256])
+{
+        (void)status;
+        (void)snprintf(text, 256, "to make this database the master, run: failoverctl restore %s --open",
+                       ctl_string(service, "name"));
+        return true;
+}
+
 static bool is_streaming_here(const json_t *status, const json_t *service, char text[static 256])
 {
         const char *here = ctl_string(status, "node");
@@ -549,7 +557,7 @@ static enum ctl_exit set_up(struct ctl *c, const char *verb, const char *method,
         await_cluster(&w);
         get_status(&w, &a);
         w.before = step_number(service_of(a.body, w.service));
-        if (method && !ctl_may_be_first(c, service_of(a.body, w.service), ctl_string(a.body, "node")))
+        if (is_done == is_master_here && !ctl_may_be_first(c, service_of(a.body, w.service), ctl_string(a.body, "node")))
                 exit_status = CTL_REFUSED;
         ctl_answer_done(&a);
         if (exit_status == CTL_REFUSED)
@@ -558,6 +566,8 @@ static enum ctl_exit set_up(struct ctl *c, const char *verb, const char *method,
         service_url(url, w.service, verb);
         if (method)
                 ctl_url_add(url, "method", method);
+        if (c->options.yes)
+                ctl_url_add(url, "confirmed", "true");
         ask_here(c, CTL_POST, url, &a);
         exit_status = was_accepted(&a) ? CTL_YES : ctl_complain(c, &a);
         ctl_answer_done(&a);
@@ -588,6 +598,29 @@ enum ctl_exit ctl_bootstrap(struct ctl *c)
                                             : c->options.restart ? "adopt-restart"
                                                                  : "adopt",
                                             is_master_here));
+}
+
+/* Until a renewal has recorded the new timeline, a failover could choose a standby and undo the restore. */
+static void await_renewals(struct ctl *c)
+{
+        struct ctl_answer a;
+
+        ask_here(c, CTL_GET, "/v1/status", &a);
+        ctl_pause((usec_t)ctl_number(service_of(a.body, c->options.arguments[0]), "ttl_ms") * USEC_PER_MSEC / 2);
+        ctl_answer_done(&a);
+}
+
+enum ctl_exit ctl_restore(struct ctl *c)
+{
+        enum ctl_exit exit_status;
+
+        if (!c->options.open)
+                return set_up(c, "bootstrap", "recover", is_recovered_here);
+        exit_status = set_up(c, "bootstrap", "adopt-recovered", is_master_here);
+        if (exit_status != CTL_YES)
+                return exit_status;
+        await_renewals(c);
+        return send_order(c, "resume", c->options.json ? NULL : "is resumed, and its standbys are rejoining");
 }
 
 enum ctl_exit ctl_clone(struct ctl *c)

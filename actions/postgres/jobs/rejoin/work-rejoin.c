@@ -17,6 +17,7 @@
 #include "actions/postgres/jobs/work-archive.h"
 #include "actions/postgres/jobs/work-files.h"
 #include "actions/postgres/jobs/work-parts.h"
+#include "actions/postgres/jobs/work-restore.h"
 #include "actions/postgres/jobs/work-source.h"
 #include "actions/postgres/jobs/work-timeline.h"
 #include "election/base/cleanup.h"
@@ -331,6 +332,8 @@ static int rejoin(struct work *w)
         int r;
 
         r = work_look(w, w->settings->data_dir);
+        if (r == 0 && !w->order.details->copy)
+                r = restore_refuse_targeted(w);
         /* pg_rewind takes the guard that a primary left here for a file of another kind than the source's. */
         if (r == 0 && work_is_guarded(w))
                 r = work_mark_standby(w, w->settings->data_dir);

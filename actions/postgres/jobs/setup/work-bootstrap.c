@@ -13,6 +13,7 @@
 #include "actions/postgres/jobs/setup/work-settings.h"
 #include "actions/postgres/jobs/work-files.h"
 #include "actions/postgres/jobs/work-local.h"
+#include "actions/postgres/jobs/work-restore.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 
@@ -40,7 +41,8 @@ static int run_sql_stopped(struct work *w, const char *sql)
 {
         const struct settings *s = w->settings;
         char config[PATH_SIZE + 32];
-        const char *args[] = { "--single", "-D", s->data_dir, "-c", "lc_messages=C", s->own->dbname, NULL, NULL, NULL };
+        const char *args[] = { "--single", "-D", s->data_dir, "-c", "lc_messages=C", "-c", "synchronous_commit=local",
+                               s->own->dbname, NULL, NULL, NULL };
         _cleanup_(freep)
         char *output = NULL;
         char *complaint;
@@ -48,9 +50,9 @@ static int run_sql_stopped(struct work *w, const char *sql)
 
         if (s->own->config_file[0] != '\0') {
                 snprintf(config, sizeof(config), "config_file=%s", s->own->config_file);
-                args[5] = "-c";
-                args[6] = config;
-                args[7] = s->own->dbname;
+                args[7] = "-c";
+                args[8] = config;
+                args[9] = s->own->dbname;
         }
         r = work_run(w, "postgres", args, sql, &output);
         if (r < 0)
@@ -81,7 +83,7 @@ static int write_shared_conf(struct work *w, const char *text)
         char path[PATH_SIZE];
         int r;
 
-        work_path(w, "failoverd.conf", path);
+        work_path(w, WORK_SHARED_CONF, path);
         r = file_write(path, text, 0600);
         if (r < 0)
                 return work_fail_errno(w, r, "cannot write %s", path);
@@ -217,7 +219,7 @@ static int write_missing_conf(struct work *w, PGconn *conn, char ret_missing[sta
         char path[PATH_SIZE];
         int r = 0;
 
-        work_path(w, "failoverd.conf", path);
+        work_path(w, WORK_SHARED_CONF, path);
         buffer_put_text(&b, file_read(path, &before) == 0 ? before : SHARED_HEAD);
         for (size_t i = 0; r == 0 && i < sizeof(demands) / sizeof(demands[0]); i++)
                 r = put_missing(w, conn, &demands[i], &b, ret_missing);
@@ -299,9 +301,22 @@ static int check_adoptable(struct work *w)
         if (w->found->version != w->settings->own->facts->major)
                 return work_fail(w, "the database has version %u, not %u", w->found->version,
                                  w->settings->own->facts->major);
-        if (!controldata_was_primary(&w->found->control))
-                return work_fail(w, "the database is a standby; only a primary can be adopted");
-        return 0;
+        return restore_refuse_pending(w);
+}
+
+/* Nothing can be written in it, so it must have been a member. The promotion makes it the primary. */
+static int adopt_standby(struct work *w)
+{
+        char ours[PATH_SIZE];
+
+        work_path(w, WORK_REPLICATION_CONF, ours);
+        if (!file_exists(ours))
+                return work_fail(w, "the database is a standby that failoverd has never managed: adopt its primary, or promote it first");
+        if (!w->order.details->may_be_standby)
+                return work_fail(w, "the database is a standby, and lacks all commits that it has not received; "
+                                    "if its primary is lost for good, repeat with --adopt --yes");
+        work_log("warning", "adopting a standby: all commits that it has not received are given up");
+        return work_write_replication_conf(w, w->settings->data_dir, NULL, ARCHIVE_AS_IT_WAS);
 }
 
 /* A server that listens on this machine alone cannot be copied. */
@@ -398,6 +413,10 @@ int work_bootstrap(struct work *w)
         if (!w->order.details->adopt)
                 return make_new(w);
         r = check_adoptable(w);
+        if (r == 0 && !controldata_was_primary(&w->found->control))
+                return adopt_standby(w);
+        if (r == 0)
+                r = work_renew_includes(w);
         if (r == 0)
                 r = work_make_role_sql(w, &sql);
         if (r < 0)

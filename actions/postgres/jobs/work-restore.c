@@ -1,0 +1,222 @@
+/* Recognizes a restored backup, and recovers it as far as the administrator wants. */
+#include "actions/postgres/jobs/work-restore.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "actions/postgres/formats/text.h"
+#include "actions/postgres/jobs/work-files.h"
+#include "actions/postgres/jobs/work-local.h"
+#include "election/base/cleanup.h"
+#include "system/files.h"
+
+static const char *const targets[] = { "recovery_target",      "recovery_target_lsn",
+                                       "recovery_target_name", "recovery_target_time",
+                                       "recovery_target_xid",  NULL };
+
+static void finishp(PGconn **c)
+{
+        PQfinish(*c);
+}
+
+static bool has_file(const struct work *w, const char *name)
+{
+        char path[PATH_SIZE];
+
+        work_path(w, name, path);
+        return file_exists(path);
+}
+
+static int remove_file(struct work *w, const char *name)
+{
+        char path[PATH_SIZE];
+        int r;
+
+        work_path(w, name, path);
+        r = file_remove(path);
+        return r < 0 ? work_fail_errno(w, r, "cannot remove %s", path) : 0;
+}
+
+static bool sets_target(const char *path)
+{
+        _cleanup_(freep) char *text = NULL;
+
+        if (file_read(path, &text) < 0)
+                return false;
+        for (const char *const *name = targets; *name; name++) {
+                _cleanup_(freep) char *value = text_setting_value(text, *name);
+
+                if (value && value[0] != '\0')
+                        return true;
+        }
+        return false;
+}
+
+static bool has_begun(const struct work *w)
+{
+        _cleanup_(freep) char *text = NULL;
+        char path[PATH_SIZE];
+
+        work_path(w, WORK_REPLICATION_CONF, path);
+        return file_read(path, &text) == 0 && strstr(text, WORK_RESTORE_NOTE);
+}
+
+/* recovery.signal alone says little: a promotion leaves it behind if standby.signal was there too. */
+static bool is_targeted(const struct work *w)
+{
+        const char *config_file = w->settings->own->config_file;
+        char automatic[PATH_SIZE], inside[PATH_SIZE];
+
+        work_path(w, "postgresql.auto.conf", automatic);
+        work_path(w, "postgresql.conf", inside);
+        return has_file(w, "recovery.signal") &&
+               (has_begun(w) || sets_target(automatic) ||
+                (has_file(w, "backup_label") &&
+                 sets_target(config_file[0] != '\0' ? config_file : inside)));
+}
+
+static bool is_pending(const struct work *w)
+{
+        return is_targeted(w) || (has_file(w, "recovery.signal") && has_file(w, "backup_label"));
+}
+
+static int refuse(struct work *w)
+{
+        w->found->cause = CAUSE_HERE;
+        return work_fail(
+                w,
+                "a restored backup waits for its recovery here: run \"failoverctl restore %s\", or clone this node",
+                w->settings->service);
+}
+
+int restore_refuse_pending(struct work *w)
+{
+        return is_pending(w) ? refuse(w) : 0;
+}
+
+int restore_refuse_targeted(struct work *w)
+{
+        return is_targeted(w) ? refuse(w) : remove_file(w, "recovery.signal");
+}
+
+int restore_move_command(struct work *w)
+{
+        static const char *const names[] = { "restore_command", NULL };
+        _cleanup_(buffer_done) struct buffer b = { 0 };
+        _cleanup_(freep) char *automatic = NULL;
+        _cleanup_(freep) char *shared = NULL;
+        _cleanup_(freep) char *lines = NULL;
+        _cleanup_(freep) char *rest = NULL;
+        char path[PATH_SIZE];
+        int r;
+
+        work_path(w, "postgresql.auto.conf", path);
+        if (file_read(path, &automatic) < 0)
+                return 0;
+        lines = text_settings(automatic, names);
+        if (lines[0] == '\0')
+                return 0;
+        work_path(w, WORK_SHARED_CONF, path);
+        r = file_read(path, &shared);
+        if (r < 0 && r != -ENOENT)
+                return work_fail_errno(w, r, "cannot read %s", path);
+        rest = text_without_settings(shared ? shared : "", names);
+        buffer_put_text(&b, rest);
+        buffer_put_text(&b, lines);
+        buffer_put_text(&b, lines[strlen(lines) - 1] == '\n' ? "" : "\n");
+        buffer_put_u8(&b, '\0');
+        r = file_write(path, (const char *)b.bytes, 0600);
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot write %s", path);
+        work_log("info", "moved restore_command from postgresql.auto.conf to %s", path);
+        return work_clean_auto_conf(w, w->settings->data_dir, names);
+}
+
+int restore_prepare(struct work *w)
+{
+        int r;
+
+        if (!has_file(w, "recovery.signal"))
+                return work_fail(w, "%s has no recovery.signal: restore a backup there first",
+                                 w->settings->data_dir);
+        r = work_write_restore_conf(w);
+        if (r == 0)
+                r = work_check_conf(w);
+        for (const char *const *name = targets; r == 0 && *name; name++) {
+                _cleanup_(freep) char *value = NULL;
+
+                r = work_get_setting(w, NULL, *name, &value);
+                if (r < 0 || value[0] == '\0')
+                        continue;
+                w->found->has_target = true;
+                work_log("info", "recovering to %s = '%s'", *name, value);
+        }
+        if (r == 0 && !w->found->has_target)
+                work_log(
+                        "info",
+                        "no recovery target is set, so the database opens with all WAL in the archive");
+        return r;
+}
+
+int work_tell_recovered(struct work *w)
+{
+        _cleanup_(finishp) PGconn *conn = NULL;
+        char place[TEXT_SIZE];
+        int r;
+
+        r = work_connect_locally(w, NULL, NULL, &conn);
+        if (r == 0)
+                r = work_ask(
+                        w, conn,
+                        "SELECT concat(pg_last_wal_replay_lsn(), ', after the commit of ' || pg_last_xact_replay_timestamp())",
+                        place);
+        if (r == 0)
+                work_log(
+                        "info",
+                        "recovery has paused at %s; the database is read-only, and you can inspect it on port %u",
+                        place, w->settings->port);
+        return r;
+}
+
+/* A single-user server lets no client in, so it may write the new timeline without the lease. */
+int work_end_recovery(struct work *w)
+{
+        const struct settings *s = w->settings;
+        char config[PATH_SIZE + 32];
+        const char *args[] = { "--single",
+                               "-D",
+                               s->data_dir,
+                               "-c",
+                               "lc_messages=C",
+                               "-c",
+                               "recovery_target_action=promote",
+                               "template1",
+                               NULL,
+                               NULL,
+                               NULL };
+        int r, marked;
+
+        if (!has_file(w, "recovery.signal"))
+                return 0; /* an earlier attempt has come so far */
+        r = work_renew_includes(w);
+        if (r == 0)
+                r = restore_prepare(w);
+        if (r == 0)
+                r = remove_file(w, "standby.signal");
+        if (r < 0)
+                return r;
+        if (s->own->config_file[0] != '\0') {
+                snprintf(config, sizeof(config), "config_file=%s", s->own->config_file);
+                args[7] = "-c";
+                args[8] = config;
+                args[9] = "template1";
+        }
+        work_log("info", "ending the recovery, and starting a new timeline");
+        work_release_stale_locks(w);
+        r = work_run(w, "postgres", args, "", NULL);
+        marked = work_mark_standby(w, s->data_dir);
+        if (r < 0 || marked < 0)
+                return r < 0 ? r : marked;
+        return restore_move_command(w);
+}

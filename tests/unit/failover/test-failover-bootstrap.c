@@ -1,0 +1,92 @@
+/* The operator replaces the database of a service: only in a pause, and only while nobody has the lease. */
+#include "tests/lib/failover-rig.h"
+
+enum { EPOCH = 10 };
+
+/* The service is paused, its lease is free, and the database here is stopped and has less than the last master. */
+static void setup(struct world *w)
+{
+        const struct failover_config config = { .self = 1,
+                                                .members = { 1, 2 },
+                                                .n_members = 2,
+                                                .names = { NULL, "db1", "db2" },
+                                                .has_database = true,
+                                                .is_replaceable = true,
+                                                .automatic = true,
+                                                .ttl = 3 * USEC_PER_SEC,
+                                                .report_interval = USEC_PER_SEC };
+
+        *w = (struct world){ .view = { .now = { USEC_PER_SEC },
+                                       .lease = FAILOVER_LEASE_FREE,
+                                       .holder = 1,
+                                       .epoch = EPOCH,
+                                       .paused = true,
+                                       .has_recorded = true,
+                                       .recorded = primary(EPOCH, 9000).position } };
+        w->view.reports[1].database = FAILOVER_DATABASE_DOWN;
+        w->view.reports[2] = standby(NODE_NOBODY, 9000);
+        w->f = failover_new(&config, w->view.now);
+}
+
+static void order(struct world *w, enum failover_bootstrap how)
+{
+        assert_null(failover_bootstrap_objection(w->f, &w->view, how));
+        failover_step(
+                w->f,
+                &(struct failover_event){ .type = FAILOVER_EVENT_BOOTSTRAP, .bootstrap = how },
+                &w->view, &w->effects);
+}
+
+static void it_needs_a_pause_and_no_other_master(void **state)
+{
+        struct world w;
+
+        (void)state;
+        setup(&w);
+        assert_non_null(failover_bootstrap_objection(w.f, &w.view, FAILOVER_BOOTSTRAP_INITDB));
+        w.view.paused = false;
+        assert_non_null(failover_bootstrap_objection(w.f, &w.view, FAILOVER_BOOTSTRAP_ADOPT));
+        w.view.paused = true;
+        w.view.lease = FAILOVER_LEASE_THEIRS;
+        assert_non_null(failover_bootstrap_objection(w.f, &w.view, FAILOVER_BOOTSTRAP_ADOPT));
+        failover_free(w.f);
+}
+
+static void a_recovery_makes_no_master_until_it_is_adopted(void **state)
+{
+        struct world w;
+
+        (void)state;
+        setup(&w);
+        order(&w, FAILOVER_BOOTSTRAP_RECOVER);
+        end_step(&w, FAILOVER_STEP_BOOTSTRAP, true, 100);
+        assert_int_equal(failover_state(w.f), FAILOVER_STANDBY);
+        order(&w, FAILOVER_BOOTSTRAP_ADOPT_RECOVERED);
+        end_step(&w, FAILOVER_STEP_BOOTSTRAP, true, 100);
+        assert_int_equal(failover_state(w.f), FAILOVER_CAMPAIGNING);
+        failover_free(w.f);
+}
+
+static void another_master_in_between_voids_the_order(void **state)
+{
+        struct world w;
+
+        (void)state;
+        setup(&w);
+        order(&w, FAILOVER_BOOTSTRAP_ADOPT);
+        w.view.epoch++;
+        end_step(&w, FAILOVER_STEP_BOOTSTRAP, true, 100);
+        assert_int_equal(failover_state(w.f), FAILOVER_STANDBY);
+        failover_free(w.f);
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test(it_needs_a_pause_and_no_other_master),
+                cmocka_unit_test(a_recovery_makes_no_master_until_it_is_adopted),
+                cmocka_unit_test(another_master_in_between_voids_the_order),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}
