@@ -163,6 +163,7 @@ struct conf_postgres {
         char *sslrootcert, *sslcert, *sslkey; /* "": libpq's default */
         char *start_command; /* "": pg_ctl */
         char *stop_command; /* "": pg_ctl */
+        char *clone_command; /* for /bin/sh -c; "": pg_basebackup */
         usec_t health_timeout;
         usec_t disk_timeout;
         unsigned rise;

@@ -233,6 +233,8 @@ const struct conf_option conf_options[] = {
           .meaning = "A command that starts the database. By default, the agent starts the server itself." },
         { "postgres", "stop_command", &type_command, POSTGRES(stop_command), BY_RELOAD, .defaults = { "" },
           .meaning = "A command that stops the database. Without one, or if the shutdown has not begun after 2 s, the agent sends a signal." },
+        { "postgres", "clone_command", &type_text, POSTGRES(clone_command), BY_RELOAD, .defaults = { "" },
+          .meaning = "A shell command that restores a backup into the empty directory $PGDATA, for a clone. If that gives no working standby, pg_basebackup is used." },
         { "postgres", "health_interval", &type_duration, POSTGRES(database.health_interval), BY_RELOAD, RANGE(MSEC(50), SEC(3600)),
           .defaults = { "500ms" },
           .meaning = "The interval between health checks of the database. A crash is detected immediately, regardless of this setting." },

@@ -62,6 +62,8 @@ static int read_own(const json_t *config, struct settings *s, char *why)
             settings_path(config, "sslrootcert", own->tls.rootcert, why) < 0 ||
             settings_path(config, "sslcert", own->tls.cert, why) < 0 ||
             settings_path(config, "sslkey", own->tls.key, why) < 0 ||
+            settings_text(config, "clone_command", own->clone_command, sizeof(own->clone_command),
+                          why) < 0 ||
             take_version(config, s, own, why) < 0)
                 return -EINVAL;
         if (s->bin_dir[0] == '\0')
@@ -76,6 +78,7 @@ static int read_own(const json_t *config, struct settings *s, char *why)
 static void follow_own(struct own_settings *own, const struct own_settings *next)
 {
         own->tls = next->tls;
+        memcpy(own->clone_command, next->clone_command, sizeof(own->clone_command));
 }
 
 const struct settings_kind postgres_settings = {

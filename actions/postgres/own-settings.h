@@ -18,6 +18,7 @@ struct tls_settings {
 
 struct own_settings {
         struct tls_settings tls;
+        char clone_command[4 * PATH_SIZE]; /* for the shell; or empty */
         const struct version_facts *facts;
         char config_file[PATH_SIZE]; /* empty: in the data directory */
         bool config_is_found; /* there, and not given: see outside.h */

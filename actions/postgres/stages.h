@@ -19,6 +19,7 @@ struct notes {
         struct instant moved;
         struct instant checked; /* when the ancestry was compared */
         bool cloned;
+        bool from_backup; /* by clone_command */
         bool started_again; /* a server that ended was started once more */
         unsigned crossed; /* others started a server while files were to be replaced */
         bool explaining; /* the server has ended, and its log is being read */

@@ -119,6 +119,7 @@ static enum progress rejoin_work(struct agent *a, struct step *s)
                 note_attempt(a, s->found);
         if (progress == STEP_NEXT) {
                 s->notes->cloned = s->found->cloned;
+                s->notes->from_backup = s->found->from_backup;
                 crash_forget(a);
         }
         return progress == STEP_FAILED ? close_that_of_others(a, s) : progress;
@@ -131,9 +132,38 @@ static bool may_copy(const struct agent *a, const struct step *s)
                instant_reached(a->server->attempts.copy_at, clock_now());
 }
 
+/* What clone_command has restored does not become a standby, as when the archive lacks WAL. */
+static enum progress copy_primary(struct agent *a, struct step *s)
+{
+        agent_log(a, "warning", "the restored backup does not stream%s%s; using pg_basebackup instead",
+                  s->error[0] ? ": " : "", s->error);
+        s->error[0] = '\0';
+        s->notes->from_backup = s->notes->explaining = s->notes->started_again = false;
+        s->notes->details.copy = s->notes->details.from_primary = true;
+        return step_goto(s, rejoin_close);
+}
+
+/* Passes on the @progress of a stage that waits for a new server, unless that is from a backup and gets nowhere. */
+static enum progress unless_backup_fails(struct agent *a, struct step *s, enum progress progress)
+{
+        struct instant now = clock_now();
+
+        if (!s->notes->from_backup || progress == STEP_NEXT)
+                return progress;
+        if (s->fresh || s->notes->replayed != a->server->view.replayed) {
+                s->notes->replayed = a->server->view.replayed;
+                s->notes->moved = now;
+        }
+        if (progress == STEP_FAILED || instant_reached(instant_after(instant_later(s->notes->moved, a->moved), PATIENCE), now))
+                return copy_primary(a, s);
+        return progress;
+}
+
 /* The next attempt, which goes further, if it is allowed. */
 static enum progress try_harder(struct agent *a, struct step *s, unsigned attempts)
 {
+        if (s->notes->from_backup)
+                return copy_primary(a, s);
         if (attempts <= s->notes->attempts || attempts > ATTEMPTS_MAX || s->notes->cloned ||
             (attempts == ATTEMPTS_MAX && !may_copy(a, s)))
                 return STEP_FAILED;
@@ -170,7 +200,7 @@ static enum progress rejoin_start(struct agent *a, struct step *s)
 
 static enum progress rejoin_answers(struct agent *a, struct step *s)
 {
-        enum progress progress = stage_known(a, s);
+        enum progress progress = unless_backup_fails(a, s, stage_known(a, s));
 
         return progress == STEP_FAILED ? start_again(a, s) : progress;
 }
@@ -266,6 +296,7 @@ static enum progress clone_work(struct agent *a, struct step *s)
 
         if (progress == STEP_NEXT) {
                 s->notes->cloned = true;
+                s->notes->from_backup = s->found->from_backup;
                 crash_forget(a);
         }
         if (progress == STEP_NEXT || progress == STEP_FAILED)
@@ -279,9 +310,24 @@ static enum progress clone_wait(struct agent *a, struct step *s)
         return STEP_NEXT;
 }
 
+static enum progress clone_start(struct agent *a, struct step *s)
+{
+        return unless_backup_fails(a, s, stage_start(a, s));
+}
+
+static enum progress clone_answers(struct agent *a, struct step *s)
+{
+        return unless_backup_fails(a, s, stage_known(a, s));
+}
+
+static enum progress clone_streams(struct agent *a, struct step *s)
+{
+        return unless_backup_fails(a, s, stage_streaming(a, s));
+}
+
 static step_stage *const clone_stages[] = {
-        rejoin_known, clone_check, count_lost,      stage_close, clone_work,  stage_start,
-        stage_known,  clone_wait,  stage_streaming, rejoin_tidy, set_up_starters, NULL,
+        rejoin_known,  clone_check, count_lost,    rejoin_close, clone_work,      clone_start,
+        clone_answers, clone_wait,  clone_streams, rejoin_tidy, set_up_starters, NULL,
 };
 
 const struct step_kind step_clone = {

@@ -33,6 +33,7 @@ struct details {
         bool rewind; /* which ways of rejoining are allowed, if it does not do without */
         bool clone;
         bool copy; /* a copy is asked for, needed or not */
+        bool from_primary; /* and not by clone_command */
         bool clone_now; /* a rewind did not help */
         struct instant copy_at; /* no copy begins before, but one that is asked for */
         unsigned n_rewinds; /* that have failed in a row */
@@ -51,6 +52,7 @@ struct findings {
         enum work_cause cause;
         bool wal_is_gone; /* the primary has not kept what this server needs next */
         bool cloned; /* the data directory is new, and the old one is kept beside it */
+        bool from_backup; /* clone_command has made it */
         /* the standby cannot replay on, because settings are lower than its primary's */
         bool limits_low;
         bool wal_waits; /* for the archive, or for a later look; nothing is wrong */

@@ -9,7 +9,7 @@ import pytest
 from expect import now, run, wait_for
 from harness.labs import shared_lab
 from lab import SERVICE, Lab
-from situations import own_folder
+from postgres.situations import own_folder
 from synclab import configure, wait_until_told
 
 pytestmark = pytest.mark.needs("postgresql-common")
@@ -117,6 +117,47 @@ def test_no_other_start_opens_a_backup_that_has_a_target(lab):
     wait_for("the refusal", lambda: "failoverctl restore" in master.ctl("restart", SERVICE, check=False), poll=0.2)
     assert "immediate" in Path(master.data_dir, "postgresql.auto.conf").read_text()
     assert not master.postmaster()
+
+
+@pytest.mark.long
+@pytest.mark.own_lab
+@pytest.mark.skipif(not shutil.which("pgbackrest"), reason="needs the package pgbackrest")
+def test_pgbackrest_makes_a_standby_and_restores_to_a_time(lab):
+    repository = own_folder(lab.dir + "/repository")
+    tool = "%s --config=%s/conf --stanza=orders" % (shutil.which("pgbackrest"), repository)
+    master, standby = lab.wait_whole()
+    Path(repository, "conf").write_text(
+        "[global]\nrepo1-path={0}\nlock-path={0}\nspool-path={0}\nlog-level-file=off\nstart-fast=y\ncompress-type=none\n"
+        "[orders]\npg1-socket-path={1}\n".format(repository, master.socket_dir))
+
+    def pgbackrest(*words):
+        as_postgres(master, *tool.split(), "--pg1-path=" + master.data_dir, *words)
+
+    # The nodes of a lab have different data directories, and both commands run in them.
+    here = tool + ' --pg1-path="$PWD"'
+    pgbackrest("stanza-create")
+    archive_with(lab, here + " archive-push %p")
+    pgbackrest("backup")
+    master.sql("INSERT INTO ledger VALUES (1)")
+    command = tool + ' --pg1-path="$PGDATA" --type=standby --recovery-option="restore_command=%s archive-get %%f %%p" restore'
+    replace(standby.conf, ("postgres {", "postgres { clone_command = '%s'" % (
+        command % (tool + " --pg1-path=" + standby.data_dir))))
+    standby.ctl("reload")
+    told = standby.ctl("clone", SERVICE)
+    assert "with clone_command" in told and "pg_basebackup" not in told, told
+    wait_for("the row", lambda: rows(standby) == "1", poll=0.1)
+
+    target = master.sql("SELECT now()")
+    master.sql("DROP TABLE ledger")
+    archive_all(master)
+    stop_in_a_pause(master)
+    pgbackrest("--delta", "--type=time", "--target=" + target, "--set=" + os.readlink(
+        repository + "/backup/orders/latest"), "restore")
+    print(master.ctl("restore", SERVICE))
+    assert rows(master) == "1"
+    print(master.ctl("restore", SERVICE, "--open", "--yes"))
+    master.sql("INSERT INTO ledger VALUES (2)")
+    wait_for("the standby to follow", lambda: rows(standby) == "2", poll=0.1)
 
 
 def newer_programs(lab):

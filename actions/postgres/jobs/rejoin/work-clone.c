@@ -8,6 +8,7 @@
 
 #include "actions/agent/jobs/place.h"
 #include "actions/agent/jobs/swap.h"
+#include "actions/postgres/jobs/rejoin/work-backup.h"
 #include "actions/postgres/jobs/rejoin/work-lost.h"
 #include "actions/postgres/jobs/rejoin/work-ready.h"
 #include "actions/postgres/jobs/work-archive.h"
@@ -84,6 +85,7 @@ static int copy(struct work *w, const struct place *p, const struct parts *parts
         const char *const verify[] = { "-q", p->made, NULL };
         int r;
 
+        work_log("info", "copying %s into %s", w->order.primary.name, p->made);
         r = back_up(w, p, parts);
         if (r < 0)
                 return r;
@@ -113,8 +115,7 @@ static int make(struct work *w, const struct place *p, const struct parts *parts
 {
         int r;
 
-        work_log("info", "copying %s into %s", w->order.primary.name, p->made);
-        r = copy(w, p, parts);
+        r = w->found->from_backup ? 0 : copy(w, p, parts);
         if (r == 0)
                 r = make_standby(w, p, o);
         if (r == 0)
@@ -161,6 +162,7 @@ int work_clone(struct work *w)
                 return r;
         lost_tell(w, &s);
         archive_save(w, &s);
+        w->found->from_backup = backup_restore(w, &s, &p, &parts);
         r = make(w, &p, &parts, &o);
         if (r == 0)
                 r = take_place(w, &p);
@@ -173,7 +175,7 @@ int work_clone(struct work *w)
         if (r < 0)
                 return work_fail_errno(w, r, "cannot remove %s", mark);
         work_state_path(w, WORK_COPY_MARK, mark);
-        (void)file_touch(mark); /* without it the next attempt copies anew */
+        (void)file_touch(mark); /* without it the next clone may use the same backup */
         r = work_forget_own_timeline(w);
         if (r < 0)
                 return r;
@@ -195,7 +197,7 @@ int work_tidy(struct work *w)
         int r;
 
         work_state_path(w, WORK_COPY_MARK, mark);
-        (void)file_remove(mark); /* it counts together with a file that the server has renamed */
+        (void)file_remove(mark); /* at worst the next clone does without clone_command */
         r = place_find(w, &p);
         if (r < 0)
                 return r;

@@ -239,14 +239,16 @@ static enum need need_of_standby(const struct work *w, const struct source *s)
         return NEED_NOTHING;
 }
 
-/* A copy of ours on which no server has begun to recover: nothing is wrong with it, whatever kept it from starting. */
+/*
+ * A copy or a restored backup on which no server has begun to recover. Its control file is that of a primary, but it has
+ * written nothing of its own: it is compared when it runs.
+ */
 static bool is_new_copy(const struct work *w)
 {
-        char mark[PATH_SIZE], label[PATH_SIZE];
+        char label[PATH_SIZE];
 
-        work_state_path(w, WORK_COPY_MARK, mark);
         work_path(w, "backup_label", label);
-        return file_exists(mark) && file_exists(label);
+        return file_exists(label);
 }
 
 static enum need decide(const struct work *w, const struct source *s)

@@ -1,0 +1,115 @@
+/* Runs clone_command, and checks what it has left. */
+#include "actions/postgres/jobs/rejoin/work-backup.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "actions/agent/jobs/swap.h"
+#include "actions/postgres/jobs/work-files.h"
+#include "system/files.h"
+
+static int run_command(struct work *w, const char *dir)
+{
+        char variable[sizeof("PGDATA=") + SWAP_PATH_SIZE];
+        const char *const args[] = { variable, "/bin/sh", "-c", w->settings->own->clone_command,
+                                     NULL };
+        char why[TEXT_SIZE];
+
+        if (mkdir(dir, 0700) < 0)
+                return work_fail_errno(w, -errno, "cannot create %s", dir);
+        snprintf(variable, sizeof(variable), "PGDATA=%s", dir);
+        if (work_run_path(w, "/usr/bin/env", args, NULL, NULL) == 0)
+                return 0;
+        memcpy(why, w->error, sizeof(why));
+        return work_fail(w, "clone_command%s", why + strcspn(why, " "));
+}
+
+static int check_identity(struct work *w, const struct source *source, const char *dir)
+{
+        const struct findings before = *w->found;
+        int r;
+
+        w->found->absent = false;
+        r = work_look(w, dir);
+        if (r == 0 && w->found->absent)
+                r = work_fail(w, "clone_command has left no database in $PGDATA");
+        else if (r == 0 && strcmp(w->found->control.system_id, source->system_id) != 0)
+                r = work_fail(w, "clone_command has restored another database than that of %s",
+                              w->order.primary.name);
+        *w->found = before;
+        return r;
+}
+
+/* A standby.signal may be a link to another machine's file. */
+static int clear_signals(struct work *w, const char *dir)
+{
+        static const char *const names[] = { "recovery.signal", "standby.signal" };
+        char path[SWAP_PATH_SIZE];
+
+        for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+                swap_path(dir, names[i], path);
+                if (unlink(path) < 0 && errno != ENOENT)
+                        return work_fail_errno(w, -errno, "cannot remove %s", path);
+        }
+        return 0;
+}
+
+/* To where pg_basebackup would have put it. */
+static int move_wal(struct work *w, const char *dir, const struct part *part)
+{
+        char from[SWAP_PATH_SIZE], to[SWAP_PATH_SIZE];
+        const char *const args[] = { "-T", from, to, NULL };
+        int r;
+
+        swap_path(dir, "pg_wal", from);
+        swap_path(part->dir, SWAP_NEW, to);
+        r = work_run_path(w, "/bin/mv", args, NULL, NULL);
+        if (r == 0 && symlink(to, from) < 0)
+                return work_fail_errno(w, -errno, "cannot create %s", from);
+        return r;
+}
+
+static int restore(struct work *w, const struct source *source, const struct place *p,
+                   const struct parts *parts)
+{
+        const char *const sync[] = { "--sync-only", "-D", p->made, NULL };
+        char mark[PATH_SIZE], wal[SWAP_PATH_SIZE];
+        struct stat st;
+        int r;
+
+        work_state_path(w, WORK_COPY_MARK, mark);
+        if (file_exists(mark))
+                return work_fail(w, "the last clone has never streamed");
+        if (parts->n > 0 && !parts->list[0].is_wal)
+                return work_fail(
+                        w, "clone_command cannot restore tablespaces beside the existing ones");
+        work_log("info", "restoring a backup into %s with clone_command", p->made);
+        r = run_command(w, p->made);
+        if (r == 0)
+                r = check_identity(w, source, p->made);
+        swap_path(p->made, "pg_wal", wal);
+        if (r == 0 && (lstat(wal, &st) < 0 || !S_ISDIR(st.st_mode)))
+                r = work_fail(w, "clone_command must create pg_wal as a directory");
+        if (r == 0)
+                r = clear_signals(w, p->made);
+        if (r == 0 && parts->n > 0)
+                r = move_wal(w, p->made, &parts->list[0]);
+        return r < 0 ? r : work_run(w, "initdb", sync, NULL, NULL);
+}
+
+bool backup_restore(struct work *w, const struct source *source, const struct place *p,
+                    const struct parts *parts)
+{
+        if (w->settings->own->clone_command[0] == '\0' || w->order.details->from_primary)
+                return false;
+        if (restore(w, source, p, parts) == 0)
+                return true;
+        work_log("warning", "%s; using pg_basebackup instead", w->error);
+        w->error[0] = '\0';
+        (void)dir_remove(p->made); /* pg_basebackup complains about what is left */
+        (void)parts_clear(parts);
+        return false;
+}
