@@ -109,6 +109,7 @@ static void own_report(struct node *n, struct node_service *s)
         r->frozen = r->round != 0 && r->round == s->view.freed && !(d->has_more && sync_exists(&s->view.sync));
         memcpy(r->site, s->config.failover.site, sizeof(r->site));
         memcpy(r->escape, d->escape, sizeof(r->escape));
+        memcpy(r->pending_restart, d->pending_restart, sizeof(r->pending_restart));
         for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++) {
                 r->proofs[kind] = d->proofs[kind];
                 r->proofs[kind].age += instant_until(n->now, s->status_at);

@@ -115,6 +115,7 @@ struct node_database_status {
         struct sync_answer sync;
         struct proof proofs[PROOF_KINDS];
         char escape[FAILOVER_REASON_SIZE];
+        char pending_restart[FAILOVER_REASON_SIZE];
         char reason[FAILOVER_REASON_SIZE];
 };
 

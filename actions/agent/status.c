@@ -134,6 +134,8 @@ static json_t *with_sync(json_t *status, struct agent *a)
 {
         if (a->sent.has_more)
                 (void)json_object_set_new(status, "has_more", json_true());
+        if (a->sent.pending_restart[0] != '\0')
+                (void)json_object_set_new(status, "pending_restart", json_string(a->sent.pending_restart));
         if (a->sent.delay > 0)
                 (void)json_object_set_new(status, "delay_usec", json_integer((json_int_t)a->sent.delay));
         (void)json_object_set_new(status, "sync", sync_json(a)); /* takes no NULL */

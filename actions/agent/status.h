@@ -20,6 +20,7 @@ struct status {
         bool writable, healthy, streaming, frozen, needs_rewind, clean, outdated, unsure, has_more;
         const char *disk;
         char reason[TEXT_SIZE];
+        char pending_restart[TEXT_SIZE]; /* the settings that wait for one */
         pid_t postmaster;
         uint64_t postmaster_start;
         char system_id[24];

@@ -111,6 +111,7 @@ static void describe_alive(const struct agent *a, struct status *s)
         s->failover_slots = v->in_recovery ? a->server->logical.n_ready : 0;
         s->has_more = v->has_more;
         s->delay = v->delay;
+        snprintf(s->pending_restart, sizeof(s->pending_restart), "%s", a->server->pending_restart);
         snprintf(s->system_id, sizeof(s->system_id), "%s", v->system_id);
         s->timeline = v->timeline;
         s->lsn = v->lsn;

@@ -48,6 +48,7 @@ struct server {
         char slots_warning[TEXT_SIZE]; /* what an operator should know of slots, or empty */
         char archive_warning[TEXT_SIZE]; /* likewise, of WAL that waits for the archive */
         char programs_warning[TEXT_SIZE]; /* likewise, of the programs that a rejoin runs */
+        char pending_restart[TEXT_SIZE]; /* the settings that wait for one */
         struct archive archive;
         struct session *watching; /* of the health check */
         struct session *acting; /* of the steps */

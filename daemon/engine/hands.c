@@ -313,6 +313,7 @@ static void read_status(const struct conf *conf, const json_t *message,
 {
         const char *reason = message_get_string(message, "reason");
         const char *upstream = message_get_string(message, "upstream");
+        const char *pending = message_get_string(message, "pending_restart");
         char gtid_error[GTID_ERROR_SIZE];
 
         *ret = (struct node_database_status){
@@ -331,6 +332,7 @@ static void read_status(const struct conf *conf, const json_t *message,
         };
         (void)message_get_u64(message, "failover_slots", &ret->failover_slots); /* 0 if it is not told */
         (void)message_get_u64(message, "delay_usec", &ret->delay);
+        words_print(ret->pending_restart, sizeof(ret->pending_restart), "%s", pending ? pending : "");
         read_position(message, &ret->position, gtid_error);
         read_sync(json_object_get(message, "sync"), ret);
         for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++)

@@ -105,6 +105,8 @@ bool problems_of_failed_proofs(const struct subject *s, const json_t *service, c
                         continue;
                 if (kind == PROOF_STANDBYS && may_be_standbys_death(service))
                         continue;
+                if (kind == PROOF_PROMOTION && problems_node_has(node, CONDITION_NEVER_PROMOTED))
+                        continue;
                 if (kind == PROOF_COMMIT && has_text(node, "commits_wait_for"))
                         add_waiting(s, service, node, text);
                 else if (is_true(proof, "server_full"))

@@ -59,6 +59,8 @@ struct findings {
         /* our file keeps the server from what others have set and restarted it for */
         bool limits_hidden;
         char doubt[TEXT_SIZE]; /* what speaks against a takeover by this server, or its rejoin */
+        char pending_restart
+                [TEXT_SIZE]; /* settings that have changed, and count from the next start */
         struct logical_findings logical;
         struct idle_mark idle;
         char unit[NAME_SIZE]; /* of Debian's service for it: VERSION-NAME, or empty */

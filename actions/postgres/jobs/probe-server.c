@@ -7,6 +7,7 @@
 
 #include "actions/postgres/formats/text.h"
 #include "actions/postgres/jobs/work-access.h"
+#include "actions/postgres/jobs/work-differences.h"
 #include "actions/postgres/jobs/work-local.h"
 #include "actions/postgres/jobs/work-source.h"
 #include "election/base/cleanup.h"
@@ -63,6 +64,10 @@ static const char read_only_sql[] =
         "SELECT 1 FROM (SELECT setting FROM pg_file_settings"
         "  WHERE lower(name) = 'default_transaction_read_only' ORDER BY seqno DESC LIMIT 1) latest"
         " WHERE setting ~* '^(on|t|y|1)' AND pg_is_in_recovery()";
+
+static const char pending_sql[] =
+        "SELECT string_agg(name, ', ' ORDER BY name) FROM pg_settings WHERE pending_restart"
+        " AND name !~ '^recovery_target'";
 
 static const char streaming_sql[] =
         "SELECT application_name FROM pg_stat_replication WHERE state = 'streaming'";
@@ -147,6 +152,14 @@ static int check_admission(struct work *w, PGconn *conn, const struct member *m)
         return work_fail(w, "its pg_hba.conf would not let %s replicate from it", m->name);
 }
 
+static void keep_first(const char *text, void *userdata)
+{
+        char *first = userdata;
+
+        if (first[0] == '\0')
+                snprintf(first, TEXT_SIZE, "%s", text);
+}
+
 static int check_promotion(struct work *w, PGconn *conn)
 {
         const struct settings *s = w->settings;
@@ -159,7 +172,9 @@ static int check_promotion(struct work *w, PGconn *conn)
         for (size_t i = 0; r == 0 && i < s->n_members; i++)
                 if (&s->members[i] != settings_self(s))
                         r = check_admission(w, conn, &s->members[i]);
-        return r;
+        if (r == 0)
+                differences_find(w, conn, keep_first, found);
+        return r < 0 || found[0] == '\0' ? r : work_fail(w, "%s", found);
 }
 
 static void check_program(struct work *w, const char *program)
@@ -180,8 +195,10 @@ int work_probe_server(struct work *w)
         if (r == 0) {
                 work_prove(w, PROOF_SETTINGS, check_settings(w, conn),
                            "the configuration files load, and their libraries exist");
-                r = check_promotion(w, conn);
+                r = work_ask(w, conn, pending_sql, w->found->pending_restart);
         }
+        if (r == 0)
+                r = check_promotion(w, conn);
         work_prove(w, PROOF_PROMOTION, r,
                    "failoverd can log in, and the members could replicate from here");
         if (w->settings->may_clone)

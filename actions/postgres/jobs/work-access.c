@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "actions/postgres/formats/text.h"
+#include "actions/postgres/jobs/work-differences.h"
 #include "actions/postgres/jobs/work-files.h"
 #include "actions/postgres/jobs/work-local.h"
 #include "actions/postgres/jobs/work-outside.h"
@@ -61,6 +62,12 @@ void work_put_access_question(struct buffer *b, const struct settings *s)
                 " AND (current_database() = 'template1' OR coalesce("
                 "has_schema_privilege(r.oid, to_regnamespace('failoverd')::oid, 'USAGE') AND "
                 "has_function_privilege(r.oid, to_regprocedure('failoverd.configuration()')::oid, 'EXECUTE'), false))))");
+        /* A database that an earlier version has prepared lacks it, and can be rewound all the same. */
+        buffer_put_text(
+                b,
+                ", NOT pg_is_in_recovery() AND EXISTS (SELECT FROM pg_proc p JOIN pg_namespace n"
+                " ON n.oid = pronamespace WHERE nspname = 'failoverd'"
+                " HAVING bool_or(proname = 'configuration') AND NOT bool_or(proname = 'settings'))");
 }
 
 static void put_function_rights(struct buffer *b, const char *role)
@@ -78,9 +85,13 @@ static void put_schema_rights(struct buffer *b, const char *role)
 {
         for (size_t i = 0; work_outside_sql[i]; i++)
                 buffer_put_text(b, work_outside_sql[i]);
+        buffer_put_text(b, differences_sql);
+        buffer_put_text(b, "REVOKE ALL ON FUNCTION " DIFFERENCES_FUNCTION " FROM PUBLIC;\n");
         buffer_put_text(b, "GRANT USAGE ON SCHEMA failoverd TO ");
         buffer_put_text(b, role);
-        buffer_put_text(b, ";\nGRANT EXECUTE ON FUNCTION failoverd.configuration() TO ");
+        buffer_put_text(
+                b, ";\nGRANT EXECUTE ON FUNCTION failoverd.configuration(), " DIFFERENCES_FUNCTION
+                   " TO ");
         buffer_put_text(b, role);
         buffer_put_text(b, ";\n");
 }
@@ -148,7 +159,8 @@ static int look_after_rights(struct work *w, PGconn *conn)
                 if (r == 0)
                         r = ask(w, other, &result);
         }
-        if (r == 0 && strcmp(PQgetvalue(result, 0, 1), "t") == 0)
+        if (r == 0 && (strcmp(PQgetvalue(result, 0, 1), "t") == 0 ||
+                       strcmp(PQgetvalue(result, 0, 2), "t") == 0))
                 r = give_rights(w, other ? other : conn);
         if (r == 0)
                 snprintf(w->found->dbname, sizeof(w->found->dbname), "%s",

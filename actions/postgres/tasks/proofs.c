@@ -1,6 +1,8 @@
 /* When the probes run, and the proofs that need no job. */
 #include "actions/postgres/tasks/proofs.h"
 
+#include <string.h>
+
 #include "actions/postgres/server.h"
 
 /*
@@ -49,9 +51,23 @@ const struct task_kind commit_probe = {
 
 static void on_server(struct agent *a, struct task *t, const struct work_result *result)
 {
-        if (result->ok)
+        if (result->ok) {
                 agent_warn(a, a->server->programs_warning, result->found->doubt);
+                memcpy(a->server->pending_restart, result->found->pending_restart,
+                       sizeof(a->server->pending_restart));
+        }
         proofs_take(a, t, result);
+}
+
+static void prepare_server(struct agent *a, struct work_order *order, struct details *details)
+{
+        (void)details;
+        order->has_primary = fitness_find_upstream(a, &order->primary);
+}
+
+static void forget_server(struct agent *a)
+{
+        a->server->pending_restart[0] = '\0';
 }
 
 const struct task_kind server_probe = {
@@ -59,7 +75,9 @@ const struct task_kind server_probe = {
         .interval = PROOF_INTERVAL,
         .limit = PROOF_LIMIT,
         .is_due = proofs_may_probe,
+        .prepare = prepare_server,
         .on_done = on_server,
+        .forget = forget_server,
 };
 
 static void judge_receiver(struct agent *a, const struct view *v)

@@ -84,6 +84,8 @@ static json_t *node_json(const struct api *a, const struct api_target *t,
                 (void)json_object_set_new(o, "failover_slots", api_json_u64(r->failover_slots));
         if (t->conf->database)
                 (void)json_object_set_new(o, "synchronous", json_boolean(sync_relies_on(&v->sync, id)));
+        if (r->pending_restart[0] != '\0')
+                (void)json_object_set_new(o, "pending_restart", api_json_string(r->pending_restart));
         if (r->delay > 0)
                 (void)json_object_set_new(o, "delay_ms", api_json_msec(r->delay));
         if (r->gate != GATE_UNKNOWN)

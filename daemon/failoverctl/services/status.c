@@ -245,6 +245,16 @@ static void print_exclusions(const json_t *service)
         }
 }
 
+static void print_pending_restarts(const json_t *service)
+{
+        const json_t *node;
+        size_t i;
+
+        json_array_foreach(json_object_get(service, "nodes"), i, node)
+                if (ctl_has(node, "pending_restart"))
+                        printf("  %s needs a restart to apply %s.\n", ctl_string(node, "node"), ctl_string(node, "pending_restart"));
+}
+
 static void print_service(const struct ctl *c, const json_t *service, bool is_known)
 {
         const char *era = has_gtids(service) ? "EPOCH" : "TIMELINE";
@@ -264,6 +274,7 @@ static void print_service(const struct ctl *c, const json_t *service, bool is_kn
         ctl_print_elastic(json_object_get(service, "nodes"), NULL);
         ctl_print_gates(service);
         print_exclusions(service);
+        print_pending_restarts(service);
         ctl_table_done(&t);
         ctl_print_replication(service, "  ");
         print_checks(c, json_object_get(service, "checks_here"));

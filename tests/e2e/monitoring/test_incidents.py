@@ -345,9 +345,10 @@ def test_no_test_commit_is_written_if_nothing_may_be_lost(lab):
 @pytest.mark.own_lab
 def test_a_standby_that_leaves_causes_no_test_commit_with_archive_timeout(lab):
     primary, standby = lab.wait_whole()
-    for setting in ("archive_mode = on", "archive_command = 'true'", "archive_timeout = 60", "autovacuum = off"):
-        primary.sql("ALTER SYSTEM SET " + setting)
-    primary.ctl("restart", SERVICE)
+    for node in (standby, primary):
+        for setting in ("archive_mode = on", "archive_command = 'true'", "archive_timeout = 60", "autovacuum = off"):
+            node.sql("ALTER SYSTEM SET " + setting)
+        node.ctl("restart", SERVICE)
     wait_quiet(primary)
     wait_for("an idle database", lambda: "idle" in commit_evidence(primary)["text"], poll=POLL)
     before = last_test_commit(primary)

@@ -8,6 +8,7 @@
 #include "actions/postgres/jobs/setup/preflight-members.h"
 #include "actions/postgres/jobs/setup/work-role.h"
 #include "actions/postgres/jobs/setup/work-settings.h"
+#include "actions/postgres/jobs/work-differences.h"
 #include "actions/postgres/jobs/work-files.h"
 #include "actions/postgres/jobs/work-limits.h"
 #include "actions/postgres/jobs/work-local.h"
@@ -102,10 +103,17 @@ static bool is_true(PGconn *conn, const char *sql)
                strcmp(PQgetvalue(result, 0, 0), "t") == 0;
 }
 
+static void tell_difference(const char *text, void *userdata)
+{
+        (void)userdata;
+        advice_find(VERDICT_WARNING, NULL, "this standby differs from the primary: %s", text);
+}
+
 static void look_at_standby(struct work *w, PGconn *conn)
 {
         char low[TEXT_SIZE] = "", command[COMMAND_SIZE];
 
+        differences_find(w, conn, tell_difference, NULL);
         if (work_compare_limits(w, conn, low) < 0) {
                 advice_find_failure(w, VERDICT_WARNING, NULL);
         } else if (low[0] != '\0') {

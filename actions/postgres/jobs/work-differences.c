@@ -1,0 +1,127 @@
+/* Compares what one function returns on both servers. The replication user could not read all of it by itself. */
+#include "actions/postgres/jobs/work-differences.h"
+
+#include <string.h>
+
+#include "actions/postgres/jobs/work-source.h"
+#include "election/base/cleanup.h"
+#include "election/base/words.h"
+
+#define HBA "pg_hba.conf"
+#define ARCHIVING "archiving"
+
+enum column { COLUMN_NAME, COLUMN_VALUE, COLUMN_ADDRESS, COLUMNS };
+
+/*
+ * Settings that change what clients get, or what survives. Sizes and paths may rightly differ between machines. What
+ * the session or its role has set hides the server's value, and is left out.
+ */
+const char differences_sql[] =
+        "CREATE OR REPLACE FUNCTION " DIFFERENCES_FUNCTION
+        " RETURNS TABLE (name text, value text, address text)"
+        " LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $f$"
+        " SELECT name, setting, '' FROM pg_settings WHERE source IN ('default', 'configuration file', 'command line')"
+        " AND name IN ('wal_level', 'fsync', 'full_page_writes', 'track_commit_timestamp', 'shared_preload_libraries',"
+        " 'session_preload_libraries', 'ssl', 'password_encryption', 'TimeZone', 'DateStyle', 'IntervalStyle',"
+        " 'lc_monetary', 'lc_numeric', 'lc_time', 'bytea_output', 'standard_conforming_strings', 'row_security',"
+        " 'default_text_search_config', 'default_transaction_isolation', 'default_toast_compression')"
+        " UNION ALL SELECT '" ARCHIVING "', CASE WHEN current_setting('archive_mode') <> 'off' AND"
+        " concat(current_setting('archive_command'), current_setting('archive_library', true)) <> ''"
+        " THEN 'on' ELSE 'off' END, ''"
+        " UNION ALL SELECT '" HBA "', concat_ws(' ', type, array_to_string(database, ','),"
+        " array_to_string(user_name, ','), address, netmask, auth_method), address FROM pg_hba_file_rules"
+        " WHERE type LIKE 'host%' AND NOT (database = '{replication}' AND auth_method = 'reject') $f$;\n";
+
+static const char question[] = "SELECT name, value, address FROM " DIFFERENCES_FUNCTION;
+
+static void clearp(PGresult **r)
+{
+        PQclear(*r);
+}
+
+static bool is(const PGresult *rows, int i, enum column column, const char *text)
+{
+        return strcmp(PQgetvalue(rows, i, (int)column), text) == 0;
+}
+
+/* The value of @name in @rows, or NULL. With @value, only that one is found. */
+static const char *find(const PGresult *rows, const char *name, const char *value)
+{
+        for (int i = 0; i < PQntuples(rows); i++)
+                if (is(rows, i, COLUMN_NAME, name) && (!value || is(rows, i, COLUMN_VALUE, value)))
+                        return PQgetvalue(rows, i, COLUMN_VALUE);
+        return NULL;
+}
+
+/* Lines for a member's address often differ on purpose, and the probes of the members' logins cover ours. */
+static bool is_for_member(const struct settings *s, const char *address)
+{
+        for (size_t i = 0; i < s->n_members; i++)
+                if (strcmp(s->members[i].address, address) == 0)
+                        return true;
+        return false;
+}
+
+/* Whether row @i of the primary, @there, is not matched @here. */
+static bool describe(const struct work *w, const PGresult *there, int i, const PGresult *here,
+                     char ret[static TEXT_SIZE])
+{
+        const char *name = PQgetvalue(there, i, COLUMN_NAME),
+                   *value = PQgetvalue(there, i, COLUMN_VALUE);
+        const char *primary = w->order.primary.name, *own = find(here, name, NULL);
+
+        if (find(here, name, value))
+                return false;
+        if (strcmp(name, HBA) == 0) {
+                words_print(ret, TEXT_SIZE, "its " HBA " lacks a line that %s has: %s", primary,
+                            value);
+                return !is_for_member(w->settings, PQgetvalue(there, i, COLUMN_ADDRESS));
+        }
+        if (strcmp(name, ARCHIVING) == 0) {
+                words_print(ret, TEXT_SIZE, "it would not archive WAL, but %s does", primary);
+                return strcmp(value, "on") == 0;
+        }
+        words_print(ret, TEXT_SIZE, "%s is '%s' here, but '%s' on %s", name, own ? own : "", value,
+                    primary);
+        return own != NULL;
+}
+
+static bool is_extra_reject(const PGresult *here, int i, const PGresult *there)
+{
+        const char *line = PQgetvalue(here, i, COLUMN_VALUE);
+
+        return is(here, i, COLUMN_NAME, HBA) && strcmp(strrchr(line, ' '), " reject") == 0 &&
+               !find(there, HBA, line);
+}
+
+void differences_find(struct work *w, PGconn *conn, void (*tell)(const char *text, void *userdata),
+                      void *userdata)
+{
+        struct own_settings *own = w->settings->own;
+        _cleanup_(clearp) PGresult *here = NULL;
+        _cleanup_(clearp) PGresult *there = NULL;
+        char text[TEXT_SIZE];
+
+        /* Asking for a missing function would fill the server's log. */
+        here = PQexec(conn, "SELECT WHERE to_regprocedure('" DIFFERENCES_FUNCTION "') IS NOT NULL");
+        if (!w->order.has_primary || PQntuples(here) == 0)
+                return;
+        PQclear(here);
+        here = PQexec(conn, question);
+        memcpy(own->primary_dbname, own->dbname, sizeof(own->dbname));
+        if (PQnfields(here) != COLUMNS || source_ask(w, question, COLUMNS, &there) < 0) {
+                w->error[0] = '\0';
+                w->is_server_full = false;
+                return;
+        }
+        for (int i = 0; i < PQntuples(there); i++)
+                if (describe(w, there, i, here, text))
+                        tell(text, userdata);
+        for (int i = 0; i < PQntuples(here); i++) {
+                if (!is_extra_reject(here, i, there))
+                        continue;
+                words_print(text, sizeof(text), "its " HBA " has a line that %s lacks: %s",
+                            w->order.primary.name, PQgetvalue(here, i, COLUMN_VALUE));
+                tell(text, userdata);
+        }
+}
