@@ -3,6 +3,7 @@
 
 #include "election/base/buffer.h"
 #include "election/node.h"
+#include "election/service-keys.h"
 #include "election/snapshot.h"
 
 enum {
@@ -55,6 +56,14 @@ struct node_doubt {
         struct instant paid_until; /* by the hints that were believed; see node-hint.c */
 };
 
+/* Orders that wait in the store for their time, or for this node. Each is known by the index of its key. */
+struct node_deferred {
+        struct service_schedule schedule;
+        uint64_t schedule_id, schedule_taken; /* 0: there is none */
+        uint64_t restart_id, restart_taken;
+        bool is_restarting; /* and the outcome is to be written into that key */
+};
+
 struct node_service {
         struct node_service_config config;
         struct failover *failover; /* NULL where this node is no member of the service */
@@ -65,6 +74,7 @@ struct node_service {
         struct instant status_at; /* it came */
         struct failover_findings findings;
         struct instant sync_order_at; /* the database is told again then, unless it has answered */
+        struct node_deferred deferred;
         bool has_campaigned; /* since the last grant to anybody */
         bool addresses;
         /* how the last attempt failed to start the database, or to make it follow */
@@ -500,6 +510,9 @@ void node_sync_order(struct node *n, size_t service);
 void node_order_take(struct node *n, const struct node_event *event);
 /* Into the views: what is ordered, and whether the service is paused. */
 void node_order_read_all(struct node *n);
+/* Begins the deferred orders of a service that are due here. */
+void node_order_look(struct node *n, size_t service);
+void node_order_restarted(struct node *n, struct node_service *s, const struct failover_effect *f);
 /* What became of the order that stands in the view. */
 void node_order_ended(struct node *n, const struct node_service *s,
                       const struct failover_effect *f);

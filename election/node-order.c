@@ -10,6 +10,10 @@
 #include "election/node-internal.h"
 #include "election/service-keys.h"
 
+#define SCHEDULE_GRACE (300 * USEC_PER_SEC) /* by which a scheduled switchover may be late */
+#define RESTART_ASKED_TTL (10 * USEC_PER_SEC) /* a node that was away must not restart long afterwards */
+#define RESTART_TTL (2 * 3600 * USEC_PER_SEC)
+
 /* A system key of this service; its value is NULL if it is not there. */
 static struct store_view system_key(const struct node *n, enum service_key key, const struct node_service *s)
 {
@@ -39,6 +43,18 @@ static void write_system(struct node *n, const struct node_service *s, enum serv
                                                         .ttl = ttl });
 }
 
+static void read_deferred(const struct node *n, struct node_service *s)
+{
+        struct store_view schedule = system_key(n, SERVICE_KEY_SCHEDULE, s), key = system_key(n, SERVICE_KEY_RESTART, s);
+        struct node_deferred *d = &s->deferred;
+        struct service_restart restart;
+        bool is_asked = service_restart_parse(key.value, &restart) && restart.node == n->config.self &&
+                        restart.stage == SERVICE_RESTART_ASKED;
+
+        d->schedule_id = service_schedule_parse(schedule.value, &d->schedule) ? schedule.modified : 0;
+        d->restart_id = is_asked ? key.modified : 0;
+}
+
 void node_order_read_all(struct node *n)
 {
         if (n->store_index_seen == store_index(n->store))
@@ -54,6 +70,7 @@ void node_order_read_all(struct node *n)
                         s->view.order.id = order.modified;
                 s->view.paused = system_key(n, SERVICE_KEY_PAUSED, s).value != NULL;
                 node_sync_read(n, i, &sync);
+                read_deferred(n, s);
                 s->looked_at = false;
         }
 }
@@ -189,12 +206,125 @@ static const char *move_objection(const struct node *n, const struct node_event 
                 return "this service has no member of that name";
         if (!n->current)
                 return "this node has not caught up with the cluster yet";
+        if (event->due != 0 && event->due <= n->wall)
+                return "that time has passed";
         if (s->view.epoch == 0)
                 return "the service has never had a master: bootstrap it first";
         if (event->order == NODE_ORDER_SWITCHOVER && s->view.lease == FAILOVER_LEASE_FREE)
                 return "the service has no master to switch over from; "
                        "see failoverctl why-not and failoverctl failover";
         return NULL;
+}
+
+/* Orders that wait. */
+
+static void store_schedule(struct node *n, const struct node_event *event)
+{
+        const struct node_service *s = &n->services[event->service];
+        const struct service_schedule schedule = { .epoch = s->view.epoch, .target = event->target, .wall = event->due };
+        char path[SERVICE_KEY_PATH_SIZE], value[SERVICE_KEY_VALUE_SIZE];
+
+        service_key_path(SERVICE_KEY_SCHEDULE, s->config.name, path);
+        service_schedule_print(&schedule, value);
+        node_request_write(n, event->request,
+                           &(struct store_key_command){ .action = STORE_SET,
+                                                        .path = path,
+                                                        .value = value,
+                                                        .n_value = strlen(value),
+                                                        .condition = STORE_MUST_NOT_EXIST,
+                                                        .system = true,
+                                                        .has_ttl = true,
+                                                        .ttl = event->due - n->wall + SCHEDULE_GRACE });
+}
+
+/* It ends only the mastership that the operator saw, so it cannot happen twice. */
+static void look_at_schedule(struct node *n, size_t service)
+{
+        struct node_service *s = &n->services[service];
+        struct node_deferred *d = &s->deferred;
+        bool is_void = d->schedule.epoch != s->view.epoch;
+
+        if (d->schedule_id <= d->schedule_taken || failover_state(s->failover) != FAILOVER_MASTER ||
+            s->view.order.type != FAILOVER_ORDER_NONE || (!is_void && n->wall < d->schedule.wall))
+                return;
+        d->schedule_taken = d->schedule_id;
+        write_system(n, s, SERVICE_KEY_SCHEDULE, STORE_DELETE, "", 0);
+        if (!is_void && !s->view.paused) {
+                store_order(n, &(struct node_event){ .service = service, .target = d->schedule.target }, FAILOVER_ORDER_SWITCHOVER);
+                return;
+        }
+        node_history_add(n, &(struct history_event){
+                .service = s->config.name,
+                .kind = "result",
+                .text = is_void ? "scheduled switchover refused: the master has changed"
+                                : "scheduled switchover refused: the service is paused",
+                .details = "{\"command\":\"switchover\",\"outcome\":\"refused\"}" });
+}
+
+static void write_restart(struct node *n, const struct node_service *s, const struct service_restart *restart, uint64_t request)
+{
+        char path[SERVICE_KEY_PATH_SIZE], value[SERVICE_KEY_VALUE_SIZE];
+
+        service_key_path(SERVICE_KEY_RESTART, s->config.name, path);
+        service_restart_print(restart, value);
+        node_request_write(n, request,
+                           &(struct store_key_command){ .action = STORE_SET,
+                                                        .path = path,
+                                                        .value = value,
+                                                        .n_value = strlen(value),
+                                                        .system = true,
+                                                        .has_ttl = true,
+                                                        .ttl = restart->stage == SERVICE_RESTART_ASKED ? RESTART_ASKED_TTL : RESTART_TTL });
+}
+
+static void look_at_restart(struct node *n, size_t service)
+{
+        const struct node_event order = { .order = NODE_ORDER_RESTART, .service = service };
+        struct node_service *s = &n->services[service];
+        struct node_deferred *d = &s->deferred;
+        const char *objection;
+
+        if (d->restart_id <= d->restart_taken)
+                return;
+        d->restart_taken = d->restart_id;
+        node_service_refresh(n, service);
+        objection = local_objection(n, &order);
+        write_restart(n, s,
+                      &(struct service_restart){ .node = n->config.self,
+                                                 .stage = objection ? SERVICE_RESTART_FAILED : SERVICE_RESTART_RUNNING,
+                                                 .text = objection ? objection : "" },
+                      0);
+        if (objection)
+                return;
+        d->is_restarting = true;
+        node_service_event(n, service, &(struct failover_event){ .type = FAILOVER_EVENT_RESTART });
+}
+
+void node_order_restarted(struct node *n, struct node_service *s, const struct failover_effect *f)
+{
+        if (!s->deferred.is_restarting)
+                return;
+        s->deferred.is_restarting = false;
+        write_restart(n, s,
+                      &(struct service_restart){ .node = n->config.self,
+                                                 .stage = f->ok ? SERVICE_RESTART_OK : SERVICE_RESTART_FAILED,
+                                                 .text = f->text },
+                      0);
+}
+
+void node_order_look(struct node *n, size_t service)
+{
+        look_at_schedule(n, service);
+        look_at_restart(n, service);
+}
+
+/* An order under way comes first. */
+static void cancel(struct node *n, const struct node_event *event)
+{
+        const struct node_service *s = &n->services[event->service];
+        bool is_scheduled = s->view.order.type == FAILOVER_ORDER_NONE && s->deferred.schedule_id != 0;
+
+        set_key(n, event, is_scheduled ? SERVICE_KEY_SCHEDULE : SERVICE_KEY_ORDER, STORE_DELETE);
 }
 
 static void ordered_move(struct node *n, const struct node_event *event)
@@ -206,9 +336,11 @@ static void ordered_move(struct node *n, const struct node_event *event)
         objection = move_objection(n, event);
         if (objection) {
                 node_answer(n, event->request, NODE_REFUSED, NULL, objection);
-                return;
+        } else if (event->due != 0) {
+                store_schedule(n, event);
+        } else {
+                store_order(n, event, forced ? FAILOVER_ORDER_FAILOVER : FAILOVER_ORDER_SWITCHOVER);
         }
-        store_order(n, event, forced ? FAILOVER_ORDER_FAILOVER : FAILOVER_ORDER_SWITCHOVER);
 }
 
 void node_order_take(struct node *n, const struct node_event *event)
@@ -225,7 +357,7 @@ void node_order_take(struct node *n, const struct node_event *event)
                 ordered_move(n, event);
                 break;
         case NODE_ORDER_CANCEL:
-                set_key(n, event, SERVICE_KEY_ORDER, STORE_DELETE);
+                cancel(n, event);
                 break;
         case NODE_ORDER_PAUSE:
                 set_key(n, event, SERVICE_KEY_PAUSED, STORE_SET);
@@ -235,8 +367,14 @@ void node_order_take(struct node *n, const struct node_event *event)
                 break;
         case NODE_ORDER_BOOTSTRAP:
         case NODE_ORDER_CLONE:
-        case NODE_ORDER_RESTART:
                 local_order(n, event);
+                break;
+        case NODE_ORDER_RESTART:
+                if (event->target == NODE_NOBODY)
+                        local_order(n, event);
+                else
+                        write_restart(n, &n->services[event->service],
+                                      &(struct service_restart){ .node = event->target, .text = "" }, event->request);
                 break;
         case NODE_ORDER_DRAIN: /* of no service */
                 break;

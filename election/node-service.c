@@ -348,6 +348,7 @@ static bool carry_out(struct node *n, size_t service, const struct failover_effe
                 return false;
         case FAILOVER_RESTARTED:
                 note_restarted(n, service, f);
+                node_order_restarted(n, s, f);
                 return false;
         case FAILOVER_HISTORY:
                 node_order_history(n, s, f);
@@ -412,6 +413,7 @@ void node_service_look(struct node *n)
                 }
                 if (n->current) {
                         node_sync_order(n, i);
+                        node_order_look(n, i);
                         look(n, i);
                 }
                 if (instant_reached(s->report_at, n->now))

@@ -167,7 +167,7 @@ enum node_order {
         NODE_ORDER_RESUME,
         NODE_ORDER_BOOTSTRAP, /* here; @bootstrap */
         NODE_ORDER_CLONE, /* here */
-        NODE_ORDER_RESTART, /* the database here, whatever it is */
+        NODE_ORDER_RESTART, /* the database of @target, or the one here, whatever it is */
         /*
          * This node gives away all that it is master of and the leadership of the log, and takes nothing
          * over: @drain, for at most @length. node_drain_view() tells how it goes.
@@ -197,6 +197,7 @@ struct node_event {
         enum node_order order;
         node_id target;
         enum failover_bootstrap bootstrap;
+        uint64_t due; /* of a switchover, by the wall clock; 0: now */
         enum failover_drain drain;
         usec_t length;
         uint64_t epoch;

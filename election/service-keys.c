@@ -14,6 +14,8 @@ void service_key_path(enum service_key key, const char *service,
         static const char *const directories[] = {
                 [SERVICE_KEY_ORDER] = "order",
                 [SERVICE_KEY_RESULT] = "result",
+                [SERVICE_KEY_SCHEDULE] = "schedule",
+                [SERVICE_KEY_RESTART] = "restart",
                 [SERVICE_KEY_PAUSED] = "paused",
                 [SERVICE_KEY_SYNC] = "sync",
                 [SERVICE_KEY_HISTORY] = "history",
@@ -71,6 +73,53 @@ bool service_result_parse(const char *value, struct service_result *ret)
                                         .ok = strcmp(outcome, "ok") == 0,
                                         .text = value + n };
         return true;
+}
+
+void service_schedule_print(const struct service_schedule *schedule,
+                            char ret[static SERVICE_KEY_VALUE_SIZE])
+{
+        (void)snprintf(ret, SERVICE_KEY_VALUE_SIZE, "%" PRIu64 " %u %" PRIu64, schedule->epoch,
+                       schedule->target, schedule->wall);
+}
+
+bool service_schedule_parse(const char *value, struct service_schedule *ret)
+{
+        struct service_schedule s;
+
+        if (!value ||
+            sscanf(value, "%" SCNu64 " %" SCNu8 " %" SCNu64, &s.epoch, &s.target, &s.wall) != 3 ||
+            s.target > MEMBERS_MAX)
+                return false;
+        *ret = s;
+        return true;
+}
+
+const char *const service_restart_stage_names[SERVICE_RESTART_STAGES] = { "asked", "running", "ok",
+                                                                          "failed" };
+
+void service_restart_print(const struct service_restart *restart,
+                           char ret[static SERVICE_KEY_VALUE_SIZE])
+{
+        (void)snprintf(ret, SERVICE_KEY_VALUE_SIZE, "%u %s %s", restart->node,
+                       service_restart_stage_names[restart->stage], restart->text);
+}
+
+bool service_restart_parse(const char *value, struct service_restart *ret)
+{
+        char name[16];
+        node_id node;
+        int n = 0;
+
+        if (!value || sscanf(value, "%" SCNu8 " %15s %n", &node, name, &n) != 2 ||
+            node > MEMBERS_MAX)
+                return false;
+        for (enum service_restart_stage stage = 0; stage < SERVICE_RESTART_STAGES; stage++) {
+                if (strcmp(name, service_restart_stage_names[stage]) != 0)
+                        continue;
+                *ret = (struct service_restart){ .node = node, .stage = stage, .text = value + n };
+                return true;
+        }
+        return false;
 }
 
 /* What earlier versions wrote, and still search for. */

@@ -4,6 +4,8 @@
  *
  *      order/SERVICE           TYPE EPOCH TARGET               switchover or failover; a target of 0 is the best node
  *      result/SERVICE          EPOCH ok|failed TEXT            how the last order ended; see base/outcome.h
+ *      schedule/SERVICE        EPOCH TARGET WALL               a switchover from that mastership at that time
+ *      restart/SERVICE         NODE STAGE TEXT                 asked, running, ok or failed: a restart ordered elsewhere
  *      paused/SERVICE          1                               only while the service is paused
  *      sync/SERVICE            EPOCH MASTER MEMBERS COPIES FLOOR STANDBYS NUMBER SINCE
  *                                                              struct sync_record; sets have a bit for each node
@@ -29,6 +31,8 @@ enum {
 enum service_key {
         SERVICE_KEY_ORDER,
         SERVICE_KEY_RESULT,
+        SERVICE_KEY_SCHEDULE,
+        SERVICE_KEY_RESTART,
         SERVICE_KEY_PAUSED,
         SERVICE_KEY_SYNC,
         SERVICE_KEY_HISTORY, /* a directory */
@@ -42,6 +46,28 @@ void service_key_path(enum service_key key, const char *service,
 struct service_result {
         uint64_t epoch; /* of the mastership that the order was for */
         bool ok;
+        const char *text;
+};
+
+struct service_schedule {
+        uint64_t epoch;
+        node_id target;
+        uint64_t wall; /* since 1970 */
+};
+
+enum service_restart_stage {
+        SERVICE_RESTART_ASKED,
+        SERVICE_RESTART_RUNNING,
+        SERVICE_RESTART_OK,
+        SERVICE_RESTART_FAILED,
+        SERVICE_RESTART_STAGES,
+};
+
+extern const char *const service_restart_stage_names[SERVICE_RESTART_STAGES];
+
+struct service_restart {
+        node_id node;
+        enum service_restart_stage stage;
         const char *text;
 };
 
@@ -60,10 +86,16 @@ void service_result_print(const struct service_result *result,
                           char ret[static SERVICE_KEY_VALUE_SIZE]);
 void service_change_print(const struct service_change *change,
                           char ret[static SERVICE_KEY_VALUE_SIZE]);
+void service_schedule_print(const struct service_schedule *schedule,
+                            char ret[static SERVICE_KEY_VALUE_SIZE]);
+void service_restart_print(const struct service_restart *restart,
+                           char ret[static SERVICE_KEY_VALUE_SIZE]);
 void service_sync_print(const struct sync_record *record, char ret[static SERVICE_KEY_VALUE_SIZE]);
 
 /* False if @value, which may be NULL, is none. An order's id is not part of it. */
 bool service_order_parse(const char *value, struct failover_order *ret);
 bool service_result_parse(const char *value, struct service_result *ret);
 bool service_change_parse(const char *value, struct service_change *ret);
+bool service_schedule_parse(const char *value, struct service_schedule *ret);
+bool service_restart_parse(const char *value, struct service_restart *ret);
 bool service_sync_parse(const char *value, struct sync_record *ret);

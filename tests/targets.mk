@@ -31,7 +31,7 @@ suite.e2e-logical           = $(call e2e,postgres,logical_subscriber)
 suite.e2e-reload            = $(call e2e,postgres,reload)
 suite.e2e-replication       = $(call e2e,postgres,replication)
 suite.e2e-replication-told  = $(call e2e,postgres,replication_status)
-suite.e2e-restart           = $(call e2e,postgres,restart_command)
+suite.e2e-restart           = $(call e2e,postgres,restart_command monthly_work)
 suite.e2e-restore           = $(call e2e,postgres,restore) -s
 suite.e2e-unhealthy         = $(call e2e,postgres,unhealthy)
 

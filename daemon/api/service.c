@@ -7,11 +7,13 @@
 #include "daemon/api/handlers.h"
 #include "election/base/memory.h"
 #include "election/base/outcome.h"
+#include "election/base/units.h"
 #include "election/service-keys.h"
 #include "system/clock.h"
 
 enum {
         SAYINGS_MAX = 32, /* lines of an agent that are kept */
+        SCHEDULE_SECONDS_MAX = 366 * 24 * 3600,
 };
 
 /* Who is master. */
@@ -232,12 +234,27 @@ static bool take_method(struct http_request *r, const struct api_target *t, cons
         return false;
 }
 
+static bool take_time(struct http_request *r, const char *at, struct engine_order *order)
+{
+        uint64_t seconds;
+
+        if (!at)
+                return true;
+        if (order->order != NODE_ORDER_SWITCHOVER || number_parse(at, &seconds) < 0 || seconds == 0 ||
+            seconds > clock_wall() / USEC_PER_SEC + SCHEDULE_SECONDS_MAX) {
+                api_reply_error(r, HTTP_BADREQUEST, "at: only a switchover can be scheduled, in seconds since 1970, and at most a year ahead");
+                return false;
+        }
+        order->due = seconds * USEC_PER_SEC;
+        return true;
+}
+
 void api_order(struct api *a, struct http_request *r, enum node_order verb,
                const struct api_target *t, const struct form *form)
 {
         struct engine_order order = { .order = verb, .service = t->service };
 
         if (take_target(a, r, t, form_value(form, "to"), &order) &&
-            take_method(r, t, form, &order))
+            take_method(r, t, form, &order) && take_time(r, form_value(form, "at"), &order))
                 begin_order(a, r, t, &order);
 }

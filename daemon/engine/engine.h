@@ -106,6 +106,7 @@ struct engine_order {
         size_t service;
         node_id target;
         enum failover_bootstrap bootstrap;
+        uint64_t due;
         enum failover_drain drain;
         usec_t length;
 };

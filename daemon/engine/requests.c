@@ -82,6 +82,7 @@ uint64_t engine_order(struct engine *e, const struct engine_order *order, engine
                                     .service = order->service,
                                     .target = order->target,
                                     .bootstrap = order->bootstrap,
+                                    .due = order->due,
                                     .drain = order->drain,
                                     .length = order->length };
 

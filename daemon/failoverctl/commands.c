@@ -30,9 +30,10 @@ static const struct ctl_command commands[] = {
         { "top", "", "watch the cluster live in a terminal",
           0, 0, 0, false, true, ctl_top,
           "Moves to another member if its own is gone or has no quorum. The last line lists the keys." },
-        { "switchover", "SERVICE [--to NODE]", "move the master without losing data",
-          1, 1, CTL_OPTION_TO, false, true, ctl_switchover,
+        { "switchover", "SERVICE [--to NODE] [--at TIME]", "move the master without losing data",
+          1, 1, CTL_OPTION_TO | CTL_OPTION_AT, false, true, ctl_switchover,
           "Without --to, the best candidate becomes master. Waits until it is done, refused or undone.\n"
+          "With --at, the master switches over at that time, unless \"failoverctl cancel\" is run before.\n"
           "Exit status: 0 done, 1 failed and undone, 4 refused for safety, 5 timed out." },
         { "failover", "SERVICE --to NODE", "make NODE the master, even if that loses data",
           1, 1, CTL_OPTION_TO | CTL_OPTION_YES, false, true, ctl_failover,
@@ -86,8 +87,8 @@ static const struct ctl_command commands[] = {
         { "clone", "SERVICE", "make this node a standby by cloning the master's database",
           1, 1, 0, false, true, ctl_clone,
           "Waits until the local database streams from the master, or prints what failed." },
-        { "restart", "SERVICE", "restart this node's database without a failover",
-          1, 1, 0, false, true, ctl_restart,
+        { "restart", "SERVICE [--all]", "restart this node's database without a failover",
+          1, 1, CTL_OPTION_ALL, false, true, ctl_restart,
           "Applies settings that need a restart. A checkpoint runs first, so a master is unavailable\n"
           "for only a fraction of a second. If the server's configuration has an error, nothing is stopped.\n"
           "Also restarts the database of a paused service, which stays paused, and starts a stopped one." },

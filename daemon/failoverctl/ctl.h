@@ -75,6 +75,8 @@ enum ctl_option {
         CTL_OPTION_PLUGIN = 1 << 29,
         CTL_OPTION_COALESCE = 1 << 22,
         CTL_OPTION_FOR_STOP = 1 << 23,
+        CTL_OPTION_AT = 1 << 26,
+        CTL_OPTION_ALL = 1 << 27,
         CTL_OPTION_OPEN = 1 << 25,
         CTL_OPTION_VERBOSE = 1 << 28,
 };
@@ -101,6 +103,8 @@ struct ctl_options {
         bool adopt;
         bool restart;
         bool open;
+        bool all;
+        uint64_t at; /* seconds since 1970; 0: now */
         bool recursive;
         bool dir;
         bool sort;
@@ -375,6 +379,7 @@ bool ctl_awaits_position(const json_t *service);
 /* Whether the database @here may become the service's: that gives up no other one, or the user wants it. */
 bool ctl_may_be_first(const struct ctl *c, const json_t *service, const char *here);
 enum ctl_exit ctl_restart(struct ctl *c);
+enum ctl_exit ctl_restart_all(struct ctl *c);
 enum ctl_exit ctl_preflight(struct ctl *c);
 enum ctl_exit ctl_grants(struct ctl *c);
 enum ctl_exit ctl_history(struct ctl *c);

@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <getopt.h>
 #include <string.h>
+#include <time.h>
 
 #include "daemon/failoverctl/ctl.h"
 #include "election/base/units.h"
@@ -94,6 +95,34 @@ static int take_token_file(struct ctl_options *o, const char *s)
 static int take_to(struct ctl_options *o, const char *s)
 {
         o->to = s;
+        return 0;
+}
+
+/* A date and a time of day, with an optional zone; without one, in this machine's. */
+static bool parse_time(const char *s, time_t *ret)
+{
+        static const char *const formats[] = { "%Y-%m-%d %H:%M:%S", "%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%dT%H:%M" };
+
+        for (size_t i = 0; i < sizeof(formats) / sizeof(formats[0]); i++) {
+                struct tm tm = { .tm_isdst = -1 }, zone = { 0 };
+                const char *rest = strptime(s, formats[i], &tm), *end = rest && *rest ? strptime(rest, " %z", &zone) : rest;
+                int day = tm.tm_mday;
+
+                if (!end || *end)
+                        continue;
+                *ret = *rest ? timegm(&tm) - zone.tm_gmtoff : mktime(&tm);
+                return *ret > 0 && tm.tm_mday == day; /* both turn 30 February into March */
+        }
+        return false;
+}
+
+static int take_at(struct ctl_options *o, const char *s)
+{
+        time_t at;
+
+        if (!parse_time(s, &at))
+                return complain("--at takes a time such as \"2026-03-01 02:00\" or 2026-03-01T02:00:00+01:00, not \"%s\"", s);
+        o->at = (uint64_t)at;
         return 0;
 }
 
@@ -230,6 +259,8 @@ static const struct ctl_option_row rows[] = {
         { "version",         0,   0,                    FLAG(version),       NULL,             "print the version" },
         { "help",            'h', 0,                    FLAG(help),          NULL,             "print this help; after a command, the help for that command" },
         { "to",              0,   CTL_OPTION_TO,        TAKE(take_to),       "NODE",           "the new master" },
+        { "at",              0,   CTL_OPTION_AT,        TAKE(take_at),       "TIME",           "switch over at this time, as in \"2026-03-01 02:00\"; a zone may follow" },
+        { "all",             0,   CTL_OPTION_ALL,       FLAG(all),           NULL,             "restart each node's database in turn, the master's last" },
         { "yes",             0,   CTL_OPTION_YES,       FLAG(yes),           NULL,             "do not ask for confirmation" },
         { "initdb",          0,   CTL_OPTION_BOOTSTRAP, FLAG(initdb),        NULL,             "create a new database" },
         { "adopt",           0,   CTL_OPTION_BOOTSTRAP, FLAG(adopt),         NULL,             "use the existing database" },

@@ -7,6 +7,7 @@
 #include "daemon/api/status/replication.h"
 #include "daemon/api/tls.h"
 #include "daemon/problems/problems.h"
+#include "election/service-keys.h"
 #include "system/clock.h"
 
 static json_t *order_of(const struct api *a, const struct failover_order *order)
@@ -143,6 +144,31 @@ static json_t *intruders_json(const struct api *a, const struct api_target *t,
         return list;
 }
 
+static const char *system_value(const struct api *a, enum service_key key, const struct api_target *t)
+{
+        const struct store_node *node;
+        char path[SERVICE_KEY_PATH_SIZE];
+
+        service_key_path(key, t->conf->name, path);
+        return store_get(node_store(engine_node(a->engine)), path, &node) == STORE_OK ? store_node_view(node).value : NULL;
+}
+
+static void put_deferred_orders(const struct api *a, const struct api_target *t, json_t *service)
+{
+        struct service_schedule schedule;
+        struct service_restart restart;
+
+        if (service_schedule_parse(system_value(a, SERVICE_KEY_SCHEDULE, t), &schedule))
+                (void)json_object_set_new(service, "scheduled_switchover",
+                                          json_pack("{s:o, s:o}", "at", api_json_time(schedule.wall), "to",
+                                                    api_json_string(api_member_name(a, schedule.target))));
+        if (service_restart_parse(system_value(a, SERVICE_KEY_RESTART, t), &restart))
+                (void)json_object_set_new(service, "restart",
+                                          json_pack("{s:o, s:s, s:o}", "node", api_json_string(api_member_name(a, restart.node)),
+                                                    "stage", service_restart_stage_names[restart.stage], "text",
+                                                    api_json_string(restart.text)));
+}
+
 static json_t *service_json(struct api *a, const struct api_target *t, struct instant now)
 {
         struct node *n = engine_node(a->engine);
@@ -167,6 +193,7 @@ static json_t *service_json(struct api *a, const struct api_target *t, struct in
         (void)json_object_set_new(o, "vips", vips_json(t->conf));
         (void)json_object_set_new(o, "writable_without_lease", intruders_json(a, t, &v));
         (void)json_object_set_new(o, "order", order_of(a, &v.order));
+        put_deferred_orders(a, t, o);
         (void)json_object_set_new(o, "step_here", step_json(&a->steps[t->service]));
         if (t->conf->n_checks > 0)
                 (void)json_object_set_new(o, "checks_here", engine_checks_json(a->engine, t->service));

@@ -60,6 +60,14 @@ static enum ctl_exit send_order(struct ctl *c, const char *verb, const char *don
         struct ctl_answer a;
 
         service_url(url, c->options.arguments[0], verb);
+        if (c->options.to)
+                ctl_url_add(url, "to", c->options.to);
+        if (c->options.at != 0) {
+                char seconds[24];
+
+                (void)snprintf(seconds, sizeof(seconds), "%" PRIu64, c->options.at);
+                ctl_url_add(url, "at", seconds);
+        }
         ask_here(c, CTL_POST, url, &a);
         if (!was_accepted(&a))
                 exit_status = ctl_complain(c, &a);
@@ -340,6 +348,8 @@ static enum ctl_exit move(struct ctl *c, const char *verb)
 
 enum ctl_exit ctl_switchover(struct ctl *c)
 {
+        if (c->options.at != 0)
+                return send_order(c, "switchover", "will switch over at that time; \"failoverctl cancel\" withdraws this");
         return move(c, "switchover");
 }
 
@@ -630,5 +640,5 @@ enum ctl_exit ctl_clone(struct ctl *c)
 
 enum ctl_exit ctl_restart(struct ctl *c)
 {
-        return set_up(c, "restart", NULL, is_restarted_here);
+        return c->options.all ? ctl_restart_all(c) : set_up(c, "restart", NULL, is_restarted_here);
 }

@@ -154,6 +154,7 @@ static void put_node(struct ctl_table *t, const json_t *service, const json_t *n
 static void print_service_head(const struct ctl *c, const json_t *service, bool is_known)
 {
         const json_t *order = json_object_get(service, "order"), *vip;
+        const json_t *scheduled = json_object_get(service, "scheduled_switchover");
         char left[32];
         size_t i;
 
@@ -183,6 +184,9 @@ static void print_service_head(const struct ctl *c, const json_t *service, bool 
                 ctl_print_colored(c, stdout, CTL_YELLOW, ", %s%s%s under way",
                                   ctl_string(order, "type"), ctl_has(order, "to") ? " to " : "",
                                   ctl_string(order, "to"));
+        if (scheduled)
+                printf(", switchover%s%s scheduled for %s", ctl_has(scheduled, "to") ? " to " : "",
+                       ctl_string(scheduled, "to"), ctl_string(scheduled, "at"));
         putchar('\n');
 }
 

@@ -339,6 +339,34 @@ static void recorded_position_fits_into_what_all_members_read(void **state)
         bench_done(&b);
 }
 
+static void schedule_switchover(struct bench *b)
+{
+        bench_feed(b, 3, (struct node_event){ .type = NODE_ORDER, .request = ++b->request, .order = NODE_ORDER_SWITCHOVER,
+                                              .due = b->now.usec + 5 * USEC_PER_SEC });
+        bench_wait(b, USEC_PER_SEC);
+        assert_string_not_equal(system_value(b, STORE_SYSTEM_DIRECTORY "/schedule/service0"), "");
+}
+
+static void scheduled_switchover_waits_and_ends_only_the_mastership_that_it_names(void **state)
+{
+        struct bench b;
+
+        (void)state;
+        start_databases(&b);
+        schedule_switchover(&b);
+        bench_wait(&b, 3 * USEC_PER_SEC);
+        assert_int_equal(bench_view(&b, 1).state, FAILOVER_MASTER);
+        bench_wait(&b, 5 * USEC_PER_SEC);
+        assert_int_equal(bench_view(&b, 2).state, FAILOVER_MASTER);
+
+        schedule_switchover(&b);
+        (void)bench_order(&b, 3, NODE_ORDER_SWITCHOVER, 1);
+        bench_wait(&b, 10 * USEC_PER_SEC);
+        assert_int_equal(bench_view(&b, 1).state, FAILOVER_MASTER);
+        assert_string_equal(system_value(&b, STORE_SYSTEM_DIRECTORY "/schedule/service0"), "");
+        bench_done(&b);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -353,6 +381,7 @@ int main(void)
                 cmocka_unit_test(dead_master_is_replaced_and_rejoins),
                 cmocka_unit_test(hint_has_the_standby_ready_when_the_lease_is_free),
                 cmocka_unit_test(paused_service_is_not_taken_over),
+                cmocka_unit_test(scheduled_switchover_waits_and_ends_only_the_mastership_that_it_names),
                 cmocka_unit_test(manual_service_waits_for_the_operator),
                 cmocka_unit_test(database_that_fails_moves_within_its_lease),
                 cmocka_unit_test(recorded_position_fits_into_what_all_members_read),

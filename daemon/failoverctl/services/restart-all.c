@@ -1,0 +1,135 @@
+/*
+ * restart --all: the standbys one after the other, then the master, so that clients pause once. Each order goes
+ * through the store, and so needs no credentials for other members.
+ */
+#include <string.h>
+
+#include "daemon/failoverctl/ctl.h"
+
+#define POLL_INTERVAL (100 * USEC_PER_MSEC)
+#define RESTART_TIMEOUT (3600 * USEC_PER_SEC) /* of one node, with its checkpoint */
+#define RETURN_TIMEOUT (60 * USEC_PER_SEC) /* until a restarted standby is fit again */
+
+static const json_t *find_named(const json_t *list, const char *key, const char *name)
+{
+        const json_t *entry;
+        size_t i;
+
+        json_array_foreach(list, i, entry)
+                if (strcmp(ctl_string(entry, key), name) == 0)
+                        return entry;
+        return NULL;
+}
+
+/* NULL if the member here does not answer, or has no such service. It lives as long as @ret_answer. */
+static const json_t *ask_service(struct ctl *c, struct ctl_answer *ret_answer)
+{
+        ctl_ask_one(c, 0, &(struct ctl_question){ .path = "/v1/status" }, ret_answer);
+        return find_named(json_object_get(ret_answer->body, "services"), "name",
+                          c->options.arguments[0]);
+}
+
+static enum ctl_exit tell(const struct ctl *c, const char *node, enum ctl_exit exit_status,
+                          const char *text)
+{
+        json_t *o = json_pack("{s:s, s:b, s:s}", "node", node, "ok", exit_status == CTL_YES, "text",
+                              text);
+
+        if (c->options.json)
+                ctl_print_json(o);
+        else if (exit_status == CTL_YES)
+                printf("%s: %s\n", node, text);
+        else
+                fprintf(stderr, "failoverctl: %s: %s; no further node was restarted\n", node, text);
+        (void)fflush(stdout); /* for people who watch */
+        json_decref(o);
+        return exit_status;
+}
+
+/* Returns whether the restart of @name has ended. @deadline moves up when only its return is left to wait for. */
+static bool look(struct ctl *c, const json_t *service, const char *name, usec_t *deadline,
+                 enum ctl_exit *ret)
+{
+        const json_t *restart = json_object_get(service, "restart");
+        const json_t *node = find_named(json_object_get(service, "nodes"), "node", name);
+        const char *stage = ctl_string(restart, "stage");
+        bool is_back = ctl_bool(node, "healthy") &&
+                       (ctl_bool(node, "streaming") ||
+                        strcmp(ctl_string(service, "holder"), name) == 0);
+
+        if (strcmp(ctl_string(restart, "node"), name) != 0)
+                *ret = tell(c, name, CTL_NO,
+                            "no answer; is failoverd up there, and of this version?");
+        else if (strcmp(stage, "failed") == 0)
+                *ret = tell(c, name, CTL_NO, ctl_string(restart, "text"));
+        else if (strcmp(stage, "ok") == 0 && is_back)
+                *ret = tell(c, name, CTL_YES, ctl_string(restart, "text"));
+        else if (strcmp(stage, "ok") == 0 && *deadline > ctl_now() + RETURN_TIMEOUT)
+                *deadline = ctl_now() + RETURN_TIMEOUT;
+        return *ret != CTL_TIMED_OUT;
+}
+
+static enum ctl_exit restart_one(struct ctl *c, const char *name)
+{
+        usec_t deadline = ctl_now() + (c->options.timeout ? c->options.timeout : RESTART_TIMEOUT);
+        char url[CTL_URL_SIZE] = "/v1/services/";
+        enum ctl_exit exit_status;
+        struct ctl_answer a;
+
+        ctl_url_append(url, c->options.arguments[0], false);
+        ctl_url_append(url, "/restart", true);
+        ctl_url_add(url, "to", name);
+        ctl_ask_one(c, 0, &(struct ctl_question){ .method = CTL_POST, .path = url }, &a);
+        exit_status = a.status == 202 ? CTL_YES : ctl_complain(c, &a);
+        ctl_answer_done(&a);
+        if (exit_status != CTL_YES)
+                return exit_status;
+        exit_status = CTL_TIMED_OUT;
+        while (ctl_now() < deadline) {
+                const json_t *service = ask_service(c, &a);
+                bool has_ended = service && look(c, service, name, &deadline, &exit_status);
+
+                ctl_answer_done(&a);
+                if (has_ended)
+                        return exit_status;
+                ctl_pause(POLL_INTERVAL);
+        }
+        return tell(c, name, CTL_TIMED_OUT, "timed out; see \"failoverctl status\"");
+}
+
+static enum ctl_exit restart_each(struct ctl *c, const json_t *service)
+{
+        const char *master = ctl_string(service, "holder");
+        const json_t *node;
+        size_t i;
+
+        if (!ctl_bool(service, "database") || master[0] == '\0') {
+                fprintf(stderr,
+                        "failoverctl: %s is no database service with a master; see \"failoverctl status\"\n",
+                        c->options.arguments[0]);
+                return CTL_REFUSED;
+        }
+        json_array_foreach(json_object_get(service, "nodes"), i, node) {
+                const char *name = ctl_string(node, "node");
+                enum ctl_exit exit_status = CTL_YES;
+
+                if (ctl_has(node, "delay_ms"))
+                        (void)tell(c, name, CTL_YES, "skipped, because it is a delayed standby");
+                else if (strcmp(name, master) != 0)
+                        exit_status = restart_one(c, name);
+                if (exit_status != CTL_YES)
+                        return exit_status;
+        }
+        return restart_one(c, master);
+}
+
+enum ctl_exit ctl_restart_all(struct ctl *c)
+{
+        struct ctl_answer a;
+        const json_t *service = ask_service(c, &a);
+        enum ctl_exit exit_status = a.status == 200 ? restart_each(c, service)
+                                                    : ctl_complain(c, &a);
+
+        ctl_answer_done(&a);
+        return exit_status;
+}
