@@ -9,6 +9,7 @@
 #include "conf/options.h"
 #include "conf/reader.h"
 #include "election/base/memory.h"
+#include "system/postgres-paths.h"
 
 /* The renewal that fits every TTL; renew may be longer, up to a fifth. */
 enum { RENEW_PART_OF_TTL = 10 };
@@ -216,14 +217,13 @@ int complete_postgres(const struct loading *l, void *block)
 {
         struct conf_postgres *pg = block;
         char path[CONF_PATH_SIZE];
-        int n;
 
         (void)l;
         if (pg->bin_dir[0] != '\0' || pg->version == 0)
                 return 0;
-        n = snprintf(path, sizeof(path), "/usr/lib/postgresql/%u/bin", pg->version);
+        postgres_find_bin_dir("/usr", pg->version, path, sizeof(path));
         free(pg->bin_dir);
-        pg->bin_dir = must_copy(path, (size_t)n);
+        pg->bin_dir = must_copy(path, strlen(path));
         return 0;
 }
 

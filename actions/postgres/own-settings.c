@@ -7,6 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "system/postgres-paths.h"
+
 /* The version of what is there, else of the newest programs that are installed; 0 if unknown. */
 static unsigned find_version(const struct settings *s)
 {
@@ -23,7 +25,7 @@ static unsigned find_version(const struct settings *s)
                 return version;
         }
         for (version = VERSION_NEWEST; version_facts(version); version--) {
-                snprintf(path, sizeof(path), "/usr/lib/postgresql/%u/bin", version);
+                postgres_find_bin_dir("/usr", version, path, sizeof(path));
                 if (s->bin_dir[0] == '\0' ? access(path, X_OK) == 0 : strcmp(path, s->bin_dir) == 0)
                         return version;
         }
@@ -67,8 +69,7 @@ static int read_own(const json_t *config, struct settings *s, char *why)
             take_version(config, s, own, why) < 0)
                 return -EINVAL;
         if (s->bin_dir[0] == '\0')
-                snprintf(s->bin_dir, sizeof(s->bin_dir), "/usr/lib/postgresql/%u/bin",
-                         own->facts->major);
+                postgres_find_bin_dir("/usr", own->facts->major, s->bin_dir, sizeof(s->bin_dir));
         if (own->socket_dir[0] == '\0')
                 snprintf(own->socket_dir, sizeof(own->socket_dir), "/var/run/postgresql");
         snprintf(own->dbname, sizeof(own->dbname), "postgres");
