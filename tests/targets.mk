@@ -53,7 +53,7 @@ suite.e2e-api               = $(call e2e,store,api api_services refusals) $(call
 suite.e2e-ctl               = $(call e2e,cli,keys locks)
 suite.e2e-v2                = $(call e2e,store,v2)
 suite.e2e-clients           = $(call e2e,store,clients)
-suite.e2e-patroni           = $(call e2e,store,patroni) -s
+suite.e2e-patroni           = $(call e2e,store,patroni) $(call e2e,postgres,from_patroni) -s
 suite.e2e-store             = $(call e2e,store,linear losses histories)
 env.e2e-store               = ROUNDS=$(or $(ROUNDS),200) LOSSES=$(or $(LOSSES),20)
 suite.e2e-disk              = $(call e2e,store,disk)

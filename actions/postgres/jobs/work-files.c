@@ -12,6 +12,7 @@
 #include "actions/postgres/formats/hba.h"
 #include "actions/postgres/formats/text.h"
 #include "actions/postgres/jobs/work-limits.h"
+#include "actions/postgres/jobs/work-local.h"
 #include "election/base/cleanup.h"
 #include "election/base/endpoint.h"
 #include "election/base/memory.h"
@@ -546,4 +547,18 @@ int work_renew_hba(struct work *w, const char *path)
 int work_return_to_hba(struct work *w, const char *path)
 {
         return put_hba(w, path, HBA_RETURN);
+}
+
+int work_admit_members_once(struct work *w)
+{
+        _cleanup_(freep)
+        char *hba = NULL;
+        char ours[PATH_SIZE];
+        int r;
+
+        work_path(w, WORK_REPLICATION_CONF, ours);
+        if (file_exists(ours))
+                return 0;
+        r = work_get_setting(w, NULL, "hba_file", &hba);
+        return r < 0 ? r : work_write_hba(w, hba);
 }

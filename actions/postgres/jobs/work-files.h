@@ -87,6 +87,9 @@ int work_renew_hba(struct work *w, const char *path);
 /* Puts them there with one for the agent's own user. Returns the same. */
 int work_return_to_hba(struct work *w, const char *path);
 
+/* Puts them there if the data directory is a standby that others have made, and has never been ours. */
+int work_admit_members_once(struct work *w);
+
 /* Whom this server followed last. Returns 0, or -ENOENT. */
 int work_read_upstream(struct work *w, struct member *ret);
 

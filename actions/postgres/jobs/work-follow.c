@@ -66,7 +66,9 @@ int work_follow(struct work *w)
                 r = check_wal(w, &s);
         if (r < 0)
                 return r;
-        r = work_include_conf(w, w->settings->data_dir);
+        r = work_admit_members_once(w);
+        if (r == 0)
+                r = work_include_conf(w, w->settings->data_dir);
         /* Others may have started a primary of before: from now on it is a standby. */
         if (r == 0 && work_is_guarded(w))
                 r = work_mark_standby(w, w->settings->data_dir);

@@ -336,6 +336,8 @@ int work_start(struct work *w)
         archive = may_use_archive(w); /* before the marks change */
         if (r == 0)
                 r = w->order.has_primary ? restore_refuse_targeted(w) : restore_refuse_pending(w);
+        if (r == 0 && w->order.has_primary)
+                r = work_admit_members_once(w);
         if (r == 0 && has_label(w))
                 r = restore_move_command(w);
         if (r == 0)

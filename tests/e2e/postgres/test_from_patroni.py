@@ -1,0 +1,78 @@
+"""The commands of "Take over a running Patroni cluster" in docs/migrating.md, while a client writes."""
+import json
+import os
+import re
+from pathlib import Path
+
+import pytest
+
+from expect import now, run, wait_for
+from lab import SERVICE, Lab
+from patronis import CONFIGURATION, LOOP, RETRY, SCOPE, TTL
+from synclab import wait_until_told
+
+pytestmark = [pytest.mark.long, pytest.mark.needs("postgresql-common", "patroni")]
+
+AS_POSTGRES = ("setpriv", "--reuid", "postgres", "--regid", "postgres", "--clear-groups")
+
+
+def commands_of_the_page():
+    page = (Path(__file__).parents[3] / "docs/migrating.md").read_text()
+    return re.findall(r"^ {7}(\S.*)", page.split("### Take over a running")[1].split("\n## ")[0], re.M)
+
+
+def start_patroni(node):
+    """failoverd's store stands in for Patroni's etcd."""
+    text = CONFIGURATION % {"scope": SCOPE, "name": node.name, "address": node.address, "dir": node.dir, "ttl": TTL,
+                            "loop": LOOP, "retry": RETRY, "bin": node.lab.bin, "hosts": '"%s:4001"' % node.address}
+    text = text.replace("10.79.", "10.77.").replace("directories: %s/pg" % node.dir, "directories: " + node.socket_dir)
+    Path(node.dir, "patroni.yml").write_text(text.replace(node.address + ":5432\n  connect", "'*:5432'\n  connect"))
+    return node.lab.follow_program(node.namespace, "env", "-C", "/", *AS_POSTGRES, "patroni", node.dir + "/patroni.yml")
+
+
+def type_in(node, command):
+    words = {"patronictl": "patronictl -c %s/patroni.yml" % node.dir,
+             "failoverctl": "%s/failoverctl -c %s" % (node.build, node.conf),
+             "psql": "psql -U postgres -h " + node.socket_dir}
+    program, rest = command.split(" ", 1)
+    return run(*node.inside("sh", "-c", words[program] + " " + rest), timeout=120)
+
+
+def test_failoverd_takes_over_without_a_restart(sandbox, build):
+    end_sync, pause, adopt, drop_slots = commands_of_the_page()
+    with Lab(build=build) as lab:
+        lab.start()
+        primary, standby = lab.databases()
+        patronis = [start_patroni(primary)]
+        wait_for("Patroni's primary", lambda: primary.sql(
+            "SELECT 1 FROM pg_roles WHERE rolname = 'rewinder'", check=False) == "1", poll=0.5)
+        patronis.append(start_patroni(standby))
+
+        def roles():
+            return sorted(m["Role"] for m in json.loads(type_in(primary, "patronictl list -f json")))
+
+        wait_for("Patroni's standby", lambda: roles() == ["Leader", "Sync Standby"], poll=1)
+        primary.sql("CREATE TABLE ledger (n bigint PRIMARY KEY, at timestamptz); CREATE ROLE app LOGIN SUPERUSER")
+        servers = [node.postmaster() for node in lab.databases()]
+        writer = lab.write_to(primary, 1)
+
+        type_in(primary, end_sync)
+        wait_for("no synchronous standby", lambda: roles() == ["Leader", "Replica"], poll=1)
+        type_in(primary, pause)
+        for patroni in patronis:
+            patroni.process.terminate()
+            patroni.process.wait(60)
+        type_in(primary, adopt)
+        wait_until_told(primary, "All is well", "status")
+        wait_for("failoverd's slot to be in use", lambda: primary.sql(
+            "SELECT slot_name FROM pg_replication_slots WHERE active") == "failoverd_db2", poll=0.2)
+        for node in lab.databases():
+            type_in(node, drop_slots)
+
+        since = now()
+        wait_for("writes", lambda: writer.last_ack() > since, poll=0.1)
+        assert [node.postmaster() for node in lab.databases()] == servers
+        assert not os.path.exists(standby.data_dir + ".old")
+        writer.stop()
+        primary.ctl("switchover", SERVICE)
+        assert lab.wait_whole()[0] is standby and not lab.missing(writer.acks())
