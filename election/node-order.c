@@ -336,11 +336,13 @@ static void ordered_move(struct node *n, const struct node_event *event)
         objection = move_objection(n, event);
         if (objection) {
                 node_answer(n, event->request, NODE_REFUSED, NULL, objection);
-        } else if (event->due != 0) {
-                store_schedule(n, event);
-        } else {
-                store_order(n, event, forced ? FAILOVER_ORDER_FAILOVER : FAILOVER_ORDER_SWITCHOVER);
+                return;
         }
+        if (event->due != 0) {
+                store_schedule(n, event);
+                return;
+        }
+        store_order(n, event, forced ? FAILOVER_ORDER_FAILOVER : FAILOVER_ORDER_SWITCHOVER);
 }
 
 void node_order_take(struct node *n, const struct node_event *event)

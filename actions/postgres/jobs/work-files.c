@@ -13,6 +13,7 @@
 #include "actions/postgres/formats/text.h"
 #include "actions/postgres/jobs/work-limits.h"
 #include "actions/postgres/jobs/work-local.h"
+#include "actions/postgres/jobs/work-restore.h"
 #include "election/base/cleanup.h"
 #include "election/base/endpoint.h"
 #include "election/base/memory.h"
@@ -348,6 +349,8 @@ int work_write_replication_conf(struct work *w, const char *dir, const struct me
         char path[PATH_IN_DIR_SIZE];
         int r;
 
+        if (strcmp(dir, w->settings->data_dir) == 0 && restore_refuse_targeted(w) < 0)
+                return -EIO;
         buffer_put_text(&b, WORK_FILE_HEAD " for this node; changes here are lost.\n");
         put_place(&b, w->settings);
         put_upstream(w, &b, dir, primary);

@@ -62,7 +62,7 @@ enum archive_use {
 
 /*
  * Writes this node's settings into @dir, with @primary (NULL for nobody) as the one to follow, and
- * takes recovery settings out of postgresql.auto.conf, which is read later.
+ * takes recovery settings out of postgresql.auto.conf, which is read later. Refuses a restore that has a target.
  */
 int work_write_replication_conf(struct work *w, const char *dir, const struct member *primary,
                                 enum archive_use archive);

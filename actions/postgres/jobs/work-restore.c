@@ -97,7 +97,7 @@ int restore_refuse_pending(struct work *w)
 
 int restore_refuse_targeted(struct work *w)
 {
-        return is_targeted(w) ? refuse(w) : remove_file(w, "recovery.signal");
+        return is_targeted(w) ? refuse(w) : 0;
 }
 
 int restore_move_command(struct work *w)

@@ -326,6 +326,17 @@ static enum archive_use may_use_archive(struct work *w)
         return controldata_was_primary(&w->found->control) ? ARCHIVE_OFF : ARCHIVE_AS_IT_WAS;
 }
 
+/* Not synced: if the power fails now, all the better when it is there again. */
+static int remove_signal(struct work *w, const char *name)
+{
+        char path[PATH_SIZE];
+
+        work_path(w, name, path);
+        if (unlink(path) < 0 && errno != ENOENT)
+                return work_fail_errno(w, -errno, "cannot remove %s", path);
+        return 0;
+}
+
 int work_start(struct work *w)
 {
         const char *dir = w->settings->data_dir;
@@ -345,21 +356,12 @@ int work_start(struct work *w)
         if (r == 0)
                 r = work_mark_standby(w, dir);
         if (r == 0)
+                r = remove_signal(w, "recovery.signal");
+        if (r == 0)
                 r = work_write_replication_conf(w, dir, w->order.has_primary ? &w->order.primary : NULL, archive);
         if (r == 0)
                 r = work_raise_limits(w, dir);
         return r < 0 ? explain_room(w, r) : start(w);
-}
-
-/* Not synced: if the power fails now, all the better when it is there again. */
-static int remove_signal(struct work *w, const char *name)
-{
-        char path[PATH_SIZE];
-
-        work_path(w, name, path);
-        if (unlink(path) < 0 && errno != ENOENT)
-                return work_fail_errno(w, -errno, "cannot remove %s", path);
-        return 0;
 }
 
 int work_restart(struct work *w)

@@ -127,7 +127,7 @@ def test_pgbackrest_makes_a_standby_and_restores_to_a_time(lab):
     tool = "%s --config=%s/conf --stanza=orders" % (shutil.which("pgbackrest"), repository)
     master, standby = lab.wait_whole()
     Path(repository, "conf").write_text(
-        "[global]\nrepo1-path={0}\nlock-path={0}\nspool-path={0}\nlog-level-file=off\nstart-fast=y\ncompress-type=none\n"
+        "[global]\nrepo1-path={0}\nlock-path={0}\nspool-path={0}/spool\nlog-level-file=off\nstart-fast=y\ncompress-type=none\n"
         "[orders]\npg1-socket-path={1}\n".format(repository, master.socket_dir))
 
     def pgbackrest(*words):
@@ -185,7 +185,8 @@ def test_an_upgraded_database_is_adopted_and_so_is_the_old_one_again(lab):
 
     def adopt():
         master.start()
-        wait_until_told(master, "has no master", "status")
+        wait_for("the free lease", lambda: all(words in master.ctl("status", check=False) for words in (
+            "as %s sees it" % master.name, "has no master")), poll=0.2)
         master.ctl("bootstrap", SERVICE, "--adopt", "--yes")
         since = now()
         wait_for("writes", lambda: writer.last_ack() > since, poll=0.1)
@@ -219,7 +220,7 @@ def test_an_upgraded_database_is_adopted_and_so_is_the_old_one_again(lab):
     standby.stop()
     use_new(standby)
     standby.start()
-    wait_until_told(standby, "has no database yet", "status")
+    wait_until_told(standby, "as %s sees it" % standby.name, "status")
     standby.ctl("clone", SERVICE)
     standby.ctl("resume", SERVICE)
     lab.wait_whole()
