@@ -106,7 +106,7 @@ static void describe_alive(const struct agent *a, struct status *s)
         }
         if (!v->known)
                 return;
-        s->streaming = v->streaming;
+        s->streaming = v->streaming && !v->is_set_by_others;
         s->frozen = v->frozen;
         s->failover_slots = v->in_recovery ? a->server->logical.n_ready : 0;
         s->has_more = v->has_more;

@@ -38,6 +38,7 @@ enum column {
         COLUMN_SENDER_SPOKE,
         COLUMN_FROZEN,
         COLUMN_HAS_ARCHIVE,
+        COLUMN_IS_SET_BY_OTHERS,
         COLUMN_HAS_TARGET,
         COLUMN_PAUSED,
         COLUMN_HAS_MORE,
@@ -69,6 +70,7 @@ const char view_sql[] =
         " w.pid, w.status, w.received_tli, w.sender_host, w.sender_port,"
         " w.last_msg_send_time <> w.last_msg_receipt_time,"
         " current_setting('primary_conninfo') = '', current_setting('restore_command') <> '',"
+        " current_setting('primary_conninfo') <> '' AND NOT starts_with(current_setting('primary_slot_name'), 'failoverd_'),"
         " CASE WHEN pg_is_in_recovery() AND concat(current_setting('recovery_target'),"
         "  current_setting('recovery_target_lsn'), current_setting('recovery_target_name'),"
         "  current_setting('recovery_target_time'), current_setting('recovery_target_xid')) <> '' THEN"
@@ -152,6 +154,7 @@ static void take_standby(struct agent *a, const PGresult *result)
         v->receiver = *text_of(result, COLUMN_RECEIVER) != '\0';
         v->streaming = does_stream(v, result);
         v->has_archive = is_true(result, COLUMN_HAS_ARCHIVE);
+        v->is_set_by_others = is_true(result, COLUMN_IS_SET_BY_OTHERS);
         v->has_target = is_true(result, COLUMN_HAS_TARGET);
         v->paused = is_true(result, COLUMN_PAUSED);
         v->delay = number_of(result, COLUMN_DELAY_MSEC) * USEC_PER_MSEC;
