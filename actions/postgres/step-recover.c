@@ -22,6 +22,9 @@ static enum progress recover_start(struct agent *a, struct step *s)
 {
         enum progress progress;
 
+        if (s->fresh)
+                crash_forget(
+                        a); /* the primary that ran here last has nothing to do with this directory */
         s->notes->details.to_target = a->starts_standby = true;
         progress = stage_work(a, s, work_recover);
         return progress == STEP_NEXT && !s->found->has_target ? STEP_DONE : progress;

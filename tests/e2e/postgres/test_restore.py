@@ -127,8 +127,8 @@ def test_pgbackrest_makes_a_standby_and_restores_to_a_time(lab):
     tool = "%s --config=%s/conf --stanza=orders" % (shutil.which("pgbackrest"), repository)
     master, standby = lab.wait_whole()
     Path(repository, "conf").write_text(
-        "[global]\nrepo1-path={0}\nlock-path={0}\nspool-path={0}/spool\nlog-level-file=off\nstart-fast=y\ncompress-type=none\n"
-        "[orders]\npg1-socket-path={1}\n".format(repository, master.socket_dir))
+        "[global]\nrepo1-path={0}\nlock-path={0}\nspool-path={0}/spool\nlog-level-file=off\n"
+        "start-fast=y\ncompress-type=none\n[orders]\npg1-socket-path={1}\n".format(repository, master.socket_dir))
 
     def pgbackrest(*words):
         as_postgres(master, *tool.split(), "--pg1-path=" + master.data_dir, *words)
@@ -139,15 +139,16 @@ def test_pgbackrest_makes_a_standby_and_restores_to_a_time(lab):
     archive_with(lab, here + " archive-push %p")
     pgbackrest("backup")
     master.sql("INSERT INTO ledger VALUES (1)")
-    command = tool + ' --pg1-path="$PGDATA" --type=standby --recovery-option="restore_command=%s archive-get %%f %%p" restore'
-    replace(standby.conf, ("postgres {", "postgres { clone_command = '%s'" % (
-        command % (tool + " --pg1-path=" + standby.data_dir))))
+    fetch = "restore_command=%s --pg1-path=%s archive-get %%f %%p" % (tool, standby.data_dir)
+    command = '%s --pg1-path="$PGDATA" --type=standby --recovery-option="%s" restore' % (tool, fetch)
+    replace(standby.conf, ("postgres {", "postgres { clone_command = '%s'" % command))
     standby.ctl("reload")
     told = standby.ctl("clone", SERVICE)
     assert "with clone_command" in told and "pg_basebackup" not in told, told
     wait_for("the row", lambda: rows(standby) == "1", poll=0.1)
 
     target = master.sql("SELECT now()")
+    master.sql("INSERT INTO ledger VALUES (9)")  # recovery stops at this commit, before the DROP has its lock
     master.sql("DROP TABLE ledger")
     archive_all(master)
     stop_in_a_pause(master)
@@ -241,8 +242,7 @@ def test_the_last_standby_becomes_the_master_of_a_cluster_of_its_own(lab):
     lines = Path(left.conf).read_text().splitlines(keepends=True)
     Path(left.conf).write_text("".join(line for line in lines if "member " not in line or left.name in line))
     left.start()
-    wait_for("the warning", lambda: "repeat with --adopt --yes" in left.ctl("bootstrap", SERVICE, "--adopt", check=False),
-             poll=0.2)
+    wait_until_told(left, "repeat with --adopt --yes", "bootstrap", SERVICE, "--adopt")
     assert not left.is_primary()
     left.ctl("bootstrap", SERVICE, "--adopt", "--yes")
     left.sql("INSERT INTO ledger VALUES (2)")
