@@ -182,6 +182,7 @@ def test_an_upgraded_database_is_adopted_and_so_is_the_old_one_again(lab):
 
     def stop_master():
         master.stop()
+        wait_until_told(lab.witness, "has no master", "status")
         wait_for("the database to shut down", lambda: not glob.glob(master.data_dir + "*/postmaster.pid"), poll=0.1)
 
     def adopt():
