@@ -58,15 +58,19 @@ static void judge_certificates(const struct subject *s, const json_t *status)
         }
 }
 
+void problems_add_invalid_config(json_t *list, const char *node, const char *place)
+{
+        problem_add(&(struct subject){ .list = list, .node = node }, PROBLEM_CONFIG_INVALID,
+                    "failoverd on %s would not start again: there is an error in %s", node, place);
+}
+
 static void judge_files(const struct subject *s, const json_t *files)
 {
         const json_t *difference;
         size_t i;
 
         if (has_text(files, "error"))
-                problem_add(s, PROBLEM_CONFIG_INVALID,
-                            "failoverd on %s would not start again: there is an error in %s",
-                            s->node, text_at(files, "error"));
+                problems_add_invalid_config(s->list, s->node, text_at(files, "error"));
         json_array_foreach(json_object_get(files, "differences"), i, difference)
                 problem_advise(problem_add(s, PROBLEM_MEMBERS_DIFFER, "%s (on %s)",
                                            text_at(difference, "text"), s->node),

@@ -102,6 +102,9 @@ json_t *problems_evidence(const json_t *status, const json_t *problems);
 /* Only those of synchronous replication, from any object with the key "replication". */
 json_t *problems_find_in_replication(const json_t *object, const char *service);
 
+/* Appends that the configuration of @node does not load, because of an error at @place. */
+void problems_add_invalid_config(json_t *list, const char *node, const char *place);
+
 const char *problem_code_name(enum problem_code code);
 const char *problem_severity_name(enum problem_severity severity);
 

@@ -1,6 +1,7 @@
 /* status: members and services in a table, and in plain words what is wrong. */
 #include <inttypes.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "daemon/failoverctl/ctl.h"
 #include "daemon/failoverctl/services/replication.h"
@@ -373,11 +374,24 @@ static json_t *complaints_of(const json_t *problems)
         return complaints;
 }
 
+/*
+ * The member that answers may not know: it is another one, or an earlier version, or the files are
+ * unchanged and name a user that is gone. Only root is sure to be able to read them.
+ */
+static void add_refused_files(const struct ctl *c, json_t *problems)
+{
+        if (c->is_config_refused && c->conf && geteuid() == 0 &&
+            !has_problem(problems, PROBLEM_CONFIG_INVALID, c->conf->node.name))
+                problems_add_invalid_config(problems, c->conf->node.name, c->options.config);
+}
+
 static enum ctl_exit show(struct ctl *c, json_t *status)
 {
-        json_t *problems = ctl_problems(status), *complaints = complaints_of(problems);
+        json_t *problems = ctl_problems(status), *complaints;
         enum ctl_exit exit_status;
 
+        add_refused_files(c, problems);
+        complaints = complaints_of(problems);
         exit_status = json_array_size(complaints) > 0 ? CTL_NO : CTL_YES;
         if (!has_quorum(status))
                 exit_status = CTL_UNKNOWN;

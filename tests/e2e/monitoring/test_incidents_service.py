@@ -246,6 +246,16 @@ def test_the_list_is_served_and_scripts_still_get_strings(lab):
     check("%(text)s; %(advice)s" % served in printed["problems"], printed)
 
 
+def test_status_reports_an_error_in_the_files_that_the_daemon_has_not_seen(lab):
+    """failoverctl then falls back on the daemon's copy, which it expects in the usual place."""
+    wait_quiet(lab.db1)
+    write(lab.dir + "/typo.conf", "servise {")
+    script = 'mount -t tmpfs none /run && install -D "$1" /run/failoverd/failoverd.conf && "$2" -c "$3" status'
+    said = run(*lab.db1.inside("unshare", "-m", "sh", "-c", script + '; echo "exit status $?"', "sh", lab.db1.conf,
+                               lab.db1.build + "/failoverctl", lab.dir + "/typo.conf"))
+    check("[config_invalid]" in said and "All is well" not in said and "exit status 1" in said, said)
+
+
 def test_a_refused_command_is_recorded_as_refused(lab):
     def events(kind):
         return [e for e in lab.witness.ctl_json("history", SERVICE).get("events", []) if e["kind"] == kind]
