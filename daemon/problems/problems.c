@@ -100,6 +100,17 @@ bool problem_is(const json_t *problem, enum problem_code code)
         return is_word(problem, "code", codes[code].name);
 }
 
+bool problems_lack_only_proof(const json_t *list)
+{
+        const json_t *p;
+        size_t i;
+
+        json_array_foreach(list, i, p)
+                if (!problem_is(p, PROBLEM_EVIDENCE_UNPROVED))
+                        return false;
+        return json_array_size(list) > 0;
+}
+
 enum problem_severity problem_severity(const json_t *problem)
 {
         for (enum problem_severity s = 0; s < PROBLEM_SEVERITIES; s++)

@@ -114,6 +114,9 @@ bool problem_is_planned(const json_t *problem);
 /* A severity of a later version counts as a warning. */
 enum problem_severity problem_severity(const json_t *problem);
 
+/* Whether the verdict is "No fault is known": @list has evidence_unproved, and nothing else. */
+bool problems_lack_only_proof(const json_t *list);
+
 /* The first problem in @list that keeps the member from judging @service, or NULL. */
 const json_t *problems_blinding(const json_t *list, const json_t *service);
 

@@ -320,17 +320,6 @@ static void print_evidence(const struct ctl *c, const json_t *status, const json
         json_decref(evidence);
 }
 
-static bool lacks_only_proof(const json_t *problems)
-{
-        const json_t *p;
-        size_t i;
-
-        json_array_foreach(problems, i, p)
-                if (!problem_is(p, PROBLEM_EVIDENCE_UNPROVED))
-                        return false;
-        return true;
-}
-
 static void print_status(const struct ctl *c, const json_t *status, const json_t *problems)
 {
         const json_t *service;
@@ -355,7 +344,7 @@ static void print_status(const struct ctl *c, const json_t *status, const json_t
         if (json_array_size(problems) == 0) {
                 ctl_print_colored(c, stdout, CTL_GREEN, "All is well.");
                 putchar('\n');
-        } else if (lacks_only_proof(problems)) {
+        } else if (problems_lack_only_proof(problems)) {
                 puts("No fault is known.");
         }
 }

@@ -33,6 +33,8 @@ static void draw_counts(const json_t *problems, struct sheet *s)
                 counts[problem_severity(problem)]++;
         if (json_array_size(problems) == 0)
                 sheet_put(s, CTL_GREEN, "All is well.");
+        else if (problems_lack_only_proof(problems))
+                sheet_put(s, CTL_PLAIN, "No fault is known.  ");
         for (i = PROBLEM_SEVERITIES; i-- > 0;)
                 if (counts[i] > 0)
                         sheet_put(s, severity_colors[i], "%zu %s%s  ", counts[i],

@@ -47,6 +47,7 @@ function judged({ problems, services, members }) {
   const level = worstOf(problems);
   const scope = `${count(services.length, "service")} on ${count(members.length, "member")}`;
   if (level === "ok") return { level, title: "All is well", text: scope };
+  if (problems.every(p => p.code === "evidence_unproved")) return { level, title: "No fault is known", text: scope };
   const counts = SEVERITIES
     .map(severity => [problems.filter(p => severityOf(p) === severity).length, severity])
     .filter(([n]) => n > 0)
