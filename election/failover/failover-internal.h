@@ -19,7 +19,7 @@ enum {
 #define FAILOVER_REJOIN_LIMIT (600 * USEC_PER_SEC) /* a rewind, or a copy of a small database */
 /* before a restart: nobody misses anything meanwhile */
 #define FAILOVER_CHECKPOINT_LIMIT (3600 * USEC_PER_SEC)
-#define FAILOVER_CLONE_LIMIT (24 * 3600 * USEC_PER_SEC)
+#define FAILOVER_CLONE_LIMIT (USEC_PER_SEC * 3600 * 24)
 #define FAILOVER_SWITCH_LIMIT (10 * USEC_PER_SEC) /* until the target has everything */
 #define FAILOVER_ORDER_PATIENCE (2 * USEC_PER_SEC) /* with a target that is rejoining */
 #define FAILOVER_TARGET_GRACE (500 * USEC_PER_MSEC) /* for what the target still has on its way */

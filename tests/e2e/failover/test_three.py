@@ -86,7 +86,8 @@ def test_a_delayed_standby_is_not_promoted_though_it_has_more(lab):
     first, other, late = lab.wait_whole()
     with open(other.conf, encoding="ascii") as file:
         conf = file.read()
-    for text, is_excluded in ((conf.replace("  max_loss", "  may_be_promoted = false\n  max_loss"), True), (conf, False)):
+    excluding = conf.replace("  max_loss", "  may_be_promoted = false\n  max_loss")
+    for text, is_excluded in ((excluding, True), (conf, False)):
         with open(other.conf, "w", encoding="ascii") as file:
             file.write(text)
         other.ctl("reload")
