@@ -14,6 +14,8 @@ static const struct dialect dialects[] = {
         {
                 .name = "MariaDB",
                 .oldest = 100501,
+                .newest_tested = 110899,
+                .password_max = 96,
 
                 .state_sql = "SELECT @@global.read_only, @@global.gtid_binlog_state, @@global.log_bin_index, version()",
                 .written_sql = "SELECT @@global.gtid_binlog_state",
@@ -100,6 +102,8 @@ static const struct dialect dialects[] = {
         {
                 .name = "MySQL",
                 .oldest = 80026,
+                .newest_tested = 90799,
+                .password_max = 32,
 
                 .state_sql = "SELECT @@global.read_only, @@global.gtid_executed, @@global.log_bin_index, version()",
                 .written_sql = "SELECT @@global.gtid_executed",
@@ -121,7 +125,7 @@ static const struct dialect dialects[] = {
                 .received = "Retrieved_Gtid_Set",
                 .receiver_error = "Last_IO_Error",
                 .applier_error = "Last_SQL_Error",
-                .purged = { "the source purged required binary logs", "the replica has more GTIDs than the source has" },
+                .purged = { "purged required binary logs", "has more GTIDs than the" },
                 .applier_state = "Replica_SQL_Running_State",
                 .all_applied = "Replica has read all relay log",
                 .relay_file = "Relay_Log_File",

@@ -9,11 +9,19 @@
 #define EXAMPLES "/usr/share/doc/failoverd/examples/" /* of option files */
 #define DIALECTS "failoverd supports MariaDB 10.5 or later and MySQL 8.0.26 or later"
 
+#define SQL_MODE "sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION'"
+
 /*
- * The first statement of each connection. With the server's defaults, a write could stay
- * uncommitted, a kept connection could read one snapshot for ever, and a COMMIT could disconnect.
+ * The first statement of each connection, so that no default of the server changes what the others
+ * mean, cuts their answers short, or ends a connection that is idle during a clone. MariaDB skips
+ * comments that are for MySQL 8.
  */
-#define SESSION_SETUP "SET SESSION autocommit = ON, completion_type = 'NO_CHAIN'"
+#define SESSION_SETUP                                                                              \
+        "SET NAMES utf8mb4, SESSION " SQL_MODE ", autocommit = ON, completion_type = 'NO_CHAIN',"  \
+        " wait_timeout = 2147483, lc_messages = 'en_US', time_zone = '+00:00',"                    \
+        " sql_safe_updates = OFF, sql_select_limit = 18446744073709551615,"                        \
+        " max_join_size = 18446744073709551615, group_concat_max_len = 1048576"                    \
+        " /*M! , max_statement_time = 0, old_passwords = OFF */ /*!80000 , max_execution_time = 0 */"
 
 /* The columns of state_sql. */
 enum state_column {
@@ -46,7 +54,8 @@ enum {
 
 struct dialect {
         const char *name;
-        unsigned oldest; /* version, as a number */
+        unsigned oldest, newest_tested; /* versions, as numbers */
+        size_t password_max; /* bytes that a replica accepts */
 
         /* Questions. */
         const char *state_sql;

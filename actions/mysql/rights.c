@@ -95,6 +95,7 @@ static const char *const mysql_preparation[] = {
 const struct rights rights_mariadb = {
         .client = "mariadb",
         .by_socket = "VIA unix_socket",
+        .password_options = "PASSWORD EXPIRE NEVER",
         .agent = mariadb_agent,
         .scheduler = "SUPER",
         .members = mariadb_members,
@@ -106,6 +107,8 @@ const struct rights rights_mysql = {
         .client = "mysql",
         .preparation = mysql_preparation,
         .by_socket = "WITH auth_socket",
+        .password_options =
+                "PASSWORD EXPIRE NEVER PASSWORD HISTORY 0 PASSWORD REUSE INTERVAL 0 DAY",
         .agent = mysql_agent,
         .members = mysql_members,
         .monitor = mysql_monitor,

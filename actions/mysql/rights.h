@@ -15,6 +15,7 @@ struct rights {
         const char *const *preparation; /* statements before the accounts; or NULL */
         /* how an account is that a user of the operating system has, and nobody else */
         const char *by_socket;
+        const char *password_options; /* exempt an account from expiry and from rules on reuse */
         const struct right *agent; /* of the user who owns the server, through its socket */
         /* what the agent needs besides to run events on the master; NULL: nothing */
         const char *scheduler;

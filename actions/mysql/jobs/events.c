@@ -24,10 +24,13 @@ enum column {
         " replace(event_name, '`', '``'), '` %s'), sql_mode, character_set_client, collation_connection, time_zone"     \
         " FROM information_schema.events e WHERE status LIKE '%s' AND (%s)"
 
+/* Our table has the server's default collation, which may not mix with that of information_schema. */
+#define EXACT(column) "convert(" column " USING utf8mb4) COLLATE utf8mb4_bin"
+
 /* Those that ran on the last master. */
 #define NOTED                                                                                      \
         "EXISTS (SELECT * FROM " TABLE_EVENTS                                                      \
-        " n WHERE n.db = e.event_schema AND n.name = e.event_name)"
+        " n WHERE n.db = " EXACT("e.event_schema") " AND n.name = " EXACT("e.event_name") ")"
 
 static int set_session(struct work *w, MYSQL *m, MYSQL_ROW row)
 {
@@ -60,14 +63,18 @@ static int alter(struct work *w, MYSQL *m, const char *now, const char *which, c
                 r = set_session(w, m, row);
                 if (r == 0)
                         r = sql_run(w, m, "%s", row[COLUMN_STATEMENT]);
+                if (r == 0)
+                        r = sql_run(w, m, SESSION_SETUP);
         }
         return r;
 }
 
 /* What should stand in our table. */
-#define RUNNING                                                                                                  \
-        "(SELECT event_schema AS db, event_name AS name FROM information_schema.events WHERE status = 'ENABLED'" \
-        " UNION SELECT '', '' FROM DUAL WHERE @@global.event_scheduler = 'ON') running"
+#define RUNNING                                                                                    \
+        "(SELECT " EXACT("event_schema") " AS db, " EXACT(                                         \
+                "event_name") " AS name"                                                           \
+                              " FROM information_schema.events WHERE status = 'ENABLED'"           \
+                              " UNION SELECT '', '' FROM DUAL WHERE @@global.event_scheduler = 'ON') running"
 
 /* Rows that are right already are no transaction, so that this may be done often. */
 int events_note(struct work *w, MYSQL *m)

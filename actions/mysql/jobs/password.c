@@ -85,3 +85,15 @@ int password_read(struct work *w, char ret[static PASSWORD_SIZE])
         snprintf(ret, PASSWORD_SIZE, "%s", password);
         return 0;
 }
+
+int password_read_for(struct work *w, const struct dialect *d, char ret[static PASSWORD_SIZE])
+{
+        int r = password_read(w, ret);
+
+        if (r < 0 || strlen(ret) <= d->password_max)
+                return r;
+        return work_fail(
+                w,
+                "the password in %s has %zu bytes, but %s replicates with at most %zu: choose a shorter one",
+                w->settings->passfile, strlen(ret), d->name, d->password_max);
+}

@@ -1,10 +1,10 @@
 /* The password of the replication account. */
 #pragma once
 
-#include "actions/agent/work.h"
+#include "actions/mysql/dialect.h"
 
 enum {
-        PASSWORD_SIZE = 128, /* with the final NUL; a server takes no longer one for replication */
+        PASSWORD_SIZE = 128, /* with the final NUL */
 };
 
 /*
@@ -12,3 +12,6 @@ enum {
  * empty if there is no passfile. Returns 0, or fails the job.
  */
 int password_read(struct work *w, char ret[static PASSWORD_SIZE]);
+
+/* The same, and fails the job if a replica of @d would not accept it. */
+int password_read_for(struct work *w, const struct dialect *d, char ret[static PASSWORD_SIZE]);

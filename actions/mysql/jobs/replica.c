@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <mysqld_error.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -30,6 +31,8 @@ static void take(const struct dialect *d, MYSQL_RES *result, MYSQL_ROW row, stru
         ret->receives = strcmp(rows_text(result, row, d->receiver), "No") != 0;
         ret->applies = strcmp(rows_text(result, row, d->applier), "Yes") == 0;
         ret->is_connected = strcmp(rows_text(result, row, d->receiver), "Yes") == 0;
+        ret->is_denied = !ret->is_connected && strtoul(rows_text(result, row, "Last_IO_Errno"),
+                                                       NULL, 10) == ER_ACCESS_DENIED_ERROR;
         ret->is_delayed = strtoul(rows_text(result, row, "SQL_Delay"), NULL, 10) > 0;
         ret->filter = rows_find_filter(result, row);
         ret->port = (unsigned)strtoul(rows_text(result, row, d->port), NULL, 10);

@@ -12,6 +12,7 @@ struct replica {
         bool receives; /* or tries to */
         bool applies;
         bool is_connected;
+        bool is_denied; /* the source has refused the receiver's password */
         bool is_delayed; /* on purpose */
         const char *filter; /* by which it does not apply all that comes; or NULL */
         bool others_run; /* channels with a name, which are the administrator's */

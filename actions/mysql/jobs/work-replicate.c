@@ -14,6 +14,7 @@
 #include "system/clock.h"
 
 #define PATIENCE USEC_PER_SEC /* with clients of a standby that is to be the primary */
+#define LOGIN_LIMIT (5 * USEC_PER_SEC) /* a receiver tries each second */
 #define ADOPTION_LIMIT (10 * USEC_PER_SEC) /* of one try */
 
 /* One that was started anew, or stopped by an administrator, still has what it had received. */
@@ -196,9 +197,21 @@ static bool follows(const struct work *w, const struct replica *here)
 {
         const struct member *primary = &w->order.primary;
 
-        return here->has_source && here->receives && here->applies &&
+        return here->has_source && here->receives && here->applies && !here->is_denied &&
                strcmp(here->host, primary->address) == 0 && here->port == primary->port &&
                strcmp(here->user, w->settings->replication_user) == 0;
+}
+
+/* A receiver keeps the password that it was given. Its next try shows whether that is still good. */
+static int await_login(struct work *w, MYSQL *m, struct replica *ret)
+{
+        struct instant late = instant_after(clock_now(), LOGIN_LIMIT);
+        int r;
+
+        while ((r = replica_read(w, m, ret)) == 0 && follows(w, ret) && !ret->is_connected &&
+               !instant_reached(late, clock_now()) && work_wait(w))
+                ;
+        return r;
 }
 
 int work_follow(struct work *w)
@@ -224,7 +237,7 @@ int work_follow(struct work *w)
         if (r == 0)
                 r = identity_note(w, here, w->settings->data_dir);
         if (r == 0)
-                r = replica_read(w, here, &replica);
+                r = await_login(w, here, &replica);
         if (r < 0 || follows(w, &replica))
                 return r;
         apply_acknowledged(w, here);

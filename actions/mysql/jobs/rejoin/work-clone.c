@@ -12,6 +12,7 @@
 #include "actions/mysql/jobs/identity.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/jobs/options.h"
+#include "actions/mysql/jobs/password.h"
 #include "actions/mysql/jobs/position.h"
 #include "actions/mysql/jobs/rejoin/backup.h"
 #include "actions/mysql/jobs/rejoin/clone.h"
@@ -97,9 +98,12 @@ static int refuse_server(struct work *w, const struct place *p)
 static int check_programs(struct work *w, MYSQL *there)
 {
         unsigned theirs = dialect_version_number(mysql_get_server_info(there));
+        char password[PASSWORD_SIZE];
         struct options o;
         int r = options_read(w, &o);
 
+        if (r == 0)
+                r = password_read_for(w, o.dialect, password);
         if (r < 0)
                 return r;
         if (o.version / 100 != theirs / 100)

@@ -52,7 +52,8 @@ int accounts_let_into_mariadb(struct work *w, MYSQL *m, const char *account, con
         r = has_account(w, m, account, password, &is_there);
         if (r < 0 || is_there)
                 return r;
-        r = sql_run(w, m, "CREATE OR REPLACE USER %s IDENTIFIED BY %s", account, password);
+        r = sql_run(w, m, "CREATE OR REPLACE USER %s IDENTIFIED BY %s %s", account, password,
+                    rights_mariadb.password_options);
         return r < 0 ? r : grant(w, m, account);
 }
 
@@ -89,12 +90,13 @@ int accounts_let_into_mysql(struct work *w, MYSQL *m, const char *account, const
         r = sql_get(w, m, sql, is_there, sizeof(is_there));
         if (r < 0 || (strcmp(is_there, "1") == 0 && is_let_in(w)))
                 return r;
-        r = sql_run(w, m, "CREATE USER IF NOT EXISTS %s ACCOUNT LOCK", account);
+        r = sql_run(w, m, "CREATE USER IF NOT EXISTS %s IDENTIFIED BY %s %s ACCOUNT LOCK", account,
+                    password, rights_mysql.password_options);
         if (r == 0)
                 r = grant(w, m, account);
         return r < 0 ? r
-                     : sql_run(w, m, "ALTER USER %s IDENTIFIED BY %s ACCOUNT UNLOCK", account,
-                               password);
+                     : sql_run(w, m, "ALTER USER %s IDENTIFIED BY %s %s ACCOUNT UNLOCK", account,
+                               password, rights_mysql.password_options);
 }
 
 /* --- All */
@@ -140,7 +142,7 @@ int accounts_make(struct work *w, MYSQL *m)
         bool may = false;
         int r;
 
-        r = password_read(w, password);
+        r = password_read_for(w, sql_dialect(m), password);
         if (r == 0)
                 r = may_make(w, m, &may);
         if (r < 0)

@@ -55,13 +55,13 @@ static void state_account(const char *account, const char *identified)
         state("ALTER USER %s IDENTIFIED %s ACCOUNT UNLOCK;", account, identified);
 }
 
-static int quote_password(struct work *w, char ret[static QUOTED_SIZE])
+static int quote_password(struct work *w, const struct dialect *d, char ret[static QUOTED_SIZE])
 {
         char password[PASSWORD_SIZE];
         _cleanup_(sql_closep) MYSQL *m = mysql_init(NULL); /* goes nowhere */
         int r;
 
-        r = m ? password_read(w, password) : work_fail(w, "out of memory");
+        r = m ? password_read_for(w, d, password) : work_fail(w, "out of memory");
         if (r == 0)
                 sql_quote(m, password, ret, QUOTED_SIZE);
         return r;
@@ -69,7 +69,7 @@ static int quote_password(struct work *w, char ret[static QUOTED_SIZE])
 
 int work_grants(struct work *w)
 {
-        char quoted[QUOTED_SIZE], identified[QUOTED_SIZE + 4], account[ACCOUNT_SIZE];
+        char quoted[QUOTED_SIZE], identified[QUOTED_SIZE + 100], account[ACCOUNT_SIZE];
         const struct settings *s = w->settings;
         const struct rights *rights;
         struct options o;
@@ -77,10 +77,11 @@ int work_grants(struct work *w)
 
         r = options_read(w, &o);
         if (r == 0)
-                r = quote_password(w, quoted);
+                r = quote_password(w, o.dialect, quoted);
         if (r < 0)
                 return r;
         rights = o.dialect->rights;
+        state("SET SESSION " SQL_MODE ";"); /* how quotes and backslashes are read */
         for (size_t i = 0; rights->preparation && rights->preparation[i]; i++)
                 state("%s;", rights->preparation[i]);
         for (size_t i = 0; tables_sql[i]; i++)
@@ -92,7 +93,7 @@ int work_grants(struct work *w)
                 state_rights(account, rights->flashback, o.version);
         if (o.runs_events && rights->scheduler)
                 state("GRANT %s ON *.* TO %s;", rights->scheduler, account);
-        snprintf(identified, sizeof(identified), "BY %s", quoted);
+        snprintf(identified, sizeof(identified), "BY %s %s", quoted, rights->password_options);
         for (size_t i = 0; i < s->n_members; i++) {
                 snprintf(account, sizeof(account), "'%s'@'%s'", s->replication_user,
                          s->members[i].address);

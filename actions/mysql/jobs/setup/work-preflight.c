@@ -67,12 +67,12 @@ static void look_at_units(void)
                 advice_find(VERDICT_OK, NULL, "no systemd unit starts the server");
 }
 
-static void look_at_password(struct work *w)
+static void look_at_password(struct work *w, const struct dialect *d)
 {
         const char *path = w->settings->passfile;
         char password[PASSWORD_SIZE];
 
-        if (password_read(w, password) < 0)
+        if (password_read_for(w, d, password) < 0)
                 advice_find_failure(w, VERDICT_MISSING, NULL);
         else if (path[0] == '\0')
                 advice_find(
@@ -139,6 +139,11 @@ static void look_at_options(struct work *w, const struct dialect *d, struct opti
                         VERDICT_MISSING, NULL,
                         "a clone restores only the data directory: remove %s from the server's option files",
                         ret->elsewhere);
+        if (ret->version > d->newest_tested)
+                advice_find(VERDICT_WARNING, NULL,
+                            "%s %u.%u is untested: failoverd is tested up to %u.%u", d->name,
+                            ret->version / 10000, ret->version / 100 % 100,
+                            d->newest_tested / 10000, d->newest_tested / 100 % 100);
         look_at_listen(w, ret);
         look_at_filters(w);
 }
@@ -245,7 +250,7 @@ int work_preflight(struct work *w)
         look_at_options(w, d, &o);
         advice_look_at_data_dir(w);
         advice_look_at_room(w);
-        look_at_password(w);
+        look_at_password(w, d);
         if (d->copy_programs[0])
                 look_at_copy_port(w);
         runs = look_at_server(w, d, o.runs_events);
