@@ -4,6 +4,9 @@
 #include <errno.h>
 #include <string.h>
 
+#include "election/base/cleanup.h"
+#include "election/base/memory.h"
+
 #define IGNORED_IDS "Replicate_Ignore_Server_Ids"
 
 const char *rows_text(MYSQL_RES *result, MYSQL_ROW row, const char *name)
@@ -70,14 +73,65 @@ const char *rows_receiver_cause(const char *error)
         return cause && strstr(error, "connecting to ") ? cause + strlen(label) : error;
 }
 
+static void add_set(struct gtid_set *set, const struct gtid_set *more)
+{
+        for (struct gtid_cursor c = gtid_begin(more); gtid_next(&c);)
+                gtid_add(set, more->kind, &c.range);
+        set->partial |= more->partial;
+        set->n_left_out += more->n_left_out;
+}
+
 void rows_add_gtids(struct gtid_set *set, const char *text)
 {
         char why[GTID_ERROR_SIZE];
-        struct gtid_cursor c;
         struct gtid_set more;
 
-        if (gtid_parse(text, &more, why) < 0)
-                return;
-        for (c = gtid_begin(&more); gtid_next(&c);)
-                gtid_add(set, more.kind, &c.range);
+        if (gtid_parse(text, &more, why) == 0)
+                add_set(set, &more);
+}
+
+static bool is_mysql(const char *gtids)
+{
+        return strchr(gtids, ':');
+}
+
+/* Reads @text up to the first of @ends. */
+static int parse_until(const char *text, const char *ends, struct gtid_set *ret)
+{
+        _cleanup_(freep) char *part = must_copy(text, strcspn(text, ends));
+        char why[GTID_ERROR_SIZE];
+
+        return gtid_parse(part, ret, why);
+}
+
+/* MySQL names each UUID once, so its sets are taken one UUID at a time. */
+int rows_subtract_gtids(const char *a, const char *b, struct gtid_set *ret, uint64_t *ret_n)
+{
+        const char *ends = is_mysql(a) ? "," : "";
+        struct gtid_set all = { 0 }, own, theirs, rest;
+        uint64_t n = 0;
+
+        for (; *(a += strspn(a, ", \n")) != '\0'; a += strcspn(a, ends)) {
+                const char *same = *ends ? memmem(b, strlen(b), a, strcspn(a, ":")) : b;
+
+                if (parse_until(a, ends, &own) < 0 ||
+                    parse_until(same ? same : "", ends, &theirs) < 0)
+                        return -EINVAL;
+                n += gtid_subtract(&own, &theirs, &rest);
+                add_set(&all, &rest);
+        }
+        *ret = all;
+        *ret_n = n;
+        return 0;
+}
+
+void rows_add_received(struct gtid_set *set, const char *written, const char *received)
+{
+        struct gtid_set more;
+        uint64_t n;
+
+        if (!is_mysql(received))
+                rows_add_gtids(set, received);
+        else if (rows_subtract_gtids(received, written, &more, &n) == 0)
+                add_set(set, &more);
 }

@@ -26,3 +26,12 @@ const char *rows_receiver_cause(const char *error);
 
 /* Adds what a server prints as "0-1-5,1-2-7"; nothing if it is not that. */
 void rows_add_gtids(struct gtid_set *set, const char *text);
+
+/*
+ * Which transactions of @a are not in @b. Both are as a server prints them, and may have more UUIDs
+ * than fit into a set. Returns 0, or -EINVAL.
+ */
+int rows_subtract_gtids(const char *a, const char *b, struct gtid_set *ret, uint64_t *ret_n);
+
+/* Adds @received to @set, which was read from @written, so that no transaction counts twice. */
+void rows_add_received(struct gtid_set *set, const char *written, const char *received);

@@ -10,6 +10,7 @@
 
 #include "actions/mysql/server.h"
 #include "actions/mysql/tables.h"
+#include "election/base/memory.h"
 
 #define CONNECT_RETRY (10 * USEC_PER_MSEC)
 
@@ -207,7 +208,6 @@ static void take_source(struct view *v, const struct dialect *d, MYSQL_RES *resu
         v->is_receiver_on = strcmp(receiver, "No") != 0;
         v->applies = strcmp(rows_text(result, row, d->applier), "Yes") == 0;
         v->delay = strtoul(rows_text(result, row, "SQL_Delay"), NULL, 10) * USEC_PER_SEC;
-        rows_add_gtids(&v->gtids, rows_text(result, row, d->received));
         snprintf(v->receiver_error, sizeof(v->receiver_error), "%s",
                  rows_receiver_cause(rows_text(result, row, d->receiver_error)));
         v->has_more = d->keep_received && !v->is_receiver_on &&
@@ -233,9 +233,13 @@ static void on_sources(MYSQL_RES *result, int error, const char *why, void *user
                 finish(a, error, why);
                 return;
         }
-        while (result && (row = mysql_fetch_row(result)))
-                if (*rows_text(result, row, d->channel) == '\0')
-                        take_source(v, d, result, row);
+        while (result && (row = mysql_fetch_row(result))) {
+                if (*rows_text(result, row, d->channel) != '\0')
+                        continue;
+                take_source(v, d, result, row);
+                rows_add_received(&v->gtids, a->server->pulse.written,
+                                  rows_text(result, row, d->received));
+        }
         if (a->server->view.known && !a->server->view.has_more)
                 v->has_more = false;
         v->lsn = gtid_count(&v->gtids);
@@ -254,6 +258,7 @@ static void on_state(MYSQL_RES *result, int error, const char *why, void *userda
                                 : NULL;
         const char *read_only = row && row[STATE_IS_READ_ONLY] ? row[STATE_IS_READ_ONLY] : "";
         int r = rows_parse_read_only(read_only);
+        const char *written;
         char text[TEXT_SIZE];
 
         if (!row) {
@@ -266,7 +271,10 @@ static void on_state(MYSQL_RES *result, int error, const char *why, void *userda
                 return;
         }
         v->is_read_only = r > 0;
-        rows_add_gtids(&v->gtids, row[STATE_WRITTEN] ? row[STATE_WRITTEN] : "");
+        written = row[STATE_WRITTEN] ? row[STATE_WRITTEN] : "";
+        free(a->server->pulse.written);
+        a->server->pulse.written = must_copy(written, strlen(written));
+        rows_add_gtids(&v->gtids, written);
         snprintf(v->log_index, sizeof(v->log_index), "%s",
                  row[STATE_LOG_INDEX] ? row[STATE_LOG_INDEX] : "");
         v->version = dialect_version_number(row[STATE_VERSION] ? row[STATE_VERSION] : "");
@@ -364,6 +372,7 @@ void view_forget(struct agent *a)
 {
         session_reset(a->server->watching);
         a->server->view = (struct view){ 0 };
+        free(a->server->pulse.written);
         a->server->pulse = (struct pulse){ .retry = a->server->pulse.retry };
 }
 
@@ -383,6 +392,7 @@ int view_init(struct agent *a)
 void view_done(struct agent *a)
 {
         session_free(a->server->watching);
+        free(a->server->pulse.written);
         if (a->server->pulse.retry)
                 event_free(a->server->pulse.retry);
 }

@@ -47,6 +47,7 @@ struct view {
 struct pulse {
         struct event *retry; /* the next try to connect to a server that starts */
         struct view next; /* the answers so far of the look under way */
+        char *written; /* the GTIDs among them, as the server prints them; or NULL */
         struct heartbeat heartbeat;
         struct replay replay;
         char excuse[TEXT_SIZE]; /* what is wrong with a master that counts as well all the same */

@@ -160,6 +160,15 @@ static void copy_from(const struct gtid_set *all, uint64_t last_min, struct writ
                         encode_range(w, &c.range);
 }
 
+static uint64_t count_mysql(const struct gtid_set *s)
+{
+        uint64_t n = 0;
+
+        for (struct gtid_cursor c = gtid_begin(s); s->kind != GTID_MARIADB && gtid_next(&c);)
+                n += c.range.last - c.range.first + 1;
+        return n;
+}
+
 /* Leaves out the ranges with the lowest numbers, until the rest has at most @max bytes. */
 static void shorten(struct writer *w, size_t max)
 {
@@ -176,6 +185,7 @@ static void shorten(struct writer *w, size_t max)
                         low = middle + 1;
         }
         copy_from(&all, high, w);
+        w->set->n_left_out = all.n_left_out + count_mysql(&all) - count_mysql(w->set);
 }
 
 static void flush(struct writer *w)
@@ -214,6 +224,7 @@ void gtid_add(struct gtid_set *s, enum gtid_kind kind, const struct gtid_range *
         struct writer w = writer_of(s, kind, before.partial);
         bool added = false;
 
+        s->n_left_out = before.n_left_out;
         for (struct gtid_cursor c = gtid_begin(&before); gtid_next(&c);) {
                 if (!added && comes_before(r, &c.range)) {
                         put_range(&w, r);
@@ -383,7 +394,7 @@ bool gtid_knows(const struct gtid_set *s, const struct gtid_range *r)
 
 uint64_t gtid_count(const struct gtid_set *s)
 {
-        return gtid_subtract(s, &(struct gtid_set){ 0 }, NULL);
+        return gtid_subtract(s, &(struct gtid_set){ 0 }, NULL) + s->n_left_out;
 }
 
 enum { PARTIAL = 0x80 }; /* in the first byte, beside the kind */

@@ -48,6 +48,7 @@ struct gtid_range {
 struct gtid_set {
         enum gtid_kind kind;
         bool partial; /* what is not in it may be there all the same */
+        uint64_t n_left_out; /* of MySQL's transactions, for want of room; not sent or printed */
         size_t n;
         /* ranges in their order; see gtid_next() */
         uint8_t bytes[GTID_SET_BYTES_MAX + GTID_RANGE_BYTES_MAX];
@@ -77,7 +78,10 @@ uint64_t gtid_subtract(const struct gtid_set *a, const struct gtid_set *b, struc
 /* Whether @s names the last transaction of @r, or a later one of the same source. */
 bool gtid_knows(const struct gtid_set *s, const struct gtid_range *r);
 
-/* How many transactions it has: on MariaDB the sum of the highest number of each domain. */
+/*
+ * How many transactions it has: on MariaDB the sum of the highest number of each domain. On MySQL
+ * those that were left out count too, which is exact if none was added twice.
+ */
 uint64_t gtid_count(const struct gtid_set *s);
 
 /*

@@ -197,7 +197,7 @@ int lost_find(const struct log_place *log, const struct gtid_set *theirs, struct
         return r;
 }
 
-/* Whether some of @lost is in the files before @f. */
+/* Whether some of @lost may be in the files before @f. */
 static bool goes_back(const struct file *f, const struct gtid_set *lost)
 {
         struct gtid_set before = { 0 };
@@ -212,7 +212,7 @@ static bool goes_back(const struct file *f, const struct gtid_set *lost)
                         if (gtid_compare_sources(&i.range, &k.range) == 0 &&
                             k.range.first <= i.range.last && i.range.first <= k.range.last)
                                 return true;
-        return false;
+        return before.partial;
 }
 
 static int take_runs(const struct file *f, const struct gtid_set *lost,

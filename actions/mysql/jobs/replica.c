@@ -182,15 +182,32 @@ int replica_end_delay(struct work *w, MYSQL *m)
 
 int replica_get_written(struct work *w, MYSQL *m, const char *whom, struct gtid_set *ret)
 {
-        char text[GTID_TEXT_SIZE], why[GTID_ERROR_SIZE];
+        _cleanup_(freep) char *text = NULL;
+        char why[GTID_ERROR_SIZE];
         int r;
 
-        r = sql_get(w, m, sql_dialect(m)->written_sql, text, sizeof(text));
+        r = sql_get_whole(w, m, &text, "%s", sql_dialect(m)->written_sql);
         if (r < 0)
                 return r;
         return gtid_parse(text, ret, why) < 0
                        ? work_fail(w, "cannot read the GTIDs of %s: %s", whom, why)
                        : 0;
+}
+
+/* Ours first: what the primary writes meanwhile is no difference. */
+int replica_get_surplus(struct work *w, MYSQL *here, MYSQL *there, struct gtid_set *ret,
+                        uint64_t *ret_n)
+{
+        _cleanup_(freep) char *own = NULL;
+        _cleanup_(freep) char *theirs = NULL;
+        int r = sql_get_whole(w, here, &own, "%s", sql_dialect(here)->written_sql);
+
+        if (r == 0)
+                r = sql_get_whole(w, there, &theirs, "%s", sql_dialect(there)->written_sql);
+        if (r == 0 && rows_subtract_gtids(own, theirs, ret, ret_n) < 0)
+                return work_fail(w, "cannot compare the GTIDs with those of %s",
+                                 w->order.primary.name);
+        return r;
 }
 
 int replica_get_system_id(struct work *w, MYSQL *m, char ret[static NAME_SIZE])

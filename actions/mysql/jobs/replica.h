@@ -7,6 +7,8 @@
 #include "actions/mysql/jobs/sql.h"
 #include "election/base/gtid.h"
 
+enum { REPLICA_RECEIVED_SIZE = 64 * GTID_RANGES_MAX };
+
 struct replica {
         bool has_source;
         bool receives; /* or tries to */
@@ -20,7 +22,7 @@ struct replica {
         unsigned port;
         char user[NAME_SIZE];
         /* the last of each domain; empty: not known since the server's start */
-        char received[GTID_TEXT_SIZE];
+        char received[REPLICA_RECEIVED_SIZE];
         bool is_all_applied; /* while it applies: it has read all that is here */
         struct relay_place relay; /* of the applier */
         char source_file[TEXT_SIZE]; /* the receiver has all of its source's log up to */
@@ -51,6 +53,10 @@ int replica_keep_received(struct work *w, MYSQL *m, const struct replica *here);
 
 /* All transactions of the binary log of @whom, for messages. */
 int replica_get_written(struct work *w, MYSQL *m, const char *whom, struct gtid_set *ret);
+
+/* The transactions that the server @here has and the primary @there lacks, however long their history. */
+int replica_get_surplus(struct work *w, MYSQL *here, MYSQL *there, struct gtid_set *ret,
+                        uint64_t *ret_n);
 
 /* Which service the data belong to; empty if failoverd has never been told. */
 int replica_get_system_id(struct work *w, MYSQL *m, char ret[static NAME_SIZE]);

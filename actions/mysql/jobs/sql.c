@@ -12,13 +12,13 @@
 #include "actions/mysql/own-settings.h"
 #include "actions/mysql/rows.h"
 #include "election/base/cleanup.h"
+#include "election/base/memory.h"
 
 enum {
         CONNECT_SECONDS = 5,
         /* A failure counts at the second try, and must show within 15 s. */
         PROBE_CONNECT_SECONDS = 3,
         ANSWER_SECONDS = 10, /* of another machine, which may have vanished */
-        STATEMENT_SIZE = 8192,
 };
 
 /* Seconds. */
@@ -134,19 +134,45 @@ int sql_query(struct work *w, MYSQL *m, const char *sql, MYSQL_RES **ret)
         return 0;
 }
 
+__attribute__((format(printf, 4, 0))) static int query_formatted(struct work *w, MYSQL *m,
+                                                                 MYSQL_RES **ret,
+                                                                 const char *format, va_list args)
+{
+        _cleanup_(freep) char *sql = NULL;
+
+        if (vasprintf(&sql, format, args) < 0)
+                memory_end(0);
+        return sql_query(w, m, sql, ret);
+}
+
 int sql_run(struct work *w, MYSQL *m, const char *format, ...)
 {
         _cleanup_(sql_freep) MYSQL_RES *result = NULL;
-        char sql[STATEMENT_SIZE];
         va_list args;
-        int n;
+        int r;
 
         va_start(args, format);
-        n = vsnprintf(sql, sizeof(sql), format, args);
+        r = query_formatted(w, m, &result, format, args);
         va_end(args);
-        if (n < 0 || (size_t)n >= sizeof(sql))
-                return work_fail(w, "a statement is too long");
-        return sql_query(w, m, sql, &result);
+        return r;
+}
+
+int sql_get_whole(struct work *w, MYSQL *m, char **value, const char *format, ...)
+{
+        _cleanup_(sql_freep) MYSQL_RES *result = NULL;
+        const char *text;
+        MYSQL_ROW row;
+        va_list args;
+        int r;
+
+        va_start(args, format);
+        r = query_formatted(w, m, &result, format, args);
+        va_end(args);
+        row = result ? mysql_fetch_row(result) : NULL;
+        text = row && row[0] ? row[0] : "";
+        free(*value);
+        *value = must_copy(text, strlen(text));
+        return r;
 }
 
 int sql_open_for_us(struct work *w, MYSQL *m)

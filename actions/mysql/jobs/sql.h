@@ -50,6 +50,10 @@ int sql_open_for_us(struct work *w, MYSQL *m);
 /* The first column of the first row, or "" if there is none, into @ret of @size bytes. */
 int sql_get(struct work *w, MYSQL *m, const char *sql, char *ret, size_t size);
 
+/* The same without a limit. It replaces *@value, which is NULL or allocated; on failure by "". */
+int sql_get_whole(struct work *w, MYSQL *m, char **value, const char *format, ...)
+        __attribute__((format(printf, 4, 5)));
+
 /* Fails the job if the answer is unknown. */
 int sql_is_read_only(struct work *w, MYSQL *m, bool *ret);
 

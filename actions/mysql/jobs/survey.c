@@ -14,14 +14,17 @@
 
 int survey_server(struct work *w, MYSQL *m, struct survey_answer *ret)
 {
-        char origin[NAME_SIZE];
+        _cleanup_(freep) char *written = NULL;
+        char origin[NAME_SIZE], why[GTID_ERROR_SIZE];
         struct replica replica;
         int r;
 
         *ret = (struct survey_answer){ 0 };
         if (replica_read(w, m, &replica) < 0)
                 w->error[0] = '\0'; /* the rest takes no right */
-        r = replica_get_written(w, m, "a member", &ret->applied);
+        r = sql_get_whole(w, m, &written, "%s", sql_dialect(m)->written_sql);
+        if (r == 0 && gtid_parse(written, &ret->applied, why) < 0)
+                r = work_fail(w, "cannot read the GTIDs of a member: %s", why);
         if (r == 0)
                 r = replica_get_system_id(w, m, ret->system_id);
         if (r == 0)
@@ -33,7 +36,7 @@ int survey_server(struct work *w, MYSQL *m, struct survey_answer *ret)
         ret->receives = replica.is_connected;
         ret->applies = replica.applies && !replica.is_delayed;
         ret->received = ret->applied;
-        rows_add_gtids(&ret->received, replica.received);
+        rows_add_received(&ret->received, written, replica.received);
         rows_add_gtids(&ret->origin, origin);
         return 0;
 }
@@ -87,4 +90,11 @@ bool survey_is_origin(const struct survey_answer *server, const struct gtid_rang
         if (own.kind == GTID_MARIADB)
                 return gtid_server(range) == gtid_server(&own.range);
         return memcmp(range->source, own.range.source, sizeof(range->source)) == 0;
+}
+
+bool survey_has_reached(const struct gtid_set *standby, const struct gtid_set *master)
+{
+        if (standby->partial || master->partial)
+                return gtid_count(standby) >= gtid_count(master);
+        return gtid_contains(standby, master);
 }

@@ -27,3 +27,6 @@ size_t survey_members(struct work *w, const char *except, usec_t limit,
 
 /* Whether @server has written the transactions of @range itself, in whatever domain and under whatever tag. */
 bool survey_is_origin(const struct survey_answer *server, const struct gtid_range *range);
+
+/* Whether a standby has all of its master's set. If one of them is partial, their sizes decide. */
+bool survey_has_reached(const struct gtid_set *standby, const struct gtid_set *master);

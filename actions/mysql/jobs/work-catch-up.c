@@ -22,7 +22,7 @@ static int await_present(struct work *w, MYSQL *here, MYSQL *there)
 
         while (r == 0 && (r = survey_server(w, there, &target)) == 0) {
                 if (!target.applies || !target.receives ||
-                    gtid_subtract(&written, &target.applied, NULL) == 0)
+                    survey_has_reached(&target.applied, &written))
                         break;
                 if (instant_reached(tell_at, clock_now())) {
                         work_log("info",

@@ -117,7 +117,7 @@ static void await_received(struct work *w, MYSQL *there, const struct gtid_set *
         struct survey_answer target;
 
         while (survey_server(w, there, &target) == 0 && target.receives &&
-               gtid_subtract(written, &target.received, NULL) > 0 && work_wait(w))
+               !survey_has_reached(&target.received, written) && work_wait(w))
                 ;
 }
 

@@ -60,15 +60,13 @@ int work_unfreeze(struct work *w)
 
 static int is_applied(struct work *w, MYSQL *m, const struct replica *here, bool *ret)
 {
-        char sql[GTID_TEXT_SIZE + 64], reached[8] = "0";
+        _cleanup_(freep) char *answer = NULL;
         int r = 0;
 
-        if (here->received[0] != '\0') {
-                snprintf(sql, sizeof(sql), "SELECT %s('%s', 0.5)", sql_dialect(m)->wait,
-                         here->received);
-                r = sql_get(w, m, sql, reached, sizeof(reached));
-        }
-        *ret = here->is_all_applied && strcmp(reached, "0") == 0;
+        if (here->received[0] != '\0')
+                r = sql_get_whole(w, m, &answer, "SELECT %s('%s', 0.5)", sql_dialect(m)->wait,
+                                  here->received);
+        *ret = here->is_all_applied && (!answer || strcmp(answer, "0") == 0);
         return r;
 }
 
@@ -115,29 +113,25 @@ int work_apply(struct work *w)
 
 /* --- Following a primary */
 
-/* Ours first: what the primary writes meanwhile is no difference. */
 static int compare(struct work *w, MYSQL *here, MYSQL *there)
 {
         const char *primary = w->order.primary.name;
         char own_id[NAME_SIZE], their_id[NAME_SIZE], text[TEXT_SIZE / 2];
-        struct gtid_set own, theirs, surplus;
-        uint64_t n;
+        struct gtid_set surplus;
+        uint64_t n = 0;
         int r;
 
         r = replica_get_system_id(w, here, own_id);
         if (r == 0)
                 r = replica_get_system_id(w, there, their_id);
         if (r == 0)
-                r = replica_get_written(w, here, "the local server", &own);
-        if (r == 0)
-                r = replica_get_written(w, there, primary, &theirs);
+                r = replica_get_surplus(w, here, there, &surplus, &n);
         if (r < 0)
                 return r;
         if (strcmp(own_id, their_id) != 0) {
                 w->diverged = true;
                 return work_fail(w, "this server has a different database than %s", primary);
         }
-        n = gtid_subtract(&own, &theirs, &surplus);
         if (n == 0)
                 return 0;
         w->diverged = true;

@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <stdio.h>
 
 #include "actions/mysql/rows.h"
 
@@ -54,11 +55,49 @@ static void receiver_error_begins_with_its_cause(void **state)
         assert_string_equal(rows_receiver_cause("Got fatal error 1236"), "Got fatal error 1236");
 }
 
+enum { UUIDS = 500, HISTORY_SIZE = 64 * UUIDS };
+
+/* Each UUID has 100 transactions, but the first one, which a set leaves out first, has @n. */
+static void print_history(unsigned n, char ret[static HISTORY_SIZE])
+{
+        for (unsigned i = 0; i < UUIDS; i++)
+                ret += sprintf(ret, "%s%08x-0000-0000-0000-000000000000:1-%u", i > 0 ? ",\n" : "",
+                               i, i > 0 ? 100 : n);
+}
+
+static void long_histories_are_counted_and_subtracted_exactly(void **state)
+{
+        char less[HISTORY_SIZE], more[HISTORY_SIZE], text[GTID_TEXT_SIZE];
+        struct gtid_set set = { 0 }, surplus;
+        uint64_t n;
+
+        (void)state;
+        print_history(5, less);
+        print_history(7, more);
+        rows_add_gtids(&set, less);
+        assert_true(set.partial);
+        assert_int_equal(gtid_count(&set), 49905);
+        rows_add_received(&set, less, more);
+        assert_int_equal(gtid_count(&set), 49907);
+
+        assert_int_equal(rows_subtract_gtids(more, less, &surplus, &n), 0);
+        gtid_print(&surplus, text, sizeof(text));
+        assert_string_equal(text, "00000000-0000-0000-0000-000000000000:6-7");
+        assert_int_equal(rows_subtract_gtids(less, more, &surplus, &n), 0);
+        assert_int_equal(n, 0);
+        assert_int_equal(rows_subtract_gtids(less, "", &surplus, &n), 0);
+        assert_int_equal(n, 49905);
+        assert_int_equal(rows_subtract_gtids("0-1-5,0-2-9", "0-1-7", &surplus, &n), 0);
+        assert_int_equal(n, 4);
+        assert_int_equal(rows_subtract_gtids("none", "", &surplus, &n), -EINVAL);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(read_only_is_understood_as_a_number_and_as_a_name),
                 cmocka_unit_test(unknown_answer_is_not_read_only),
+                cmocka_unit_test(long_histories_are_counted_and_subtracted_exactly),
                 cmocka_unit_test(list_has_only_whole_words),
                 cmocka_unit_test(receiver_error_begins_with_its_cause),
         };

@@ -222,6 +222,21 @@ static bool lists_logs(const char *index)
         return stat(index, &st) == 0 && st.st_size > 0;
 }
 
+/* For a history with more UUIDs than a set can hold. */
+static int ask_server(struct evidence *e, MYSQL *there)
+{
+        _cleanup_(sql_closep) MYSQL *here = NULL;
+        int r;
+
+        if (sql_connect_here(e->work, &here) < 0) {
+                work_log("warning", "cannot identify the diverged transactions: %s",
+                         e->work->error);
+                return 0;
+        }
+        r = replica_get_surplus(e->work, here, there, &e->lost, &e->n);
+        return r < 0 || e->n == 0 ? r : save(e);
+}
+
 static int find_and_save(struct work *w)
 {
         _cleanup_(sql_closep) MYSQL *there = NULL;
@@ -252,7 +267,9 @@ static int find_and_save(struct work *w)
                 return work_fail_errno(
                         w, r,
                         "cannot identify the diverged transactions: the binary log cannot be read");
-        return e.n == 0 ? 0 : save(&e);
+        if (!theirs.partial && !e.lost.partial)
+                return e.n == 0 ? 0 : save(&e);
+        return ask_server(&e, there);
 }
 
 int work_evidence(struct work *w)
