@@ -66,7 +66,6 @@ static const struct dialect dialects[] = {
                 .without_password = ", master_ssl_verify_server_cert = 0",
                 .network_timeout = "slave_net_timeout",
 
-                .replica = "slave",
                 /* A receiver that stops first tries to take leave of its source, which may be dead. */
                 .keep_acknowledged = "SET GLOBAL sync_relay_log = 1, GLOBAL sync_relay_log_info = 1,"
                                      " GLOBAL rpl_semi_sync_slave_kill_conn_timeout = 1",
@@ -156,17 +155,14 @@ static const struct dialect dialects[] = {
                 .source_options = "source_auto_position = 1, source_retry_count = 0, get_source_public_key = 1",
                 .network_timeout = "replica_net_timeout",
 
-                .replica = "replica",
                 .has_semi_sync_plugins = true,
-                .standby_count = "rpl_semi_sync_source_wait_for_replica_count",
+                .counts_standbys = true,
                 .keep_acknowledged = "SET GLOBAL sync_relay_log = 1",
-                /* One statement, so that nothing can leave it off. */
-                .end_waits = "SET GLOBAL rpl_semi_sync_source_enabled = OFF, GLOBAL rpl_semi_sync_source_enabled = ON",
 
                 /* To recover a relay log is to throw it away, with what no other server may have. */
                 .start_args = { "--super-read-only=ON", "--skip-replica-start=ON", "--event-scheduler=OFF",
                                 "--relay-log-recovery=OFF",
-                                "--loose-rpl-semi-sync-source-enabled=OFF" },
+                                "--loose-rpl-semi-sync-source-enabled=OFF", "--loose-rpl-semi-sync-master-enabled=OFF" },
                 .validate = "--validate-config",
                 .needed = { { "super-read-only", "super_read_only = ON" },
                             { "log-bin", "log_bin" },

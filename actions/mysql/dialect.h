@@ -109,12 +109,10 @@ struct dialect {
         const char *without_password; /* more of them, for an account that has none; or NULL */
         const char *network_timeout;
 
-        /* Semi-synchronous replication. Its options are named by source and replica. */
-        const char *replica;
+        /* Semi-synchronous replication. */
         bool has_semi_sync_plugins;
-        const char *standby_count; /* the option for how many a commit waits for; NULL: one */
+        bool counts_standbys; /* a commit can wait for more than one */
         const char *keep_acknowledged; /* a statement: what a standby acknowledges is on its disk */
-        const char *end_waits; /* lets the commits through that wait now; NULL: KILL QUERY does */
 
         /* The program, and its option files. */
         const char *start_args[START_ARGS_MAX]; /* closed, and following nobody */

@@ -3,6 +3,8 @@
 
 #include "actions/mysql/jobs/sql.h"
 
+enum semi_sync_side { SEMI_SYNC_SOURCE, SEMI_SYNC_REPLICA };
+
 /*
  * No commit here waits any more: neither those that a standby applies, which nobody replicates from, nor the first one of
  * a new master.
@@ -22,8 +24,11 @@ int semi_sync_enforce(struct work *w, MYSQL *m);
 int semi_sync_acknowledge(struct work *w, MYSQL *m);
 
 /* The number in Rpl_semi_sync_@side_@name of SHOW STATUS; ON is 1, and one that is not there 0. */
-int semi_sync_get_status(struct work *w, MYSQL *m, const char *side, const char *name,
+int semi_sync_get_status(struct work *w, MYSQL *m, enum semi_sync_side side, const char *name,
                          unsigned long *ret);
+
+/* Lets the commits through that wait now; later ones wait again. Only for MySQL's plugins. */
+int semi_sync_release(struct work *w, MYSQL *m);
 
 /* Whether commits wait, and no acknowledgement comes within a moment. */
 bool semi_sync_is_stuck(struct work *w, MYSQL *m);

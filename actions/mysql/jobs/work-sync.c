@@ -52,17 +52,16 @@ static int find_escape(struct work *w, MYSQL *m, bool was_off)
         char sql[TEXT_SIZE], n_members[16] = "0", *escape = w->sync_found.escape;
         bool is_recent = was_off_lately(w, was_off);
         unsigned long n_before, n_after = 0;
-        const char *source = sql_dialect(m)->source;
         int r;
 
         snprintf(sql, sizeof(sql),
                  "SELECT count(*) FROM information_schema.processlist WHERE user = '%s'",
                  w->settings->replication_user);
-        r = semi_sync_get_status(w, m, source, "clients", &n_before);
+        r = semi_sync_get_status(w, m, SEMI_SYNC_SOURCE, "clients", &n_before);
         if (r == 0)
                 r = sql_get(w, m, sql, n_members, sizeof(n_members));
         if (r == 0)
-                r = semi_sync_get_status(w, m, source, "clients", &n_after);
+                r = semi_sync_get_status(w, m, SEMI_SYNC_SOURCE, "clients", &n_after);
         if (r == 0)
                 r = check_durability(w, m);
         if (r < 0 || escape[0] != '\0')
@@ -86,7 +85,7 @@ static int synchronize_master(struct work *w, MYSQL *m, bool has_waited)
         unsigned long is_on;
         int r;
 
-        r = semi_sync_get_status(w, m, d->source, "status", &is_on);
+        r = semi_sync_get_status(w, m, SEMI_SYNC_SOURCE, "status", &is_on);
         if (r == 0)
                 r = semi_sync_enforce(w, m);
         if (r == 0)
@@ -96,7 +95,7 @@ static int synchronize_master(struct work *w, MYSQL *m, bool has_waited)
         w->sync_found.lsn = gtid_count(&written);
         if (w->sync->number == 0)
                 return 0;
-        w->sync_found.number = d->standby_count ? w->sync->number : 1;
+        w->sync_found.number = d->counts_standbys ? w->sync->number : 1;
         return find_escape(w, m, has_waited && !is_on);
 }
 
@@ -109,7 +108,7 @@ static void ask_for_log(struct work *w, MYSQL *there, const struct replica *here
         MARIADB_RPL *rpl = mariadb_rpl_init(there);
 
         if (rpl &&
-            sql_run(w, there, "SET @rpl_semi_sync_%s = 1", sql_dialect(there)->replica) == 0 &&
+            sql_run(w, there, "SET @rpl_semi_sync_slave = 1, @rpl_semi_sync_replica = 1") == 0 &&
             mariadb_rpl_optionsv(rpl, MARIADB_RPL_SERVER_ID, server_id) == 0 &&
             mariadb_rpl_optionsv(rpl, MARIADB_RPL_FILENAME, here->source_file,
                                  strlen(here->source_file)) == 0 &&
@@ -140,7 +139,7 @@ static int repeat_acknowledgement(struct work *w, MYSQL *m, const struct replica
             strcmp(here->user, w->settings->replication_user) != 0 ||
             sql_connect_member(w, &source, &there) < 0 || !semi_sync_is_stuck(w, there))
                 return 0;
-        if (sql_dialect(m)->standby_count)
+        if (sql_dialect(m)->counts_standbys)
                 r = sql_get(w, m, "SELECT @@global.server_id", server_id, sizeof(server_id));
         if (r == 0)
                 ask_for_log(w, there, here, (unsigned)strtoul(server_id, NULL, 10));
@@ -149,7 +148,6 @@ static int repeat_acknowledgement(struct work *w, MYSQL *m, const struct replica
 
 static int synchronize_standby(struct work *w, MYSQL *m)
 {
-        const struct dialect *d = sql_dialect(m);
         unsigned long acknowledges;
         struct replica here;
         int r;
@@ -160,7 +158,7 @@ static int synchronize_standby(struct work *w, MYSQL *m)
         if (r == 0)
                 r = replica_read(w, m, &here);
         if (r == 0)
-                r = semi_sync_get_status(w, m, d->replica, "status", &acknowledges);
+                r = semi_sync_get_status(w, m, SEMI_SYNC_REPLICA, "status", &acknowledges);
         /* With both threads stopped, the relay log would be thrown away. */
         if (r != 0 || !here.is_connected || !here.applies)
                 return r;

@@ -124,7 +124,6 @@ static int hold_writes_back(struct work *w, MYSQL *m, MYSQL *gate)
 /* Until no killed one is left: it would lead its next group past the wait. */
 static int end_waits(struct work *w, MYSQL *m)
 {
-        const char *end_all = sql_dialect(m)->end_waits;
         unsigned long id;
         int r;
 
@@ -134,8 +133,8 @@ static int end_waits(struct work *w, MYSQL *m)
                                " ORDER BY command = 'Killed'",
                                &id)) == 0 &&
                id != 0 && work_wait(w))
-                if (end_all)
-                        (void)sql_run(w, m, "%s", end_all); /* or in the next round */
+                if (sql_dialect(m)->has_semi_sync_plugins)
+                        (void)semi_sync_release(w, m); /* or in the next round */
                 else
                         (void)sql_run(w, m, "KILL QUERY %lu", id); /* it may have ended */
         return r;

@@ -31,9 +31,9 @@ static int sample(struct work *w)
         if (r == 0)
                 r = identify(w, m, &before);
         if (r == 0)
-                r = semi_sync_get_status(w, m, sql_dialect(m)->source, "status", &is_on);
+                r = semi_sync_get_status(w, m, SEMI_SYNC_SOURCE, "status", &is_on);
         if (r == 0)
-                r = semi_sync_get_status(w, m, sql_dialect(m)->source, "yes_tx", &n);
+                r = semi_sync_get_status(w, m, SEMI_SYNC_SOURCE, "yes_tx", &n);
         if (r == 0)
                 r = identify(w, m, &after);
         w->found->acks = (struct acks_sample){ is_on && before == after ? after : 0, n };
