@@ -9,7 +9,11 @@
 
 #include "election/base/time.h"
 
-enum { HEARTBEAT_PERIOD_SECONDS = 1 }; /* on a channel that failoverd has set up */
+/* On a channel that failoverd has set up. */
+enum {
+        HEARTBEAT_PERIOD_SECONDS = 1,
+        HEARTBEAT_TIMEOUT_SECONDS = 4, /* of silence, after which the receiver connects again */
+};
 
 /* What the server says of its receiver. Both counters can start again from zero. */
 struct heartbeat_sample {

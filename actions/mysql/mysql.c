@@ -181,7 +181,7 @@ const struct database mysql = {
         .look = look,
         .tend = tend,
         .tasks = { &admin_port_task, &jam_task, &copies_task, &settle_task, &veto_task, &log_filter_task,
-                   &filtered_task, &server_probe, &credentials_probe, &standbys_probe, &links_task },
+                   &filtered_task, &silence_task, &server_probe, &credentials_probe, &standbys_probe, &links_task },
         .role = server_role,
         .position = server_position,
         .find_upstream = server_find_upstream,

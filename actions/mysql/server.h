@@ -15,6 +15,7 @@
 #include "actions/mysql/tasks/login.h"
 #include "actions/mysql/tasks/probe.h"
 #include "actions/mysql/tasks/proofs.h"
+#include "actions/mysql/tasks/silence.h"
 #include "actions/mysql/tasks/veto.h"
 #include "actions/mysql/view.h"
 
@@ -40,6 +41,7 @@ struct server {
         struct jam jam;
         struct log_filter log_filter;
         struct filtered filtered;
+        struct silence silence;
         uint32_t good_files; /* see struct findings */
         bool is_quiet; /* it has ended all writing in good order */
         struct last_seen last;

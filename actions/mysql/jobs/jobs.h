@@ -22,6 +22,7 @@ struct details {
         unsigned long watching_id; /* the connection of the health check, or 0 */
         unsigned long max_connections; /* see jam.h */
         bool is_jammed, is_overdue; /* see jam.c */
+        bool is_source_silent; /* see silence.h */
         uint32_t good_files; /* see struct findings */
         bool has_target;
         struct member target; /* of a switchover: who must have all before the server is closed */

@@ -105,25 +105,73 @@ static void take_admin(const struct work *w, const char *output, struct options 
         o->admin.port = o->admin.address[0] != '\0' ? (uint16_t)strtoul(value, NULL, 10) : 0;
 }
 
-static void take_log_index(const struct work *w, const char *output, struct options *o)
+static void locate(const struct work *w, const char *name, const char *end,
+                   char ret[static PATH_SIZE])
 {
-        char log[VALUE_SIZE], index[VALUE_SIZE];
-        const char *name = index, *end = "";
-
-        find_value(output, "log-bin", log);
-        find_value(output, "log-bin-index", index);
-        o->has_log = log[0] != '\0';
-        if (index[0] == '\0') {
-                name = log;
-                end = ".index";
-        }
-        if (!o->has_log)
-                return;
         if (name[0] == '/')
-                snprintf(o->log_index, sizeof(o->log_index), "%s%s", name, end);
+                snprintf(ret, PATH_SIZE, "%s%s", name, end);
         else
-                snprintf(o->log_index, sizeof(o->log_index), "%.*s/%.100s%s", PATH_MAX_GIVEN,
-                         w->settings->data_dir, name, end);
+                snprintf(ret, PATH_SIZE, "%.*s/%.100s%s", PATH_MAX_GIVEN, w->settings->data_dir,
+                         name, end);
+}
+
+/* By default an index is beside its log. MySQL prints that default without the directory. */
+static void find_index(const struct work *w, const char *output, const char *option,
+                       char ret[static PATH_SIZE])
+{
+        char log[VALUE_SIZE], index[VALUE_SIZE], name[NAME_SIZE], usual[VALUE_SIZE + 8];
+
+        snprintf(name, sizeof(name), "%s-index", option);
+        find_value(output, option, log);
+        find_value(output, name, index);
+        if (log[0] == '\0')
+                return;
+        snprintf(usual, sizeof(usual), "%s.index", basename(log));
+        if (index[0] == '\0' || strcmp(index, usual) == 0)
+                locate(w, log, ".index", ret);
+        else
+                locate(w, index, strchr(basename(index), '.') ? "" : ".index", ret);
+}
+
+static void take_logs(const struct work *w, const char *output, struct options *o)
+{
+        char value[VALUE_SIZE];
+
+        find_value(output, "log-bin", value);
+        o->has_log = value[0] != '\0';
+        locate(w, value, "", o->log_base);
+        find_index(w, output, "log-bin", o->log_index);
+        find_index(w, output, "relay-log", o->relay_index);
+        find_value(output, "slave-parallel-mode", value);
+        snprintf(o->parallel_mode, sizeof(o->parallel_mode), "%.30s", value);
+}
+
+static const struct refused_option *find_refused(const struct dialect *d, const char *output)
+{
+        static const struct refused_option small_packets = {
+                "max-allowed-packet", "is below the 2M that the clone plugin needs"
+        };
+        /* clang-format off */
+        static const struct refused_option options[] = {
+                { "skip-networking",       "keeps the other members from connecting" },
+                { "skip-grant-tables",     "disables the accounts that replication needs" },
+                { "slave-skip-errors",     "lets a standby drop changes without notice" },
+                { "replica-skip-errors",   "lets a standby drop changes without notice" },
+                { "innodb-read-only",      "keeps the server from applying or accepting writes" },
+                { "innodb-force-recovery", "is only for rescuing damaged data" },
+        };
+        /* clang-format on */
+        char value[VALUE_SIZE];
+
+        for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
+                find_value(output, options[i].name, value);
+                if (value[0] != '\0' && strcmp(value, "0") != 0 && strcmp(value, "FALSE") != 0 &&
+                    strcasecmp(value, "OFF") != 0)
+                        return &options[i];
+        }
+        find_value(output, small_packets.name, value);
+        return d->offer && value[0] != '\0' && strtoul(value, NULL, 10) < 2 << 20 ? &small_packets
+                                                                                  : NULL;
 }
 
 /* "mariadbd  Ver 10.11.19-MariaDB for debian-linux-gnu" is in the first line. */
@@ -138,7 +186,8 @@ static unsigned find_version(const char *output)
 static const char *find_elsewhere(const struct work *w, const char *output)
 {
         static const char *const names[] = { "innodb-data-home-dir", "innodb-log-group-home-dir",
-                                             "innodb-undo-directory", "aria-log-dir-path" };
+                                             "innodb-undo-directory", "innodb-doublewrite-dir",
+                                             "aria-log-dir-path" };
         const char *dir = w->settings->data_dir;
         char value[VALUE_SIZE];
 
@@ -220,7 +269,7 @@ int options_read(struct work *w, struct options *ret)
                 return r < 0 ? r
                              : work_fail(w, "%s does not report its version",
                                          w->settings->own->server);
-        take_log_index(w, output, ret);
+        take_logs(w, output, ret);
         find_value(output, "server-id", id);
         ret->runs_events = is_on(output, "event-scheduler");
         ret->waits_for_standbys = is_on(output, "rpl-semi-sync-master-enabled") ||
@@ -232,6 +281,7 @@ int options_read(struct work *w, struct options *ret)
         take_listen(output, ret);
         take_admin(w, output, ret);
         ret->missing = find_missing(ret->dialect, output);
+        ret->refused = find_refused(ret->dialect, output);
         ret->version = find_version(output);
         ret->elsewhere = find_elsewhere(w, output);
         return 0;

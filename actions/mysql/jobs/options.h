@@ -5,6 +5,11 @@
 
 enum { LAYOUT_OPTIONS = 3 };
 
+/* An option with which a server cannot be a member. */
+struct refused_option {
+        const char *name, *why;
+};
+
 struct options {
         const struct dialect *dialect;
         bool has_log; /* the binary log */
@@ -17,7 +22,10 @@ struct options {
         const struct advised_option *advised[ADVISED_OPTIONS_MAX + 1];
         char listen[TEXT_SIZE]; /* addresses, separated by commas; empty: all */
         struct member admin; /* where a full server still lets somebody in; port 0: nowhere */
-        char log_index[PATH_SIZE];
+        char log_base[PATH_SIZE]; /* the path of the binary log, without a number */
+        char log_index[PATH_SIZE], relay_index[PATH_SIZE]; /* list the files of a log; or empty */
+        char parallel_mode[NAME_SIZE]; /* of MariaDB's applier */
+        const struct refused_option *refused; /* the first one that is set; or NULL */
         /* as arguments: what a data directory is made with, for good */
         char layout[LAYOUT_OPTIONS][PATH_SIZE];
         unsigned version; /* of the program: 101119 */

@@ -9,15 +9,22 @@
 
 #define FILE_NAME "mysqld-auto.cnf"
 
-static bool opens(const char *name, const json_t *setting)
+static bool is_harmful(const char *name, const json_t *setting)
 {
-        static const char *const names[] = { "read_only", "super_read_only", "skip_replica_start",
-                                             "skip_slave_start" };
+        static const struct {
+                const char *name;
+                bool must_be_on;
+        } settings[] = {
+                { "read_only", true },           { "super_read_only", true },
+                { "skip_replica_start", true },  { "skip_slave_start", true },
+                { "relay_log_recovery", false },
+        };
         const char *value = json_string_value(json_object_get(setting, "Value"));
 
-        for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
-                if (strcmp(name, names[i]) == 0)
-                        return value && (strcmp(value, "OFF") == 0 || strcmp(value, "0") == 0);
+        for (size_t i = 0; value && i < sizeof(settings) / sizeof(settings[0]); i++)
+                if (strcmp(name, settings[i].name) == 0)
+                        return settings[i].must_be_on ==
+                               (strcmp(value, "OFF") == 0 || strcmp(value, "0") == 0);
         return false;
 }
 
@@ -31,10 +38,10 @@ static unsigned remove_from(json_t *group)
 
         json_object_foreach_safe(group, next, name, member)
         {
-                if (opens(name, member)) {
+                if (is_harmful(name, member)) {
                         work_log(
                                 "warning",
-                                "removed the persisted setting %s = OFF, which would make the server writable",
+                                "removed the persisted setting %s, which would override how failoverd starts the server",
                                 name);
                         (void)json_object_del(group, name); /* it is there */
                         n++;

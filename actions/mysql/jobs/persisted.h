@@ -6,5 +6,5 @@
 
 #include "actions/agent/work.h"
 
-/* Removes what would open the next server here, or let it replicate by itself. Returns 0, or fails the job. */
+/* Removes what would open the next server, let it replicate by itself, or discard its relay log. Returns 0, or fails the job. */
 int persisted_close(struct work *w);

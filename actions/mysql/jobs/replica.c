@@ -12,12 +12,11 @@
 #include "actions/mysql/heartbeat.h"
 #include "actions/mysql/jobs/clients.h"
 #include "actions/mysql/jobs/jobs.h"
+#include "actions/mysql/jobs/options.h"
 #include "actions/mysql/jobs/password.h"
 #include "actions/mysql/rows.h"
 #include "actions/mysql/tables.h"
 #include "system/io.h"
-
-#define NETWORK_TIMEOUT "4" /* seconds of silence, after which the receiver connects again */
 
 static bool runs(const struct dialect *d, MYSQL_RES *result, MYSQL_ROW row)
 {
@@ -121,6 +120,32 @@ static int change_source(struct work *w, MYSQL *m, const struct member *p, const
         return r < 0 ? r : sync_source_file(w);
 }
 
+/*
+ * MariaDB's parallel applier crashes the server if it starts in the middle of a relay log that was
+ * received by GTIDs. So what is left there is applied by one thread, until there is a new source.
+ */
+static int apply_serially(struct work *w, MYSQL *m)
+{
+        char threads[16];
+        int r = sql_get(w, m, "SELECT @@global.slave_parallel_threads", threads, sizeof(threads));
+
+        return r < 0 || strcmp(threads, "0") == 0
+                       ? r
+                       : sql_run(w, m, "SET GLOBAL slave_parallel_mode = 'none'");
+}
+
+static int apply_as_configured(struct work *w, MYSQL *m)
+{
+        char mode[NAME_SIZE];
+        struct options o;
+        int r = sql_get(w, m, "SELECT @@global.slave_parallel_mode", mode, sizeof(mode));
+
+        if (r < 0 || strcmp(mode, "none") != 0)
+                return r;
+        r = options_read(w, &o);
+        return r < 0 ? r : sql_run(w, m, "SET GLOBAL slave_parallel_mode = '%s'", o.parallel_mode);
+}
+
 int replica_start_from(struct work *w, MYSQL *m, const struct member *source)
 {
         const struct dialect *d = sql_dialect(m);
@@ -132,8 +157,11 @@ int replica_start_from(struct work *w, MYSQL *m, const struct member *source)
                 options = d->options_beside_others;
         else if (r == 0 && d->take_position)
                 r = sql_run(w, m, "%s", d->take_position);
+        if (r == 0 && d->keep_received)
+                r = apply_as_configured(w, m);
         if (r == 0)
-                r = sql_run(w, m, "SET GLOBAL %s = " NETWORK_TIMEOUT, d->network_timeout);
+                r = sql_run(w, m, "SET GLOBAL %s = %d", d->network_timeout,
+                            HEARTBEAT_TIMEOUT_SECONDS);
         if (r < 0 ||
             (change_source(w, m, source, options) == 0 && replica_run(w, m, "START REPLICA") == 0))
                 return r;
@@ -156,6 +184,8 @@ static int change_in_place(struct work *w, MYSQL *m, const struct replica *here,
                 struct gtid_set applied;
                 int r = replica_get_written(w, m, "the local server", &applied);
 
+                if (r == 0)
+                        r = apply_serially(w, m);
                 if (r < 0)
                         return r;
                 relay_log_skip_applied(m, &applied, &place);

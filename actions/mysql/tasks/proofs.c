@@ -55,6 +55,7 @@ static void judge_heartbeat(struct agent *a)
 
         switch (heartbeat_judge(&a->server->pulse.heartbeat, &v->heartbeat, v->asked)) {
         case HEARTBEAT_HEARD:
+                a->server->silence.is_found = false;
                 proof_pass(a, PROOF_RECEIVER,
                            "this standby receives the master's heartbeats or transactions");
                 break;
@@ -66,6 +67,8 @@ static void judge_heartbeat(struct agent *a)
                            "\"failoverctl restart\" on this standby sets one a second");
                 break;
         case HEARTBEAT_LOST:
+                a->server->silence.is_found = v->heartbeat.period ==
+                                              HEARTBEAT_PERIOD_SECONDS * USEC_PER_SEC;
                 proof_fail(a, PROOF_RECEIVER,
                            "it is connected, but receives neither transactions nor heartbeats");
                 break;

@@ -122,6 +122,53 @@ static void data_elsewhere_are_named(void **state)
         }
 }
 
+static void index_is_beside_its_log_unless_it_is_named(void **state)
+{
+        static const struct {
+                const char *index, *found;
+        } cases[] = {
+                { NONE, "/logs/bin.index" },
+                { "bin.index\n", "/logs/bin.index" }, /* as MySQL prints the default */
+                { "names\n", "/data/names.index" },
+                { "/other/names.txt\n", "/other/names.txt" },
+        };
+
+        for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+                char output[2048];
+                struct options o;
+                struct work w;
+
+                snprintf(output, sizeof(output), MYSQL "log-bin  /logs/bin\nlog-bin-index  %s",
+                         cases[i].index);
+                assert_int_equal(read_output(state, output, &w, &o), 0);
+                assert_string_equal(o.log_index, cases[i].found);
+        }
+}
+
+static void option_that_cannot_work_is_named(void **state)
+{
+        static const struct {
+                const char *output, *refused;
+        } cases[] = {
+                { MARIADB
+                  "skip-networking  FALSE\nslave-skip-errors  OFF\ninnodb-force-recovery  0\n",
+                  "" },
+                { MARIADB "skip-networking  TRUE\n", "skip-networking" },
+                { MYSQL "replica-skip-errors  1062,1032\n", "replica-skip-errors" },
+                { MYSQL "max-allowed-packet  1048576\n", "max-allowed-packet" },
+                { MYSQL "max-allowed-packet  2097152\n", "" },
+                { MARIADB "max-allowed-packet  1048576\n", "" },
+        };
+
+        for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+                struct options o;
+                struct work w;
+
+                assert_int_equal(read_output(state, cases[i].output, &w, &o), 0);
+                assert_string_equal(o.refused ? o.refused->name : "", cases[i].refused);
+        }
+}
+
 static void unknown_program_is_refused(void **state)
 {
         struct options o;
@@ -140,6 +187,10 @@ int main(void)
                 cmocka_unit_test_setup_teardown(missing_option_is_named, tempdir_setup,
                                                 tempdir_teardown),
                 cmocka_unit_test_setup_teardown(data_elsewhere_are_named, tempdir_setup,
+                                                tempdir_teardown),
+                cmocka_unit_test_setup_teardown(index_is_beside_its_log_unless_it_is_named,
+                                                tempdir_setup, tempdir_teardown),
+                cmocka_unit_test_setup_teardown(option_that_cannot_work_is_named, tempdir_setup,
                                                 tempdir_teardown),
                 cmocka_unit_test_setup_teardown(unknown_program_is_refused, tempdir_setup,
                                                 tempdir_teardown),

@@ -139,6 +139,10 @@ static void look_at_options(struct work *w, const struct dialect *d, struct opti
                         VERDICT_MISSING, NULL,
                         "a clone restores only the data directory: remove %s from the server's option files",
                         ret->elsewhere);
+        if (ret->refused)
+                advice_find(VERDICT_MISSING, NULL,
+                            "%s %s: remove it from the server's option files", ret->refused->name,
+                            ret->refused->why);
         if (ret->version > d->newest_tested)
                 advice_find(VERDICT_WARNING, NULL,
                             "%s %u.%u is untested: failoverd is tested up to %u.%u", d->name,
