@@ -93,6 +93,7 @@ static void describe_reason(const struct agent *a, struct status *s)
                 server_role(a) == ROLE_PRIMARY ? a->server->settle_warning : "",
                 a->server->log_filter.warning,
                 a->server->copy_warning,
+                server_role(a) == ROLE_PRIMARY ? a->server->hazard : "",
         };
 
         for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]) && s->reason[0] == '\0'; i++)

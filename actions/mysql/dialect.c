@@ -182,6 +182,8 @@ static const struct dialect dialects[] = {
                 .admin_line = "admin_address = 127.0.0.1",
                 .example = "mysql.cnf",
                 .example_place = "/etc/mysql/conf.d/",
+                .clones_only_innodb = true,
+                .clones_across_patches = 80037,
                 .log_program = "mysqlbinlog",
 
                 .rights = &rights_mysql,

@@ -125,6 +125,8 @@ struct dialect {
         /* without an address: where the others are */
         const char *admin_port, *admin_address, *admin_line;
         const char *example, *example_place;
+        bool clones_only_innodb;
+        unsigned clones_across_patches; /* from this version on */
         const char *log_program; /* writes a binary log in words */
 
         const struct rights *rights; /* of our accounts */

@@ -75,6 +75,7 @@ static const struct right mysql_members[] = {
 
 static const struct right mysql_monitor[] = {
         { .names = "SERVICE_CONNECTION_ADMIN", .on = "*.*" }, /* admin_port */
+        { .names = "REFERENCES",               .on = "*.*" }, /* shows the tables and their engines, but no rows */
         MYSQL_HEARTBEATS,
         { .names = NULL },
 };

@@ -47,7 +47,7 @@ static void find(struct work *w, char ret[static NAME_SIZE])
 
 /* --- What else is there */
 
-static bool is_system(const char *name)
+bool identity_is_system(const char *name)
 {
         static const char *const names[] = { "mysql", "performance_schema", "sys", SCHEMA };
 
@@ -85,7 +85,7 @@ static void find_database(const struct work *w, char ret[static NAME_SIZE])
         ret[0] = '\0';
         while (d && (entry = readdir(d))) {
                 work_path(w, entry->d_name, path);
-                if (!is_system(entry->d_name) && has_table(path))
+                if (!identity_is_system(entry->d_name) && has_table(path))
                         snprintf(ret, NAME_SIZE, "%.60s", entry->d_name);
         }
 }

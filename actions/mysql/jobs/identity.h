@@ -13,3 +13,6 @@ int identity_check(struct work *w, MYSQL *there);
 
 /* Notes in @dir that its data belong to the service of @m, so that this is known when its server does not run. */
 int identity_note(struct work *w, MYSQL *m, const char *dir);
+
+/* Whether the entry @name of a data directory is certainly no database of a user. */
+bool identity_is_system(const char *name);

@@ -47,6 +47,7 @@ struct findings {
         struct admin_login admin;
         char log_filter[NAME_SIZE]; /* see log-filter.h */
         char copy_warning[TEXT_SIZE]; /* why no clone could be sent or received; or empty */
+        char hazard[TEXT_SIZE]; /* the first one of hazards.h; or empty */
         char log_index[PATH_SIZE];
 };
 

@@ -12,7 +12,8 @@
 #include "election/base/gtid.h"
 #include "system/files.h"
 
-#define NOTE "failoverd.position"
+#define CLONED "failoverd.cloned" /* the position of a clone, until its server is seen to have it */
+#define NOTE "failoverd.position" /* one that a running server has to be given */
 #define GOAL "failoverd.flashback" /* what becomes that file */
 
 /* Where the primary was at the end of a copy. */
@@ -86,9 +87,53 @@ int position_note(struct work *w, MYSQL *there, const char *dir, const char *bef
                 return r;
         /* Of each server the last one counts, and of each domain what comes last. */
         snprintf(both, sizeof(both), "%s%s%s", before, before[0] && reached[0] ? "," : "", reached);
-        snprintf(path, sizeof(path), "%s/" NOTE, dir);
+        snprintf(path, sizeof(path), "%s/" CLONED, dir);
         r = file_write(path, both, 0600);
         return r < 0 ? work_fail_errno(w, r, "cannot write %s", path) : 0;
+}
+
+/* The file in which a shutdown leaves the GTIDs, one to a line. */
+int position_install(struct work *w, const char *log_base)
+{
+        _cleanup_(freep) char *state = NULL;
+        char path[PATH_SIZE + 8], lines[2 * GTID_TEXT_SIZE + 2];
+        int r;
+
+        work_path(w, CLONED, path);
+        r = file_read(path, &state);
+        if (r < 0)
+                return r == -ENOENT ? 0 : work_fail_errno(w, r, "cannot read %s", path);
+        snprintf(lines, sizeof(lines), "%s%s", state, state[0] ? "\n" : "");
+        for (char *comma = lines; (comma = strchr(comma, ','));)
+                *comma = '\n';
+        snprintf(path, sizeof(path), "%s.state", log_base);
+        r = file_write(path, lines, 0660);
+        return r < 0 ? work_fail_errno(w, r, "cannot write %s", path) : 0;
+}
+
+/* A server that was started with another name for its log has not found that file. */
+static int confirm_installed(struct work *w, MYSQL *m)
+{
+        _cleanup_(freep) char *state = NULL;
+        struct gtid_set noted, written;
+        char path[PATH_SIZE], why[GTID_ERROR_SIZE];
+        int r;
+
+        work_path(w, CLONED, path);
+        r = file_read(path, &state);
+        if (r < 0)
+                return r == -ENOENT ? 0 : work_fail_errno(w, r, "cannot read %s", path);
+        r = replica_get_written(w, m, "the local server", &written);
+        if (r < 0)
+                return r;
+        if (gtid_parse(state, &noted, why) < 0 || gtid_subtract(&noted, &written, NULL) > 0) {
+                w->diverged = true;
+                return work_fail(
+                        w,
+                        "the server has not read the position of its clone: check that it starts with the log_bin of its option files");
+        }
+        r = file_remove(path);
+        return r < 0 ? work_fail_errno(w, r, "cannot remove %s", path) : 0;
 }
 
 int position_settle(struct work *w, MYSQL *m)
@@ -105,10 +150,9 @@ int position_settle(struct work *w, MYSQL *m)
         work_path(w, NOTE, path);
         r = file_read(path, &state);
         if (r == -ENOENT)
-                return 0;
+                return confirm_installed(w, m);
         if (r < 0)
                 return work_fail_errno(w, r, "cannot read %s", path);
-        /* Where the binary log is not in the data directory, it is still that of the data before. */
         r = sql_run(w, m, "RESET MASTER");
         if (r == 0)
                 r = sql_run(w, m, "SET GLOBAL gtid_binlog_state = '%s'", state);

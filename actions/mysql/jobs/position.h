@@ -13,7 +13,13 @@
  */
 int position_note(struct work *w, MYSQL *there, const char *dir, const char *before);
 
-/* Tells the server here, if there is such a file. To be done before it writes or receives anything. */
+/*
+ * Puts it where the server reads it at its first start, before any client can write. @log_base is
+ * the path of its binary log, which has no files yet.
+ */
+int position_install(struct work *w, const char *log_base);
+
+/* Makes sure that the server here knows its position. To be done before it writes or receives anything. */
 int position_settle(struct work *w, MYSQL *m);
 
 /*

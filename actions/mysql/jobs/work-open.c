@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "actions/mysql/jobs/clients.h"
+#include "actions/mysql/jobs/data/hazards.h"
 #include "actions/mysql/jobs/identity.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/jobs/position.h"
@@ -32,6 +33,8 @@ int work_open(struct work *w)
         r = sql_connect_here(w, &m);
         if (r == 0)
                 r = position_settle(w, m);
+        if (r == 0)
+                r = hazards_accept_torn(w);
         if (r == 0)
                 r = identity_note(w, m, w->settings->data_dir);
         if (r == 0)

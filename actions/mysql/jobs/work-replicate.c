@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "actions/mysql/jobs/clients.h"
+#include "actions/mysql/jobs/data/hazards.h"
 #include "actions/mysql/jobs/events.h"
 #include "actions/mysql/jobs/identity.h"
 #include "actions/mysql/jobs/jobs.h"
@@ -228,6 +229,8 @@ int work_follow(struct work *w)
                 r = await_identity(w, here);
         if (r == 0)
                 r = compare(w, here, there);
+        if (r == 0)
+                r = hazards_refuse_torn(w);
         if (r == 0)
                 r = identity_note(w, here, w->settings->data_dir);
         if (r == 0)

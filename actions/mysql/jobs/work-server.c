@@ -15,10 +15,12 @@
 #include "actions/agent/jobs/swap.h"
 #include "actions/mysql/binlog.h"
 #include "actions/mysql/jobs/aside.h"
+#include "actions/mysql/jobs/data/hazards.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/jobs/lost.h"
 #include "actions/mysql/jobs/options.h"
 #include "actions/mysql/jobs/persisted.h"
+#include "actions/mysql/jobs/rejoin/belongings.h"
 #include "actions/mysql/jobs/server-id.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"
@@ -232,12 +234,14 @@ int work_start(struct work *w)
         char *const *args = w->settings->start_command.args;
         int r;
 
-        r = place_finish(w, NULL);
+        r = place_finish(w, belongings_replace_logs);
         if (r < 0)
                 return r;
         if (!has_database(w))
                 return work_fail(w, "there is no database in %s", w->settings->data_dir);
         r = persisted_close(w);
+        if (r == 0)
+                r = hazards_note_crash(w);
         if (r < 0)
                 return r;
         aside_close(w);

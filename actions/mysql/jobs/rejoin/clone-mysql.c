@@ -2,6 +2,7 @@
  * MySQL's servers copy each other, by a plugin. The one that fetches here is a small helper that exists for this alone:
  * the server of this member, if it runs, goes on until the copy is whole.
  */
+#include "actions/mysql/jobs/data/hazards.h"
 #include "actions/mysql/jobs/rejoin/clone.h"
 
 #include <errno.h>
@@ -55,6 +56,7 @@ static int launch(struct work *w, struct helper *h)
                                      dir,
                                      socket,
                                      log,
+                                     "--pid-file=helper.pid",
                                      "--skip-networking",
                                      "--mysqlx=OFF",
                                      "--skip-log-bin",
@@ -162,7 +164,9 @@ int clone_mysql(struct work *w, MYSQL *there, const char *dir)
         struct helper h = { 0 };
         int r;
 
-        (void)there; /* the helper has a connection of its own */
+        r = hazards_check_donor(w, there);
+        if (r < 0)
+                return r;
         r = begin(w, &h, &m);
         if (r == 0 && rmdir(dir) < 0) /* it makes it itself */
                 r = work_fail_errno(w, -errno, "cannot remove %s", dir);
@@ -171,5 +175,5 @@ int clone_mysql(struct work *w, MYSQL *there, const char *dir)
                 r = copy(w, &h, m, dir);
         }
         end(&h);
-        return r;
+        return r < 0 ? r : hazards_check_donor(w, there); /* a table may be new */
 }

@@ -15,6 +15,7 @@
 #include "actions/mysql/jobs/password.h"
 #include "actions/mysql/jobs/position.h"
 #include "actions/mysql/jobs/rejoin/backup.h"
+#include "actions/mysql/jobs/rejoin/belongings.h"
 #include "actions/mysql/jobs/rejoin/clone.h"
 #include "actions/mysql/jobs/rejoin/work-clone-receive.h"
 #include "actions/mysql/jobs/replica.h"
@@ -34,15 +35,16 @@ static int make_directory(struct work *w, const struct place *p)
         return 0;
 }
 
-/* Applies what the primary has written during the copy. */
+/* Applies what the primary has written during the copy. Its page size and key plugin are in that file. */
 static int prepare(struct work *w, const char *dir)
 {
-        char target[PATH_SIZE + 80];
-        const char *const args[] = { "--no-defaults", "--prepare", target, NULL };
+        char file[PATH_SIZE + 120], target[PATH_SIZE + 80];
+        const char *const args[] = { file, "--prepare", target, NULL };
         struct backup b;
         int r;
 
         work_log("info", "preparing the base backup");
+        snprintf(file, sizeof(file), "--defaults-file=%s/backup-my.cnf", dir);
         snprintf(target, sizeof(target), "--target-dir=%s", dir);
         r = backup_begin(w, "mariadb-backup", args, -1, -1, &b);
         return r < 0 ? r : backup_end(w, &b);
@@ -111,6 +113,10 @@ static int check_programs(struct work *w, MYSQL *there)
                                  w->order.primary.name, sql_dialect(there)->name, theirs / 10000,
                                  theirs / 100 % 100, o.dialect->name, o.version / 10000,
                                  o.version / 100 % 100);
+        if (o.version != theirs && (o.version < o.dialect->clones_across_patches ||
+                                    theirs < o.dialect->clones_across_patches))
+                return work_fail(w, "%s has version %s: install the same patch release here",
+                                 w->order.primary.name, mysql_get_server_info(there));
         return !o.elsewhere
                        ? 0
                        : work_fail(
@@ -127,7 +133,7 @@ static int end_earlier(struct work *w, const struct place *p)
         if (!place_is_unfinished(w))
                 return 0;
         r = refuse_server(w, p);
-        return r < 0 ? r : place_finish(w, NULL);
+        return r < 0 ? r : place_finish(w, belongings_replace_logs);
 }
 
 /* The copy may not have what the server that it replaces acknowledges meanwhile. */
@@ -177,7 +183,9 @@ int work_take(struct work *w)
         if (r == 0)
                 r = refuse_server(w, &p);
         if (r == 0)
-                r = place_take(w, &p, NULL);
+                r = belongings_carry_over(w, &p);
+        if (r == 0)
+                r = place_take(w, &p, belongings_replace_logs);
         if (r < 0)
                 return r;
         work_state_path(w, FILTERED_MARK, mark);

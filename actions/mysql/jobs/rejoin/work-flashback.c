@@ -11,6 +11,7 @@
 
 #include "actions/mysql/formats/row-event.h"
 #include "actions/mysql/jobs/clients.h"
+#include "actions/mysql/jobs/data/hazards.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/jobs/lost.h"
 #include "actions/mysql/jobs/position.h"
@@ -248,6 +249,8 @@ int work_flashback(struct work *w)
                 r = check_rights(w, m);
         if (r == 0)
                 r = position_settle(w, m);
+        if (r == 0)
+                r = hazards_refuse_torn(w);
         if (r == 0)
                 r = replica_run(w, m, "STOP REPLICA");
         if (r == 0)

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <sys/random.h>
 
+#include "actions/mysql/jobs/data/hazards.h"
 #include "actions/mysql/jobs/events.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/jobs/options.h"
@@ -37,6 +38,14 @@ static int look_for_global_lock(struct work *w, MYSQL *m)
                 waiting);
 }
 
+static int look_for_hazards(struct work *w, MYSQL *m)
+{
+        char *text = w->found->hazard;
+
+        hazards_describe_tables(w, sql_dialect(m), text);
+        return text[0] != '\0' ? 0 : hazards_describe_accounts(w, m, text);
+}
+
 int work_keep_settled(struct work *w)
 {
         _cleanup_(sql_closep) MYSQL *m = NULL;
@@ -49,7 +58,9 @@ int work_keep_settled(struct work *w)
                 r = look_for_global_lock(w, m);
         if (r == 0)
                 r = accounts_make(w, m);
-        return r < 0 ? r : events_note(w, m);
+        if (r == 0)
+                r = events_note(w, m);
+        return r < 0 ? r : look_for_hazards(w, m);
 }
 
 int work_settle(struct work *w)
@@ -68,7 +79,9 @@ int work_settle(struct work *w)
                 r = sql_dialect(m)->offer(w, m);
         if (r == 0)
                 r = events_enable(w, m, w->order.details->runs_events);
-        return r < 0 ? r : events_note(w, m);
+        if (r == 0)
+                r = events_note(w, m);
+        return r < 0 ? r : look_for_hazards(w, m);
 }
 
 /* --- The first master */

@@ -7,6 +7,7 @@
 #include "actions/agent/cluster.h"
 #include "actions/agent/jobs/advice.h"
 #include "actions/agent/jobs/place.h"
+#include "actions/mysql/jobs/data/hazards.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/jobs/options.h"
 #include "actions/mysql/jobs/password.h"
@@ -182,6 +183,26 @@ static void look_at_channel(struct work *w, MYSQL *m)
                         here.filter);
 }
 
+static void look_at_tables(const struct work *w, const struct dialect *d)
+{
+        char text[TEXT_SIZE];
+
+        hazards_describe_tables(w, d, text);
+        if (text[0] != '\0')
+                advice_find(d->clones_only_innodb ? VERDICT_MISSING : VERDICT_WARNING, NULL, "%s",
+                            text);
+}
+
+static void look_at_accounts(struct work *w, MYSQL *m)
+{
+        char text[TEXT_SIZE];
+
+        if (hazards_describe_accounts(w, m, text) < 0)
+                advice_find_failure(w, VERDICT_WARNING, NULL);
+        else if (text[0] != '\0')
+                advice_find(VERDICT_WARNING, NULL, "%s", text);
+}
+
 static void look_at_running(struct work *w, MYSQL *m, bool runs_events)
 {
         char is_fit[8];
@@ -194,6 +215,7 @@ static void look_at_running(struct work *w, MYSQL *m, bool runs_events)
                             "run failoverctl bootstrap --adopt --restart");
         look_at_log_age(w, m);
         look_at_channel(w, m);
+        look_at_accounts(w, m);
         preflight_rights(w, m, runs_events);
 }
 
@@ -254,6 +276,7 @@ int work_preflight(struct work *w)
         look_at_options(w, d, &o);
         advice_look_at_data_dir(w);
         advice_look_at_room(w);
+        look_at_tables(w, d);
         look_at_password(w, d);
         if (d->copy_programs[0])
                 look_at_copy_port(w);

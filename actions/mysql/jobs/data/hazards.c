@@ -1,0 +1,214 @@
+/* Tables are found by their files, which takes neither privileges nor a running server. */
+#include "actions/mysql/jobs/data/hazards.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "actions/mysql/binlog.h"
+#include "actions/mysql/jobs/identity.h"
+#include "actions/mysql/jobs/jobs.h"
+#include "actions/mysql/jobs/options.h"
+#include "actions/mysql/jobs/setup/preflight-rights.h"
+#include "election/base/cleanup.h"
+#include "system/files.h"
+#include "system/io.h"
+
+#define TORN_MARK "failoverd.torn" /* in the data directory; it names the tables */
+#define CONVERT "run ALTER TABLE ... ENGINE = InnoDB on the master"
+
+enum { NAMES_SIZE = HAZARDS_LIST_SIZE - 24 };
+
+struct names {
+        char text[NAMES_SIZE];
+        unsigned n_more;
+};
+
+static void names_add(struct names *l, const char *name)
+{
+        size_t n = strlen(l->text);
+
+        if (n > 0 && n + 2 + strlen(name) >= sizeof(l->text))
+                l->n_more++;
+        else
+                snprintf(l->text + n, sizeof(l->text) - n, "%s%.*s", n > 0 ? ", " : "",
+                         NAMES_SIZE - 3, name);
+}
+
+/* Returns whether it has any. */
+static bool names_print(const struct names *l, char ret[static HAZARDS_LIST_SIZE])
+{
+        if (l->n_more > 0)
+                snprintf(ret, HAZARDS_LIST_SIZE, "%s and %u more", l->text, l->n_more);
+        else
+                snprintf(ret, HAZARDS_LIST_SIZE, "%s", l->text);
+        return ret[0] != '\0';
+}
+
+static int list_answer(struct work *w, MYSQL *m, const char *sql,
+                       char ret[static HAZARDS_LIST_SIZE])
+{
+        _cleanup_(sql_freep) MYSQL_RES *result = NULL;
+        struct names l = { 0 };
+        int r = sql_query(w, m, sql, &result);
+
+        for (MYSQL_ROW row; result && (row = mysql_fetch_row(result));)
+                names_add(&l, row[0] ? row[0] : "");
+        (void)names_print(&l, ret); /* the caller looks at the text */
+        return r;
+}
+
+/* --- Tables and accounts */
+
+static const char *fragile_engine_of(const char *file)
+{
+        static const struct {
+                const char *extension, *engine;
+        } engines[] = {
+                { ".MYD", "MyISAM" }, { ".MAD", "Aria" }, { ".CSV", "CSV" }, { ".ARZ", "ARCHIVE" }
+        };
+        const char *extension = strrchr(file, '.');
+
+        if (!extension || file[0] == '#') /* a temporary table */
+                return NULL;
+        for (size_t i = 0; i < sizeof(engines) / sizeof(engines[0]); i++)
+                if (strcmp(extension, engines[i].extension) == 0)
+                        return engines[i].engine;
+        return NULL;
+}
+
+static void add_tables(struct names *l, const char *data_dir, const char *database)
+{
+        _cleanup_(closedirp) DIR *d = NULL;
+        char path[PATH_SIZE + 256], name[TEXT_SIZE];
+
+        snprintf(path, sizeof(path), "%s/%s", data_dir, database);
+        d = opendir(path);
+        for (const struct dirent *entry; d && (entry = readdir(d));) {
+                const char *file = entry->d_name, *engine = fragile_engine_of(file);
+
+                if (!engine)
+                        continue;
+                snprintf(name, sizeof(name), "%.64s.%.*s (%s)", database, (int)strcspn(file, "."),
+                         file, engine);
+                names_add(l, name);
+        }
+}
+
+bool hazards_find_tables(const char *data_dir, char ret[static HAZARDS_LIST_SIZE])
+{
+        _cleanup_(closedirp) DIR *d = opendir(data_dir);
+        struct names l = { 0 };
+
+        for (const struct dirent *entry; d && (entry = readdir(d));)
+                if (!identity_is_system(entry->d_name))
+                        add_tables(&l, data_dir, entry->d_name);
+        return names_print(&l, ret);
+}
+
+void hazards_describe_tables(const struct work *w, const struct dialect *d,
+                             char ret[static TEXT_SIZE])
+{
+        char tables[HAZARDS_LIST_SIZE];
+
+        ret[0] = '\0';
+        if (hazards_find_tables(w->settings->data_dir, tables))
+                snprintf(ret, TEXT_SIZE, "%s: %s; " CONVERT,
+                         d->clones_only_innodb
+                                 ? "no standby can be cloned with tables outside InnoDB"
+                                 : "a crash can tear tables without transactions",
+                         tables);
+}
+
+/* Only MariaDB has this privilege. A server shows other accounts only to an administrator. */
+int hazards_describe_accounts(struct work *w, MYSQL *m, char ret[static TEXT_SIZE])
+{
+        char accounts[HAZARDS_LIST_SIZE];
+        int r = list_answer(
+                w, m,
+                "SELECT grantee FROM information_schema.user_privileges"
+                " WHERE privilege_type = 'READ_ONLY ADMIN' AND grantee NOT RLIKE"
+                " concat('^.(root|debian-sys-maint|', substring_index(current_user(), '@', 1), ').@')",
+                accounts);
+
+        ret[0] = '\0';
+        if (accounts[0] != '\0')
+                snprintf(ret, TEXT_SIZE,
+                         "read_only does not keep %s from writing to a standby; "
+                         "run REVOKE READ_ONLY ADMIN ON *.* FROM ... on the master",
+                         accounts);
+        return r;
+}
+
+/* An account from before it needed REFERENCES sees no tables. The data here are the next best witness. */
+int hazards_check_donor(struct work *w, MYSQL *there)
+{
+        static const struct right sees_tables[] = { { .names = "REFERENCES" }, { .names = NULL } };
+        char tables[HAZARDS_LIST_SIZE], missing[TEXT_SIZE];
+        int r = preflight_find_missing(w, there, sees_tables, missing);
+
+        if (r == 0)
+                r = list_answer(
+                        w, there,
+                        "SELECT concat(table_schema, '.', table_name, ' (', engine, ')')"
+                        " FROM information_schema.tables WHERE engine IN ('MyISAM', 'CSV', 'ARCHIVE')"
+                        " AND table_schema <> 'mysql'",
+                        tables);
+        if (r != 0)
+                return r;
+        if (tables[0] != '\0' ||
+            (missing[0] != '\0' && hazards_find_tables(w->settings->data_dir, tables)))
+                return work_fail(w, "a clone would leave these tables empty: %s; " CONVERT, tables);
+        if (missing[0] != '\0')
+                work_log(
+                        "warning",
+                        "cannot check that %s has only InnoDB tables; run there: failoverctl grants %s | mysql",
+                        w->order.primary.name, w->settings->service);
+        return 0;
+}
+
+/* --- After a crash */
+
+int hazards_note_crash(struct work *w)
+{
+        char tables[HAZARDS_LIST_SIZE], path[PATH_SIZE];
+        struct options o;
+        int r;
+
+        if (!hazards_find_tables(w->settings->data_dir, tables))
+                return 0;
+        r = options_read(w, &o);
+        w->found->is_not_the_data = r < 0;
+        if (r < 0 || !binlog_is_open(w->settings->data_dir, o.log_index))
+                return r;
+        work_path(w, TORN_MARK, path);
+        r = file_write(path, tables, 0600);
+        return r < 0 ? work_fail_errno(w, r, "cannot write %s", path) : 0;
+}
+
+int hazards_refuse_torn(struct work *w)
+{
+        _cleanup_(freep) char *tables = NULL;
+        char path[PATH_SIZE];
+
+        work_path(w, TORN_MARK, path);
+        if (!file_exists(path))
+                return 0;
+        w->diverged = true;
+        return work_fail(w, "a crash may have torn %s",
+                         file_read(path, &tables) == 0 ? tables : "a table");
+}
+
+int hazards_accept_torn(struct work *w)
+{
+        char path[PATH_SIZE];
+        int r;
+
+        if (hazards_refuse_torn(w) == 0)
+                return 0;
+        work_log("warning", "%s; run: failoverctl verify %s", w->error, w->settings->service);
+        w->diverged = false;
+        w->error[0] = '\0';
+        work_path(w, TORN_MARK, path);
+        r = file_remove(path);
+        return r < 0 ? work_fail_errno(w, r, "cannot remove %s", path) : 0;
+}
