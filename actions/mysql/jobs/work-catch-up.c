@@ -1,7 +1,8 @@
 /*
  * Before a switchover, while clients are still served: the target applies what it is behind with,
- * since it cannot be opened before that.
+ * since it cannot be opened before that. And writes end that could not be stopped quickly.
  */
+#include "actions/mysql/jobs/data/hazards.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/jobs/replica.h"
 #include "actions/mysql/jobs/survey.h"
@@ -10,6 +11,10 @@
 
 #define LAG_SHORT (100 * USEC_PER_MSEC) /* clients may wait for that */
 #define LAG_TOLD USEC_PER_SEC
+/* InnoDB refreshes its list only after 100 ms in which nobody has read it. */
+#define TRANSACTIONS_INTERVAL (250 * USEC_PER_MSEC)
+
+enum { LARGE_ROWS = 50000 }; /* their rollback takes about a second */
 
 /* Until the target has applied what is here now. A stopped or delayed applier waits for its promotion. */
 static int await_present(struct work *w, MYSQL *here, MYSQL *there)
@@ -37,6 +42,39 @@ static int await_present(struct work *w, MYSQL *here, MYSQL *there)
         return r;
 }
 
+/*
+ * A statement that is killed holds up read_only until it is rolled back. Between its statements a
+ * transaction does not, unless the server needs a clean shutdown.
+ */
+static int await_large_writes(struct work *w, MYSQL *here)
+{
+        _cleanup_(freep) char *session = NULL;
+        char tables[HAZARDS_LIST_SIZE];
+        bool needs_shutdown = hazards_find_tables(w->settings->data_dir, tables);
+
+        for (bool is_told = false;; is_told = true) {
+                struct instant again = instant_after(clock_now(), TRANSACTIONS_INTERVAL);
+                int r = sql_get_whole(
+                        w, here, &session,
+                        "SELECT trx_mysql_thread_id FROM information_schema.innodb_trx"
+                        " WHERE trx_mysql_thread_id > 0 AND trx_rows_modified > %d AND (trx_tables_in_use > 0 OR %d)",
+                        LARGE_ROWS, needs_shutdown);
+
+                if (r < 0 || session[0] == '\0')
+                        return r;
+                if (!is_told)
+                        work_log(
+                                "info",
+                                "the switchover is waiting for the large transaction of connection %s; clients are still being served",
+                                session);
+                while (!instant_reached(again, clock_now()))
+                        if (!work_wait(w))
+                                return work_fail(
+                                        w, "the large transaction of connection %s has not ended",
+                                        session);
+        }
+}
+
 /* Each round is for what was written during the last one, as long as that gains something. */
 int work_catch_up(struct work *w)
 {
@@ -46,6 +84,8 @@ int work_catch_up(struct work *w)
         int r;
 
         r = sql_connect_here(w, &here);
+        if (r == 0)
+                r = await_large_writes(w, here);
         if (r == 0)
                 r = sql_connect_member(w, &w->order.details->target, &there);
         while (r == 0) {

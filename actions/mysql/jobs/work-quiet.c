@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "actions/mysql/jobs/clients.h"
+#include "actions/mysql/jobs/data/hazards.h"
 #include "actions/mysql/jobs/events.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/jobs/replica.h"
@@ -17,7 +18,7 @@ enum {
         ANSWER_SECONDS = 3, /* for each statement, of which one may go to waiting for a lock */
 };
 
-#define STILL_LIMIT USEC_PER_SEC /* a rollback that takes longer is left to the shutdown */
+#define STILL_LIMIT USEC_PER_SEC /* for killed sessions to end */
 #define RETURN_LIMIT (100 * USEC_PER_MSEC)
 
 /* --- No more writes */
@@ -58,6 +59,12 @@ static int close_to_writes(struct work *w, MYSQL *m)
 
         if (r == 0)
                 r = clients_end(w, m);
+        /* An administrator may use the agent's account. */
+        if (r == 0)
+                r = clients_end_listed(
+                        w, m,
+                        "SELECT id FROM information_schema.innodb_trx JOIN information_schema.processlist"
+                        " ON id = trx_mysql_thread_id WHERE trx_rows_modified > 0 AND user <> 'system user'");
         /* Who is closed because he is no master writes nothing of his own. */
         if (r == 0 && w->order.details->has_target && events_note(w, m) < 0)
                 work_log("warning", "cannot record which events are enabled: %s", w->error);
@@ -137,29 +144,62 @@ static int turn_away(struct work *w, MYSQL *m)
         return r;
 }
 
+/* Whether all sessions that are still ending are rolling back, and so will commit nothing. */
+static bool only_rolls_back(struct work *w, MYSQL *m)
+{
+        char answer[8];
+
+        return sql_get(w, m,
+                       "SELECT count(*) > 0 AND count(*) = count(trx_id) FROM information_schema.processlist"
+                       " LEFT JOIN information_schema.innodb_trx ON trx_mysql_thread_id = id AND trx_state = 'ROLLING BACK'"
+                       " WHERE command = 'Killed'",
+                       answer, sizeof(answer)) == 0 &&
+               strcmp(answer, "1") == 0;
+}
+
+/* MariaDB's read_only does not stop administrators. This lock does, while the session lasts. */
+static bool block_commits(struct work *w, MYSQL *m)
+{
+        return sql_run(w, m, "BACKUP STAGE START") == 0 &&
+               sql_run(w, m, "BACKUP STAGE BLOCK_COMMIT") == 0;
+}
+
 /*
- * MySQL's shutdown takes a second, and two more if a client connects just then. Once all its tables
- * and logs are on the disk it has nothing left to do, and the next master need not wait for it.
+ * Once its logs are on the disk, the server can be killed, and the next master need not wait for
+ * its shutdown. The last statement keeps this session and its lock until then.
  */
 static bool flush(struct work *w, MYSQL *m)
 {
-        return sql_run(w, m, "%s", sql_dialect(m)->turn_away) == 0 &&
-               sql_run(w, m, "FLUSH LOCAL TABLES") == 0 &&
-               sql_run(w, m, "FLUSH LOCAL ENGINE LOGS, BINARY LOGS") == 0 &&
-               replica_get_written(w, m, "the local server", &w->found->gtids) == 0;
+        static const char linger[] = "DO sleep(5)";
+        const char *turn_away_sql = sql_dialect(m)->turn_away;
+
+        return sql_run(w, m, "FLUSH LOCAL ENGINE LOGS, BINARY LOGS") == 0 &&
+               (turn_away_sql ? sql_run(w, m, "%s", turn_away_sql) == 0 : block_commits(w, m)) &&
+               replica_get_written(w, m, "the local server", &w->found->gtids) == 0 &&
+               mysql_send_query(m, linger, strlen(linger)) == 0;
+}
+
+/*
+ * A shutdown waits for a rollback, which can take hours. MySQL's takes a second in any case, and
+ * two more if a client connects just then; for that alone, no service manager is made to see a crash.
+ */
+static bool is_kill_better(struct work *w, MYSQL *m, bool is_still)
+{
+        const struct settings *s = w->settings;
+        char tables[HAZARDS_LIST_SIZE];
+        bool is_slow = is_still ? sql_dialect(m)->turn_away && s->start_command.n == 0 &&
+                                          s->stop_command.n == 0
+                                : only_rolls_back(w, m);
+
+        return is_slow && w->order.details->has_target && !hazards_find_tables(s->data_dir, tables);
 }
 
 static int shorten_end(struct work *w, MYSQL *m, bool is_still)
 {
         /* The next start reads the redo log instead. It takes SUPER, and can be done without. */
         (void)mysql_query(m, "SET GLOBAL innodb_fast_shutdown = 2");
-        if (!sql_dialect(m)->turn_away)
-                return 0;
-        /* A service manager would take a killed server for one that has crashed. */
-        w->found->is_flushed = is_still && w->order.details->has_target &&
-                               w->settings->start_command.n == 0 &&
-                               w->settings->stop_command.n == 0 && flush(w, m);
-        return w->found->is_flushed ? 0 : turn_away(w, m);
+        w->found->is_flushed = is_kill_better(w, m, is_still) && flush(w, m);
+        return w->found->is_flushed || !sql_dialect(m)->turn_away ? 0 : turn_away(w, m);
 }
 
 int work_quiet(struct work *w)
