@@ -4,6 +4,7 @@
 #include "election/failover/failover-internal.h"
 
 #define RECONNECT_GRACE (500 * USEC_PER_MSEC) /* for one that says itself that it does not stream */
+#define NEAR_TRANSACTIONS 100 /* a standby that acknowledges syncs each event of them */
 #define LOOKS_MISSED_MAX 3 /* at its database, without progress */
 
 node_set standbys_all(const struct failover *f)
@@ -90,9 +91,8 @@ static bool is_near(const struct failover *f, const struct failover_view *v, nod
         uint64_t goal = f->sync.standbys[node].goal;
 
         return (goal != 0 && theirs->lsn >= goal) ||
-               position_missing(theirs, own) <= (position_counts_transactions(own)
-                                                         ? FAILOVER_LAG_TRANSACTIONS_MAX
-                                                         : FAILOVER_LAG_MAX);
+               position_missing(theirs, own) <=
+                       (position_counts_transactions(own) ? NEAR_TRANSACTIONS : FAILOVER_LAG_MAX);
 }
 
 static void watch(struct failover *f, const struct failover_view *v, node_id node)
@@ -100,6 +100,8 @@ static void watch(struct failover *f, const struct failover_view *v, node_id nod
         struct failover_standby *s = &f->sync.standbys[node];
         uint64_t own = own_report(f, v)->position.lsn, lsn = v->reports[node].position.lsn;
 
+        if (!follows(f, v, node))
+                s->goal = 0; /* it is out of date when the standby returns */
         if (follows(f, v, node) && (lsn != s->lsn || lsn >= own)) {
                 s->keeps_up = s->keeps_up || is_near(f, v, node);
                 s->until = s->keeps_up ? patience_ends(f, v) : s->until;

@@ -262,6 +262,41 @@ static void commits_wait_for_no_excluded_standby_and_last_for_a_never_promoted_o
                                  examples[i].wanted);
 }
 
+static void report(struct world *w, uint64_t master_lsn, uint64_t standby_lsn)
+{
+        w->view.reports[1] = primary(10, master_lsn);
+        w->view.reports[1].position.gtids.kind = GTID_MARIADB;
+        w->view.reports[1].position.gtids.partial = true; /* so that the numbers decide */
+        w->view.reports[2] = standby(1, standby_lsn);
+        w->view.reports[2].epoch = 10;
+        w->view.reports[1].heard = w->view.reports[2].heard = w->view.now;
+        do
+                answer(w);
+        while (writes(w));
+}
+
+static void a_returning_standby_is_not_waited_for_until_it_has_caught_up(void **state)
+{
+        struct world w;
+
+        (void)state;
+        promote_and_choose_the_second(&w, &config);
+        w.view.now = instant_after(w.view.now, 2 * config.ttl);
+        do
+                answer(&w);
+        while (writes(&w));
+        assert_int_equal(w.view.sync.order.number, 0);
+
+        report(&w, 9600, 700); /* beyond where the master was when it left */
+        assert_int_equal(w.view.sync.order.number, 0);
+        report(&w, 9700, 9000);
+        assert_int_equal(w.view.sync.order.number, 0);
+        report(&w, 9900, 9700);
+        assert_int_equal(w.view.sync.order.standbys, TWO);
+        assert_int_equal(w.view.sync.order.number, 1);
+        failover_free(w.f);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -273,6 +308,7 @@ int main(void)
                 cmocka_unit_test(data_from_a_backup_need_an_operator),
                 cmocka_unit_test(the_site_of_the_master_wins_among_equals),
                 cmocka_unit_test(a_lease_out_of_turn_is_given_back),
+                cmocka_unit_test(a_returning_standby_is_not_waited_for_until_it_has_caught_up),
                 cmocka_unit_test(a_name_in_another_case_can_acknowledge_too),
                 cmocka_unit_test(the_store_comes_first_and_only_a_live_database_goes_on_alone),
         };
