@@ -111,6 +111,7 @@ struct database {
 
         work_job *grants; /* prints the statements that make our accounts; or NULL */
         work_job *preflight; /* tells what the service lacks here, and changes nothing; or NULL */
+        work_job *verify; /* compares the data of the standbys with the master's; or NULL */
 
         /* --- Proofs (proofs.h) */
 

@@ -19,6 +19,7 @@ static const struct dialect dialects[] = {
 
                 .state_sql = "SELECT @@global.read_only, @@global.gtid_binlog_state, @@global.log_bin_index, version()",
                 .written_sql = "SELECT @@global.gtid_binlog_state",
+                .goal_sql = "SELECT @@global.gtid_binlog_pos",
                 .origin_sql = "SELECT concat('0-', @@global.server_id, '-1')",
                 .log_status_sql = "SHOW MASTER STATUS",
                 .log_seconds_sql = "SELECT round(@@global.expire_logs_days * 86400)",
@@ -106,6 +107,7 @@ static const struct dialect dialects[] = {
 
                 .state_sql = "SELECT @@global.read_only, @@global.gtid_executed, @@global.log_bin_index, version()",
                 .written_sql = "SELECT @@global.gtid_executed",
+                .goal_sql = "SELECT @@global.gtid_executed",
                 .origin_sql = "SELECT concat(@@global.server_uuid, ':1')",
                 .log_status_sql = "SHOW BINARY LOGS", /* the shorter question has another name since 8.2 */
                 .log_seconds_sql = "SELECT @@global.binlog_expire_logs_seconds",

@@ -60,6 +60,7 @@ struct dialect {
         /* Questions. */
         const char *state_sql;
         const char *written_sql;
+        const char *goal_sql; /* the same in the form that wait takes */
         const char *origin_sql; /* the first GTID that the server could have made itself */
         const char *log_status_sql; /* waits for whoever writes the binary log, as a commit does */
         const char *log_seconds_sql; /* how long that is kept; 0: for ever */

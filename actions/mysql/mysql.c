@@ -203,6 +203,7 @@ const struct database mysql = {
 
         .grants = work_grants,
         .preflight = work_preflight,
+        .verify = work_verify,
 
         .try_login = work_try_login,
         .find_streaming = work_find_streaming,

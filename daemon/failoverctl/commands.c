@@ -102,6 +102,10 @@ static const struct ctl_command commands[] = {
           1, 1, 0, false, true, ctl_grants,
           "They grant only what failoverd needs. Run them on the master as a database administrator.\n"
           "They contain the password for replication. Needs root." },
+        { "verify", "SERVICE", "compare the tables of the standbys with the master's",
+          1, 1, 0, false, true, ctl_verify,
+          "For MariaDB and MySQL. Run it as root on the master. It reads every row while the servers are in use,\n"
+          "and pauses half of the time. Exit status: 0 all tables are the same, 1 some differ or were not compared." },
         { "config", "check|dump [FILE]", "check the configuration, or print it with all defaults",
           1, 2, 0, false, false, ctl_config,
           "Without FILE, check also examines this host: addresses, interfaces, ports, users, programs,\n"

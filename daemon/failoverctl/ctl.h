@@ -382,6 +382,7 @@ enum ctl_exit ctl_restart(struct ctl *c);
 enum ctl_exit ctl_restart_all(struct ctl *c);
 enum ctl_exit ctl_preflight(struct ctl *c);
 enum ctl_exit ctl_grants(struct ctl *c);
+enum ctl_exit ctl_verify(struct ctl *c);
 enum ctl_exit ctl_history(struct ctl *c);
 /* Asks for the history of the service that is named, or of the only one, and lets @show print it. */
 enum ctl_exit ctl_show_history(struct ctl *c,

@@ -30,6 +30,7 @@ void advice_find(enum verdict verdict, const char *command, const char *format, 
                 [VERDICT_OK] = "ok",
                 [VERDICT_WARNING] = "warn",
                 [VERDICT_MISSING] = "missing",
+                [VERDICT_DIFFERENT] = "differs",
         };
         char text[2 * PATH_SIZE];
         va_list args;
@@ -83,6 +84,7 @@ int advice_main(const struct database *d, const char *word)
 {
         work_job *job = strcmp(word, "grants") == 0      ? d->grants
                         : strcmp(word, "preflight") == 0 ? d->preflight
+                        : strcmp(word, "verify") == 0    ? d->verify
                                                          : NULL;
         char why[TEXT_SIZE] = "";
         struct settings s;

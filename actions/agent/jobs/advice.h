@@ -1,6 +1,6 @@
 /*
- * What people ask the program of an agent for, beside its work: "failoverctl grants" and "preflight" start it with that
- * word. It reads one hello, runs one job, and prints what that has to say, an object a line. No agent is disturbed, and
+ * What people ask the program of an agent for, beside its work: "failoverctl grants", "preflight" and "verify" start it
+ * with that word. It reads one hello, runs one job, and prints what that has to say, an object a line. No agent is disturbed, and
  * none has to run.
  */
 #pragma once
@@ -15,6 +15,7 @@ enum verdict {
         VERDICT_OK,
         VERDICT_WARNING, /* the service can begin, and will want it */
         VERDICT_MISSING,
+        VERDICT_DIFFERENT, /* the data of a standby are */
 };
 
 /* The whole program, called with @word. Returns its exit status: 2 if there is no such job. */

@@ -79,4 +79,5 @@ work_job work_send; /* gives a copy to the member that has asked for one first *
 work_job work_create; /* makes a new, empty database */
 work_job work_grants; /* prints the statements that make our accounts */
 work_job work_preflight; /* tells what the server lacks, and changes nothing */
+work_job work_verify; /* compares the tables of the standbys with those of order.primary */
 work_job work_bootstrap; /* our own tables and accounts in the running server */

@@ -114,6 +114,13 @@ int sql_connect_member(struct work *w, const struct member *m, MYSQL **ret)
         return connect_member(w, m, CONNECT_SECONDS, ret);
 }
 
+int sql_connect_as(struct work *w, const struct member *m, const struct sql_login *login,
+                   MYSQL **ret)
+{
+        return connect_to(w, m->name, m->address, login->user, login->password, m->port, NULL,
+                          (struct timeouts){ CONNECT_SECONDS, 0 }, ret);
+}
+
 int sql_probe_member(struct work *w, const struct member *m, MYSQL **ret)
 {
         return connect_member(w, m, PROBE_CONNECT_SECONDS, ret);

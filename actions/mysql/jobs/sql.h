@@ -6,6 +6,12 @@
 
 #include "actions/agent/work.h"
 #include "actions/mysql/dialect.h"
+#include "actions/mysql/jobs/password.h"
+
+struct sql_login {
+        const char *user;
+        char password[PASSWORD_SIZE];
+};
 
 /* For _cleanup_(). */
 static inline void sql_closep(MYSQL **m)
@@ -33,6 +39,10 @@ int sql_connect_socket(struct work *w, const char *socket, MYSQL **ret);
 
 /* To a member's, as the replication user. */
 int sql_connect_member(struct work *w, const struct member *m, MYSQL **ret);
+
+/* The same as another user, whose statements may take any time. */
+int sql_connect_as(struct work *w, const struct member *m, const struct sql_login *login,
+                   MYSQL **ret);
 
 /* The same for a probe, which gives up sooner. */
 int sql_probe_member(struct work *w, const struct member *m, MYSQL **ret);

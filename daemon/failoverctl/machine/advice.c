@@ -1,5 +1,5 @@
 /*
- * grants and preflight: what the program of the database's agent has to say on this machine (actions/agent/jobs/advice.h).
+ * grants, preflight and verify: what the program of the database's agent has to say on this machine (actions/agent/jobs/advice.h).
  * It is asked directly, as the database's user, so that the answer comes before failoverd has ever run, too.
  */
 #include <assert.h>
@@ -28,6 +28,7 @@ struct question {
         const struct conf_service *service;
         /* whose agent is asked; NULL: that of the database */
         const struct conf_elastic_ip *elastic;
+        bool is_long; /* it has no time limit of its own, and its findings are printed as they come */
         json_t *lines; /* what the program has said */
 };
 
@@ -87,7 +88,9 @@ static int write_hello(const struct question *q)
 static _Noreturn void execute(const struct question *q, const struct agent_program *program,
                               const struct user *user, const int fds[static 2])
 {
-        const usec_t timeout = q->c->options.timeout ? q->c->options.timeout : ADVICE_TIMEOUT;
+        const usec_t timeout = q->c->options.timeout ? q->c->options.timeout
+                               : q->is_long          ? 0
+                                                     : ADVICE_TIMEOUT;
         const char *argv[] = { program->argv[0], q->word, NULL };
         char home[USER_HOME_SIZE + 8];
         const char *environment[] = {
@@ -111,6 +114,18 @@ static _Noreturn void execute(const struct question *q, const struct agent_progr
         _exit(127);
 }
 
+static void print_finding(const struct ctl *c, const json_t *line)
+{
+        const char *verdict = ctl_string(line, "verdict"), *command = ctl_string(line, "run");
+        enum ctl_color color = strcmp(verdict, "ok") == 0     ? CTL_GREEN
+                               : strcmp(verdict, "warn") == 0 ? CTL_YELLOW
+                                                              : CTL_RED;
+
+        ctl_print_colored(c, stdout, color, "%-7s", verdict);
+        printf("  %s%s%s\n", ctl_string(line, "text"), *command ? "; run: " : "", command);
+        (void)fflush(stdout); /* the next one may take long */
+}
+
 static void read_lines(const struct question *q, int fd)
 {
         FILE *file = fdopen(fd, "r");
@@ -120,6 +135,8 @@ static void read_lines(const struct question *q, int fd)
         while (file && getline(&line, &n_max, file) > 0) {
                 json_t *o = json_loads(line, 0, NULL);
 
+                if (q->is_long && !q->c->options.json && ctl_has(o, "verdict"))
+                        print_finding(q->c, o);
                 if (o)
                         (void)json_array_append_new(q->lines, o); /* fails for want of memory */
         }
@@ -300,26 +317,18 @@ static void find(const struct question *q, const char *verdict, const char *text
                                                         "text", text, "run", ""));
 }
 
-static void print_finding(const struct ctl *c, const json_t *line)
-{
-        const char *verdict = ctl_string(line, "verdict"), *command = ctl_string(line, "run");
-        enum ctl_color color = strcmp(verdict, "ok") == 0     ? CTL_GREEN
-                               : strcmp(verdict, "warn") == 0 ? CTL_YELLOW
-                                                              : CTL_RED;
-
-        ctl_print_colored(c, stdout, color, "%-7s", verdict);
-        printf("  %s%s%s\n", ctl_string(line, "text"), *command ? "; run: " : "", command);
-}
-
-static enum ctl_exit print_findings(const struct question *q)
+static enum ctl_exit print_findings(const struct question *q, bool may_warn)
 {
         json_t *lines = lines_with(q, "verdict"), *line, *o;
         bool is_ready = true;
         size_t i;
 
         json_array_foreach(lines, i, line) {
-                is_ready = is_ready && strcmp(ctl_string(line, "verdict"), "missing") != 0;
-                if (!q->c->options.json)
+                const char *verdict = ctl_string(line, "verdict");
+
+                is_ready = is_ready && (strcmp(verdict, "ok") == 0 ||
+                                        (may_warn && strcmp(verdict, "warn") == 0));
+                if (!q->c->options.json && !q->is_long)
                         print_finding(q->c, line);
         }
         o = json_pack("{s:s, s:b, s:o}", "service", q->service->name, "ok", is_ready, "findings",
@@ -369,7 +378,34 @@ enum ctl_exit ctl_preflight(struct ctl *c)
         if (is_here(&q) && conf_service_can_be_gated(q.service))
                 check_gate(&q);
         if (exit_status == CTL_YES)
-                exit_status = print_findings(&q);
+                exit_status = print_findings(&q, true);
+        json_decref(q.lines);
+        return exit_status;
+}
+
+/* --- verify */
+
+enum ctl_exit ctl_verify(struct ctl *c)
+{
+        enum ctl_exit exit_status;
+        struct question q;
+
+        exit_status = begin(c, "verify", &q);
+        if (exit_status != CTL_YES)
+                return exit_status;
+        q.is_long = true;
+        if (q.service->observer || !q.service->database ||
+            strcmp(q.service->database->kind, "mysql") != 0)
+                exit_status = complain(&q, CTL_REFUSED,
+                                       "only MariaDB and MySQL replicas can be compared");
+        else if (!is_here(&q))
+                exit_status = complain(
+                        &q, CTL_REFUSED,
+                        "this machine has no database for the service; run this on the master");
+        else
+                exit_status = ask(&q);
+        if (exit_status == CTL_YES)
+                exit_status = print_findings(&q, false);
         json_decref(q.lines);
         return exit_status;
 }

@@ -5,6 +5,7 @@ import os
 import signal
 import subprocess
 
+from agents import STEP_SECONDS
 from expect import LIMIT, wait_for
 from mysql.servers import POLL
 
@@ -67,3 +68,42 @@ def ask(node, word, **hello):
 
 def missing(node, **hello):
     return [line["text"] for line in ask(node, "preflight", **hello) if line["verdict"] == "missing"]
+
+
+def hardened(node):
+    """A server that nobody has given to us: only root may do anything there."""
+    w = node.world
+    install = [w.server_program, "--defaults-file=" + node.options, "--initialize-insecure", "--datadir=" + node.data]
+    if not w.is_mysql:
+        install = ["mariadb-install-db", "--defaults-file=" + node.options, "--datadir=" + node.data,
+                   "--auth-root-socket-user=root", "--skip-test-db"]
+    subprocess.run(node.inside(*install), check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    alone = ["--loose-rpl-semi-sync-%s-enabled=OFF" % side for side in ("master", "source")]
+    server = subprocess.Popen(node.inside(w.server_program, "--defaults-file=" + node.options, "--datadir=" + node.data,
+                                          "--socket=" + node.socket, "--port=%d" % node.port, *alone),
+                              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, cwd="/")
+    wait_for("the server", lambda: node.sql("SELECT 1", ok=False, user="root"), STEP_SECONDS, POLL)
+    if w.is_mysql:
+        node.sql("SET GLOBAL super_read_only = OFF", user="root")
+    node.sql("DROP USER IF EXISTS mysql@localhost", user="root")
+    assert node.sql("SELECT 1", ok=False) is None, "the agent's account is still there"
+    return server
+
+
+def verify(node, master=None):
+    """The findings of "failoverctl verify" as lines, or its error."""
+    hello = {**node.hello(), "primary": (master or node).member()}
+    r = subprocess.run(node.inside(node.world.program, "verify"), input=json.dumps(hello), capture_output=True,
+                       text=True, cwd="/", timeout=STEP_SECONDS)
+    return [line.get("error") or "%(verdict)s %(text)s" % line for line in map(json.loads, r.stdout.splitlines())]
+
+
+def switch_over(old, new, epoch):
+    """Returns when the old master replicates from the new one, which has @epoch."""
+    old.agent.run("checkpoint", epoch - 1, target=new.name)
+    closed = old.agent.run("demote", epoch - 1, mode="fast", target=new.name)
+    old.agent.let_go()
+    new.agent.wait_status(lsn=closed["lsn"])
+    new.agent.hold(epoch)
+    new.agent.run("promote", epoch)
+    old.agent.run("rejoin", epoch, primary=new.member())

@@ -4,29 +4,9 @@ import json
 import os
 import subprocess
 
-from agents import STEP_SECONDS
 from expect import LIMIT, wait_for
 from mysql.servers import POLL, on_both, on_mysql
-from mysql.steps import ask, missing
-
-
-def hardened(node):
-    """A server that nobody has given to us: only root may do anything there."""
-    w = node.world
-    install = [w.server_program, "--defaults-file=" + node.options, "--initialize-insecure", "--datadir=" + node.data]
-    if not w.is_mysql:
-        install = ["mariadb-install-db", "--defaults-file=" + node.options, "--datadir=" + node.data,
-                   "--auth-root-socket-user=root", "--skip-test-db"]
-    subprocess.run(node.inside(*install), check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    server = subprocess.Popen(node.inside(w.server_program, "--defaults-file=" + node.options, "--datadir=" + node.data,
-                                          "--socket=" + node.socket, "--port=%d" % node.port),
-                              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, cwd="/")
-    wait_for("the server", lambda: node.sql("SELECT 1", ok=False, user="root"), STEP_SECONDS, POLL)
-    if w.is_mysql:
-        node.sql("SET GLOBAL super_read_only = OFF", user="root")
-    node.sql("DROP USER IF EXISTS mysql@localhost", user="root")
-    assert node.sql("SELECT 1", ok=False) is None, "the agent's account is still there"
-    return server
+from mysql.steps import ask, hardened, missing
 
 
 @on_both

@@ -1,0 +1,249 @@
+/* "failoverctl verify": compares the tables of each standby with those of the master. */
+#include <errmsg.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/random.h>
+
+#include "actions/agent/jobs/advice.h"
+#include "actions/mysql/jobs/data/compare.h"
+#include "actions/mysql/jobs/jobs.h"
+#include "actions/mysql/jobs/replica.h"
+#include "election/base/cleanup.h"
+
+#define READER "failoverd_verify"
+#define READ_RIGHTS "SELECT, LOCK TABLES ON *.*"
+
+/* The other engines keep no rows of their own. */
+#define TABLES                                                                                                                              \
+        "SELECT concat(" QUOTED("table_schema") ", '.', " QUOTED(                                                                           \
+                "table_name") "),"                                                                                                          \
+                              " concat('table_schema = ', quote(table_schema), ' AND table_name = ', quote(table_name)), engine = 'InnoDB'" \
+                              " FROM information_schema.tables WHERE table_type IN ('BASE TABLE', 'SYSTEM VERSIONED')"                      \
+                              " AND table_schema NOT IN ('mysql', 'sys', 'performance_schema', 'information_schema')"                       \
+                              " AND upper(ifnull(engine, '')) NOT IN ('BLACKHOLE', 'FEDERATED', 'MRG_MYISAM') ORDER BY table_schema, table_name"
+
+enum { LAG_SECONDS = 30 };
+
+struct verify {
+        struct work *work;
+        MYSQL *master; /* as the replication user */
+        MYSQL *here; /* has made the temporary account; or NULL */
+        struct sql_login reader;
+};
+
+/* --- An account that can read. The replication user cannot, unless an administrator has allowed it. */
+
+static int drop_reader(const struct verify *v)
+{
+        const struct settings *s = v->work->settings;
+        int r = 0;
+
+        for (size_t i = 0; r == 0 && i < s->n_members; i++)
+                r = sql_run(v->work, v->here, "DROP USER IF EXISTS " READER "@'%s'",
+                            s->members[i].address);
+        return r;
+}
+
+/* Only this process ever knows the password, so the account of a run that was cut off is useless. */
+static int make_reader(struct verify *v)
+{
+        struct work *w = v->work;
+        const struct settings *s = w->settings;
+        uint64_t random[2];
+        int r;
+
+        if (getrandom(random, sizeof(random), 0) != sizeof(random))
+                return work_fail(w, "cannot generate random numbers");
+        /* The beginning is for password policies. */
+        snprintf(v->reader.password, sizeof(v->reader.password),
+                 "AZaz09+-%016" PRIx64 "%016" PRIX64, random[0], random[1]);
+        r = drop_reader(v);
+        for (size_t i = 0; r == 0 && i < s->n_members; i++) {
+                r = sql_run(w, v->here,
+                            "CREATE USER IF NOT EXISTS " READER "@'%s' IDENTIFIED BY '%s'",
+                            s->members[i].address, v->reader.password);
+                if (r == 0)
+                        r = sql_run(w, v->here, "GRANT " READ_RIGHTS " TO " READER "@'%s'",
+                                    s->members[i].address);
+        }
+        if (r < 0)
+                return work_fail(
+                        w,
+                        "cannot create an account to read with (%.100s): GRANT " READ_RIGHTS
+                        " to the accounts of %s",
+                        mysql_error(v->here), s->replication_user);
+        v->reader.user = READER;
+        return 0;
+}
+
+static int find_reader(struct verify *v)
+{
+        _cleanup_(sql_closep) MYSQL *here = NULL;
+        struct work *w = v->work;
+        char answer[8];
+        int r = sql_get(
+                w, v->master,
+                "SELECT count(*) FROM information_schema.user_privileges WHERE privilege_type IN ('SELECT', 'LOCK TABLES')"
+                " AND grantee = concat('''', replace(current_user(), '@', '''@'''), '''')",
+                answer, sizeof(answer));
+
+        if (r < 0)
+                return r;
+        if (strcmp(answer, "2") == 0) {
+                v->reader.user = w->settings->replication_user;
+                return password_read(w, v->reader.password);
+        }
+        if (strcmp(w->order.primary.name, w->settings->node) != 0)
+                return work_fail(w, "run this on the master, %s", w->order.primary.name);
+        r = sql_connect_here(w, &here);
+        if (r == 0)
+                r = sql_get(w, here, "SELECT get_lock('" READER "', 0)", answer, sizeof(answer));
+        if (r < 0)
+                return r;
+        if (strcmp(answer, "1") != 0)
+                return work_fail(w, "another verify is running");
+        v->here = TAKE_PTR(here);
+        return make_reader(v);
+}
+
+/* --- A standby */
+
+struct tally {
+        const struct member *standby;
+        unsigned n_tables, n_same;
+};
+
+static bool is_lost(MYSQL *m)
+{
+        return mysql_errno(m) >= CR_MIN_ERROR && mysql_errno(m) <= CR_MAX_ERROR;
+}
+
+/* A table that cannot be compared keeps no other one from it, unless the cause is the standby. */
+static int verify_table(const struct pair *p, MYSQL_ROW row, struct tally *t)
+{
+        const struct table table = { row[0], row[1], row[2] && strcmp(row[2], "1") == 0 };
+        struct work *w = p->work;
+        const char *difference = NULL;
+        char command[TEXT_SIZE];
+
+        t->n_tables++;
+        if (compare_table(p, &table, &difference) < 0) {
+                advice_find(VERDICT_WARNING, NULL, "%s on %s was not compared: %s", table.name,
+                            t->standby->name, w->error);
+                return is_lost(p->master) || is_lost(p->standby)
+                               ? work_fail(w, "a connection was lost")
+                               : compare_await(p, LAG_SECONDS);
+        }
+        snprintf(command, sizeof(command), "failoverctl clone %s # on %s", w->settings->service,
+                 t->standby->name);
+        if (difference)
+                advice_find(VERDICT_DIFFERENT, command, "%s has different %s on %s than on %s",
+                            table.name, difference, t->standby->name, w->order.primary.name);
+        else
+                t->n_same++;
+        return 0;
+}
+
+/* The master's tables, and then those that only the standby has. */
+static int verify_tables(const struct pair *p, struct tally *t)
+{
+        _cleanup_(sql_freep) MYSQL_RES *ours = NULL;
+        _cleanup_(sql_freep) MYSQL_RES *theirs = NULL;
+        _cleanup_(freep) char *found = NULL;
+        int r = sql_query(p->work, p->master, TABLES, &ours);
+
+        if (r == 0)
+                r = sql_query(p->work, p->standby, TABLES, &theirs);
+        for (MYSQL_ROW row; r == 0 && (row = mysql_fetch_row(ours));)
+                r = verify_table(p, row, t);
+        for (MYSQL_ROW row; r == 0 && (row = mysql_fetch_row(theirs));) {
+                r = sql_get_whole(p->work, p->master, &found,
+                                  "SELECT 1 FROM information_schema.tables WHERE %s", row[1]);
+                if (r == 0 && found[0] == '\0')
+                        r = verify_table(p, row, t);
+        }
+        return r;
+}
+
+static int verify_standby(const struct verify *v, const struct member *standby, MYSQL *there)
+{
+        _cleanup_(sql_closep) MYSQL *on_master = NULL;
+        _cleanup_(sql_closep) MYSQL *on_standby = NULL;
+        struct work *w = v->work;
+        struct tally t = { .standby = standby };
+        int r = compare_await(&(struct pair){ w, v->master, there },
+                              LAG_SECONDS); /* for the account */
+
+        if (r == 0)
+                r = sql_connect_as(w, &w->order.primary, &v->reader, &on_master);
+        if (r == 0)
+                r = sql_connect_as(w, standby, &v->reader, &on_standby);
+        if (r == 0)
+                r = verify_tables(&(struct pair){ w, on_master, on_standby }, &t);
+        if (r == 0)
+                advice_find(t.n_same == t.n_tables ? VERDICT_OK : VERDICT_WARNING, NULL,
+                            "%u of %u tables are the same on %s as on %s", t.n_same, t.n_tables,
+                            standby->name, w->order.primary.name);
+        return r;
+}
+
+static int connect_standby(struct work *w, const struct member *standby, MYSQL **ret)
+{
+        struct replica replica;
+        int r = sql_connect_member(w, standby, ret);
+
+        if (r == 0)
+                r = replica_read(w, *ret, &replica);
+        if (r != 0)
+                return r;
+        if (!replica.is_connected || !replica.applies)
+                return work_fail(w, "it is not replicating");
+        return replica.is_delayed ? work_fail(w, "it is delayed") : 0;
+}
+
+static int verify_members(struct verify *v)
+{
+        struct work *w = v->work;
+        const struct settings *s = w->settings;
+
+        for (const struct member *m = s->members; m < s->members + s->n_members; m++) {
+                _cleanup_(sql_closep) MYSQL *there = NULL;
+                int r;
+
+                if (strcmp(m->name, w->order.primary.name) == 0)
+                        continue;
+                r = connect_standby(w, m, &there);
+                /* Not sooner: without a standby, the commit of an account may wait for ever. */
+                if (r == 0 && !v->reader.user && find_reader(v) < 0)
+                        return -EIO;
+                if (r < 0 || verify_standby(v, m, there) < 0)
+                        advice_find(VERDICT_WARNING, NULL, "%s was not compared: %s", m->name,
+                                    w->error);
+        }
+        return 0;
+}
+
+int work_verify(struct work *w)
+{
+        _cleanup_(sql_closep) MYSQL *master = NULL;
+        struct verify v = { .work = w };
+        int r;
+
+        if (!w->order.has_primary)
+                return work_fail(w, "no master is known; see: failoverctl status");
+        if (w->settings->n_members < 2)
+                return work_fail(w, "the service has no standby");
+        w->order.deadline = INSTANT_FOREVER;
+        r = sql_connect_member(w, &w->order.primary, &master);
+        if (r < 0)
+                return r;
+        v.master = master;
+        r = verify_members(&v);
+        if (v.here && v.reader.user && drop_reader(&v) < 0)
+                advice_find(VERDICT_WARNING, NULL, "cannot drop the account " READER ": %s",
+                            w->error);
+        sql_closep(&v.here);
+        return r;
+}

@@ -1,0 +1,37 @@
+"""The command verify finds each difference between a standby and its master, and invents none."""
+
+from mysql.servers import on_both
+from mysql.steps import keep_writing, verify
+
+DIGITS = "(SELECT 0 n UNION SELECT 1 UNION SELECT 2 UNION SELECT 3 UNION SELECT 4)"
+# 15,625 rows, so that the first chunk ends among rows with the same first column.
+FILL = ("INSERT INTO test.`a ``b` SELECT concat('it''s ', a.n), unhex(concat('FF', b.n, c.n, d.n, 0)),"
+        " 9007199254740993 + 5 * e.n + f.n, NULL FROM " + ", ".join(DIGITS + name for name in "abcdef"))
+
+
+@on_both
+def test_differences_are_found_while_clients_write(w):
+    one, _, two, _ = w.pair()
+    one.sql("CREATE TABLE test.`a ``b` (s varchar(9), b binary(3), n bigint, v text, PRIMARY KEY (s, b, n));" + FILL +
+            "; CREATE TABLE test.twice (n int) ENGINE = MyISAM; CREATE TABLE test.narrow (n int);"
+            "CREATE TABLE test.gone (n int)")
+    writer = keep_writing(one)
+    found = verify(one)
+    one.sql("KILL " + writer)
+    # On a slow machine, the busy table may not get compared.
+    assert found[-1].endswith("of 9 tables are the same on db-2 as on db1") and "differs" not in str(found), found
+    assert verify(one) == ["ok 9 of 9 tables are the same on db-2 as on db1"]
+
+    two.write_by_hand("UPDATE test.`a ``b` SET v = '' ORDER BY s DESC, b DESC, n DESC LIMIT 1;"
+                      "INSERT INTO test.twice VALUES (1), (1); INSERT INTO test.t VALUES (-1);"
+                      "ALTER TABLE test.narrow ADD m int; RENAME TABLE test.gone TO test.extra")
+    differences = [("a ``b", "rows"), ("gone", "columns"), ("narrow", "columns"), ("t", "rows"), ("twice", "rows"),
+                   ("extra", "columns")]
+    assert verify(one) == [
+        *("differs `test`.`%s` has different %s on db-2 than on db1" % found for found in differences),
+        "warn 4 of 10 tables are the same on db-2 as on db1"]
+    assert one.sql("SELECT count(*) FROM mysql.user WHERE user = 'failoverd_verify'") == "0"
+
+    assert verify(two, master=one) == ["run this on the master, db1"]
+    two.sql("STOP REPLICA SQL_THREAD")
+    assert verify(one) == ["warn db-2 was not compared: it is not replicating"]
