@@ -45,6 +45,8 @@ suite.mariadb-matrix        = $(MYSQL_MATRIX) -m mariadb
 env.mariadb-matrix          = ROUNDS=$(or $(ROUNDS),5)
 suite.mysql-matrix          = $(MYSQL_MATRIX) -m mysql
 env.mysql-matrix            = $(env.mariadb-matrix)
+suite.mariadb-settings      = $(call e2e,mysql,settings) -m mariadb
+suite.mysql-settings        = $(call e2e,mysql,settings) -m mysql
 suite.e2e-galera            = $(call e2e,mysql,groups) -m mariadb
 suite.e2e-group-replication = $(call e2e,mysql,groups) -m mysql
 suite.e2e-gtids             = $(call e2e,mysql,gtids)

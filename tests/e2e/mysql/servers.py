@@ -99,7 +99,8 @@ class Node(agents.Node):
         self.sql("%sSET sql_log_bin = OFF; %s" % (unlock, statement))
 
     def written(self):
-        return self.sql("SELECT " + ("@@gtid_executed" if self.world.is_mysql else "@@gtid_binlog_pos"))
+        gtids = self.sql("SELECT " + ("@@gtid_executed" if self.world.is_mysql else "@@gtid_binlog_pos"))
+        return gtids.replace("\\n", "")
 
     def server(self):
         """Its process, or None."""

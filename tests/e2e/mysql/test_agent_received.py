@@ -6,7 +6,7 @@ import subprocess
 
 from expect import LIMIT, wait_for
 from harness.selection import databases
-from mysql.servers import POLL, has_told, on_both
+from mysql.servers import POLL, has_told, on_both, on_mariadb
 from mysql.steps import insert, kill, numbers_in, wait_reason
 
 ROWS = 5
@@ -214,11 +214,20 @@ def test_killed_standby_goes_on_behind_what_it_has_applied(w):
     crash_both_and_promote(w, 300, ROWS)  # more events than are listed at a time
 
 
+@on_mariadb
+def test_killed_standby_with_a_parallel_applier_has_it_all(w):
+    two = w.nodes[1]
+    two.configure("slave_parallel_threads = 4\nslave_parallel_mode = conservative")
+    crash_both_and_promote(w, ROWS, ROWS)
+    assert two.sql("SELECT @@slave_parallel_threads") == "4"
+
+
 @on_both
 def test_delayed_standby_applies_all_for_its_promotion(w):
     one, _, two, _ = w.pair()
     change = "CHANGE REPLICATION SOURCE TO source_delay" if w.is_mysql else "CHANGE MASTER TO master_delay"
     two.sql("STOP REPLICA; %s = 3600; START REPLICA" % change)
+    wait_for("the report of its delay", lambda: two.agent.status().get("delay_usec") == 3600 * 10 ** 6)
     one.sql("INSERT INTO test.t VALUES (1); INSERT INTO test.t VALUES (2)")
     wait_received(one, two)
     kill(one)

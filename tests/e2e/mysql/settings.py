@@ -1,0 +1,100 @@
+"""Settings that people change in their option files, and combinations that cover every pair of them.
+
+A setting is a tuple of alternatives to the default. {dir} is a directory of the server's own, outside of its data."""
+
+import itertools
+import random
+
+Setting = tuple[str, ...]
+
+BOTH: list[Setting] = [
+    ("autocommit = 0",),
+    ("completion_type = CHAIN",),
+    ("sql_mode = ANSI,NO_BACKSLASH_ESCAPES", "sql_mode = TRADITIONAL,ONLY_FULL_GROUP_BY,PAD_CHAR_TO_FULL_LENGTH"),
+    ("character_set_server = utf8mb3\ncollation_server = utf8mb3_unicode_ci", "character_set_server = latin1"),
+    ("init_connect = 'SET NAMES latin1'",),
+    ("transaction_isolation = READ-COMMITTED", "transaction_isolation = SERIALIZABLE"),
+    ("wait_timeout = 10\ninteractive_timeout = 10",),
+    ("lock_wait_timeout = 20\ninnodb_lock_wait_timeout = 10",),
+    ("max_join_size = 100000",),
+    ("group_concat_max_len = 16",),
+    ("default_time_zone = '+05:30'",),
+    ("lower_case_table_names = 1",),
+    ("default_storage_engine = MyISAM",),
+    ("default_password_lifetime = 90",),
+    ("skip_name_resolve",),
+    ("max_allowed_packet = 2M",),
+    ("max_connections = 40\nmax_user_connections = 30",),
+    ("event_scheduler = ON",),
+    ("auto_increment_increment = 2",),
+    ("local_infile = 0\nsecure_file_priv = {dir}",),
+    ("log_error = {dir}/error.log\npid_file = {dir}/pid",),
+    ("slow_query_log = 1\nlong_query_time = 0\nlog_output = TABLE",),
+    ("log_bin = {dir}/bin.log", "log_bin = other\nlog_bin_index = names.index"),
+    ("relay_log = {dir}/relay",),
+    ("relay_log_recovery = ON",),
+    ("relay_log_purge = OFF",),
+    ("max_binlog_size = 4096",),
+    ("binlog_expire_logs_seconds = 3600",),
+    ("binlog_format = MIXED",),
+    ("binlog_row_image = MINIMAL",),
+    ("binlog_checksum = NONE",),
+    ("sync_binlog = 0",),
+    ("innodb_flush_log_at_trx_commit = 2",),
+    ("innodb_file_per_table = 0",),
+    ("innodb_page_size = 8k",),
+    ("innodb_data_file_path = ibdata1:12M;ibdata2:12M:autoextend",),
+    ("innodb_doublewrite = 0",),
+    ("innodb_autoinc_lock_mode = 1",),
+]
+MARIADB: list[Setting] = [
+    ("slave_parallel_threads = 4",),
+    ("plugin_load_add = file_key_management\nfile_key_management_filename = {dir}/keys\n"
+     "innodb_encrypt_tables = ON\ninnodb_encrypt_log = ON",),
+    ("plugin_load_add = simple_password_check",),
+    ("rpl_semi_sync_master_enabled = ON\nrpl_semi_sync_slave_enabled = ON\nrpl_semi_sync_master_timeout = 1000",),
+    ("max_statement_time = 10",),
+    ("gtid_strict_mode = OFF",),
+    ("gtid_domain_id = 7",),
+    ("log_bin_compress = ON",),
+    ("query_cache_type = 1\nquery_cache_size = 8M",),
+    ("thread_handling = pool-of-threads",),
+    ("innodb_undo_tablespaces = 3",),
+    ("performance_schema = ON",),
+]
+MYSQL: list[Setting] = [
+    ("replica_parallel_workers = 8", "replica_parallel_workers = 1"),
+    ("plugin_load_add = validate_password.so",),
+    ("password_history = 3\npassword_reuse_interval = 30",),
+    ("plugin_load_add = semisync_master.so;semisync_slave.so\nloose_rpl_semi_sync_master_enabled = ON\n"
+     "loose_rpl_semi_sync_slave_enabled = ON\nloose_rpl_semi_sync_master_timeout = 3600000",
+     "plugin_load_add = semisync_source.so;semisync_replica.so\nloose_rpl_semi_sync_source_enabled = ON\n"
+     "loose_rpl_semi_sync_replica_enabled = ON\nloose_rpl_semi_sync_source_timeout = 3600000"),
+    ("max_execution_time = 10000",),
+    ("sql_require_primary_key = ON",),
+    ("binlog_transaction_compression = ON",),
+    ("binlog_rows_query_log_events = ON",),
+    ("explicit_defaults_for_timestamp = OFF",),
+]
+# No option: the administrator runs what "failoverctl grants" prints, and gives no more.
+HARDENED = "# minimal privileges"
+
+
+def combinations(settings: list[Setting], seed: int) -> list[list[str]]:
+    """Any two settings meet in each pair of their values, defaults included. The first one changes them all."""
+    values = [(*setting, "") for setting in settings]
+    unmet = {(a, b) for i, k in itertools.combinations(range(len(values)), 2)
+             for a in itertools.product([i], values[i]) for b in itertools.product([k], values[k])}
+    chance = random.Random(seed)
+    rows = []
+    row = {i: alternatives[0] for i, alternatives in enumerate(values)}
+    while True:
+        rows.append([row[i] for i in sorted(row) if row[i]])
+        unmet -= set(itertools.combinations(sorted(row.items()), 2))
+        if not unmet:
+            return rows
+        row = dict(min(unmet))
+        for i in chance.sample(range(len(values)), len(values)):
+            gains = {value: sum((min(other, (i, value)), max(other, (i, value))) in unmet for other in row.items())
+                     for value in chance.sample(values[i], len(values[i]))}
+            row.setdefault(i, max(gains, key=gains.__getitem__))

@@ -1,0 +1,104 @@
+"""Ordinary work on a pair costs no outage."""
+
+import os
+import signal
+
+from expect import wait_for
+from harness.selection import databases
+from mysql.servers import POLL, has_told, on_both
+from mysql.steps import insert, missing, numbers_in, switch_over
+
+on_both_long = databases(long=["mariadb", "mysql"])
+TEN = "(SELECT 0 n" + "".join(" UNION SELECT %d" % n for n in range(1, 10)) + ")"
+LARGE = "INSERT INTO test.large SELECT uuid(), rand(), rand() FROM " + ", ".join(TEN + name for name in "abcde")
+CREATE = "CREATE TABLE test.large (id char(36) PRIMARY KEY, a double, b double, KEY (a), KEY (b))"
+
+
+def set_password(w, password):
+    with open(w.passfile, "w", encoding="ascii") as file:
+        file.write(password + "\n")
+
+
+@on_both
+def test_changed_password_reaches_the_running_standby(w):
+    """One that is too long for a replica changes nothing."""
+    one, a1, two, a2 = w.pair()
+    server = two.server()
+    set_password(w, "x" * 100)
+    assert "choose a shorter one" in a1.run("slots", 1, ok=False)["error"]
+    assert any("choose a shorter one" in text for text in missing(two))
+
+    set_password(w, "another")
+    wait_for("the new accounts", lambda: a1.done(a1.begin("slots", 1))["ok"], poll=POLL)
+    two.sql("STOP REPLICA IO_THREAD; START REPLICA IO_THREAD")
+    wait_for("the refusal", lambda: "Access denied" in a2.status()["reason"])
+    a2.run("rejoin", 1, primary=one.member())
+    insert(one, 1)
+    w.caught_up(one, two)
+    assert two.server() == server
+
+
+@on_both_long
+def test_switchover_does_not_wait_for_a_rollback(w):
+    one, a1, two, _ = w.pair()
+    one.sql(CREATE)
+    one.client("BEGIN; %s; DO sleep(600)" % "; ".join([LARGE] * 4), "mysql")
+    wait_for("the rows", lambda: "DO sleep" in one.sql("SHOW PROCESSLIST"), 300, POLL)
+    switch_over(one, two, 2)
+    with open(one.state + "/server.log", encoding="utf-8", errors="replace") as log:
+        assert "must be rolled back" in log.read(), "the rollback came before the handover"
+    insert(two, 1)
+    w.caught_up(two, one)
+    assert numbers_in(one) == [1] and not has_told(a1, "new copy")
+
+
+@on_both_long
+def test_switchover_waits_for_a_large_statement_while_clients_are_served(w):
+    one, a1, two, _ = w.pair()
+    one.sql(CREATE)
+    one.client("BEGIN; %s; INSERT INTO test.large VALUES (sleep(600), 0, 0)" % LARGE)
+    question = "SELECT id FROM information_schema.processlist WHERE state = 'User sleep'"
+    session = wait_for("the rows", lambda: one.sql(question), 300, POLL)
+    number = a1.begin("checkpoint", 1, target=two.name)
+    wait_for("the reason", lambda: has_told(a1, "waiting for the large transaction of connection " + session))
+    insert(one, 1)
+    assert a1.all("done")[-1]["id"] < number
+    one.sql("KILL " + session)
+    assert a1.done(number)["ok"]
+
+
+@on_both_long
+def test_clone_outlasts_wait_timeout(w):
+    one, a1, _ = w.primary()
+    a1.run("slots", 1)
+    one.sql("SET GLOBAL wait_timeout = 2")
+    lock = one.lock("LOCK INSTANCE FOR BACKUP" if w.is_mysql else "BACKUP STAGE START")
+    agent = w.nodes[1].start_agent()
+    number = agent.begin("clone", 1, primary=one.member())
+    wait_for("an idle connection", lambda: one.sql("SELECT id FROM information_schema.processlist WHERE time > 2"
+                                                   " AND user = 'replicator' AND command = 'Sleep'"), poll=POLL)
+    one.sql("KILL " + lock)
+    assert agent.done(number)["ok"]
+
+
+@databases(long=["mariadb"])
+def test_receiver_that_hears_nothing_gets_more_time(w):
+    """A stopped server accepts no login, so the standby is made to wait on a connection that it has."""
+    one, _, two, _ = w.pair()
+    two.sql("STOP REPLICA IO_THREAD; SET GLOBAL slave_net_timeout = 600; START REPLICA IO_THREAD")
+    wait_for("the connection", lambda: "Waiting for master" in two.sql("SHOW REPLICA STATUS"), poll=POLL)
+    os.kill(one.server(), signal.SIGSTOP)
+    wait_for("the long timeout", lambda: two.sql("SELECT @@slave_net_timeout") == "60", poll=POLL)
+    os.kill(one.server(), signal.SIGCONT)
+    wait_for("the short timeout", lambda: two.sql("SELECT @@slave_net_timeout") == "4", poll=POLL)
+
+
+@databases(long=["mariadb"])
+def test_parallel_applier_is_back_with_the_next_source(w):
+    w.nodes[1].configure("slave_parallel_threads = 4\nslave_parallel_mode = conservative")
+    one, _, two, a2 = w.pair()
+    a2.run("demote", 1, mode="kill")
+    a2.run("start", 1)
+    assert two.sql("SELECT @@slave_parallel_mode") == "none"
+    a2.run("rejoin", 1, primary=one.member())
+    assert two.sql("SELECT @@slave_parallel_mode") == "conservative"

@@ -1,0 +1,109 @@
+"""A standby has its master's data, or is known not to."""
+
+import os
+import signal
+import uuid
+
+from expect import wait_for
+from harness.selection import databases
+from mysql.servers import POLL, has_told, on_mariadb, on_mysql
+from mysql.steps import ask, evidence_of, fail_over, insert, missing, numbers_in, switch_over, wait_reason
+
+
+def warnings(node):
+    return " ".join(line["text"] for line in ask(node, "preflight") if line["verdict"] == "warn")
+
+
+@on_mysql
+def test_clone_that_would_leave_tables_empty_is_refused(w):
+    one, a1, two, a2 = w.pair()
+    a2.run("freeze", 1)  # so only the master can tell
+    one.sql("CREATE TABLE test.old (n int) ENGINE = MyISAM; CREATE TABLE test.text (n int NOT NULL) ENGINE = CSV")
+    error = a2.run("clone", 1, ok=False, primary=one.member())["error"]
+    assert "test.old (MyISAM)" in error and "test.text (CSV)" in error, error
+    assert ["test.old (MyISAM)" in text for text in missing(one)] == [True]
+    wait_reason(a1, "no standby can be cloned", healthy=True)
+
+    a2.run("rejoin", 1, primary=one.member())
+    one.sql("REVOKE REFERENCES ON *.* FROM replicator@'127.0.0.1'")  # as earlier versions made the account
+    w.caught_up(one, two)
+    assert "test.old (MyISAM)" in a2.run("clone", 1, ok=False, primary=one.member())["error"]
+
+
+@on_mariadb
+def test_crash_with_a_table_without_transactions_takes_a_clone(w):
+    """A clean end does not."""
+    one, a1, two, a2 = w.pair()
+    one.sql("CREATE TABLE test.old (n int) ENGINE = MyISAM; CREATE USER app; GRANT ALL ON *.* TO app")
+    found = warnings(one)
+    assert "test.old (MyISAM)" in found and "does not keep 'app'@'%' from" in found, found
+    a2.run("demote", 1, mode="fast")
+    a2.run("rejoin", 1, primary=one.member())
+    assert not has_told(a2, "new copy")
+
+    one.client("INSERT INTO test.old SELECT seq + sleep(600 * (seq = 3)) FROM test.seq_1_to_3")
+    wait_for("half of the statement", lambda: "User sleep" in one.sql("SHOW PROCESSLIST"), poll=POLL)
+    fail_over(one, a1, two, a2)
+    a1.run("rejoin", 2, primary=two.member())
+    assert has_told(a1, "a crash may have torn test.old (MyISAM): making a new copy")
+    assert one.sql("SELECT count(*) FROM test.old") == "0"
+    wait_reason(a2, "test.old (MyISAM)", healthy=True)
+
+
+@on_mariadb
+def test_write_into_a_new_clone_is_not_forgotten(w):
+    """init_file writes before anybody else can, as a client with all privileges might."""
+    one, a1, _ = w.primary()
+    a1.run("slots", 1)
+    two, script = w.nodes[1], os.path.join(w.dir, "init.sql")
+    with open(script, "w", encoding="ascii") as file:
+        file.write("INSERT INTO test.t VALUES (7);\n")
+    two.configure("init_file = " + script)
+    done = two.start_agent().run("clone", 1, ok=False, primary=one.member())
+    assert done["diverged"] and "1 transactions here are not on db1" in done["error"], done
+
+
+@on_mysql
+def test_clone_keeps_settings_and_keys(w):
+    one, _, two, a2 = w.pair()
+    two.sql("SET PERSIST max_connections = 77; SET PERSIST_ONLY relay_log_recovery = ON")
+    question = "SELECT @@max_connections, @@relay_log_recovery; SHOW STATUS LIKE 'Caching_sha2%public_key'"
+    os.remove(two.data + "/private_key.pem")  # the seed's, which the master has too
+    os.remove(two.data + "/public_key.pem")
+    a2.run("demote", 1, mode="fast")
+    a2.run("rejoin", 1, primary=one.member())
+    before = two.sql(question)
+    a2.run("clone", 1, primary=one.member())
+    assert before.startswith("77\t0\n") and two.sql(question) == before
+
+
+@on_mysql
+def test_hundreds_of_uuids_are_counted_and_compared(w):
+    one, a1, two, a2 = w.pair()
+    before = a1.run("position", 1)["lsn"]
+    one.sql("".join("SET gtid_next = '%s:1000'; BEGIN; COMMIT;" % uuid.UUID(int=n << 118) for n in range(1, 301)))
+    assert a1.run("position", 1)["lsn"] == before + 300
+    a2.wait_status(lsn=before + 300, replayed=before + 300)
+    switch_over(one, two, 2)
+    switch_over(two, one, 3)
+    assert not has_told(a1, "new copy") and not has_told(a2, "new copy")
+
+    a2.run("freeze", 3)
+    insert(one, 1)
+    os.kill(one.server(), signal.SIGKILL)
+    a1.let_go()
+    a1.wait_status(state="crashed")
+    a2.hold(4)
+    a2.run("promote", 4)
+    a1.run("rejoin", 4, primary=two.member())
+    assert has_told(a1, "1 transactions, 1 rows of `test`.`t`") and evidence_of(one) and numbers_in(one) == []
+
+
+@databases(long=["mariadb"])
+def test_master_that_crashed_with_such_a_table_may_go_on(w):
+    one, a1, _ = w.primary()
+    one.sql("CREATE TABLE test.old (n int) ENGINE = Aria")
+    os.kill(one.server(), signal.SIGKILL)
+    a1.wait_status(state="crashed")
+    a1.run("restart", 1)
+    assert has_told(a1, "a crash may have torn test.old (Aria); run: failoverctl verify test")
