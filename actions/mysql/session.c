@@ -27,6 +27,7 @@ enum {
         /* Errors of the server. */
         TOO_MANY_CONNECTIONS = 1040,
         ACCESS_DENIED = 1045,
+        PLUGIN_NOT_LOADED = 1524, /* MySQL answers for an unknown account with a random plugin */
         ACCESS_DENIED_WITHOUT_PASSWORD = 1698,
 };
 
@@ -329,7 +330,8 @@ bool session_is_refused(const struct session *s)
 
 bool session_is_denied(const struct session *s)
 {
-        return s->error == ACCESS_DENIED || s->error == ACCESS_DENIED_WITHOUT_PASSWORD;
+        return s->error == ACCESS_DENIED || s->error == PLUGIN_NOT_LOADED ||
+               s->error == ACCESS_DENIED_WITHOUT_PASSWORD;
 }
 
 bool session_is_crowded_out(const struct session *s)

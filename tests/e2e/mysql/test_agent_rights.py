@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import subprocess
 
 from expect import LIMIT, wait_for
@@ -21,7 +22,8 @@ def test_printed_rights_are_enough(w):
     assert any("mysql" in text for text in missing(one)), missing(one)
     a1, a2 = one.start_agent(), two.start_agent()
     done = a1.run("bootstrap", 1, method="adopt", seconds=10, ok=False)
-    assert "Access denied" in done["error"] and "failoverctl grants test" in done["error"], done
+    assert re.search("Access denied|Plugin .* is not loaded", done["error"]), done
+    assert "failoverctl grants test" in done["error"], done
     one.sql("\n".join(line["statement"] for line in ask(one, "grants")), user="root")
     assert not missing(one), missing(one)
     a1.run("bootstrap", 1, method="adopt")
