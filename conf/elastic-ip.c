@@ -159,40 +159,24 @@ static bool compete(const struct conf_elastic_ip *a, const struct conf_elastic_i
                strcmp(a->private_address, b->private_address) == 0;
 }
 
-static bool is_in(const struct conf_service *s, const struct conf_elastic_ip *e)
-{
-        for (size_t i = 0; i < s->n_elastic_ips; i++)
-                if (s->elastic_ips[i] == e)
-                        return true;
-        return false;
-}
-
 /*
- * Some only get a warning: two services work while they have different masters, and OpenStack
- * allows one floating IP from each external network.
+ * No refusal: it would keep failoverd from starting after an upgrade, with all its services. Also,
+ * two services work while they have different masters, and OpenStack allows one floating IP from
+ * each external network.
  */
-static int check_room(const struct loading *l, const struct conf_elastic_ip *e,
-                      const struct conf_service *s)
+static void warn_of_rivals(const struct loading *l, const struct conf_elastic_ip *e,
+                           const struct conf_service *s)
 {
         const char *limit =
                 strcmp(e->provider, "digitalocean") == 0
                         ? "a droplet can have one reserved IP; remove one of them"
                         : "a private address can have one public address; give each its own private_address";
 
-        for (size_t i = 0; i < s->n_elastic_ips; i++) {
-                const struct conf_elastic_ip *other = s->elastic_ips[i];
-
-                if (!compete(e, other))
-                        continue;
-                if (is_in(s, e) && strcmp(e->provider, "openstack") != 0)
-                        return REFUSE(l, e, "address",
-                                      "address: no node can have both %s and %s: %s", e->address,
-                                      other->address, limit);
-                WARN(l, e, "address",
-                     "address: a node may be unable to have both %s and %s of service \"%s\": %s",
-                     e->address, other->address, s->name, limit);
-        }
-        return 0;
+        for (size_t i = 0; i < s->n_elastic_ips; i++)
+                if (compete(e, s->elastic_ips[i]))
+                        WARN(l, e, "address",
+                             "address: a node may be unable to have both %s and %s of service \"%s\": %s",
+                             e->address, s->elastic_ips[i]->address, s->name, limit);
 }
 
 static int check_differ(const struct loading *l, const struct conf_elastic_ip *e,
@@ -229,7 +213,7 @@ int check_elastic_ip(const struct loading *l, const void *block)
         for (size_t i = 0; r == 0 && i < l->conf->n_services; i++)
                 r = check_differ(l, e, l->conf->services[i]);
         for (size_t i = 0; r == 0 && i < l->conf->n_services; i++)
-                r = check_room(l, e, l->conf->services[i]);
+                warn_of_rivals(l, e, l->conf->services[i]);
         if (r == 0 && strncmp(e->endpoint, "http:", 5) == 0)
                 WARN(l, e, "endpoint",
                      "endpoint: without https, tokens cross the network in plaintext");

@@ -53,8 +53,6 @@ static void mistakes_are_named_with_their_line(void **state)
                 { SERVICE(ADDRESS "provider = hetzner budget = 1s"), "longer than budget" },
                 { SERVICE(ADDRESS "provider = aws } elastic_ip { provider = aws" ADDRESS),
                   "write it once" },
-                { SERVICE(TWO("aws", "")), "its own private_address" },
-                { SERVICE(TWO("digitalocean", "")), "one reserved IP" },
         };
 
         (void)state;
@@ -67,23 +65,35 @@ static void mistakes_are_named_with_their_line(void **state)
         }
 }
 
-static void two_addresses_load_where_a_node_can_have_both(void **state)
+static bool warns(const struct conf *conf, const char *words)
 {
-        static const char *const texts[] = {
-                SERVICE(TWO("aws", "private_address = 10.0.0.5")),
-                SERVICE(TWO("aws", "instance = eni-1")),
-                SERVICE(TWO("hetzner", "")),
-                SERVICE(TWO("openstack", "")),
-                SERVICE(ADDRESS
-                        "provider = aws } } service \"t\" { elastic_ip { provider = aws address = 203.0.113.11"),
+        for (size_t i = 0; i < conf->n_warnings; i++)
+                if (strstr(conf->warnings[i].text, words))
+                        return true;
+        return false;
+}
+
+static void two_addresses_that_compete_load_with_a_warning(void **state)
+{
+        static const char *const cases[][2] = {
+                { SERVICE(TWO("aws", "")), "its own private_address" },
+                { SERVICE(TWO("digitalocean", "")), "one reserved IP" },
+                { SERVICE(TWO("openstack", "")), "its own private_address" },
+                { SERVICE(ADDRESS
+                          "provider = aws } } service \"t\" { elastic_ip { provider = aws address = 203.0.113.11"),
+                  "of service \"t\"" },
+                { SERVICE(TWO("aws", "private_address = 10.0.0.5")), NULL },
+                { SERVICE(TWO("aws", "instance = eni-1")), NULL },
+                { SERVICE(TWO("hetzner", "")), NULL },
         };
 
         (void)state;
-        for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
                 struct conf_complaint complaint;
-                struct conf *conf = load(texts[i], &complaint);
+                struct conf *conf = load(cases[i][0], &complaint);
 
                 assert_non_null(conf);
+                assert_true(cases[i][1] ? warns(conf, cases[i][1]) : !warns(conf, "have both"));
                 conf_free(conf);
         }
 }
@@ -117,7 +127,7 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(mistakes_are_named_with_their_line),
-                cmocka_unit_test(two_addresses_load_where_a_node_can_have_both),
+                cmocka_unit_test(two_addresses_that_compete_load_with_a_warning),
                 cmocka_unit_test(a_dump_loads),
         };
 
