@@ -1,7 +1,7 @@
 /*
  * AWS: an Elastic IP is associated with a network interface. One call takes it from whoever has it,
  * so a refusal leaves it where it is. A late call of a former master can take it back; the next
- * round corrects that.
+ * round corrects that. If the caller has seen the address free, its late call fails instead.
  */
 #include "actions/cloud/aws.h"
 
@@ -24,15 +24,20 @@ static int look(struct cloud *c)
         return r;
 }
 
+static bool is_free(const struct cloud *c)
+{
+        return is_at(c->seen, "associationId", "");
+}
+
 static const char *associate(struct cloud *c)
 {
         const char *inner = c->settings.private_address;
 
         return cloud_text(
                 c,
-                "AssociateAddress&AllocationId=%s&NetworkInterfaceId=%s&AllowReassociation=true%s%s",
+                "AssociateAddress&AllocationId=%s&NetworkInterfaceId=%s&AllowReassociation=%s%s%s",
                 text_at(c->seen, "allocationId"), cloud_fact(c, "instance"),
-                inner[0] ? "&PrivateIpAddress=" : "", inner);
+                is_free(c) ? "false" : "true", inner[0] ? "&PrivateIpAddress=" : "", inner);
 }
 
 static const char *disassociate(struct cloud *c)
@@ -87,7 +92,7 @@ static int prove(struct cloud *c)
 {
         int r = aws_dry_run(c, associate(c));
 
-        if (r == 0 && c->settings.release && !is_at(c->seen, "associationId", ""))
+        if (r == 0 && c->settings.release && !is_free(c))
                 r = aws_dry_run(c, disassociate(c));
         if (r == 0)
                 r = check_vacancy(c);

@@ -35,14 +35,20 @@ usec_t pace_poll(struct pace *p, unsigned attempt)
         return draw(p, attempt, POLL_MAX);
 }
 
+static bool is_refused(const struct pace *p)
+{
+        return p->n_refusals >= REFUSALS_MAX ||
+               (p->n_proof_refusals >= REFUSALS_MAX && p->n_failures >= REFUSALS_MAX);
+}
+
 bool pace_is_stuck(const struct pace *p, struct instant now)
 {
         if (p->epoch == 0)
                 return !instant_reached(p->stuck_until, now);
         if (!p->is_missing)
                 return false;
-        return p->n_refusals >= REFUSALS_MAX ||
-               (p->n_proof_refusals >= REFUSALS_MAX && p->n_failures >= REFUSALS_MAX) ||
+        /* After a restart the address is usually in place, and a switchover would be for nothing. */
+        return (p->was_elsewhere && is_refused(p)) ||
                instant_reached(instant_after(p->missing_since, p->budget), now);
 }
 
@@ -95,8 +101,10 @@ void pace_note(struct pace *p, const struct outcome *o)
         if (o->error == 0)
                 p->n_failures = 0;
         p->n_refusals = o->error == -EACCES ? p->n_refusals + 1 : 0;
-        if (o->whereabouts != UNKNOWN)
+        if (o->whereabouts != UNKNOWN) {
                 p->seen_until = instant_after(o->now, VALID_INTERVALS * p->interval);
+                p->was_elsewhere = o->whereabouts == NOT_HELD;
+        }
         p->next = instant_after(o->now, pause_after(p, o));
 }
 

@@ -30,6 +30,7 @@ struct pace {
         unsigned n_calm; /* or those that found nothing to do */
         unsigned n_refusals; /* rounds in a row that were refused */
         struct instant seen_until; /* the last look stands in for throttled ones until then */
+        bool was_elsewhere; /* at the last look that had an answer, under whichever lease */
         bool is_missing; /* the master has not seen it here, or has seen it elsewhere, */
         struct instant missing_since;
         struct instant stuck_until; /* a former master remembers that it could not get it */

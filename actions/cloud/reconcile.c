@@ -36,12 +36,13 @@ static void tell_status(void *userdata)
         };
         struct reconciler *x = userdata;
         const struct pace *pace = &x->cloud->pace;
+        /* The pace learns of a loss only at the end of the round that moves the address back. */
+        bool is_in_place = pace->epoch != 0 && !pace->is_missing && x->whereabouts != NOT_HELD;
 
         tell(x, json_pack("{s:s, s:I, s:s, s:s, s:b, s:b, s:b, s:s}", "type", "status", "epoch",
                           (json_int_t)pace->epoch, "state", words[x->whereabouts], "reason",
                           x->reason, "stuck", pace_is_stuck(pace, clock_now()), "in_place",
-                          pace->epoch != 0 && !pace->is_missing, "proved", x->is_proved, "obstacle",
-                          x->obstacle));
+                          is_in_place, "proved", x->is_proved, "obstacle", x->obstacle));
         timer_arm(x->pulse, instant_after(clock_now(), STATUS_INTERVAL));
 }
 
@@ -116,7 +117,7 @@ static void run_round(struct reconciler *x)
         const char *reason;
 
         if (o.whereabouts == NOT_HELD && c->epoch != 0) {
-                if (c->pace.n_failures == 0)
+                if (c->pace.n_failures == 0 || !c->pace.is_missing)
                         report(x, NOT_HELD, cloud_text(c, "%s; moving it here", c->why));
                 o = move_here(c);
         }

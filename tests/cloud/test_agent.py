@@ -177,8 +177,22 @@ def test_a_throttled_read_leaves_the_address_held(b, cloud):
     equal({status["state"] for status in agent.statuses[first - 1:]}, {"held"})
 
 
+@providers("digitalocean")
+def test_an_address_is_not_in_place_while_it_is_moved_back(b, cloud):
+    agent = b.agent(interval=3600)
+    agent.take(1)
+    b.fail("throttle")
+    wait_for("a throttled read", lambda: any(r.fault and r.path.endswith(cloud.address) for r in cloud.requests),
+             PATIENCE)
+    b.keep_waiting("late effect", cloud.is_move)
+    cloud.owner = None
+    wait_for("the move", lambda: any(r.fault == "late effect" for r in cloud.requests), PATIENCE)
+    b.let_look(agent)
+    equal((agent.statuses[-1]["state"], agent.statuses[-1]["in_place"]), ("not held", False))
+
+
 @providers()
-def test_a_late_call_of_the_loser_fails_or_is_put_right(b, cloud):
+def test_a_late_call_of_the_loser_fails_or_is_put_right(b, cloud, provider):
     loser, winner = b.agent(0), b.agent(1)
     go_on = b.keep_waiting("late effect", lambda request: cloud.is_move(request) and request.node == 0)
     loser.hold(1, 600)
@@ -187,7 +201,8 @@ def test_a_late_call_of_the_loser_fails_or_is_put_right(b, cloud):
     winner.take(2)
     go_on.set()
     cloud.settle()
-    check(not cloud.is_conditional or all(request is not late for request, *_ in cloud.moves), "it has moved")
+    must_fail = cloud.is_conditional or provider == "aws"  # the loser has seen the address unassigned
+    check(not must_fail or all(request is not late for request, *_ in cloud.moves), "it has moved")
     wait_for("it to be with the winner", lambda: cloud.is_at(1), PATIENCE)
 
 

@@ -130,6 +130,24 @@ static void refused_reads_do_not_move_what_is_in_place(void **state)
         assert_false(pace_is_stuck(&p, p.next));
 }
 
+/* A master whose failoverd has restarted usually has the address. */
+static void refused_reads_end_a_move_only_if_the_address_was_seen_elsewhere(void **state)
+{
+        struct pace p = master(1);
+
+        (void)state;
+        (void)note(&p, UNKNOWN, -EACCES);
+        (void)note(&p, UNKNOWN, -EACCES);
+        assert_false(pace_is_stuck(&p, p.next));
+        assert_true(pace_is_stuck(&p, AT(61)));
+        pace_change(&p, 0, p.next);
+        (void)note(&p, NOT_HELD, 0);
+        pace_change(&p, 2, p.next);
+        (void)note(&p, UNKNOWN, -EACCES);
+        (void)note(&p, UNKNOWN, -EACCES);
+        assert_true(pace_is_stuck(&p, p.next));
+}
+
 static bool excuses(const struct pace *p, int error, unsigned sec)
 {
         return pace_excuses(
@@ -210,6 +228,7 @@ int main(void)
                 cmocka_unit_test(the_second_refusal_ends_a_move),
                 cmocka_unit_test(a_standby_that_is_refused_asks_seldom),
                 cmocka_unit_test(refused_reads_do_not_move_what_is_in_place),
+                cmocka_unit_test(refused_reads_end_a_move_only_if_the_address_was_seen_elsewhere),
                 cmocka_unit_test(a_throttled_read_is_excused_for_a_while),
                 cmocka_unit_test(a_proof_ends_with_two_refusals_or_with_age),
                 cmocka_unit_test(a_known_obstacle_ends_a_move_until_it_is_gone),
