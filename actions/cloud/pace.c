@@ -92,6 +92,7 @@ void pace_note(struct pace *p, const struct outcome *o)
         /* A cloud that does not answer has not taken the address away. */
         bool is_missing = o->whereabouts == UNKNOWN ? p->is_missing || o->has_written
                                                     : o->whereabouts == NOT_HELD;
+        bool was_stuck = pace_is_stuck(p, o->now);
 
         if (is_missing && !p->is_missing)
                 p->missing_since = o->now;
@@ -100,7 +101,10 @@ void pace_note(struct pace *p, const struct outcome *o)
                 p->n_calm = 0;
         if (o->error == 0)
                 p->n_failures = 0;
-        p->n_refusals = o->error == -EACCES ? p->n_refusals + 1 : 0;
+        if (o->error == -EACCES)
+                p->n_refusals++;
+        else if (o->error == 0 || !was_stuck)
+                p->n_refusals = 0;
         if (o->whereabouts != UNKNOWN) {
                 p->seen_until = instant_after(o->now, VALID_INTERVALS * p->interval);
                 p->was_elsewhere = o->whereabouts == NOT_HELD;

@@ -28,7 +28,7 @@ struct pace {
         struct instant next; /* round */
         unsigned n_failures; /* rounds in a row, */
         unsigned n_calm; /* or those that found nothing to do */
-        unsigned n_refusals; /* rounds in a row that were refused */
+        unsigned n_refusals; /* rounds in a row; once it is stuck, only a success ends the row */
         struct instant seen_until; /* the last look stands in for throttled ones until then */
         bool was_elsewhere; /* at the last look that had an answer, under whichever lease */
         bool is_missing; /* the master has not seen it here, or has seen it elsewhere, */

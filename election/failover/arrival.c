@@ -46,6 +46,12 @@ node_id arrival_failed_on(const struct failover *f, const struct failover_view *
         return NODE_NOBODY;
 }
 
+bool arrival_needs_old_master(const struct failover *f, const struct failover_view *v)
+{
+        return v->order.type == FAILOVER_ORDER_SWITCHOVER && v->order.epoch == f->handed_epoch &&
+               v->lease == FAILOVER_LEASE_THEIRS && v->reports[v->holder].elastic.is_stuck;
+}
+
 static bool could_arrive_elsewhere(const struct failover *f, const struct failover_view *v)
 {
         for (unsigned i = 0; i < f->config.n_members; i++) {

@@ -354,7 +354,7 @@ void care_look(struct failover *f, const struct failover_view *v)
                 return;
         if (own->database == FAILOVER_DATABASE_UNKNOWN || own->database == FAILOVER_DATABASE_ABSENT)
                 return;
-        if (v->paused)
+        if (v->paused && !arrival_needs_old_master(f, v))
                 return;
         if (v->lease == FAILOVER_LEASE_FREE)
                 prepare_candidate(f, v);

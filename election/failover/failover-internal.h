@@ -378,6 +378,8 @@ bool arrival_is_awaited(const struct failover *f, const struct failover_view *v)
 bool arrival_has_failed(const struct failover *f, const struct failover_view *v);
 /* The target of the order, if it has handed the service on for that reason; else nobody. */
 node_id arrival_failed_on(const struct failover *f, const struct failover_view *v);
+/* Whether this node has handed over by the open order, and the new master cannot get them. */
+bool arrival_needs_old_master(const struct failover *f, const struct failover_view *v);
 void arrival_look(struct failover *f, const struct failover_view *v);
 
 /* target.c: to whom a master can hand over. */

@@ -109,6 +109,20 @@ static void the_second_refusal_ends_a_move(void **state)
         assert_false(pace_is_stuck(&p, p.next));
 }
 
+/* The hand-back itself may cancel the round that is under way. */
+static void a_refusal_is_remembered_whatever_ends_the_last_round(void **state)
+{
+        struct pace p = master(1);
+
+        (void)state;
+        (void)note(&p, NOT_HELD, -EACCES);
+        (void)note(&p, NOT_HELD, -EACCES);
+        (void)note(&p, UNKNOWN, -EBUSY);
+        (void)note(&p, UNKNOWN, -ECANCELED);
+        pace_change(&p, 0, AT(10));
+        assert_true(pace_is_stuck(&p, AT(11)));
+}
+
 static void a_standby_that_is_refused_asks_seldom(void **state)
 {
         struct pace p = master(1);
@@ -226,6 +240,7 @@ int main(void)
                 cmocka_unit_test(retries_are_jittered_and_end_with_the_budget),
                 cmocka_unit_test(the_margin_follows_the_lease),
                 cmocka_unit_test(the_second_refusal_ends_a_move),
+                cmocka_unit_test(a_refusal_is_remembered_whatever_ends_the_last_round),
                 cmocka_unit_test(a_standby_that_is_refused_asks_seldom),
                 cmocka_unit_test(refused_reads_do_not_move_what_is_in_place),
                 cmocka_unit_test(refused_reads_end_a_move_only_if_the_address_was_seen_elsewhere),

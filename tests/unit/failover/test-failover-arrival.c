@@ -1,6 +1,7 @@
 /* A switchover of a service with elastic addresses: to whom it may go, and when it ends. */
 #include <string.h>
 
+#include "election/failover/failover-internal.h"
 #include "tests/lib/failover-rig.h"
 
 #define BUDGET (120 * USEC_PER_SEC)
@@ -111,6 +112,41 @@ static void a_refusal_hands_back_at_once_even_in_a_pause(void **state)
         failover_free(w.f);
 }
 
+static void the_old_master_rejoins_in_a_pause_only_to_take_the_service_back(void **state)
+{
+        const struct failover_config config = { .self = 1,
+                                                .members = { 1, 2 },
+                                                .n_members = 2,
+                                                .names = { NULL, "a", "b" },
+                                                .has_database = true,
+                                                .ttl = 10 * USEC_PER_SEC,
+                                                .report_interval = USEC_PER_SEC };
+        struct world w = {
+                .view = { .now = { USEC_PER_SEC },
+                          .lease = FAILOVER_LEASE_THEIRS,
+                          .holder = 2,
+                          .epoch = 5,
+                          .paused = true,
+                          .order = { .type = FAILOVER_ORDER_SWITCHOVER, .epoch = 4, .id = 9 },
+                          .reports = { [1] = standby(NODE_NOBODY, 100), [2] = primary(5, 100) } }
+        };
+
+        (void)state;
+        w.view.reports[1].database = FAILOVER_DATABASE_DOWN;
+        w.f = failover_new(&config, w.view.now);
+        elastic(&w, 2)->is_stuck = true;
+        look(&w);
+        assert_null(find_step(&w, FAILOVER_STEP_REJOIN)); /* it is any other standby */
+        w.f->handed_epoch = 4;
+        elastic(&w, 2)->is_stuck = false;
+        look(&w);
+        assert_null(find_step(&w, FAILOVER_STEP_REJOIN));
+        elastic(&w, 2)->is_stuck = true;
+        look(&w);
+        assert_non_null(find_step(&w, FAILOVER_STEP_REJOIN));
+        failover_free(w.f);
+}
+
 static void it_fails_if_no_node_can_get_the_address(void **state)
 {
         struct world w;
@@ -169,6 +205,7 @@ int main(void)
                 cmocka_unit_test(it_is_done_when_the_address_is_held_under_this_lease),
                 cmocka_unit_test(a_forced_failover_does_not_wait),
                 cmocka_unit_test(a_refusal_hands_back_at_once_even_in_a_pause),
+                cmocka_unit_test(the_old_master_rejoins_in_a_pause_only_to_take_the_service_back),
                 cmocka_unit_test(it_fails_if_no_node_can_get_the_address),
                 cmocka_unit_test(it_waits_for_the_old_master_but_not_for_ever),
                 cmocka_unit_test(only_a_master_that_must_go_leaves_its_address_behind),
