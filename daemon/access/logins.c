@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "daemon/access/worker.h"
+#include "daemon/base/worker.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 #include "system/clock.h"

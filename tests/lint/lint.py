@@ -62,7 +62,7 @@ LIBRARIES = {
     "linux/rtnetlink": ["netlink"],
     "confuse.h": ["conf"],
     "systemd/": ["checks", "executor", "failoverctl"],
-    "pthread.h": ["system", "checks", "disk", "access"],
+    "pthread.h": ["system", "checks", "disk", "ground"],
     "openssl/": ["access", "cloud", "ground", "tls", "pool"],
     "utlist.h": ["store", "gossip", "http", "pool", "api"],
     "pcre2.h": ["gossip"],

@@ -1,5 +1,5 @@
 /* Jobs stand in a ring. A semaphore counts them for the thread, an eventfd their ends for the loop. */
-#include "daemon/access/worker.h"
+#include "daemon/base/worker.h"
 
 #include <event2/event.h>
 #include <pthread.h>
