@@ -3,6 +3,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sysexits.h>
 #include <syslog.h>
@@ -12,6 +13,7 @@
 #include "daemon/api/api.h"
 #include "daemon/arguments.h"
 #include "daemon/base/journal.h"
+#include "daemon/base/spool.h"
 #include "daemon/certifying.h"
 #include "daemon/engine/engine.h"
 #include "daemon/executor/executor.h"
@@ -69,6 +71,10 @@ static int run_engine(struct conf *conf)
                 (void)log_error(-errno, "cannot tie the engine to the executor");
                 return EXIT_FAILURE;
         }
+        /* Code that has run once must never be read from a disk again. The store is not locked. */
+        if (mlockall(MCL_CURRENT | MCL_ONFAULT) < 0)
+                log_debug("cannot lock the memory of the engine");
+        spool_start();
         return engine_main(conf, &api_calls);
 }
 

@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "daemon/base/spool.h"
 #include "daemon/base/systemd.h"
 #include "system/clock.h"
 
@@ -123,6 +124,8 @@ static void write_to_stderr(const struct log_fields *f, const char *text)
 {
         char when[TIME_OF_DAY_SIZE], service[128] = "", role[80] = "", epoch[40] = "",
                                      took[48] = "";
+        char line[SPOOL_LINE_MAX];
+        int n;
 
         clock_print_time_of_day(when);
         /* What does not fit is cut off; that is all that can go wrong. */
@@ -135,9 +138,11 @@ static void write_to_stderr(const struct log_fields *f, const char *text)
         if (f->took)
                 (void)snprintf(took, sizeof(took), " (%.1f ms)", (double)f->took / 1000);
         /* One call, one write: lines of several processes do not mix. */
-        (void)dprintf(STDERR_FILENO, "%s %s[%d] %s%s%s%s%s%s\n", when,
-                      program_invocation_short_name, (int)getpid(), priority_word(f->priority),
-                      service, epoch, role, text, took);
+        n = snprintf(line, sizeof(line), "%s %.255s[%d] %s%s%s%s%s%s\n", when,
+                     program_invocation_short_name, (int)getpid(), priority_word(f->priority),
+                     service, epoch, role, text, took);
+        if (n > 0 && n < SPOOL_LINE_MAX)
+                spool_write(line, (size_t)n);
 }
 
 static void write_record(const struct log_fields *fields, const char *text)

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "daemon/base/journal.h"
+#include "daemon/base/spool.h"
 #include "daemon/base/systemd.h"
 #include "daemon/executor/address/address-leftover.h"
 #include "daemon/executor/address/address.h"
@@ -318,7 +319,10 @@ static int set_up(struct executor *x)
         if (!privileges_lock_memory())
                 log_debug("cannot lock the memory of the executor");
         r = privileges_keep_executor();
-        return r < 0 ? log_error(r, "cannot drop privileges") : 0;
+        if (r < 0)
+                return log_error(r, "cannot drop privileges");
+        spool_start();
+        return 0;
 }
 
 static void begin(struct executor *x)

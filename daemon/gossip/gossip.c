@@ -14,6 +14,7 @@
 
 #include "daemon/base/entropy.h"
 #include "daemon/base/journal.h"
+#include "daemon/base/worker.h"
 #include "daemon/gossip/contacts.h"
 #include "daemon/gossip/envelope.h"
 #include "daemon/gossip/memory.h"
@@ -60,6 +61,8 @@ struct gossiper {
         struct instant timer_at; /* FOREVER: not armed */
         struct event *remember;
         bool is_to_remember;
+        struct worker *writer; /* of the file: the loop must not wait for a disk */
+        bool is_writing;
         struct gossip_memory memory; /* of the start */
         char memory_path[PATH_MAX];
         gossip_listener *all;
@@ -381,10 +384,48 @@ static void on_replied(void *userdata, uint64_t stream, struct raw text, const c
                                                .text = problem });
 }
 
+struct memory_job {
+        struct job job;
+        const char *path;
+        int result;
+        size_t n;
+        uint8_t bytes[];
+};
+
+static void write_memory(struct job *job)
+{
+        struct memory_job *j = (struct memory_job *)job;
+
+        j->result = gossip_memory_write(j->path, j->bytes, j->n);
+}
+
+static void on_memory_written(struct job *job, void *userdata)
+{
+        const struct memory_job *j = (struct memory_job *)job;
+        struct gossiper *g = userdata;
+
+        g->is_writing = false;
+        if (j->result < 0)
+                (void)log_warning(j->result, "cannot save the list of gossip members in %s", j->path);
+}
+
+static struct job *memory_job_new(const struct gossiper *g)
+{
+        _cleanup_(buffer_done) struct buffer text = { 0 };
+        struct memory_job *j;
+
+        gossip_memory_print(g->core, &text);
+        j = must_alloc(1, sizeof(*j) + text.n);
+        j->job = (struct job){ .run = write_memory, .done = on_memory_written };
+        j->path = g->memory_path;
+        j->n = text.n;
+        memcpy(j->bytes, text.bytes, text.n);
+        return &j->job;
+}
+
 static void on_remember(evutil_socket_t fd, short what, void *userdata)
 {
         struct gossiper *g = userdata;
-        int r = gossip_memory_write(g->memory_path, g->core);
 
         (void)fd;
         (void)what;
@@ -393,8 +434,10 @@ static void on_remember(evutil_socket_t fd, short what, void *userdata)
                 g->memory.n = 0;
                 gossiper_members_changed(g);
         }
-        if (r < 0)
-                (void)log_warning(r, "cannot save the list of gossip members in %s", g->memory_path);
+        if (g->is_writing || !worker_add(g->writer, memory_job_new(g)))
+                remember_later(g);
+        else
+                g->is_writing = true;
 }
 
 /* Orders. */
@@ -708,6 +751,7 @@ int gossiper_new(struct event_base *base, const struct conf *conf, gossip_listen
                                           strlen(conf->gossip.label) };
         (void)snprintf(g->memory_path, sizeof(g->memory_path), "%s/gossip", conf->node.data_dir);
         gossip_memory_read(g->memory_path, &g->memory);
+        g->writer = worker_new(base, g);
         r = read_keys(g);
         if (r == 0)
                 r = open_sockets(g);
@@ -734,8 +778,13 @@ void gossiper_free(struct gossiper *g)
 
         if (!g)
                 return;
-        if (g->is_to_remember)
-                (void)gossip_memory_write(g->memory_path, g->core); /* or it remembers less */
+        worker_free(g->writer);
+        if (g->is_to_remember || g->is_writing) {
+                struct job *last = memory_job_new(g);
+
+                write_memory(last); /* if that fails, it remembers less */
+                free(last);
+        }
         gossip_socket_free(g->socket);
         gossip_streams_free(g->streams);
         contacts_free(g->contacts);

@@ -49,7 +49,22 @@ void gossip_memory_read(const char *path, struct gossip_memory *ret)
         (void)fclose(file); /* was only read */
 }
 
-static void print(const struct gossip *g, FILE *file)
+static void put_line(struct buffer *b, const char *key, const char *value)
+{
+        buffer_put(b, key, strlen(key));
+        buffer_put(b, value, strlen(value));
+        buffer_put_u8(b, '\n');
+}
+
+static void put_clock(struct buffer *b, const char *key, uint64_t clock)
+{
+        char digits[24];
+
+        (void)snprintf(digits, sizeof(digits), "%" PRIu64, clock); /* fits */
+        put_line(b, key, digits);
+}
+
+void gossip_memory_print(const struct gossip *g, struct buffer *b)
 {
         struct gossip_clocks clocks = gossip_clocks(g);
         struct gossip_member m;
@@ -58,14 +73,18 @@ static void print(const struct gossip *g, FILE *file)
                 char address[ADDRESS_SIZE];
 
                 endpoint_print(&m.endpoint, address, sizeof(address));
-                if (m.status == GOSSIP_ALIVE && !strchr(m.name, '\n'))
-                        fprintf(file, "alive: %s %s\n", m.name, address);
+                if (m.status != GOSSIP_ALIVE || strchr(m.name, '\n'))
+                        continue;
+                buffer_put(b, "alive: ", strlen("alive: "));
+                buffer_put(b, m.name, strlen(m.name));
+                put_line(b, " ", address);
         }
-        fprintf(file, "clock: %" PRIu64 "\nevent-clock: %" PRIu64 "\nquery-clock: %" PRIu64 "\n",
-                clocks.members, clocks.events, clocks.queries);
+        put_clock(b, "clock: ", clocks.members);
+        put_clock(b, "event-clock: ", clocks.events);
+        put_clock(b, "query-clock: ", clocks.queries);
 }
 
-int gossip_memory_write(const char *path, const struct gossip *g)
+int gossip_memory_write(const char *path, const uint8_t *bytes, size_t n)
 {
         char aside[PATH_MAX];
         FILE *file;
@@ -76,8 +95,7 @@ int gossip_memory_write(const char *path, const struct gossip *g)
         file = fopen(aside, "we");
         if (!file)
                 return -errno;
-        print(g, file);
-        ok = !ferror(file);
+        ok = fwrite(bytes, 1, n, file) == n;
         ok = fclose(file) == 0 && ok;
         if (!ok)
                 return -EIO;

@@ -4,6 +4,7 @@
  */
 #pragma once
 
+#include "election/base/buffer.h"
 #include "election/gossip/gossip.h"
 
 struct gossip_memory {
@@ -14,5 +15,7 @@ struct gossip_memory {
 
 /* Nothing is remembered if there is no such file; what is not understood in it is left out. */
 void gossip_memory_read(const char *path, struct gossip_memory *ret);
-/* Replaces the file as a whole. Returns 0 or a negative errno. */
-int gossip_memory_write(const char *path, const struct gossip *g);
+/* Appends the content of the file to @b. */
+void gossip_memory_print(const struct gossip *g, struct buffer *b);
+/* Replaces the file as a whole, and may block. Returns 0 or a negative errno. */
+int gossip_memory_write(const char *path, const uint8_t *bytes, size_t n);
