@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "election/base/random.h"
+
 enum {
         MEMBERS_FORMAT = 2,
         MEMBERS_FORMAT_BARE = 1, /* has no milestones; it is read, too */
@@ -77,6 +79,19 @@ struct raft_members members_for_raft(const struct members *m)
                         ret.learners[ret.n_learners++] = m->list[i].id;
         }
         return ret;
+}
+
+uint64_t members_voters_digest(const struct members *m)
+{
+        struct random mixer = { 0 };
+
+        for (unsigned i = 0; i < m->n; i++) {
+                if (!member_votes(&m->list[i]))
+                        continue;
+                mixer.state = random_next(&mixer) ^ m->list[i].id;
+                mixer.state = random_next(&mixer) ^ m->list[i].incarnation;
+        }
+        return random_next(&mixer);
 }
 
 static void put_endpoint(struct buffer *b, const struct endpoint *e)

@@ -53,6 +53,9 @@ node_id members_free_id(const struct members *m);
 /* What Raft counts. */
 struct raft_members members_for_raft(const struct members *m);
 
+/* Differs between lists that have other voters, even if they use the same ids. */
+uint64_t members_voters_digest(const struct members *m);
+
 /* The context of Raft's entry, all but the index. */
 void members_encode(const struct members *m, struct buffer *b);
 /* Returns false, and nothing in @ret, if the bytes are not a list that members_encode() writes. */

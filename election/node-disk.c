@@ -1,12 +1,12 @@
 /*
  * What members remember of one another's logs, to know an older copy that was put back: the last milestone
  * that each has told, here in memory; and in the member list, which outlives a restart of all, one for
- * each start and for each day or so.
+ * each start and for each GiB of log.
  */
 #include "election/node-internal.h"
 
 enum {
-        NEWS_EVERY = 64, /* milestones, without a start: a GiB of log, on an idle system a day */
+        NEWS_EVERY = 64, /* milestones, without a start: a GiB of log, on an idle system a week */
 };
 
 void node_disk_start(struct node *n)
@@ -18,10 +18,17 @@ void node_disk_start(struct node *n)
 
 void node_disk_greeted(struct node *n, const struct node_event *event)
 {
-        if (event->from >= 1 && event->from <= MEMBERS_MAX && event->from != n->config.self)
-                n->disks[event->from] = (struct node_disk){ .incarnation = event->incarnation,
-                                                            .met = event->milestone,
-                                                            .last = event->milestone };
+        struct node_disk *disk;
+
+        if (event->from < 1 || event->from > MEMBERS_MAX || event->from == n->config.self)
+                return;
+        disk = &n->disks[event->from];
+        /* Each start passes a milestone. */
+        if (disk->incarnation != event->incarnation || disk->last.number != event->milestone.number)
+                node_presence_restarted(n, event->from);
+        *disk = (struct node_disk){ .incarnation = event->incarnation,
+                                    .met = event->milestone,
+                                    .last = event->milestone };
 }
 
 void node_disk_passed(struct node *n, const struct milestone *m)

@@ -66,6 +66,8 @@ static bool attests_unapplied(const struct node *n, const struct store_expiry *e
         else
                 return true; /* of another epoch than the lease's: it will do nothing */
         received = node_receipt_of(n, e->renewed, entry->term);
+        if (e->kind == STORE_LEASE_MASTER) /* rule D3; store_attests() has it from the note */
+                received = instant_later(received, node_promise_noted(n, e->name, e->epoch));
         return instant_reached(instant_after(received, ttl), n->now);
 }
 
@@ -86,7 +88,17 @@ static bool is_brought_by(const struct node *n, const struct raft_message *m, ui
         return !ours || ours->term != m->entries[index - m->log_index - 1].term;
 }
 
-static bool attests_entry(const struct node *n, const struct raft_message *m,
+/* Rule D6: a new member list may restart our notes, but only when it is appended. */
+static bool brings_members(const struct node *n, const struct raft_message *m, uint64_t before)
+{
+        for (size_t i = 0; m->entries[i].index < before; i++)
+                if (m->entries[i].type == RAFT_ENTRY_MEMBERS &&
+                    is_brought_by(n, m, m->entries[i].index))
+                        return true;
+        return false;
+}
+
+static bool attests_entry(struct node *n, const struct raft_message *m,
                           const struct raft_entry *entry)
 {
         struct store_command c;
@@ -96,11 +108,52 @@ static bool attests_entry(const struct node *n, const struct raft_message *m,
             store_command_peek(entry->bytes, entry->n) != STORE_EXPIRE ||
             store_command_decode(entry->bytes, entry->n, &c) < 0)
                 return true; /* what is no command does nothing when it is applied */
-        for (size_t i = 0; agreed && i < c.n; i++)
-                agreed = !is_brought_by(n, m, c.expiries[i].renewed) &&
-                         node_expiry_attests(n, &c.expiries[i]);
+        for (size_t i = 0; i < c.n; i++) {
+                const struct store_expiry *e = &c.expiries[i];
+                bool is_service = e->kind == STORE_LEASE_MASTER;
+
+                if (!is_brought_by(n, m, e->renewed) && node_expiry_attests(n, e) &&
+                    !(is_service && brings_members(n, m, entry->index)))
+                        continue;
+                agreed = false;
+                if (is_service)
+                        node_promise_withhold(n, e);
+        }
         store_command_done(&c);
         return agreed;
+}
+
+static bool is_expiry_of(const uint8_t *bytes, size_t size, uint64_t epoch)
+{
+        struct store_command c;
+        bool found = false;
+
+        if (store_command_peek(bytes, size) != STORE_EXPIRE ||
+            store_command_decode(bytes, size, &c) < 0)
+                return false;
+        for (size_t i = 0; !found && i < c.n; i++)
+                found = c.expiries[i].kind == STORE_LEASE_MASTER &&
+                        (epoch == 0 || c.expiries[i].epoch == epoch);
+        store_command_done(&c);
+        return found;
+}
+
+bool node_expiry_is_pending(const struct node *n, uint64_t epoch, uint64_t index_searched)
+{
+        uint64_t from = index_searched > n->index_applied ? index_searched : n->index_applied;
+
+        for (size_t i = 0; i < n->n_proposals; i++)
+                if (is_expiry_of(n->proposals_bytes.bytes + n->proposals[i].offset,
+                                 n->proposals[i].n, epoch))
+                        return true;
+        for (uint64_t i = from + 1; i <= raft_index_last(n->raft); i++) {
+                const struct raft_entry *entry = raft_entry_at(n->raft, i);
+
+                if (entry->type == RAFT_ENTRY_COMMAND &&
+                    is_expiry_of(entry->bytes, entry->n, epoch))
+                        return true;
+        }
+        return false;
 }
 
 /* What the leader knows to be committed was attested by a quorum before; the rest is ours to judge. */
@@ -147,6 +200,23 @@ static void put_inquiry(const struct node_inquiry *q, struct buffer *b)
                 buffer_put_u64(b, q->expiries[i].epoch);
                 buffer_put_u64(b, q->expiries[i].renewed);
         }
+        for (size_t i = 0; i < q->n; i++) /* earlier versions read no further */
+                buffer_put_u64(b, q->stamps[i]);
+}
+
+/*
+ * Rule D8: the member @id may have forgotten promises when it started, and its clock alone must not
+ * decide that they have run out. Returns how long we still have to wait at @now.
+ */
+static usec_t wait_for_restart(const struct node *n, node_id id, const struct store_expiry *e,
+                               struct instant now)
+{
+        const struct store_lease *l =
+                e->kind == STORE_LEASE_MASTER ? store_lease(n->store, e->name) : NULL;
+
+        if (!l || n->presences[id].started.usec == INSTANT_NEVER.usec)
+                return 0;
+        return instant_until(instant_after(n->presences[id].started, l->ttl), now);
 }
 
 /* Proposes what a quorum agrees on, the leader's own notes among it. */
@@ -158,6 +228,10 @@ static void propose_agreed(struct node *n)
 
         for (size_t i = 0; i < q->n; i++) {
                 if (q->proposed[i] || q->agreed[i] < node_quorum(n))
+                        continue;
+                /* Rules D3 and D8: we may have confirmed a renewal since we asked. */
+                if (node_promise_stamp(n, &q->expiries[i]) != q->stamps[i] ||
+                    !node_expiry_attests(n, &q->expiries[i]))
                         continue;
                 q->proposed[i] = true;
                 agreed[c.n++] = q->expiries[i];
@@ -197,10 +271,12 @@ static void ask(struct node *n)
         if (n_due == 0)
                 return;
         q->open = true;
+        q->asked_at = n->now;
         q->n = n_due;
         for (size_t i = 0; i < n_due; i++) {
                 q->expiries[i] = due[i];
                 q->expiries[i].name = must_copy(due[i].name, strlen(due[i].name));
+                q->stamps[i] = node_promise_stamp(n, &due[i]);
                 q->agreed[i] = raft_is_voter(members, n->config.self);
         }
         for (unsigned i = 0; i < members->n_voters; i++) {
@@ -235,6 +311,7 @@ void node_expiry_asked(struct node *n, node_id from, struct reader *r)
 {
         uint64_t number = reader_get_u64(r), agreed = 0;
         uint32_t count = reader_get_u32(r);
+        uint64_t stamps[NODE_ATTEST_MAX];
         usec_t wait = 0;
         struct buffer *b;
 
@@ -246,6 +323,7 @@ void node_expiry_asked(struct node *n, node_id from, struct reader *r)
                 struct store_expiry e = { .kind = reader_get_u8(r) };
                 char name[STORE_KEY_BYTES_MAX + 1];
                 const struct store_lease *l;
+                usec_t left;
 
                 reader_get_string(r, name, sizeof(name));
                 e.name = name;
@@ -255,17 +333,20 @@ void node_expiry_asked(struct node *n, node_id from, struct reader *r)
                         r->failed = true;
                 if (r->failed)
                         return;
-                if (node_expiry_attests(n, &e)) {
+                stamps[i] = node_promise_stamp(n, &e);
+                left = wait_for_restart(n, from, &e, n->now);
+                if (left == 0 && node_expiry_attests(n, &e))
                         agreed |= (uint64_t)1 << i;
-                        continue;
-                }
                 l = e.kind == STORE_LEASE_MASTER ? store_lease(n->store, name) : NULL;
-                if (l && l->renewed == e.renewed) {
-                        usec_t left = instant_until(instant_after(l->noted, l->ttl), n->now);
-
-                        wait = wait == 0 || left < wait ? left : wait;
-                }
+                if (left == 0 && l && l->renewed == e.renewed)
+                        left = instant_until(instant_after(l->noted, l->ttl), n->now);
+                if (left > 0 && (wait == 0 || left < wait))
+                        wait = left;
         }
+        /* Rule D8. A leader of an earlier version sends no stamps. */
+        for (uint32_t i = 0; i < count && !r->failed && r->n > 0; i++)
+                if (reader_get_u64(r) != stamps[i])
+                        agreed &= ~((uint64_t)1 << i);
         if (r->failed)
                 return;
         b = node_send(n, from, NODE_MESSAGE_ATTESTED);
@@ -286,7 +367,8 @@ void node_expiry_answered(struct node *n, node_id from, struct reader *r)
                 return;
         q->answered = (uint16_t)(q->answered | 1u << from);
         for (size_t i = 0; i < q->n; i++) {
-                if (agreed & (uint64_t)1 << i)
+                if ((agreed & (uint64_t)1 << i) &&
+                    wait_for_restart(n, from, &q->expiries[i], q->asked_at) == 0)
                         q->agreed[i]++;
         }
         if (wait > 0)

@@ -41,12 +41,47 @@ struct node_holder {
         struct instant demote_at;
         struct instant close_by;
         struct instant renew_at;
+        struct instant logged_at; /* when a renewal was last proposed for the log */
         struct instant
                 hands_asked; /* the oldest hold that the hands have not confirmed; or NEVER */
         struct instant suspend_until; /* of the last hold */
         bool hands_suspend; /* as they said last */
         uint64_t resumes; /* see struct node_hold */
         struct node_stamp stamps[NODE_STAMPS_MAX]; /* ring by sequence */
+        struct instant confirmed[MEMBERS_MAX + 1]; /* by id: the newest stamp of a direct renewal */
+};
+
+/* The newest direct renewal of a service that this member knows. */
+struct node_promise {
+        struct store_renewal
+                renewal; /* its sequence is the holder's stamp; 0: none in this epoch */
+        struct instant noted; /* when it arrived */
+        struct instant withheld_until; /* rule D7 */
+        uint64_t index_searched; /* the log has no expiry of this epoch up to this entry, */
+        uint64_t term_searched; /* which had this term */
+};
+
+struct node_promises {
+        struct node_promise *list; /* room for SERVICES_MAX */
+        size_t n;
+        struct instant since; /* every service counts as renewed then (rules D4 and D6) */
+        struct instant relayed_at; /* when a renewal last came by way of another member */
+        struct instant relay_at[SERVICES_MAX]; /* not before; indexed like store_lease_at() */
+};
+
+/* What is known of another member's current process. */
+struct node_presence {
+        struct instant started; /* when it first connected */
+        bool is_told; /* it has announced itself, so it confirms direct renewals */
+        bool disk_hangs;
+};
+
+/* Our own writes to the log. */
+struct node_writes {
+        uint64_t generation; /* of the last one, */
+        struct instant begun_at; /* and when it was begun */
+        uint64_t generation_durable;
+        struct instant waiting_since; /* the disk has completed nothing since then */
 };
 
 /* Whether a member is taken for gone, by what is said about it. */
@@ -135,7 +170,9 @@ struct node_inquiry {
         uint64_t number;
         bool open;
         struct instant again; /* not asked again before */
+        struct instant asked_at;
         struct store_expiry expiries[NODE_ATTEST_MAX]; /* names owned */
+        uint64_t stamps[NODE_ATTEST_MAX]; /* of the newest direct renewals that we knew then */
         uint8_t agreed[NODE_ATTEST_MAX]; /* how many members agree */
         bool proposed[NODE_ATTEST_MAX];
         uint16_t answered; /* bit by node */
@@ -278,6 +315,13 @@ struct node {
         struct node_receipt *receipts;
         struct node_inquiry inquiry;
         struct instant refused_at; /* entries of the leader, with an expiry that we do not attest */
+        struct node_promises promises;
+        struct buffer renewals; /* direct ones that go out together */
+        struct instant renewal_logged_at; /* of any service; see node_holder */
+        uint64_t voters_digest; /* of the member list */
+        struct node_presence presences[MEMBERS_MAX + 1]; /* by id */
+        struct instant presence_at; /* ours is sent again then */
+        struct node_writes writes;
 
         struct buffer proposals_bytes;
         struct node_proposal *proposals;
@@ -332,6 +376,18 @@ enum node_message {
         NODE_MESSAGE_MILESTONE,
         NODE_MESSAGES,
 };
+/*
+ * Earlier versions complain about a type that they do not know, but ignore what follows a
+ * milestone. Newer messages therefore follow an empty milestone. The numbers are a format.
+ */
+enum node_extension {
+        NODE_EXTENSION_PRESENCE = 1,
+        NODE_EXTENSION_RENEW = 2,
+        NODE_EXTENSION_CONFIRM = 3,
+        NODE_EXTENSION_RELAY = 4,
+};
+/* Like node_send(). */
+struct buffer *node_send_extension(struct node *n, node_id to, enum node_extension extension);
 void node_received(struct node *n, node_id from, const uint8_t *bytes, size_t size);
 
 /* node-report.c */
@@ -351,6 +407,53 @@ enum failover_lease_state node_lease_state(const struct node *n, size_t service)
 bool node_lease_wanted(const struct node_service *s);
 bool node_lease_hands_answer(const struct node *n, const struct node_service *s);
 struct instant node_lease_deadline(const struct node *n);
+/* A renewal of @s with its current position, and without a sequence. */
+void node_lease_renewal(const struct node_service *s, struct store_renewal *ret);
+/* A majority has confirmed the direct renewal that was sent at @stamped. */
+void node_lease_confirmed(struct node *n, size_t service, struct instant stamped);
+/* The last known position of the master of @l, from the log or from a direct renewal. */
+bool node_lease_position(const struct node *n, const struct store_lease *l,
+                         struct failover_position *ret);
+
+/* node-renewal.c */
+/* Stamps a direct renewal. It goes out with node_renewal_send(). */
+void node_renewal_add(struct node *n, size_t service);
+void node_renewal_send(struct node *n);
+void node_renewal_answered(struct node *n, node_id from, struct reader *r);
+/* The newest stamp that a majority of the voters has confirmed, or INSTANT_NEVER (rule D1). */
+struct instant node_renewal_confirmed(const struct node *n, const struct node_holder *h);
+void node_renewal_members_changed(struct node *n);
+
+/* node-promise.c */
+void node_promise_put(struct buffer *b, const struct store_renewal *renewal);
+/* Returns whether this member confirms the direct @renewal. Adds no effect. */
+bool node_promise_make(struct node *n, const struct store_renewal *renewal);
+void node_promise_asked(struct node *n, node_id from, struct reader *r);
+void node_promise_relayed(struct node *n, node_id from, struct reader *r);
+/* Rule D7: a leader has sent an expiry of a service that this member cannot append yet. */
+void node_promise_withhold(struct node *n, const struct store_expiry *e);
+/* Rules D4 and D6: every service counts as renewed now. */
+void node_promise_assume_all(struct node *n);
+/* Rule D3: this member may append an expiry of @epoch a TTL after the result, at the earliest. */
+struct instant node_promise_noted(const struct node *n, const char *service, uint64_t epoch);
+/* The stamp of the newest direct renewal that this member knows of the lease, or 0. */
+uint64_t node_promise_stamp(const struct node *n, const struct store_expiry *e);
+bool node_promise_position(const struct node *n, const char *service,
+                           struct failover_position *ret);
+void node_promise_applied(struct node *n, const struct store_result *result);
+void node_promise_look(struct node *n);
+struct instant node_promise_deadline(const struct node *n);
+
+/* node-presence.c */
+void node_presence_write_begun(struct node *n, uint64_t generation);
+void node_presence_write_ended(struct node *n, uint64_t generation);
+/* A new process of the member @id has connected. It may be of any version. */
+void node_presence_restarted(struct node *n, node_id id);
+void node_presence_tell(struct node *n, node_id to);
+void node_presence_told(struct node *n, node_id from, struct reader *r);
+/* Like node_renews_directly(), but for the members that do not vote too. */
+bool node_presence_of_all(const struct node *n);
+void node_presence_look(struct node *n);
 
 /* node-suspend.c */
 /* For a hold that begins to end at @demote_at; see struct node_hold. */
@@ -373,6 +476,11 @@ void node_expiry_answered(struct node *n, node_id from, struct reader *r);
 bool node_expiry_attests(const struct node *n, const struct store_expiry *e);
 /* How many of @entries this member may append: up to the first expiry that it does not attest. */
 size_t node_expiry_filter(struct node *n, const struct raft_message *m);
+/*
+ * Whether an expiry of @epoch, or of any service if that is 0, is proposed here or in the log, and
+ * not applied yet. Entries up to @index_searched are skipped.
+ */
+bool node_expiry_is_pending(const struct node *n, uint64_t epoch, uint64_t index_searched);
 void node_expiry_done(struct node *n);
 void node_receipt_add(struct node *n, uint64_t index, uint64_t term);
 struct instant node_receipt_of(const struct node *n, uint64_t index, uint64_t term);
@@ -386,6 +494,8 @@ void node_space_get(struct node *n, const struct raft_message *m, struct reader 
 bool node_space_allows(const struct node *n, const uint8_t *bytes, size_t size);
 /* Whoever cannot write lets somebody else lead who can. */
 void node_space_look(struct node *n);
+/* If we lead, asks a member that answers and can write to lead instead. Limits its own rate. */
+void node_space_hand_over(struct node *n);
 
 /* node-drain.c */
 void node_drain_begin(struct node *n, const struct node_event *event);

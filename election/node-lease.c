@@ -8,6 +8,9 @@
 
 #include "election/node-internal.h"
 
+/* An idle log gets an entry this often, so that a member notices if its disk hangs. */
+#define IDLE_LOG_INTERVAL (5 * USEC_PER_SEC)
+
 /* The part of @length that a lease of @ttl has, if one as in the configuration has all of it. */
 static usec_t part_of(usec_t length, const struct node_service_config *c, usec_t ttl)
 {
@@ -122,6 +125,8 @@ static void extend(struct node *n, size_t service, struct instant stamped)
         struct instant valid_until = instant_after(stamped, chain.holder_valid);
         struct node_effect *e;
 
+        assert(h->epoch != 0 && !h->over); /* rule L7 */
+        assert(instant_reached(stamped, n->now)); /* rule L1 */
         if (instant_reached(valid_until, h->valid_until))
                 return;
         h->valid_until = valid_until;
@@ -182,6 +187,7 @@ static void granted(struct node *n, size_t service, const struct store_result *r
         h->old_incarnation = 0;
         h->valid_until = h->demote_at = h->close_by = INSTANT_NEVER;
         h->hands_asked = INSTANT_NEVER;
+        memset(h->confirmed, 0, sizeof(h->confirmed));
         /* Without the stamp nothing is known about the validity: the lease is given back. */
         h->over = !stamped ||
                   instant_reached(
@@ -251,6 +257,18 @@ static void renewed(struct node *n, const struct store_result *r, const struct s
         extend(n, service, stamped->at);
 }
 
+/* Rule L10: a process that has adopted a lease must first put its own name into the log. */
+static bool may_renew_directly(const struct node *n, const struct node_service *s)
+{
+        return s->holder.old_incarnation == 0 && is_valid(n, s);
+}
+
+void node_lease_confirmed(struct node *n, size_t service, struct instant stamped)
+{
+        if (may_renew_directly(n, &n->services[service])) /* rule L12 */
+                extend(n, service, stamped);
+}
+
 static void expired(struct node *n, const struct store_outcome *o)
 {
         size_t service = node_service_find(n, o->name);
@@ -317,16 +335,73 @@ static void put_position(const struct failover_position *p, struct store_renewal
         ret->n_position = position_record(p, ret->position, STORE_POSITION_COMMON_MAX);
 }
 
-static void renewal_of(struct node *n, struct node_service *s, uint64_t sequence,
-                       struct store_renewal *ret)
+static bool logged_position(const struct store_lease *l, struct failover_position *ret)
+{
+        return position_recall(l->position, l->n_position, ret) && position_is_known(ret);
+}
+
+bool node_lease_position(const struct node *n, const struct store_lease *l,
+                         struct failover_position *ret)
+{
+        struct failover_position logged, direct;
+        bool has_logged = logged_position(l, &logged);
+        bool has_direct = node_promise_position(n, l->service, &direct);
+
+        if (has_direct && has_logged)
+                has_direct = position_compare(&direct, &logged, NULL) != POSITION_OTHER_SYSTEM &&
+                             position_order(&direct, &logged) > 0;
+        if (has_direct || has_logged)
+                *ret = has_direct ? direct : logged;
+        return has_direct || has_logged;
+}
+
+void node_lease_renewal(const struct node_service *s, struct store_renewal *ret)
 {
         memcpy(ret->service, s->config.name, sizeof(ret->service));
         ret->epoch = s->holder.epoch;
-        ret->sequence = sequence;
+        ret->sequence = 0;
         ret->n_position = 0;
         if (s->status.role == FAILOVER_ROLE_PRIMARY && position_is_known(&s->status.position))
                 put_position(&s->status.position, ret);
-        stamp(n, &s->holder, sequence);
+}
+
+static bool position_is_logged(const struct node *n, const struct store_renewal *renewal)
+{
+        const struct store_lease *l = store_lease(n->store, renewal->service);
+
+        return renewal->n_position == 0 ||
+               (l && l->n_position == renewal->n_position &&
+                memcmp(l->position, renewal->position, l->n_position) == 0);
+}
+
+static usec_t renew_interval(const struct node *n, const struct node_service *s)
+{
+        return part_of(s->config.renew, &s->config, ttl_held(n, s));
+}
+
+/* Whether the previous direct renewal has found no majority. */
+static bool is_unconfirmed(const struct node *n, const struct node_service *s)
+{
+        struct instant confirmed = node_renewal_confirmed(n, &s->holder);
+
+        return instant_reached(instant_after(confirmed, 2 * renew_interval(n, s)), n->now);
+}
+
+static bool log_is_idle(const struct node *n)
+{
+        struct instant last = instant_later(n->writes.begun_at, n->renewal_logged_at);
+
+        return instant_reached(instant_after(last, IDLE_LOG_INTERVAL), n->now);
+}
+
+/* Whether a direct renewal is logged too. Only the log keeps a position over a power failure. */
+static bool needs_entry(const struct node *n, const struct node_service *s,
+                        const struct store_renewal *renewal)
+{
+        bool has_new_status = instant_reached(s->holder.logged_at, s->status_at);
+
+        return !node_presence_of_all(n) || is_unconfirmed(n, s) || log_is_idle(n) ||
+               (has_new_status && !position_is_logged(n, renewal));
 }
 
 /* Whether @h can travel with what is in @c: one entry names one earlier process. */
@@ -344,34 +419,49 @@ static void propose_renewals(struct node *n, struct store_command *c)
         c->old_incarnation = 0;
 }
 
-/* All leases of this node that are due travel in one entry; an adopted one names its old process. */
+/* An adopted lease names its old process. */
+static void log_renewal(struct node *n, struct node_holder *h, const struct store_renewal *renewal,
+                        struct store_command *c)
+{
+        if (!fits_into(c, h))
+                propose_renewals(n, c);
+        if (c->n == 0)
+                c->origin = (struct store_origin){ n->config.self, n->config.incarnation,
+                                                   ++n->sequence };
+        if (h->old_incarnation != 0)
+                c->old_incarnation = h->old_incarnation;
+        c->renewals[c->n] = *renewal;
+        c->renewals[c->n++].sequence = c->origin.sequence;
+        stamp(n, h, c->origin.sequence);
+        h->logged_at = n->renewal_logged_at = n->now;
+}
+
+/* All leases of this node that are due travel in one message to each member, and in one entry. */
 void node_lease_renew(struct node *n)
 {
         struct store_renewal renewals[STORE_BATCH_MAX];
         struct store_command c = { .type = STORE_RENEW, .renewals = renewals };
-        bool reachable = raft_leader(n->raft) != NODE_NOBODY;
 
         for (size_t i = 0; i < n->config.n_services; i++) {
                 struct node_service *s = &n->services[i];
-                struct node_holder *h = &s->holder;
+                struct store_renewal renewal;
+                bool is_direct, is_logged;
 
                 look_at_end(n, i);
-                if (!node_lease_wanted(s) || !instant_reached(h->renew_at, n->now))
+                if (!node_lease_wanted(s) || !instant_reached(s->holder.renew_at, n->now))
                         continue;
-                h->renew_at = instant_after(
-                        n->now, reachable ? part_of(s->config.renew, &s->config, ttl_held(n, s))
-                                          : n->config.heartbeat);
-                if (!reachable || !hands_alive(n, s))
+                s->holder.renew_at = instant_after(n->now, renew_interval(n, s));
+                if (!hands_alive(n, s))
                         continue;
-                if (!fits_into(&c, h))
-                        propose_renewals(n, &c);
-                if (c.n == 0)
-                        c.origin = (struct store_origin){ n->config.self, n->config.incarnation,
-                                                          ++n->sequence };
-                if (h->old_incarnation != 0)
-                        c.old_incarnation = h->old_incarnation;
-                renewal_of(n, s, c.origin.sequence, &renewals[c.n++]);
+                node_lease_renewal(s, &renewal);
+                is_direct = node_renews_directly(n) && may_renew_directly(n, s);
+                is_logged = !is_direct || needs_entry(n, s, &renewal);
+                if (is_direct)
+                        node_renewal_add(n, i);
+                if (is_logged && raft_leader(n->raft) != NODE_NOBODY)
+                        log_renewal(n, &s->holder, &renewal, &c);
         }
+        node_renewal_send(n);
         propose_renewals(n, &c);
 }
 
@@ -397,9 +487,10 @@ static void record_end(struct node *n, const struct node_service *s, const struc
         const struct failover_position *end = &s->status.position;
         struct store_renewal renewal = { .epoch = l->epoch };
         struct store_command c = { .type = STORE_RENEW, .renewals = &renewal, .n = 1 };
+        struct failover_position logged;
 
-        if (!s->config.failover.has_database || !s->view.has_recorded ||
-            position_compare(end, &s->view.recorded, NULL) != POSITION_AHEAD)
+        if (!s->config.failover.has_database || !logged_position(l, &logged) ||
+            position_compare(end, &logged, NULL) != POSITION_AHEAD)
                 return;
         c.origin = (struct store_origin){ n->config.self, l->incarnation, ++n->sequence };
         renewal.sequence = c.origin.sequence;

@@ -53,6 +53,7 @@ static void forget(struct node *n, node_id id)
                 n->services[k].intruders[id] = (struct failover_intruder){ 0 };
         }
         n->seen[id] = 0;
+        node_presence_restarted(n, id);
         if (id != n->config.self)
                 n->disks[id] = (struct node_disk){ 0 };
 }
@@ -83,6 +84,7 @@ static void take_list(struct node *n)
                 (void)members_decode(m->context, m->n_context, &n->members);
         n->members.index = m->index;
         take_names(n);
+        node_renewal_members_changed(n);
 }
 
 void node_members_start(struct node *n)
@@ -160,6 +162,7 @@ void node_members_seen(struct node *n, node_id id, uint64_t incarnation)
         if (id < 1 || id > MEMBERS_MAX)
                 return;
         node_members_tell(n, id);
+        node_presence_tell(n, id);
         node_snapshot_seen(n, id);
         node_hint_heard(n, id);
         if (node_is_member(n, id) || n->members.n == 0)
@@ -201,6 +204,8 @@ static struct decision propose_list(struct node *n, const struct members *next)
         struct buffer b = { 0 };
         struct raft_membership m = { .members = members_for_raft(next) };
 
+        if (node_expiry_is_pending(n, 0, 0)) /* rule D6 */
+                return (struct decision){ .verdict = VERDICT_AGAIN };
         members_encode(next, &b);
         m.context = b.bytes;
         m.n_context = b.n;

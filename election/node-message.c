@@ -102,6 +102,36 @@ static void got_report(struct node *n, node_id from, struct reader *r)
                 node_service_reported(n, from, service, &report);
 }
 
+struct buffer *node_send_extension(struct node *n, node_id to, enum node_extension extension)
+{
+        struct buffer *b = node_send(n, to, NODE_MESSAGE_MILESTONE);
+
+        buffer_put_u64(b, 0);
+        buffer_put_u64(b, 0);
+        buffer_put_u8(b, (uint8_t)extension);
+        return b;
+}
+
+static void got_extension(struct node *n, node_id from, struct reader *r)
+{
+        switch (reader_get_u8(r)) {
+        case NODE_EXTENSION_PRESENCE:
+                node_presence_told(n, from, r);
+                break;
+        case NODE_EXTENSION_RENEW:
+                node_promise_asked(n, from, r);
+                break;
+        case NODE_EXTENSION_CONFIRM:
+                node_renewal_answered(n, from, r);
+                break;
+        case NODE_EXTENSION_RELAY:
+                node_promise_relayed(n, from, r);
+                break;
+        default:
+                break; /* of a later version */
+        }
+}
+
 /*
  * Who is not in our list may be, in a newer one that has not come here: it is heard as far as Raft
  * goes, which judges by itself, and as our leader. One that joins has no list yet.
@@ -167,6 +197,8 @@ void node_received(struct node *n, node_id from, const uint8_t *bytes, size_t si
                 break;
         case NODE_MESSAGE_MILESTONE:
                 node_disk_told(n, from, &r);
+                if (!r.failed && r.n > 0)
+                        got_extension(n, from, &r);
                 break;
         default:
                 r.failed = true;

@@ -9,16 +9,6 @@
 #include "election/base/words.h"
 #include "election/node-internal.h"
 
-static bool get_position(const struct store_lease *l, struct failover_position *ret)
-{
-        struct failover_position p;
-
-        if (!position_recall(l->position, l->n_position, &p) || !position_is_known(&p))
-                return false;
-        *ret = p;
-        return true;
-}
-
 /* The executor says each second how its database is. One that stands still may have closed it before. */
 static bool is_outdated(const struct node *n, const struct node_service *s)
 {
@@ -183,7 +173,7 @@ void node_service_refresh(struct node *n, size_t service)
                 v->expired = l->expired;
                 v->freed_at = l->state == STORE_LEASE_FREE ? l->noted : INSTANT_NEVER;
                 v->reserved_for = l->reserved_for;
-                v->has_recorded = get_position(l, &v->recorded);
+                v->has_recorded = node_lease_position(n, l, &v->recorded);
                 v->recorded_at = l->noted;
                 v->doubted = v->lease == FAILOVER_LEASE_THEIRS && node_hint_doubts(n, l);
                 v->closed_by = closed_by(n, s, l);

@@ -68,7 +68,8 @@ bool node_space_allows(const struct node *n, const uint8_t *bytes, size_t size)
 /* Who has not answered us yet may be as full as we are: else leadership would go round among full disks. */
 static bool says_room(const struct node *n, node_id id)
 {
-        return n->space.others[id].term == raft_term(n->raft) && has_room(n, id);
+        return n->space.others[id].term == raft_term(n->raft) && has_room(n, id) &&
+               !node_disk_hangs(n, id);
 }
 
 /* Another one each time, because one that does not take over may have a reason. */
@@ -84,12 +85,11 @@ static node_id next_to_lead(const struct node *n)
         return n_fit == 0 ? NODE_NOBODY : fit[n->space.n_handed_over % n_fit];
 }
 
-void node_space_look(struct node *n)
+void node_space_hand_over(struct node *n)
 {
         node_id next;
 
-        if (!n->space.is_full || !raft_is_ready(n->raft) ||
-            !instant_reached(n->space.hand_over_at, n->now))
+        if (!raft_is_ready(n->raft) || !instant_reached(n->space.hand_over_at, n->now))
                 return;
         next = next_to_lead(n);
         if (next == NODE_NOBODY)
@@ -98,4 +98,10 @@ void node_space_look(struct node *n)
         n->space.hand_over_at = instant_after(n->now, HAND_OVER_AGAIN_AFTER);
         node_feed_raft(n, &(struct raft_event){
                                   .type = RAFT_EVENT_TRANSFER, .now = n->now, .target = next });
+}
+
+void node_space_look(struct node *n)
+{
+        if (n->space.is_full)
+                node_space_hand_over(n);
 }

@@ -213,6 +213,7 @@ static size_t apply_entry(struct node *n, const struct raft_entry *entry)
                 return 0;
         if (result.n_woken > 0)
                 node_woken(n, result.woken, result.n_woken);
+        node_promise_applied(n, &result);
         if (result.type == STORE_KEY)
                 node_request_applied(n, &result);
         else
@@ -281,12 +282,27 @@ static uint64_t bytes_on_disk(const struct node *n, const struct raft_persist *p
         return (bytes / NODE_BLOCK_BYTES + 1) * NODE_BLOCK_BYTES;
 }
 
+static bool changes_voters(const struct node *n, const struct raft_entry *entry)
+{
+        return entry->type == RAFT_ENTRY_MEMBERS &&
+               raft_voters_that_differ(&raft_membership_at(n->raft, entry->index - 1)->members,
+                                       &raft_membership_at(n->raft, entry->index)->members) > 0;
+}
+
+static void appended(struct node *n, const struct raft_entry *entry)
+{
+        node_receipt_add(n, entry->index, entry->term);
+        if (changes_voters(n, entry))
+                node_promise_assume_all(n); /* rule D6 */
+}
+
 static void carry_out(struct node *n, const struct raft_effect *e)
 {
         switch (e->type) {
         case RAFT_PERSIST:
                 node_add(n, NODE_PERSIST)->persist = e->persist;
                 n->snapshots.bytes_since += bytes_on_disk(n, &e->persist);
+                node_presence_write_begun(n, e->persist.generation);
                 break;
         case RAFT_SEND:
                 raft_message_encode(&e->message, node_send(n, e->message.to, NODE_MESSAGE_RAFT));
@@ -295,7 +311,7 @@ static void carry_out(struct node *n, const struct raft_effect *e)
                 break;
         case RAFT_APPENDED:
                 for (uint64_t i = e->first; i <= e->last; i++)
-                        node_receipt_add(n, i, raft_entry_at(n->raft, i)->term);
+                        appended(n, raft_entry_at(n->raft, i));
                 break;
         case RAFT_COMMITTED:
                 break; /* applied when the list is through: what it names must not change before */
@@ -380,6 +396,7 @@ static void take_event(struct node *n, const struct node_event *event)
                 node_received(n, event->from, event->bytes, event->n);
                 break;
         case NODE_PERSISTED:
+                node_presence_write_ended(n, event->generation);
                 node_feed_raft(n, &(struct raft_event){ .type = RAFT_EVENT_PERSISTED,
                                                         .now = n->now,
                                                         .generation = event->generation });
@@ -518,9 +535,11 @@ void node_step(struct node *n, const struct node_event *event, struct node_effec
         node_suspend_look(n);
         look_at_catch_up(n);
         node_space_look(n);
+        node_presence_look(n);
         node_service_look(n);
         node_drain_look(n);
         node_lease_renew(n);
+        node_promise_look(n);
         node_expiry_look(n);
         node_members_look(n);
         node_history_look(n);
@@ -541,6 +560,8 @@ struct instant node_deadline(const struct node *n)
         if (!n->current && raft_leader(n->raft) != NODE_NOBODY)
                 deadline = instant_earlier(deadline, n->catch_up_at);
         deadline = instant_earlier(deadline, node_lease_deadline(n));
+        deadline = instant_earlier(deadline, node_promise_deadline(n));
+        deadline = instant_earlier(deadline, n->presence_at);
         deadline = instant_earlier(deadline, node_expiry_deadline(n));
         deadline = instant_earlier(deadline, node_request_deadline(n));
         deadline = instant_earlier(deadline, node_history_deadline(n));
@@ -585,7 +606,7 @@ struct node *node_new(const struct node_config *config, const struct raft_durabl
         n->config.marks = NULL;
         if (config->marks)
                 n->marks = *config->marks;
-        n->now = n->started = n->catch_up_at = n->leader_known = now;
+        n->now = n->started = n->catch_up_at = n->leader_known = n->presence_at = now;
         n->index_recovered = durable->snapshot_index + durable->n_entries;
         n->index_applied = durable->snapshot_index;
         n->term_applied = durable->snapshot_term;
@@ -602,6 +623,7 @@ struct node *node_new(const struct node_config *config, const struct raft_durabl
                 n->services[i].config = config->services[i];
         n->requests = must_alloc(NODE_REQUESTS_MAX, sizeof(*n->requests));
         n->receipts = must_alloc(NODE_NOTES_MAX, sizeof(*n->receipts));
+        n->promises.list = must_alloc(SERVICES_MAX, sizeof(*n->promises.list));
         n->entries = must_alloc(RAFT_APPEND_ENTRIES_MAX, sizeof(*n->entries));
         n->commands = must_alloc(RAFT_APPEND_ENTRIES_MAX, sizeof(*n->commands));
         if (config->members.n > 0)
@@ -613,6 +635,7 @@ struct node *node_new(const struct node_config *config, const struct raft_durabl
         n->store = store ? store : store_new();
         if (store)
                 store_notes_recall(store, &n->marks, now); /* rule L6 */
+        node_promise_assume_all(n); /* rule D4 */
         node_members_start(n);
         node_disk_start(n);
         node_service_start(n);
@@ -639,6 +662,8 @@ void node_free(struct node *n)
         store_free(n->store);
         buffer_done(&n->proposals_bytes);
         buffer_done(&n->out);
+        buffer_done(&n->renewals);
+        free(n->promises.list);
         free(n->proposals);
         free(n->commands);
         free(n->entries);

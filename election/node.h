@@ -395,6 +395,12 @@ int node_snapshot_write(const struct node *n, store_sink *sink, void *userdata);
 /* Whether what was committed before the start has been applied. */
 bool node_is_current(const struct node *n);
 
+/* Whether all voters confirm renewals from memory. If not, renewals go through the log. */
+bool node_renews_directly(const struct node *n);
+
+/* Whether a write to the log has been waiting for seconds on the member @id, by its last word. */
+bool node_disk_hangs(const struct node *n, node_id id);
+
 /* One service as this node sees it. */
 struct node_service_view {
         const char *name;

@@ -589,6 +589,7 @@ static void on_hello(struct engine *e, json_t *message)
                 stop(e, EXIT_FAILURE);
                 return;
         }
+        engine_marks_tell(e); /* replaces those of an earlier version before we promise anything */
         engine_gossip_start(e);
         (void)link_send(e->link, json_pack("{s:s}", "type", "ready"));
         (void)evtimer_add(e->alive, &second); /* without it nobody expects to hear us */

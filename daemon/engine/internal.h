@@ -142,6 +142,7 @@ int engine_node_start(struct engine *e, const struct node_adopted *adopted, size
 
 /* marks.c: what the executor's hello says of the age of our log, and what it is told of it. */
 void engine_marks_read(struct engine *e, const json_t *hello);
+void engine_marks_tell(struct engine *e);
 void engine_marks_second(struct engine *e);
 /* Releases what was read at the start. */
 void engine_start_forget(struct engine *e);

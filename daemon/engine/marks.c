@@ -8,6 +8,13 @@
 
 enum { TELL_SECONDS = 5 };
 
+/*
+ * Earlier versions read the key "marks". After a downgrade they must find none: they would agree to
+ * an expiry at once, although this process may have confirmed a renewal just before (rule D4).
+ */
+#define KEY "receipts"
+#define KEY_EARLIER "marks"
+
 static bool is_of_our_log(const struct engine *e, const json_t *received)
 {
         uint64_t cluster_id, incarnation;
@@ -21,8 +28,10 @@ static bool is_of_our_log(const struct engine *e, const json_t *received)
 void engine_marks_read(struct engine *e, const json_t *hello)
 {
         const json_t *received = json_object_get(hello, "received");
-        const json_t *list = json_object_get(received, "marks");
+        const json_t *list = json_object_get(received, KEY);
 
+        if (!list)
+                list = json_object_get(received, KEY_EARLIER);
         e->keeps_marks = json_is_object(received);
         if (!e->keeps_marks || !is_of_our_log(e, received))
                 return;
@@ -35,12 +44,11 @@ void engine_marks_read(struct engine *e, const json_t *hello)
         }
 }
 
-void engine_marks_second(struct engine *e)
+void engine_marks_tell(struct engine *e)
 {
         json_t *list;
 
-        marks_add(&e->marks, raft_index_committed(node_raft(e->node)), clock_now());
-        if (!e->keeps_marks || ++e->n_seconds < TELL_SECONDS)
+        if (!e->keeps_marks)
                 return;
         e->n_seconds = 0;
         list = json_array();
@@ -53,5 +61,12 @@ void engine_marks_second(struct engine *e)
         (void)link_send(e->link,
                         json_pack("{s:s, s:I, s:I, s:o}", "type", "received", "cluster_id",
                                   (json_int_t)(e->cluster_id & INT64_MAX), "incarnation",
-                                  (json_int_t)(e->disk_incarnation & INT64_MAX), "marks", list));
+                                  (json_int_t)(e->disk_incarnation & INT64_MAX), KEY, list));
+}
+
+void engine_marks_second(struct engine *e)
+{
+        marks_add(&e->marks, raft_index_committed(node_raft(e->node)), clock_now());
+        if (++e->n_seconds >= TELL_SECONDS)
+                engine_marks_tell(e);
 }

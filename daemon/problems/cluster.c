@@ -23,6 +23,12 @@ void problems_of_disk_space(const struct subject *s, const json_t *disk, const c
                 problem_escalate(problem);
 }
 
+static void add_hung_disk(const struct subject *s)
+{
+        problem_advise(problem_add(s, PROBLEM_LOG_DISK, "failoverd's disk on %s hangs", s->node),
+                       "check the storage of failoverd's data directory on %s", s->node);
+}
+
 static void judge_member(json_t *list, const char *here, const json_t *member)
 {
         const struct subject s = { .list = list, .node = text_at(member, "name") };
@@ -34,6 +40,8 @@ static void judge_member(json_t *list, const char *here, const json_t *member)
                             s.node, colon_before(reason), reason);
         else if (is_false(member, "up"))
                 problem_add(&s, PROBLEM_MEMBER_SILENT, "%s does not respond", s.node);
+        if (is_word(member, "disk", "hangs") && strcmp(s.node, here) != 0)
+                add_hung_disk(&s);
         if (imaxabs(offset) > CLOCK_OFFSET_MAX_MSEC)
                 problem_add(&s, PROBLEM_CLOCK_OFFSET, "the clock of %s is %.1f s %s that of %s",
                             s.node, (double)imaxabs(offset) / 1000,
@@ -98,7 +106,9 @@ void problems_of_cluster(json_t *list, const json_t *status)
                             "no quorum: %s cannot reach a majority of the members", s.node);
         json_array_foreach(json_object_get(status, "members"), i, member)
                 judge_member(list, s.node, member);
-        if (has_text(disk, "state") && !is_word(disk, "state", "well"))
+        if (is_word(disk, "state", "hangs"))
+                add_hung_disk(&s);
+        else if (has_text(disk, "state") && !is_word(disk, "state", "well"))
                 problem_add(&s, PROBLEM_LOG_DISK,
                             "failoverd's disk on %s is full or accepts no writes", s.node);
         if (number_at(disk, "free") < OWN_FREE_ENOUGH_BYTES)

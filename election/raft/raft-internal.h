@@ -312,9 +312,6 @@ static inline bool raft_votes(const struct raft *r)
 
 /* Whether it may stand for election: a voter, or one whose removal may not be committed yet. */
 bool raft_may_campaign(const struct raft *r);
-
-/* members.c */
-unsigned raft_voters_that_differ(const struct raft_members *a, const struct raft_members *b);
 /* Whether the members whose bits are set in @granted are a quorum. */
 bool raft_is_quorum(const struct raft_members *members, unsigned granted);
 /*

@@ -292,6 +292,7 @@ bool raft_members_are_valid(const struct raft_members *members);
 unsigned raft_quorum(const struct raft_members *members);
 bool raft_is_voter(const struct raft_members *members, node_id id);
 bool raft_is_learner(const struct raft_members *members, node_id id);
+unsigned raft_voters_that_differ(const struct raft_members *a, const struct raft_members *b);
 
 /* The bytes of a configuration in an entry or a snapshot, without its context. */
 void raft_members_encode(const struct raft_members *members, struct buffer *b);

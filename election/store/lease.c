@@ -108,7 +108,7 @@ bool lease_renew(struct lease_table *t, const struct store_command *c,
         assert(e.index >= l->renewed); /* the same if one command names the service twice */
         l->incarnation = c->origin.incarnation;
         l->renewed = e.index;
-        l->noted = e.noted;
+        l->noted = instant_later(l->noted, e.noted); /* a direct renewal may have overtaken it */
         if (renewal->n_position > 0) {
                 memcpy(l->position, renewal->position, renewal->n_position);
                 l->n_position = renewal->n_position;
@@ -218,6 +218,14 @@ bool lease_attests(const struct lease_table *t, const struct store_expiry *expir
             l->renewed != expiry->renewed)
                 return true;
         return lease_is_due(l, now);
+}
+
+void lease_note(struct lease_table *t, const char *service, uint64_t epoch, struct instant at)
+{
+        struct store_lease *l = find_epoch(t, service, epoch);
+
+        if (l)
+                l->noted = instant_later(l->noted, at);
 }
 
 void lease_reset_notes(struct lease_table *t, struct instant now)

@@ -44,6 +44,7 @@ struct instant lease_next_due(const struct lease_table *t, struct instant now);
 /* The half of store_attests() that is about masterships; the renewal is known to be applied. */
 bool lease_attests(const struct lease_table *t, const struct store_expiry *expiry,
                    struct instant now);
+void lease_note(struct lease_table *t, const char *service, uint64_t epoch, struct instant at);
 void lease_reset_notes(struct lease_table *t, struct instant now);
 /* The same, but for what @marks know to have been received earlier. */
 void lease_recall_notes(struct lease_table *t, const struct marks *marks, struct instant now);

@@ -259,6 +259,11 @@ bool store_attests(const struct store *s, const struct store_expiry *e, struct i
         return false;
 }
 
+void store_lease_note(struct store *s, const char *service, uint64_t epoch, struct instant at)
+{
+        lease_note(&s->leases, service, epoch, at);
+}
+
 void store_notes_reset(struct store *s, struct instant now)
 {
         static const struct marks none = { 0 };

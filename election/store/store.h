@@ -174,7 +174,7 @@ struct store_lease {
         bool expired; /* it was freed by expiry, not by its holder */
         uint8_t position[STORE_POSITION_MAX];
         size_t n_position;
-        struct instant noted; /* this replica received `renewed`; or `freed` when free */
+        struct instant noted; /* this replica received the last renewal; or `freed` when free */
 };
 
 /* etcd v2 error codes. */
@@ -362,6 +362,9 @@ struct instant store_next_due(const struct store *s, struct instant now);
  * name no longer fits the lease (then the expiry does nothing). Unknown renewals do not agree.
  */
 bool store_attests(const struct store *s, const struct store_expiry *e, struct instant now);
+
+/* The mastership counts as renewed at @at or later, unless @epoch is not its current epoch. */
+void store_lease_note(struct store *s, const char *service, uint64_t epoch, struct instant at);
 
 /*
  * Every lease counts as received at @now: after a restart, and when notes were lost (rule L6). A

@@ -291,8 +291,10 @@ static void persist(struct bench *b, node_id node, const struct raft_persist *p)
                 m->entries[m->n_entries] = *entry;
                 m->entries[m->n_entries++].bytes = must_copy(entry->bytes, entry->n);
         }
-        enqueue(b, node,
-                &(struct node_event){ .type = NODE_PERSISTED, .generation = p->generation });
+        m->generation = p->generation;
+        if (!m->is_stalled)
+                enqueue(b, node,
+                        &(struct node_event){ .type = NODE_PERSISTED, .generation = m->generation });
 }
 
 static void hold(struct bench *b, node_id node, const struct node_effect *e)
@@ -605,6 +607,16 @@ void bench_master(struct bench *b, node_id node)
                 bench_wait(b, BENCH_ELECTION);
         }
         fail_msg("node %u did not become master", node);
+}
+
+void bench_stall(struct bench *b, node_id node, bool stalls)
+{
+        struct bench_machine *m = &b->machines[node];
+
+        m->is_stalled = stalls;
+        if (!stalls)
+                bench_feed(b, node,
+                           (struct node_event){ .type = NODE_PERSISTED, .generation = m->generation });
 }
 
 void bench_isolate(struct bench *b, node_id node, bool cut)

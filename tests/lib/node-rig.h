@@ -46,6 +46,8 @@ struct bench_machine {
         int64_t skew; /* of its clock, against that of the bench */
         bool mute_hands; /* the test plays the hands */
         bool no_acks; /* the hands obey, but do not confirm their holds */
+        bool is_stalled; /* its disk reports no write as done */
+        uint64_t generation; /* of its last write */
         uint64_t term;
         node_id vote;
         struct raft_entry *entries; /* behind snapshot_index */
@@ -109,6 +111,8 @@ void bench_wait(struct bench *b, usec_t length);
 void bench_lead(struct bench *b, node_id node);
 /* Waits until @node is master of service 0. */
 void bench_master(struct bench *b, node_id node);
+/* Stalls the disk of @node, or lets it complete its writes. */
+void bench_stall(struct bench *b, node_id node, bool stalls);
 /* Cuts or mends all links of @node. */
 void bench_isolate(struct bench *b, node_id node, bool cut);
 /* The engine ends; bench_run() starts it again with what its disk and, if @adopt, its hands have. */

@@ -291,7 +291,7 @@ const struct metric metrics_own[] = {
         { "failoverd_loop_stall_seconds_max", OF_DAEMON, "longest_stall_ms", NULL,
           "The longest delay of the engine's timer in the last minute." },
         { "failoverd_disk_writable", OF_DAEMON, "disk.state=well", NULL,
-          "1 if there is space for failoverd's log." },
+          "1 if there is space for failoverd's log, and its disk does not hang." },
         { "failoverd_disk_free_bytes", OF_DAEMON, "disk.free", NULL,
           "Free space on the disk of failoverd's data directory." },
         { "failoverd_disk_size_bytes", OF_DAEMON, "disk.size", NULL,

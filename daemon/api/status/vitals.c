@@ -217,14 +217,17 @@ static void add_to_raft(const struct api *a, json_t *o)
                 set(o, "leaderless_since_ms",
                     api_json_msec(a->stats.leader_since ? a->stats.leader_since
                                                         : a->stats.started));
+        set(o, "renewals",
+            json_string(node_renews_directly(engine_node(a->engine)) ? "direct" : "logged"));
         set(o, "quorum_margin", json_integer(margin));
         set(o, "uncommitted", api_json_u64(raft_index_last(raft) - raft_index_committed(raft)));
 }
 
 static json_t *disk_json(const struct api *a)
 {
-        json_t *o = json_pack("{s:s}", "state",
-                              engine_is_disk_full(a->engine) ? "refuses" : "well");
+        bool hangs = node_disk_hangs(engine_node(a->engine), a->conf->self);
+        const char *state = engine_is_disk_full(a->engine) ? "refuses" : hangs ? "hangs" : "well";
+        json_t *o = json_pack("{s:s}", "state", state);
         struct statvfs fs;
 
         if (statvfs(a->conf->node.data_dir, &fs) == 0) {
@@ -246,9 +249,14 @@ void api_add_vitals(struct api *a, json_t *status, struct instant now)
         set(status, "disk", disk_json(a));
         set(status, "files", json_deep_copy(engine_files(a->engine)));
         add_to_raft(a, json_object_get(status, "raft"));
-        json_array_foreach(json_object_get(status, "members"), i, o)
-                set(o, "up",
-                    json_boolean(engine_is_up(a->engine, a->conf->cluster.members[i]->id)));
+        json_array_foreach(json_object_get(status, "members"), i, o) {
+                node_id id = a->conf->cluster.members[i]->id;
+                bool is_up = engine_is_up(a->engine, id);
+
+                set(o, "up", json_boolean(is_up));
+                if (is_up && node_disk_hangs(engine_node(a->engine), id))
+                        set(o, "disk", json_string("hangs"));
+        }
         for (i = 0; i < a->conf->n_services; i++)
                 add_to_service(a, i, status, now);
 }

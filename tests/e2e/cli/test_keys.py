@@ -177,7 +177,7 @@ def test_a_ttl_outlives_a_restart_of_all(c):
 
     def is_noted(m):
         with contextlib.suppress(OSError, ValueError, KeyError):
-            return json.loads(pathlib.Path(m.dir, "run/received").read_text())["received"]["marks"][-2] > index
+            return json.loads(pathlib.Path(m.dir, "run/received").read_text())["received"]["receipts"][-2] > index
         return False
 
     c.ctl("set", "younger", "1")

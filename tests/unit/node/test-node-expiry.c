@@ -82,17 +82,23 @@ static void takeover_waits_a_ttl_after_a_restart_of_those_who_attest(void **stat
         bench_done(&b);
 }
 
-/* Its age is known by what an earlier process has noted; never is it taken for older than it is. */
+/*
+ * A key's age is known by what an earlier process has noted; never is it taken for older than it is.
+ * A service may have been renewed without the log until the restart (rule D4).
+ */
 static void what_a_restart_remembers_keeps_its_age(void **state)
 {
+        const struct store_key_command key = { .path = "/k", .has_ttl = true, .ttl = BENCH_TTL };
+        const struct store_node *found;
         struct marks marks = { 0 };
-        struct instant renewed;
+        struct instant written, restarted;
         struct bench b;
 
         (void)state;
         start(&b);
         bench_isolate(&b, 1, true);
-        renewed = bench_lease(&b, 3)->noted;
+        bench_write(&b, 3, &key);
+        written = b.now;
         marks_add(&marks, raft_index_committed(raft_of(&b, 3)), b.now);
         b.config.marks = &marks;
         bench_wait(&b, BENCH_TTL * 2 / 3);
@@ -100,7 +106,12 @@ static void what_a_restart_remembers_keeps_its_age(void **state)
         bench_stop(&b, 3);
         bench_run(&b, 2, false);
         bench_run(&b, 3, false);
-        bench_wait(&b, instant_until(instant_after(renewed, BENCH_TTL), b.now) - 1);
+        restarted = b.now;
+        bench_wait(&b, instant_until(instant_after(written, BENCH_TTL), b.now) - 1);
+        assert_int_equal(store_get(node_store(b.machines[3].node), "/k", &found), STORE_OK);
+        bench_wait(&b, BENCH_TTL / 3);
+        assert_int_equal(store_get(node_store(b.machines[3].node), "/k", &found), STORE_KEY_NOT_FOUND);
+        bench_wait(&b, instant_until(instant_after(restarted, BENCH_TTL), b.now) - 1);
         assert_int_equal(bench_lease(&b, 3)->holder, 1);
         bench_wait(&b, BENCH_TTL / 3);
         assert_int_equal(bench_lease(&b, 3)->holder, 2);

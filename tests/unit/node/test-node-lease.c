@@ -177,13 +177,17 @@ static void validity_counts_from_the_stamp_and_not_from_the_answer(void **state)
         bench_lead(&b, 3);
         stamped = b.machines[1].node->services[0].holder.renew_at;
         bench_wait(&b, instant_until(stamped, b.now) - USEC_PER_MSEC);
-        /* The leader hears the renewal, and is not heard for a while. */
-        b.cut[3][1] = b.cut[3][2] = true;
+        /* The others hear the renewal, and are not heard for a while. */
+        b.cut[3][1] = b.cut[2][1] = true;
         bench_forget(&b);
         bench_wait(&b, BENCH_HEARTBEAT);
         assert_null(bench_last(&b, 1, NODE_HOLD));
-        b.cut[3][1] = b.cut[3][2] = false;
-        bench_wait(&b, BENCH_HEARTBEAT);
+        for (size_t i = 0, n_seen = b.n_seen; i < n_seen; i++) {
+                const struct bench_seen *s = &b.seen[i];
+
+                if (s->effect.type == NODE_SEND && s->effect.to == 1)
+                        bench_message(&b, s->node, 1, s->bytes, s->effect.n);
+        }
         hold = bench_last(&b, 1, NODE_HOLD);
         assert_non_null(hold);
         assert_true(hold->at.usec >= stamped.usec + BENCH_HEARTBEAT - USEC_PER_MSEC);

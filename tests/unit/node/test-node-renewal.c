@@ -1,0 +1,340 @@
+/* Direct renewals, by the rules D1 to D8. Node 1 is the master, and node 3 leads. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "election/base/memory.h"
+#include "tests/lib/node-rig.h"
+
+enum { EXTENSION_AT = 17 }; /* behind the type and an empty milestone */
+
+static int start(void **state)
+{
+        struct bench *b = must_alloc(1, sizeof(*b));
+
+        bench_start(b, &(struct bench_setup){ 0 });
+        bench_lead(b, 3);
+        bench_master(b, 1);
+        bench_wait(b, BENCH_TTL);
+        bench_forget(b);
+        *state = b;
+        return 0;
+}
+
+static int stop(void **state)
+{
+        bench_done(*state);
+        free(*state);
+        return 0;
+}
+
+static struct node *node_of(const struct bench *b, node_id id)
+{
+        return b->machines[id].node;
+}
+
+static bool is_extension(const uint8_t *bytes, size_t n)
+{
+        return bytes[0] == NODE_MESSAGE_MILESTONE && n > EXTENSION_AT;
+}
+
+static size_t count_sent(const struct bench *b, node_id from, enum node_extension extension)
+{
+        size_t n = 0;
+
+        assert_true(b->n_seen < BENCH_SEEN_MAX);
+        for (const struct bench_seen *s = b->seen; s < b->seen + b->n_seen; s++)
+                n += s->node == from && s->effect.type == NODE_SEND &&
+                     is_extension(s->bytes, s->effect.n) && s->bytes[EXTENSION_AT] == extension;
+        return n;
+}
+
+static void put_extension(struct buffer *m, enum node_extension extension)
+{
+        buffer_put_u8(m, NODE_MESSAGE_MILESTONE);
+        buffer_put_u64(m, 0);
+        buffer_put_u64(m, 0);
+        buffer_put_u8(m, (uint8_t)extension);
+}
+
+/* Returns whether @to confirms a renewal that node 1 stamps now. */
+static bool confirms(struct bench *b, node_id to, uint64_t epoch)
+{
+        struct store_renewal renewal = { .epoch = epoch, .sequence = b->now.usec };
+        struct buffer m = { 0 };
+
+        memcpy(renewal.service, b->services[0].name, sizeof(renewal.service));
+        put_extension(&m, NODE_EXTENSION_RENEW);
+        node_promise_put(&m, &renewal);
+        bench_forget(b);
+        bench_message(b, 1, to, m.bytes, m.n);
+        buffer_done(&m);
+        return count_sent(b, to, NODE_EXTENSION_CONFIRM) > 0;
+}
+
+static void stays_master_for(struct bench *b, usec_t length)
+{
+        uint64_t epoch = bench_view(b, 1).epoch;
+
+        for (usec_t t = 0; t < length; t += BENCH_RENEW) {
+                bench_wait(b, BENCH_RENEW);
+                assert_int_equal(bench_view(b, 1).state, FAILOVER_MASTER);
+                assert_int_equal(bench_view(b, 1).epoch, epoch);
+        }
+}
+
+static void stall_disks(struct bench *b)
+{
+        for (node_id id = 1; id <= 3; id++)
+                bench_stall(b, id, true);
+}
+
+static void master_needs_neither_a_disk_nor_a_leader(void **state)
+{
+        struct bench *b = *state;
+
+        stall_disks(b);
+        bench_stop(b, 3);
+        stays_master_for(b, 5 * BENCH_TTL);
+        assert_int_equal(raft_leader(node_raft(node_of(b, 1))), NODE_NOBODY);
+}
+
+static void idle_members_write_every_five_seconds(void **state)
+{
+        struct bench *b = *state;
+
+        stays_master_for(b, 20 * USEC_PER_SEC);
+        for (node_id id = 1; id <= 3; id++) {
+                assert_in_range(bench_count(b, id, NODE_PERSIST), 3, 4);
+                assert_int_equal(count_sent(b, id, NODE_EXTENSION_RELAY), 0);
+        }
+}
+
+static void hung_disk_is_known_everywhere_and_its_member_stops_leading(void **state)
+{
+        struct bench *b = *state;
+
+        bench_stall(b, 3, true);
+        stays_master_for(b, 12 * USEC_PER_SEC);
+        for (node_id id = 1; id <= 3; id++) {
+                assert_true(node_disk_hangs(node_of(b, id), 3));
+                assert_false(node_disk_hangs(node_of(b, id), 2));
+        }
+        assert_in_range(raft_leader(node_raft(node_of(b, 1))), 1, 2);
+        bench_stall(b, 3, false);
+        stays_master_for(b, 2 * USEC_PER_SEC);
+        assert_false(node_disk_hangs(node_of(b, 1), 3));
+}
+
+static void new_position_is_known_without_the_log_and_logged_once(void **state)
+{
+        struct node_database_status status = { .role = FAILOVER_ROLE_PRIMARY,
+                                               .healthy = true,
+                                               .position = { 7, 1, 4096, { 0 } } };
+        struct bench *b = *state;
+        uint64_t last = raft_index_last(node_raft(node_of(b, 3)));
+        struct failover_position known;
+
+        stall_disks(b);
+        bench_feed(b, 1, (struct node_event){ .type = NODE_HANDS_STATUS, .status = &status });
+        bench_wait(b, 3 * BENCH_RENEW);
+        assert_int_equal(bench_lease(b, 2)->n_position, 0);
+        assert_true(node_lease_position(node_of(b, 2), bench_lease(b, 2), &known));
+        assert_int_equal(known.lsn, 4096);
+        assert_int_equal(raft_index_last(node_raft(node_of(b, 3))), last + 1);
+        bench_stall(b, 2, false);
+        bench_stall(b, 3, false);
+        assert_int_equal(bench_lease(b, 2)->n_position, POSITION_BYTES);
+}
+
+static bool hides_extensions_of_2(struct bench *b, node_id from, node_id to, const uint8_t *bytes,
+                                  size_t n)
+{
+        (void)b;
+        return (from == 2 || to == 2) && is_extension(bytes, n);
+}
+
+static void renewals_are_logged_while_a_member_has_an_earlier_version(void **state)
+{
+        struct bench *b = *state;
+
+        b->catches = hides_extensions_of_2;
+        bench_feed(b, 1,
+                   (struct node_event){
+                           .type = NODE_GREETED, .from = 2, .milestone = { .number = 9 } });
+        stays_master_for(b, 10 * BENCH_RENEW);
+        assert_false(node_renews_directly(node_of(b, 1)));
+        assert_int_equal(count_sent(b, 1, NODE_EXTENSION_RENEW), 0);
+        assert_int_equal(bench_count(b, 2, NODE_PERSIST), 10);
+        b->catches = NULL;
+        stays_master_for(b, USEC_PER_SEC);
+        stall_disks(b);
+        stays_master_for(b, 2 * BENCH_TTL);
+}
+
+static void leader_that_cannot_reach_the_master_hands_over(void **state)
+{
+        struct bench *b = *state;
+
+        b->cut[1][3] = b->cut[3][1] = true;
+        stays_master_for(b, 2 * BENCH_TTL);
+        assert_int_equal(raft_leader(node_raft(node_of(b, 1))), 2);
+        assert_true(instant_until(b->now, bench_lease(b, 3)->noted) < BENCH_TTL / 4);
+}
+
+static bool drops_entries(struct bench *b, node_id from, node_id to, const uint8_t *bytes, size_t n)
+{
+        struct raft_entry entries[RAFT_APPEND_ENTRIES_MAX];
+        struct reader r = reader_of(bytes + 1, n - 1);
+        struct raft_message m;
+
+        (void)b, (void)from, (void)to;
+        return bytes[0] == NODE_MESSAGE_RAFT && raft_message_decode(&r, entries, &m) &&
+               m.n_entries > 0;
+}
+
+/* Rule D2. */
+static void member_with_an_expiry_in_its_log_confirms_nothing(void **state)
+{
+        struct bench *b = *state;
+        uint64_t epoch = bench_lease(b, 3)->epoch;
+
+        bench_isolate(b, 1, true);
+        assert_true(confirms(b, 2, epoch));
+        stall_disks(b);
+        bench_wait(b, 2 * BENCH_TTL);
+        assert_int_equal(bench_lease(b, 2)->state, STORE_LEASE_HELD);
+        assert_false(confirms(b, 2, epoch));
+        assert_false(confirms(b, 3, epoch));
+        bench_stall(b, 2, false);
+        bench_stall(b, 3, false);
+        bench_master(b, 2);
+        assert_false(confirms(b, 3, epoch));
+}
+
+/* Rules D3 and D7. */
+static void promise_delays_an_expiry_that_is_on_its_way_by_one_ttl(void **state)
+{
+        struct bench *b = *state;
+        uint64_t epoch = bench_lease(b, 3)->epoch;
+
+        bench_isolate(b, 1, true);
+        b->catches = drops_entries;
+        bench_wait(b, BENCH_TTL + BENCH_RENEW);
+        assert_true(node_expiry_is_pending(node_of(b, 3), epoch, 0));
+        assert_true(confirms(b, 2, epoch));
+        b->catches = NULL;
+        for (usec_t t = BENCH_RENEW; t < BENCH_TTL; t += BENCH_RENEW) {
+                bench_wait(b, BENCH_RENEW);
+                assert_false(node_expiry_is_pending(node_of(b, 2), epoch, 0));
+                assert_int_equal(bench_lease(b, 3)->epoch, epoch);
+                assert_false(confirms(b, 2, epoch));
+        }
+        bench_wait(b, 2 * BENCH_RENEW);
+        assert_int_equal(bench_lease(b, 3)->holder, 2);
+}
+
+/* Rule D5. */
+static void answer_counts_only_under_the_same_voters(void **state)
+{
+        struct bench *b = *state;
+
+        bench_isolate(b, 1, true);
+        bench_wait(b, 2 * BENCH_RENEW);
+        for (unsigned is_same = 0; is_same <= 1; is_same++) {
+                struct buffer m = { 0 };
+
+                put_extension(&m, NODE_EXTENSION_CONFIRM);
+                buffer_put_u64(&m, node_of(b, 1)->voters_digest + !is_same);
+                buffer_put_u64(&m, bench_lease(b, 1)->epoch);
+                buffer_put_u64(&m, b->now.usec);
+                bench_message(b, 2, 1, m.bytes, m.n);
+                buffer_done(&m);
+                assert_int_equal(bench_count(b, 1, NODE_HOLD), is_same);
+        }
+}
+
+/* Rule D6. */
+static void change_of_the_voters_restarts_the_ttl(void **state)
+{
+        struct bench *b = *state;
+        struct node_change add = { .type = NODE_CHANGE_ADD,
+                                   .name = "n4",
+                                   .peer = bench_endpoint(4),
+                                   .api = bench_endpoint(4) };
+        struct node_change removal = { .type = NODE_CHANGE_REMOVE, .name = "n2" };
+        struct instant noted = bench_lease(b, 3)->noted;
+
+        bench_isolate(b, 1, true);
+        bench_wait(b, BENCH_TTL / 2);
+        assert_int_equal(bench_answer(b, bench_change(b, 3, &add))->effect.outcome, NODE_OK);
+        assert_int_equal(bench_lease(b, 3)->noted.usec, noted.usec); /* a learner does not vote */
+        bench_isolate(b, 1, false);
+        bench_wait(b, BENCH_RENEW + 1);
+        assert_true(bench_lease(b, 3)->noted.usec < b->now.usec);
+        assert_int_equal(bench_answer(b, bench_change(b, 3, &removal))->effect.outcome, NODE_OK);
+        assert_int_equal(bench_lease(b, 3)->noted.usec, b->now.usec);
+}
+
+/* Rule D8. Node 2 has missed renewals that node 3 confirmed, and the clock of node 3 races. */
+static void one_fast_clock_does_not_end_the_lease(void **state)
+{
+        struct bench *b = *state;
+        uint64_t epoch = bench_lease(b, 3)->epoch;
+
+        b->cut[1][2] = b->cut[2][1] = b->drop_proposals = true;
+        b->catches = hides_extensions_of_2;
+        stays_master_for(b, 2 * BENCH_TTL);
+        bench_isolate(b, 1, true);
+        for (usec_t t = 0; t < BENCH_TTL / 2; t += BENCH_HEARTBEAT / 2) {
+                b->machines[3].skew += (int64_t)BENCH_HEARTBEAT;
+                bench_wait(b, BENCH_HEARTBEAT / 2);
+                assert_int_equal(bench_lease(b, 3)->epoch, epoch);
+                assert_int_equal(bench_lease(b, 3)->state, STORE_LEASE_HELD);
+        }
+}
+
+static void malformed_extensions_are_noted_and_unknown_ones_ignored(void **state)
+{
+        struct bench *b = *state;
+
+        for (unsigned extension = NODE_EXTENSION_RENEW; extension <= NODE_EXTENSION_RELAY + 1;
+             extension++) {
+                struct buffer m = { 0 };
+
+                put_extension(&m, extension);
+                buffer_put_u8(&m, 1);
+                bench_forget(b);
+                bench_message(b, 2, 1, m.bytes, m.n);
+                buffer_done(&m);
+                assert_int_equal(bench_count_notes(b, 1, NODE_NOTE_BAD_MESSAGE),
+                                 extension <= NODE_EXTENSION_RELAY);
+        }
+}
+
+#define TEST(f) cmocka_unit_test_setup_teardown(f, start, stop)
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                TEST(master_needs_neither_a_disk_nor_a_leader),
+                TEST(idle_members_write_every_five_seconds),
+                TEST(hung_disk_is_known_everywhere_and_its_member_stops_leading),
+                TEST(new_position_is_known_without_the_log_and_logged_once),
+                TEST(renewals_are_logged_while_a_member_has_an_earlier_version),
+                TEST(leader_that_cannot_reach_the_master_hands_over),
+                TEST(member_with_an_expiry_in_its_log_confirms_nothing),
+                TEST(promise_delays_an_expiry_that_is_on_its_way_by_one_ttl),
+                TEST(answer_counts_only_under_the_same_voters),
+                TEST(change_of_the_voters_restarts_the_ttl),
+                TEST(one_fast_clock_does_not_end_the_lease),
+                TEST(malformed_extensions_are_noted_and_unknown_ones_ignored),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}
