@@ -71,6 +71,9 @@ static void note_key(struct sim *s, uint64_t index, const struct store_command *
         if (number == 0 || number > s->n_requests)
                 return;
         s->requests[number - 1].index = index;
+        if (c->key.has_ttl)
+                s->committed[index - 1].lives_until = s->requests[number - 1].sent + c->key.ttl -
+                                                      c->key.ttl * SIM_PPM_MAX / 1000000 - 1;
 }
 
 /* A release in favour of another node, unless an operator accepts that something is lost. */

@@ -154,6 +154,7 @@ void engine_start(struct sim *s, struct machine *m)
               m->disk.n_entries, (unsigned long long)m->disk.term,
               (unsigned long long)m->disk.base);
         (void)disk_pass(s, m);
+        renewals_choose_version(s, m);
         e->node = node_of(s, m, snapshot);
         snapshot_reader_free(snapshot);
         hands_greet(s, m);
@@ -210,6 +211,7 @@ static void expiry_noted(struct sim *s, const struct node_note *note)
         if (note->epoch > *seen) {
                 *seen = note->epoch;
                 s->tally.expiries++;
+                renewals_check_expired(s, note);
         }
 }
 
@@ -297,10 +299,11 @@ static void carry_out_one(struct sim *s, struct machine *m, const struct node_ef
         switch (e->type) {
         case NODE_PERSIST:
                 check_room(s, m, &e->persist);
+                renewals_check_appended(s, m, &e->persist);
                 disk_write(s, m, &e->persist);
                 return;
         case NODE_SEND:
-                network_send(s, m, e->to, e->bytes, e->n);
+                network_send(s, m, e->to, e->bytes, renewals_bytes_known(m, e->bytes, e->n));
                 fault_aim(s, m, AIM_SENT);
                 return;
         case NODE_ANSWERED:

@@ -159,6 +159,10 @@ static void stall_disk(struct sim *s, struct machine *m)
 {
         m->disk.stalled_until = s->now + some_length(s);
         s->tally.stalls++;
+        /* The machines may share their storage. */
+        if (sim_chance(s, 300))
+                for (unsigned i = 1; i <= s->plan.n_machines; i++)
+                        s->machines[i].disk.stalled_until = m->disk.stalled_until;
 }
 
 static void fail_sync(struct sim *s, struct machine *m)

@@ -138,6 +138,13 @@ static void look(struct sim *s, struct occurrence *o)
         usec_t took = s->now - s->healed_at;
 
         if (is_at_rest(s)) {
+                usec_t stall = renewals_stall_disks(s);
+
+                if (stall > 0) {
+                        s->healed_at = s->now + stall;
+                        queue_plan_again(&s->queue, o, s->healed_at + SETTLED_FOR);
+                        return;
+                }
                 STORY(s, NULL, "all is well, %llu ms after the last fault",
                       (unsigned long long)(took / USEC_PER_MSEC));
                 s->tally.heal_usec += took;

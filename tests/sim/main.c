@@ -229,6 +229,8 @@ static const struct {
         { "pauses",                               offsetof(struct tally, pauses),              true },
         { "links cut",                            offsetof(struct tally, cuts),                true },
         { "disk stalls",                          offsetof(struct tally, stalls),              true },
+        { "masters that outlasted stalled disks", offsetof(struct tally, stalls_survived),     true },
+        { "starts of an earlier version",         offsetof(struct tally, earlier_starts),      true },
         { "failed syncs",                         offsetof(struct tally, syncs_failed),        true },
         { "damaged logs",                         offsetof(struct tally, disks_lost),          true },
         { "older copies of a log put back",       offsetof(struct tally, copies),              true },

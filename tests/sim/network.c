@@ -100,6 +100,7 @@ static void arrive(struct sim *s, struct occurrence *o)
                 introduce(s, m, from);
         if (!m->engine.running || m->engine.life != o->life)
                 return;
+        event.n = renewals_bytes_known(m, o->data, o->n);
         engine_feed(s, m, &event);
         fault_aim(s, m, AIM_RECEIVED);
 }

@@ -150,6 +150,7 @@ struct sim_plan {
         usec_t snapshot_age;
         usec_t snapshot_max; /* what taking one lasts, at most */
         unsigned snapshot_failure_permille;
+        unsigned earlier_permille; /* starts of an engine that are of an earlier version */
         enum sim_hints hints;
         usec_t hint_delay; /* mean, from a death until another member hears of it */
         usec_t lie_every; /* mean */
@@ -298,6 +299,7 @@ struct machine {
         node_id node; /* the member that it is, or was; nobody: it has no log */
         struct members joined; /* whom it was told to join */
         bool wants_to_join;
+        bool is_earlier; /* its version knows no direct renewals */
         struct members known; /* whom its engine would talk to, when it last said so */
         bool up;
         uint64_t boot; /* counts */
@@ -356,6 +358,7 @@ struct watcher {
 struct committed {
         uint64_t term; /* of the entry */
         uint64_t term_seen; /* of the member that committed it first */
+        usec_t lives_until; /* a key with a TTL that it has written, in true time; or 0 */
         uint64_t digest;
 };
 
@@ -405,6 +408,8 @@ struct tally {
         uint64_t pauses;
         uint64_t cuts;
         uint64_t stalls;
+        uint64_t stalls_survived; /* of all disks, by a master */
+        uint64_t earlier_starts;
         uint64_t syncs_failed;
         uint64_t disks_lost;
         uint64_t copies; /* older ones, put back in the place of a disk, */
@@ -459,6 +464,7 @@ struct sim {
         struct link_state links[MEMBERS_MAX + 1][MEMBERS_MAX + 1];
         struct node_service_config services[SIM_SERVICES_MAX];
         bool faults_stopped;
+        bool has_stalled; /* all disks, after the faults had stopped */
         /* all was at rest, and nothing but the loss of a master has happened since; 0: not so */
         usec_t calm_since;
         usec_t lost_at; /* that loss */
@@ -746,6 +752,16 @@ usec_t fault_length(struct sim *s, usec_t length);
 /* blips.c: outages that a master must outlive. They take the place of all other faults. */
 void blips_plan(struct sim_plan *p);
 void blips_start(struct sim *s);
+
+/* renewals.c: direct renewals. */
+void renewals_choose_version(struct sim *s, struct machine *m);
+/* How much of a message the version of @m would send or read. */
+size_t renewals_bytes_known(const struct machine *m, const uint8_t *bytes, size_t n);
+/* The first member has applied the expiry of a service's lease. */
+void renewals_check_expired(struct sim *s, const struct node_note *note);
+void renewals_check_appended(struct sim *s, struct machine *m, const struct raft_persist *persist);
+/* At rest, all disks may stall, and the master must go on. Returns for how long, or 0. */
+usec_t renewals_stall_disks(struct sim *s);
 
 /* hint.c: what members hear of one another's health, true or not. */
 void hint_start(struct sim *s);
