@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "conf/checks/check.h"
 #include "conf/complaint.h"
 #include "conf/options.h"
 #include "conf/reader.h"
@@ -210,6 +211,7 @@ int complete_service(const struct loading *l, void *block)
 
         if (!places_find(l->places, s, "renew"))
                 s->renew = s->ttl / RENEW_PART_OF_TTL;
+        complete_demotion(l, s);
         return complete_holders(l, s);
 }
 

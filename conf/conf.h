@@ -54,6 +54,7 @@ enum conf_profile {
         CONF_FAST,
         CONF_LAN,
         CONF_CLOUD,
+        CONF_FASTEST,
         CONF_PROFILES,
 };
 

@@ -26,9 +26,9 @@ void reference_default(const struct conf_option *o, char ret[static REFERENCE_SI
         else if (!o->defaults[0])
                 (void)snprintf(ret, REFERENCE_SIZE, "required");
         else if (o->defaults[CONF_LAN])
-                (void)snprintf(ret, REFERENCE_SIZE, "by profile: %s, %s, %s",
-                               o->defaults[CONF_FAST], o->defaults[CONF_LAN],
-                               o->defaults[CONF_CLOUD]);
+                (void)snprintf(ret, REFERENCE_SIZE, "by profile: %s, %s, %s, %s",
+                               o->defaults[CONF_FASTEST], o->defaults[CONF_FAST],
+                               o->defaults[CONF_LAN], o->defaults[CONF_CLOUD]);
         else if (!*o->defaults[0])
                 (void)snprintf(ret, REFERENCE_SIZE, "empty");
         else

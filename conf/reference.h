@@ -5,8 +5,8 @@
 
 enum { REFERENCE_SIZE = 1024 }; /* bytes for either, with the final NUL */
 
-/* "duration from 500ms to 1h" */
+/* "duration from 250ms to 1h" */
 void reference_value(const struct conf_option *option, char ret[static REFERENCE_SIZE]);
 
-/* "`lan`", "by profile: 1s, 3s, 10s", "must be given" */
+/* "`lan`", "by profile: 500ms, 1s, 3s, 10s", "must be given" */
 void reference_default(const struct conf_option *option, char ret[static REFERENCE_SIZE]);

@@ -360,7 +360,7 @@ static void show_choice(const struct conf_option *o, const void *field, FILE *fi
 _Static_assert(sizeof(enum conf_mode) == sizeof(unsigned), "choices are stored as unsigned");
 
 static const char *const log_levels[] = { "error", "warning", "notice", "info", "debug", NULL };
-static const char *const profiles[] = { "fast", "lan", "cloud", NULL };
+static const char *const profiles[] = { "fast", "lan", "cloud", "fastest", NULL };
 static const char *const needs[] = { "required", "optional", NULL };
 static const char *const roles[] = { "member", "witness", "observer", NULL };
 static const char *const whens[] = { "always", "master", "standby", NULL };
@@ -441,7 +441,7 @@ const struct conf_type type_log_level = {
         .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = log_levels, .is_bare = true,
 };
 const struct conf_type type_profile = {
-        .noun = "a profile", .accepted = "fast, lan or cloud",
+        .noun = "a profile", .accepted = "fastest, fast, lan or cloud",
         .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = profiles, .is_bare = true,
 };
 const struct conf_type type_role = {

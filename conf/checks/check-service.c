@@ -14,6 +14,11 @@ enum { ATTEMPTS_MIN = 2, ATTEMPTS_ADVISED = 3 };
 /* The kernel counts lifetimes of addresses in whole seconds, and took up to 1.1 s for one. */
 #define VIP_TTL_ADVISED (2 * USEC_PER_SEC)
 
+#define TTL_MIN_WITHOUT_GATE (500 * USEC_PER_MSEC)
+
+/* The proportions of the profile "fast", for a TTL that has no room for a shutdown. */
+enum { SOFT_PART_OF_TTL = 5, HARD_PART_OF_TTL = 20 };
+
 #define TTL_STEP (10 * USEC_PER_MSEC) /* advice about a TTL is rounded up to that */
 
 static usec_t allowance_of(usec_t ttl)
@@ -32,6 +37,17 @@ static usec_t room_of(usec_t ttl, const struct conf_service *s)
         usec_t allowance = allowance_of(ttl);
 
         return chain.demote > allowance ? chain.demote - allowance : 0;
+}
+
+/* With the gate, the lease needs only the time to cut the clients off. */
+void complete_demotion(const struct loading *l, struct conf_service *s)
+{
+        if (s->gate == CONF_GATE_OFF || places_find(l->places, s, "demote_soft") ||
+            places_find(l->places, s, "demote_hard") ||
+            room_of(s->ttl, s) >= ATTEMPTS_MIN * s->renew)
+                return;
+        s->demote_soft = s->ttl / SOFT_PART_OF_TTL;
+        s->demote_hard = s->ttl / HARD_PART_OF_TTL;
 }
 
 /*
@@ -93,8 +109,11 @@ static int check_chain(const struct loading *l, const struct conf_service *s)
 {
         struct lease_chain chain = lease_chain_of(s->ttl, s->demote_soft, s->demote_hard);
         usec_t attempts = room_of(s->ttl, s) / s->renew;
-        usec_t election_timeout = l->conf->cluster.election_timeout;
 
+        if (s->ttl < TTL_MIN_WITHOUT_GATE && s->gate == CONF_GATE_OFF)
+                return REFUSE(l, s, "ttl",
+                              "ttl: %s needs the gate; set gate = on, or set ttl to at least %s",
+                              duration(s->ttl).s, duration(TTL_MIN_WITHOUT_GATE).s);
         if (attempts < ATTEMPTS_MIN)
                 return refuse_chain(l, s);
         if (attempts < ATTEMPTS_ADVISED)
@@ -103,22 +122,16 @@ static int check_chain(const struct loading *l, const struct conf_service *s)
                      "released after %s; %u are advised, so that two may fail",
                      duration(s->ttl).s, (unsigned)attempts, s->name, duration(chain.demote).s,
                      ATTEMPTS_ADVISED);
-        if (3 * election_timeout > chain.demote)
-                WARN(l, s, "ttl",
-                     "ttl: service \"%s\" is released %s after its last renewal, which is less "
-                     "than three times election_timeout = %s; the master may lose its lease "
-                     "during the election of a new cluster leader",
-                     s->name, duration(chain.demote).s, duration(election_timeout).s);
         return 0;
 }
 
 static void warn_of_kernel_lifetime(const struct loading *l, const struct conf_service *s)
 {
-        if (s->n_vips > 0 && s->ttl < VIP_TTL_ADVISED)
+        if (s->n_vips > 0 && s->ttl < VIP_TTL_ADVISED && s->gate == CONF_GATE_OFF)
                 WARN(l, s->vips[0], NULL,
                      "vip: if every process of failoverd is killed, the kernel may keep the "
                      "address for up to 1100ms, which is longer than ttl = %s allows; set ttl to "
-                     "at least 2s",
+                     "at least 2s, or set gate = on",
                      duration(s->ttl).s);
 }
 

@@ -18,6 +18,7 @@
 #define REQUEST_TIMEOUT_MIN (1200 * USEC_PER_MSEC)
 #define REQUEST_TIMEOUT_MAX (1900 * USEC_PER_MSEC)
 #define REPORT_INTERVAL_MIN (200 * USEC_PER_MSEC)
+#define REPORTS_PER_TTL_MIN 5
 
 /* A log says itself whose it is; only a new one is told. */
 static int open_wal(struct engine *e, struct wal **ret)
@@ -83,6 +84,15 @@ static struct sync_policy sync_policy_of(const struct conf_service *s)
                                      .is_nameless = s->database && strcmp(s->database->kind, "postgres") != 0 };
 }
 
+/* A dead master's last report must be outdated when its lease expires, or the others wait for it. */
+static usec_t report_interval(const struct conf_service *s)
+{
+        usec_t interval = s->renew > REPORT_INTERVAL_MIN ? s->renew : REPORT_INTERVAL_MIN;
+        usec_t longest = s->ttl / REPORTS_PER_TTL_MIN;
+
+        return interval < longest ? interval : longest;
+}
+
 static void configure_service(const struct conf *conf, const struct conf_service *s,
                               struct node_service_config *ret)
 {
@@ -122,7 +132,7 @@ static void configure_service(const struct conf *conf, const struct conf_service
                 .exclusions = (s->may_be_promoted ? 0 : CONDITION_NEVER_PROMOTED) |
                               (s->may_be_synchronous ? 0 : CONDITION_NEVER_SYNCHRONOUS),
                 .ttl = s->ttl,
-                .report_interval = s->renew > REPORT_INTERVAL_MIN ? s->renew : REPORT_INTERVAL_MIN,
+                .report_interval = report_interval(s),
                 .demote_soft = s->demote_soft,
                 .demote_hard = s->demote_hard,
                 .suspend_timeout = s->suspend_timeout,

@@ -164,6 +164,7 @@ static void profiles_set_the_times_of_the_worked_chain(void **state)
                 const char *name;
                 usec_t ttl, renew, soft, hard, election_timeout, demote;
         } rows[] = {
+                { "fastest", 500, 50, 75, 25, 80, 394 },
                 { "fast", 1000, 100, 200, 50, 80, 743 },
                 { "lan", 3000, 300, 500, 200, 150, 2284 },
                 { "cloud", 10000, 1000, 1500, 500, 500, 7960 },
@@ -538,13 +539,20 @@ static void what_is_doubtful_is_warned_of(void **state)
         assert_warning(state,
                        CLUSTER("election_timeout = 1s") "}\n service \"s\" {\n ttl = 3s\n" POSTGRES
                                                         "}",
-                       3, "ttl: service \"s\" is released 2284ms after its last renewal");
+                       0, NULL);
         assert_warning(state,
-                       CLUSTER("profile = fast") "} service \"s\" {\n\n vip { address = ::9 "
+                       CLUSTER("") "} service \"s\" { ttl = 250ms\n vip { address = ::9 "
+                                   "interface = lo } }",
+                       0, NULL);
+        assert_warning(state,
+                       CLUSTER("profile = fastest") "} service \"s\" { ttl = 250ms " POSTGRES "}", 0,
+                       NULL);
+        assert_warning(state,
+                       CLUSTER("profile = fast") "} service \"s\" { gate = off\n\n vip { address = ::9 "
                                                  "interface = lo } }",
                        3, "vip: if every process of failoverd is killed, the kernel may keep");
         assert_warning(state,
-                       CLUSTER("profile = fast") "} service \"s\" { ttl = 2s\n vip { address = ::9 "
+                       CLUSTER("profile = fast") "} service \"s\" { ttl = 2s gate = off\n vip { address = ::9 "
                                                  "interface = lo } }",
                        0, NULL);
         assert_warning(

@@ -115,9 +115,9 @@ static void a_range_includes_both_ends(void **state)
         usec_t value = 0;
 
         (void)state;
-        assert_int_equal(type_duration.parse(ttl, "500ms", &value), 0);
+        assert_int_equal(type_duration.parse(ttl, "250ms", &value), 0);
         assert_int_equal(type_duration.parse(ttl, "1h", &value), 0);
-        assert_int_equal(type_duration.parse(ttl, "499999us", &value), -ERANGE);
+        assert_int_equal(type_duration.parse(ttl, "249999us", &value), -ERANGE);
         assert_int_equal(type_duration.parse(ttl, "3600000001us", &value), -ERANGE);
         assert_int_equal(value, 3600 * USEC_PER_SEC);
 }
