@@ -4,64 +4,17 @@ Fails if a target is missed. Needs root.
     [ROUNDS=N] bench-stop.py [--build DIR]"""
 
 import os
-import signal
-import statistics
 
 from addresses.holders import ADDRESS, HolderLab, holder_of, start_node, stop_node, without_service_manager
-from expect import check, equal, kill_pids, now, wait_for
-from lab import SERVICE, Lab, Writer
+from expect import check, equal, now, wait_for
+from lab import SERVICE, Lab
+from routers import ADDRESS_OF_OTHER, Router, describe, outage_of
 from script import parser_of, sandbox
 
 ROUNDS = int(os.environ.get("ROUNDS", 3))
-ADDRESS_OF_OTHER = "10.79.0.101"
 
 ADDRESS_LIMIT = 0.050  # seconds: the promise for an address alone
 DATABASE_LIMIT = 1.0  # a third of the lease, which a master that does not hand over costs
-
-
-class Router:
-    """keepalived. Who stops says so, and the other one waits for its skew time, which a high priority shortens."""
-
-    def __init__(self, machine, priority):
-        self.machine = machine
-        self.conf = machine.dir + "/keepalived.conf"
-        self.process = None
-        with open(self.conf, "w", encoding="ascii") as file:
-            file.write("vrrp_instance web {\n  interface eth0\n  virtual_router_id 51\n  priority %d\n"
-                       "  advert_int 1\n  virtual_ipaddress { %s }\n}\n" % (priority, ADDRESS_OF_OTHER))
-
-    def start(self):
-        folder = self.machine.dir
-        self.process = self.machine.spawn(
-            "keepalived", "--dont-fork", "--log-console", "--vrrp", "--use-file", self.conf,
-            "--pid", folder + "/keepalived.pid", "--vrrp_pid", folder + "/vrrp.pid", log=folder + "/keepalived-log")
-
-    def stop(self):
-        kill_pids([self.process.pid], signal.SIGTERM)
-        self.process.wait(timeout=10)
-        self.machine.children.remove(self.process)
-
-
-def outage_of(lab, address, change):
-    """For how long @address does not answer while @change is made, in seconds."""
-    client = Writer([os.path.join(lab.build, "e2e", "pinger"), address])
-    try:
-        wait_for("answers", lambda: len(client.acks()) > 100)
-        since = now()
-        change()
-        holder_of(lab, address)
-        moved = now()
-        wait_for("answers after it", lambda: client.last_ack() > moved + 0.1)
-        return client.outage(since)
-    finally:
-        client.stop()
-
-
-def describe(what, outages):
-    median = statistics.median(outages)
-    print("    %-42s min %4.0f ms, median %4.0f ms, max %4.0f ms of %d" %
-          (what, min(outages) * 1000, median * 1000, max(outages) * 1000, len(outages)), flush=True)
-    return median
 
 
 def outages_of_keepalived(lab, priority, rounds):

@@ -8,12 +8,16 @@ $(BUILD)/bench/%: $(BUILD)/tests/bench/%.o $(BUILD)/tests/bench/connection.o
 	@echo "  LD   $@"
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(call pkg_libs,libssl libcrypto)
 
-.PHONY: bench bench-replication bench-stop e2e-takeover
-bench bench-replication bench-stop e2e-takeover: all $$(E2E_TOOLS)
+.PHONY: bench bench-address bench-replication bench-stop e2e-takeover
+bench bench-address bench-replication bench-stop e2e-takeover: all $$(E2E_TOOLS)
 
 # The outage that a client sees, for each kind of fault.
-bench:
+bench: $(if $(BENCH)$(DATABASE),,bench-address)
 	$(Q)$(SCRIPT) tests/bench/bench.py --build $(BUILD) $(DATABASE:%=--database %) $(BENCH)
+
+bench-address:
+	$(Q)tests/lib/deps.sh demo keepalived
+	$(Q)$(SCRIPT) tests/bench/bench-address.py --build $(BUILD)
 
 bench-replication:
 	$(Q)$(SCRIPT) tests/bench/bench-replication.py --build $(BUILD)

@@ -2,7 +2,7 @@
 """The outage that a client sees, by kind of fault: minimum, median, maximum; and what an idle node
 costs; with PostgreSQL, and with MariaDB and MySQL beside it. Figures for people: nothing here passes or fails.
 
-    bench.py [--build DIR] [--rounds N] [--profile lan|fast] [--database NAME] [KIND...]"""
+    bench.py [--build DIR] [--rounds N] [--profile NAME] [--database NAME] [KIND...]"""
 
 import argparse
 import os
@@ -104,7 +104,8 @@ def main():
     parser.add_argument("--database", choices=LABS)
     parser.add_argument("kinds", nargs="*", choices=[[], "idle", *MYSQL_KINDS])
     options = parser.parse_args()
-    plans = [("postgres", "lan", ["idle", *KINDS]), ("postgres", "fast", ["node"]), ("mariadb", "lan", [*MYSQL_KINDS]),
+    plans = [("postgres", "lan", ["idle", *KINDS]), ("postgres", "fast", ["node"]),
+             ("postgres", "fastest", ["node"]), ("mariadb", "lan", [*MYSQL_KINDS]),
              ("mysql", "lan", [*MYSQL_KINDS])]  # last: where it cannot be had, the run ends
     if options.profile or options.database:
         plans = [(options.database or "postgres", options.profile or "lan", options.kinds or ["idle", *KINDS])]
@@ -123,7 +124,7 @@ def main():
                     outage, lost = measure(lab, kind, number)
                     outages.append(outage)
                     missing += lost
-                print("%-8s %-4s %-10s outage of %d: min %4.0f ms, median %4.0f ms, max %4.0f ms; "
+                print("%-8s %-7s %-10s outage of %d: min %4.0f ms, median %4.0f ms, max %4.0f ms; "
                       "%d acknowledged writes missing" %
                       (database, profile, kind, len(outages), min(outages) * 1000,
                        statistics.median(outages) * 1000, max(outages) * 1000, missing), flush=True)
