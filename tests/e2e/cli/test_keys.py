@@ -176,7 +176,7 @@ def test_a_ttl_outlives_a_restart_of_all(c):
     index = c.json("set", "ttl/aged", "1", "--ttl", str(ttl))[1]["node"]["modifiedIndex"]
 
     def is_noted(m):
-        with contextlib.suppress(OSError, ValueError, KeyError):
+        with contextlib.suppress(OSError, ValueError, LookupError):
             return json.loads(pathlib.Path(m.dir, "run/received").read_text())["received"]["receipts"][-2] > index
         return False
 

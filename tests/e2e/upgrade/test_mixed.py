@@ -139,12 +139,18 @@ def nobody_complains(lab, *expected):
                 raise Failure("%s says: %s" % (node.name, line))
 
 
+def wait_renewals(lab, kind):
+    wait_for(kind + " renewals", lambda: lab.witness.ctl_json("status")["raft"]["renewals"] == kind, poll=0.1)
+
+
 def replace_members(lab, old, new):
     observer = Observer(lab, patience_msec=5000)
     before = masters(lab)
     for node in (lab.witness, lab.db2, lab.db1):
         replace(lab, node, new, signal.SIGKILL)
+        wait_renewals(lab, "direct" if node is lab.db1 else "logged")
     replace(lab, lab.db1, old, signal.SIGTERM)  # a way back begins in good order
+    wait_renewals(lab, "logged")
     equal(masters(lab), before, "epochs of masters behind replacements")
     errors = [line for line in observer.client.lines if line.startswith("error")]
     equal(errors, [], "what the client complains about")
