@@ -779,3 +779,4 @@ bool heal_can_spare(const struct sim *s, const struct machine *m);
 
 /* successor.c: at rest, a master is lost, and another must follow. Ends the run. */
 void successor_start(struct sim *s);
+bool successor_waits_for_last_master(const struct sim *s, size_t service);

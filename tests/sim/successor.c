@@ -49,7 +49,7 @@ static void fail(struct sim *s, const struct occurrence *o, usec_t took)
 }
 
 /* A candidate whose engine has started since it last saw the master at work leaves that the time to come back. */
-static bool is_waited_for(const struct sim *s, size_t service)
+bool successor_waits_for_last_master(const struct sim *s, size_t service)
 {
         for (unsigned i = 1; i <= s->plan.n_candidates; i++) {
                 const struct machine *m = &s->machines[i];
@@ -77,7 +77,8 @@ static void look(struct sim *s, struct occurrence *o)
                 s->over = true;
                 return;
         }
-        if (o->epoch && took < patience(s, true) + FAILOVER_RETURN_WAIT && is_waited_for(s, o->service))
+        if (o->epoch && took < patience(s, true) + FAILOVER_RETURN_WAIT &&
+            successor_waits_for_last_master(s, o->service))
                 s->waited_until = s->now;
         if (took > patience(s, o->epoch) && s->now > s->waited_until + patience(s, false)) {
                 fail(s, o, took);
