@@ -50,7 +50,7 @@ ROOMS = {
 
 # Libraries by the beginning of the header's name, and the rooms that may use them.
 LIBRARIES = {
-    "event2/": ["checks", "access", "cloud", "system", "agent", "postgres", "mysql", "ground", "disk", "http", "peers", "pool", "executor", "engine"],
+    "event2/": ["checks", "cloud", "system", "agent", "postgres", "mysql", "ground", "disk", "http", "peers", "pool", "executor", "engine"],
     "jansson.h": ["checks", "access", "cloud", "system", "agent", "ground", "tls", "pool", "executor", "engine", "problems", "api", "failoverctl"],
     "curl/": ["cloud", "failoverctl"],
     "curses.h": ["failoverctl"],
