@@ -1,6 +1,6 @@
 /*
- * The files are read only just after somebody has changed them. Polling could block the loop, and
- * with it the deadlines, on a file system that hangs.
+ * Loading the files looks up users and scripts, which can hang on LDAP or NFS. The loop keeps the
+ * deadlines, so a child does that, except in a reload.
  */
 #include "daemon/executor/conf-watch.h"
 
@@ -15,8 +15,10 @@
 
 #include "daemon/base/journal.h"
 #include "daemon/executor/internal.h"
+#include "system/io.h"
 
 #define SETTLE (300 * USEC_PER_MSEC) /* an editor saves a file in several steps */
+#define READ_TIMEOUT (60 * USEC_PER_SEC)
 #define DROPIN_DIR "conf.d"
 
 static const char *file_name_of(const char *path)
@@ -36,35 +38,34 @@ static void watch_beside(const struct conf_watch *w, const char *path, const cha
                                 IN_CLOSE_WRITE | IN_MOVE | IN_CREATE | IN_DELETE | IN_ATTRIB);
 }
 
-/* Returns the path of the main file, for free(); or NULL. A link may lead elsewhere now. */
-static char *watch_directories(const struct executor *x)
+/* A link may lead elsewhere now. */
+static void watch_directories(struct executor *x)
 {
-        const struct conf_watch *w = &x->conf_watch;
-        char *path = realpath(x->config->path, NULL);
+        struct conf_watch *w = &x->conf_watch;
 
+        free(w->path);
+        w->path = realpath(x->config->path, NULL);
         if (w->changed)
                 watch_beside(w, x->config->path, ".");
-        if (w->changed && path) {
-                watch_beside(w, path, ".");
-                watch_beside(w, path, DROPIN_DIR);
+        if (w->changed && w->path) {
+                watch_beside(w, w->path, ".");
+                watch_beside(w, w->path, DROPIN_DIR);
         }
-        return path;
 }
 
-void conf_watch_tell(struct executor *x)
+/* Takes @error, which may be NULL. */
+static json_t *report_on(const struct executor *x, const struct conf *files, json_t *error)
 {
-        const struct conf_watch *w = &x->conf_watch;
         struct conf_changes changes = { 0 };
         json_t *differences = json_array();
 
-        conf_compare_members(w->files ? w->files : x->conf, x->places, x->n_places, &changes);
+        conf_compare_members(files, x->places, x->n_places, &changes);
         for (size_t i = 0; i < changes.n; i++)
                 (void)json_array_append_new(differences,
                                             json_pack("{s:s, s:s}", "text", changes.list[i].text,
                                                       "command", changes.list[i].advice));
         conf_changes_done(&changes);
-        executor_tell_engine(x, json_pack("{s:s, s:{s:O?, s:o}}", "type", "files", "files", "error",
-                                          w->error, "differences", differences));
+        return json_pack("{s:o?, s:o}", "error", error, "differences", differences);
 }
 
 /* The complaint's text stays on this machine, because it can quote a secret. */
@@ -76,28 +77,99 @@ static json_t *place_of(const struct conf_complaint *c)
         return place ? place : json_string("a file whose name is not UTF-8");
 }
 
+static json_t *load_and_report(const struct executor *x)
+{
+        const char *path = x->conf_watch.path;
+        _cleanup_(conf_freep) struct conf *files = NULL;
+        struct conf_complaint complaint;
+
+        if (conf_load(path ? path : x->config->path, &files, &complaint) < 0)
+                return report_on(x, x->conf, place_of(&complaint));
+        return report_on(x, files, NULL);
+}
+
+void conf_watch_tell(struct executor *x)
+{
+        json_t *kept = x->conf_watch.report;
+
+        executor_tell_engine(x, json_pack("{s:s, s:o}", "type", "files", "files",
+                                          kept ? json_incref(kept) : report_on(x, x->conf, NULL)));
+}
+
+static void take_report(struct executor *x, json_t *report)
+{
+        if (!report)
+                return;
+        json_decref(x->conf_watch.report);
+        x->conf_watch.report = report;
+        conf_watch_tell(x);
+}
+
+/* What an earlier reader would still say is out of date. */
+static void begin_reading(struct executor *x)
+{
+        process_cancel(TAKE_PTR(x->conf_watch.reader));
+        watch_directories(x);
+}
+
 void conf_watch_read(struct executor *x)
 {
-        _cleanup_(freep) char *path = watch_directories(x);
-        struct conf_watch *w = &x->conf_watch;
-        struct conf_complaint complaint;
-        struct conf *files;
+        begin_reading(x);
+        take_report(x, load_and_report(x));
+}
 
-        json_decref(TAKE_PTR(w->error));
-        if (conf_load(path ? path : x->config->path, &files, &complaint) < 0) {
-                w->error = place_of(&complaint);
-        } else {
-                conf_free(w->files);
-                w->files = files;
-        }
-        conf_watch_tell(x);
+static int run_reader(void *x)
+{
+        json_auto_t *report = load_and_report(x);
+
+        return json_dumpfd(report, STDOUT_FILENO, JSON_COMPACT) < 0 ||
+               write_all(STDOUT_FILENO, "\n", 1) < 0;
+}
+
+static void on_reader_line(const char *line, void *x)
+{
+        take_report(x, json_loads(line, 0, NULL));
+}
+
+static void on_reader_done(const struct process_result *result, void *userdata)
+{
+        struct executor *x = userdata;
+
+        x->conf_watch.reader = NULL;
+        if (result->timed_out)
+                (void)log_warning(0, "cannot check the changed configuration: a file system or "
+                                     "the lookup of a user hangs");
+}
+
+static void start_reader(struct executor *x)
+{
+        const struct process_options options = { .function = run_reader,
+                                                 .arg = x,
+                                                 .timeout = READ_TIMEOUT,
+                                                 .on_line = on_reader_line,
+                                                 .on_done = on_reader_done,
+                                                 .userdata = x };
+        int r;
+
+        begin_reading(x);
+        r = process_start(x->base, &options, &x->conf_watch.reader);
+        if (r < 0)
+                (void)log_warning(r, "cannot check the changed configuration");
+}
+
+void conf_watch_members_changed(struct executor *x)
+{
+        if (x->conf_watch.report || x->conf_watch.reader)
+                start_reader(x);
+        else
+                conf_watch_tell(x);
 }
 
 static void on_settled(evutil_socket_t fd, short what, void *userdata)
 {
         (void)fd;
         (void)what;
-        conf_watch_read(userdata);
+        start_reader(userdata);
 }
 
 /* An event without a name is about a directory itself, or says that events were lost. */
@@ -151,7 +223,7 @@ void conf_watch_begin(struct executor *x)
         if (r < 0)
                 (void)log_warning(r, "cannot watch the configuration files with inotify, so an "
                                      "error in them shows only at a reload");
-        free(watch_directories(x));
+        watch_directories(x);
 }
 
 void conf_watch_done(struct conf_watch *w)
@@ -164,6 +236,7 @@ void conf_watch_done(struct conf_watch *w)
         }
         if (w->settled)
                 event_free(w->settled);
-        conf_free(w->files);
-        json_decref(w->error);
+        process_cancel(w->reader);
+        free(w->path);
+        json_decref(w->report);
 }

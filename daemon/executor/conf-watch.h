@@ -7,23 +7,25 @@
 #include <event2/event.h>
 #include <jansson.h>
 
-#include "conf/conf.h"
+#include "system/process.h"
 
 struct executor;
 
 /* Starts zeroed. */
 struct conf_watch {
-        struct event
-                *changed; /* owns the inotify descriptor; NULL: only a reload reads the files */
+        struct event *changed; /* owns the inotify descriptor; NULL without inotify */
         struct event *settled;
-        struct conf *files; /* the last that loaded; NULL: those that failoverd started with */
-        json_t *error; /* where they do not load, or NULL */
+        char *path; /* of the main file, with links resolved; or NULL */
+        struct process *reader; /* or NULL */
+        json_t *report; /* NULL: the files have not been read since the start */
 };
 
 void conf_watch_begin(struct executor *x);
 void conf_watch_done(struct conf_watch *w);
 
-/* Reads the files, and tells the result. */
+/* Reads the files at once, which may block, and tells the result. */
 void conf_watch_read(struct executor *x);
-/* Tells the last result again, compared with the present member list. */
+/* Tells the last result again. */
 void conf_watch_tell(struct executor *x);
+/* Compares the files with the new member list. */
+void conf_watch_members_changed(struct executor *x);

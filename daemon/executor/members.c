@@ -37,5 +37,5 @@ void members_take(struct executor *x, const json_t *message)
                         agent_configure(x->services[i].agents[j]);
         }
         warn(x);
-        conf_watch_tell(x);
+        conf_watch_members_changed(x);
 }

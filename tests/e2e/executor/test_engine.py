@@ -3,6 +3,7 @@ import os
 import pathlib
 import pwd
 import signal
+import subprocess
 import time
 
 import pytest
@@ -107,3 +108,23 @@ def test_a_reload_is_handed_on_to_the_engine(host):
     check(not heard(engine, "reload"), "the first one is not answered yet")
     engine.say(type="reloaded")
     engine.hear("reload")
+
+
+def test_a_lookup_that_hangs_after_an_edit_does_not_stop_the_loop(host):
+    """A pipe in the place of /etc/passwd stands for an LDAP server that does not answer."""
+    pipe, wrapper = host.dir / "passwd", host.dir / "with-own-mounts"
+    os.mkfifo(pipe)
+    wrapper.write_text(f'#!/bin/sh\nexec unshare --mount {host.program} "$@"\n')
+    wrapper.chmod(0o755)
+    host.program = wrapper
+    host.configure(handlers=["true"])
+    engine = host.start().accept("engine")
+    pid = host.process.pid
+    subprocess.run(["nsenter", "--mount", f"--target={pid}", "mount", "--bind", pipe, "/etc/passwd"], check=True)
+    heard(engine, "files")
+    host.configure(handlers=["false"])
+    children = pathlib.Path(f"/proc/{pid}/task/{pid}/children")
+    wait_for("a child beside the engine", lambda: len(children.read_text().split()) == 2)
+    catch_up(engine)
+    host.conf.write_text("servise {")
+    check(engine.hear("files")["files"]["error"].endswith("failoverd.conf:1"), "the next edit is not read")
