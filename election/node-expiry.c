@@ -250,6 +250,9 @@ static size_t drop_spared(const struct node *n, struct store_expiry *due, size_t
         for (size_t i = 0; i < n_due; i++) {
                 size_t service = node_service_find(n, due[i].name);
 
+                if (due[i].kind == STORE_LEASE_MASTER &&
+                    node_pause_spares(n, due[i].name, due[i].epoch))
+                        continue; /* rule K1 */
                 if (due[i].kind != STORE_LEASE_MASTER || service == n->config.n_services ||
                     !node_suspend_awaits(n, service))
                         due[n_left++] = due[i];

@@ -99,12 +99,24 @@ struct node_deferred {
         bool is_restarting; /* and the outcome is to be written into that key */
 };
 
+/* What this process knows of the key kept/SERVICE; see node-pause.c. */
+struct node_pause {
+        bool is_ordered; /* the service is paused with --keep-master */
+        uint64_t version; /* of the key; 0: there is none */
+        uint64_t index_seen; /* of the log, applied when this version was first seen */
+        uint64_t epoch_own; /* that it names, if this process wrote it; else 0 */
+        bool is_withdrawn; /* we have asked to delete this version */
+        struct instant extended_at; /* we last relied on the key */
+        struct instant retry_at;
+};
+
 struct node_service {
         struct node_service_config config;
         struct failover *failover; /* NULL where this node is no member of the service */
         struct failover_view view;
         struct failover_intruder intruders[MEMBERS_MAX + 1]; /* by node */
         struct node_holder holder;
+        struct node_pause pause;
         struct node_database_status status;
         struct instant status_at; /* it came */
         struct failover_findings findings;
@@ -454,6 +466,19 @@ void node_presence_told(struct node *n, node_id from, struct reader *r);
 /* Like node_renews_directly(), but for the members that do not vote too. */
 bool node_presence_of_all(const struct node *n);
 void node_presence_look(struct node *n);
+
+/* node-pause.c */
+/* Why the master cannot be kept, or NULL. */
+const char *node_pause_objection(const struct node *n, size_t service);
+/* After the store has changed. @pause is the value of paused/SERVICE, or NULL. */
+void node_pause_read(struct node *n, struct node_service *s, const char *pause);
+void node_pause_look(struct node *n);
+/* Whether the lease of @epoch must not be expired. */
+bool node_pause_spares(const struct node *n, const char *service, uint64_t epoch);
+/* Whether the next renewal must go into the log. */
+bool node_pause_needs_entry(const struct node *n, const struct node_service *s);
+/* Whether the holder may extend its validity from now without asking. Notes that it does. */
+bool node_pause_extends(struct node *n, struct node_service *s);
 
 /* node-suspend.c */
 /* For a hold that begins to end at @demote_at; see struct node_hold. */

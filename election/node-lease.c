@@ -401,6 +401,7 @@ static bool needs_entry(const struct node *n, const struct node_service *s,
         bool has_new_status = instant_reached(s->holder.logged_at, s->status_at);
 
         return !node_presence_of_all(n) || is_unconfirmed(n, s) || log_is_idle(n) ||
+               node_pause_needs_entry(n, s) ||
                (has_new_status && !position_is_logged(n, renewal));
 }
 
@@ -460,6 +461,8 @@ void node_lease_renew(struct node *n)
                         node_renewal_add(n, i);
                 if (is_logged && raft_leader(n->raft) != NODE_NOBODY)
                         log_renewal(n, &s->holder, &renewal, &c);
+                if (node_pause_extends(n, s))
+                        extend(n, i, n->now);
         }
         node_renewal_send(n);
         propose_renewals(n, &c);

@@ -64,11 +64,13 @@ void node_order_read_all(struct node *n)
                 struct node_service *s = &n->services[i];
                 struct store_view order = system_key(n, SERVICE_KEY_ORDER, s);
                 struct store_view sync = system_key(n, SERVICE_KEY_SYNC, s);
+                struct store_view pause = system_key(n, SERVICE_KEY_PAUSED, s);
 
                 s->view.order = (struct failover_order){ 0 };
                 if (service_order_parse(order.value, &s->view.order))
                         s->view.order.id = order.modified;
-                s->view.paused = system_key(n, SERVICE_KEY_PAUSED, s).value != NULL;
+                s->view.paused = pause.value != NULL;
+                node_pause_read(n, s, pause.value);
                 node_sync_read(n, i, &sync);
                 read_deferred(n, s);
                 s->looked_at = false;
@@ -142,14 +144,15 @@ static void store_order(struct node *n, const struct node_event *event, enum fai
 
 static void set_key(struct node *n, const struct node_event *event, enum service_key key, enum store_key_action action)
 {
+        const char *value = event->order == NODE_ORDER_KEEP_MASTER ? SERVICE_PAUSE_KEEPS : "1";
         char path[SERVICE_KEY_PATH_SIZE];
 
         service_key_path(key, n->services[event->service].config.name, path);
         node_request_write(n, event->request,
                            &(struct store_key_command){ .action = action,
                                                         .path = path,
-                                                        .value = "1",
-                                                        .n_value = 1,
+                                                        .value = value,
+                                                        .n_value = strlen(value),
                                                         .system = true });
 }
 
@@ -345,6 +348,27 @@ static void ordered_move(struct node *n, const struct node_event *event)
         store_order(n, event, forced ? FAILOVER_ORDER_FAILOVER : FAILOVER_ORDER_SWITCHOVER);
 }
 
+static void keep_master(struct node *n, const struct node_event *event)
+{
+        const char *objection = node_pause_objection(n, event->service);
+
+        if (objection)
+                node_answer(n, event->request, NODE_REFUSED, NULL, objection);
+        else
+                set_key(n, event, SERVICE_KEY_PAUSED, STORE_SET);
+}
+
+/* Rule K4. */
+static void forget_master(struct node *n, const struct node_event *event)
+{
+        const struct node_service *s = &n->services[event->service];
+        bool is_kept = system_key(n, SERVICE_KEY_KEPT, s).value != NULL;
+
+        if (is_kept)
+                write_system(n, s, SERVICE_KEY_PAUSED, STORE_DELETE, "", 0);
+        set_key(n, event, is_kept ? SERVICE_KEY_KEPT : SERVICE_KEY_PAUSED, STORE_DELETE);
+}
+
 void node_order_take(struct node *n, const struct node_event *event)
 {
         if (event->order == NODE_ORDER_DRAIN) {
@@ -366,6 +390,12 @@ void node_order_take(struct node *n, const struct node_event *event)
                 break;
         case NODE_ORDER_RESUME:
                 set_key(n, event, SERVICE_KEY_PAUSED, STORE_DELETE);
+                break;
+        case NODE_ORDER_KEEP_MASTER:
+                keep_master(n, event);
+                break;
+        case NODE_ORDER_MASTER_IS_OFF:
+                forget_master(n, event);
                 break;
         case NODE_ORDER_BOOTSTRAP:
         case NODE_ORDER_CLONE:

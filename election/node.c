@@ -538,6 +538,7 @@ void node_step(struct node *n, const struct node_event *event, struct node_effec
         node_presence_look(n);
         node_service_look(n);
         node_drain_look(n);
+        node_pause_look(n);
         node_lease_renew(n);
         node_promise_look(n);
         node_expiry_look(n);

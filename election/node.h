@@ -165,6 +165,8 @@ enum node_order {
         NODE_ORDER_CANCEL,
         NODE_ORDER_PAUSE,
         NODE_ORDER_RESUME,
+        NODE_ORDER_KEEP_MASTER, /* a pause in which the master needs no quorum */
+        NODE_ORDER_MASTER_IS_OFF, /* resume, without waiting for a kept master to confirm it */
         NODE_ORDER_BOOTSTRAP, /* here; @bootstrap */
         NODE_ORDER_CLONE, /* here */
         NODE_ORDER_RESTART, /* the database of @target, or the one here, whatever it is */
@@ -412,6 +414,7 @@ struct node_service_view {
         enum failover_lease_state lease;
         node_id holder;
         bool paused;
+        bool is_kept; /* the lease does not expire: see node-pause.c */
         bool addresses; /* in place here, and reached by clients */
         char stays[FAILOVER_REASON_SIZE]; /* why the last drain has left it here, or empty */
         struct failover_order order;

@@ -17,6 +17,7 @@ void service_key_path(enum service_key key, const char *service,
                 [SERVICE_KEY_SCHEDULE] = "schedule",
                 [SERVICE_KEY_RESTART] = "restart",
                 [SERVICE_KEY_PAUSED] = "paused",
+                [SERVICE_KEY_KEPT] = "kept",
                 [SERVICE_KEY_SYNC] = "sync",
                 [SERVICE_KEY_HISTORY] = "history",
         };

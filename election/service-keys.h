@@ -6,7 +6,8 @@
  *      result/SERVICE          EPOCH ok|failed TEXT            how the last order ended; see base/outcome.h
  *      schedule/SERVICE        EPOCH TARGET WALL               a switchover from that mastership at that time
  *      restart/SERVICE         NODE STAGE TEXT                 asked, running, ok or failed: a restart ordered elsewhere
- *      paused/SERVICE          1                               only while the service is paused
+ *      paused/SERVICE          1|keep                          only while the service is paused
+ *      kept/SERVICE            EPOCH INCARNATION               this master may go on without a quorum
  *      sync/SERVICE            EPOCH MASTER MEMBERS COPIES FLOOR STANDBYS NUMBER SINCE
  *                                                              struct sync_record; sets have a bit for each node
  *      history/SERVICE/NUMBER  EPOCH NODE WALL TOOK TEXT       a change of master; times in microseconds
@@ -28,12 +29,15 @@ enum {
         SERVICE_KEY_VALUE_SIZE = FAILOVER_REASON_SIZE + 256,
 };
 
+#define SERVICE_PAUSE_KEEPS "keep"
+
 enum service_key {
         SERVICE_KEY_ORDER,
         SERVICE_KEY_RESULT,
         SERVICE_KEY_SCHEDULE,
         SERVICE_KEY_RESTART,
         SERVICE_KEY_PAUSED,
+        SERVICE_KEY_KEPT,
         SERVICE_KEY_SYNC,
         SERVICE_KEY_HISTORY, /* a directory */
 };

@@ -249,11 +249,27 @@ static bool take_time(struct http_request *r, const char *at, struct engine_orde
         return true;
 }
 
+/* A parameter of pause and of resume makes another order of each. */
+static enum node_order variant_of(enum node_order verb, const struct form *form)
+{
+        const char *master = form_value(form, "master");
+
+        if (verb == NODE_ORDER_PAUSE && master && strcmp(master, "keep") == 0)
+                return NODE_ORDER_KEEP_MASTER;
+        if (verb == NODE_ORDER_RESUME && master && strcmp(master, "off") == 0)
+                return NODE_ORDER_MASTER_IS_OFF;
+        return verb;
+}
+
 void api_order(struct api *a, struct http_request *r, enum node_order verb,
                const struct api_target *t, const struct form *form)
 {
-        struct engine_order order = { .order = verb, .service = t->service };
+        struct engine_order order = { .order = variant_of(verb, form), .service = t->service };
 
+        if (form_value(form, "master") && order.order == verb) {
+                api_reply_error(r, HTTP_BADREQUEST, "use pause?master=keep or resume?master=off");
+                return;
+        }
         if (take_target(a, r, t, form_value(form, "to"), &order) &&
             take_method(r, t, form, &order) && take_time(r, form_value(form, "at"), &order))
                 begin_order(a, r, t, &order);

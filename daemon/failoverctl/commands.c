@@ -48,9 +48,12 @@ static const struct ctl_command commands[] = {
           "down cleanly; if the service manager only restarts failoverd, nothing is done. Exit status:\n"
           "0 everything has moved or was shut down, 1 something stays, 3 no answer, 5 timed out." },
         { "pause", "SERVICE", "suspend automatic failover and repairs of the service",
-          1, 1, 0, false, true, ctl_pause_service, NULL },
+          1, 1, CTL_OPTION_KEEP_MASTER, false, true, ctl_pause_service,
+          "With --keep-master, waits until the master has confirmed it. No other node can then take over\n"
+          "until the master has also confirmed the end of the pause." },
         { "resume", "SERVICE", "end a pause",
-          1, 1, 0, false, true, ctl_resume_service, NULL },
+          1, 1, CTL_OPTION_MASTER_OFF, false, true, ctl_resume_service,
+          "If you use --master-is-off while a kept master is running but cut off, there will be two masters." },
         { "why-not", "SERVICE [NODE]", "show which nodes could take over, and why others could not",
           1, 2, 0, false, true, ctl_why_not,
           "Exit status with NODE: 0 it could take over, 1 it could not." },

@@ -78,6 +78,8 @@ enum ctl_option {
         CTL_OPTION_AT = 1 << 26,
         CTL_OPTION_ALL = 1 << 27,
         CTL_OPTION_OPEN = 1 << 25,
+        CTL_OPTION_KEEP_MASTER = 1 << 24,
+        CTL_OPTION_MASTER_OFF = 1 << 30,
         CTL_OPTION_VERBOSE = 1 << 28,
 };
 
@@ -118,6 +120,8 @@ struct ctl_options {
         bool no_ack;
         bool no_coalesce;
         bool for_stop;
+        bool keep_master;
+        bool master_is_off;
         bool verbose;
         const char *status, *name; /* expressions for members */
         struct ctl_strings tags; /* "KEY=VALUE", as filters or to be set */

@@ -398,11 +398,36 @@ static void order_failover(struct sim *s, struct machine *m)
         client_order(s, m, NODE_ORDER_FAILOVER, service, some_target(s));
 }
 
+/* @number: the service. The pause ends at the same time, which the master may or may not learn. */
+static void cut_off_kept_master(struct sim *s, struct occurrence *o)
+{
+        node_id master = s->accepting[o->number];
+        usec_t length;
+
+        if (s->faults_stopped || master == NODE_NOBODY)
+                return;
+        length = fault_length(s, sim_between(s, s->plan.ttl, 4 * s->plan.ttl));
+        for (node_id id = 1; id <= (node_id)s->plan.n_machines; id++) {
+                if (id == master)
+                        continue;
+                network_cut(s, master, id, length);
+                network_cut(s, id, master, length);
+        }
+        client_order(s, o->machine, NODE_ORDER_RESUME, o->number, NODE_NOBODY);
+}
+
 static void order_pause(struct sim *s, struct machine *m)
 {
         enum node_order order = sim_chance(s, 400) ? NODE_ORDER_PAUSE : NODE_ORDER_RESUME;
+        size_t service = some_service(s);
 
-        client_order(s, m, order, some_service(s), NODE_NOBODY);
+        if (order == NODE_ORDER_PAUSE && sim_chance(s, 700)) {
+                usec_t at = s->now + sim_between(s, 0, s->plan.ttl);
+
+                order = NODE_ORDER_KEEP_MASTER;
+                sim_plan_at(s, at, cut_off_kept_master, m)->number = service;
+        }
+        client_order(s, m, order, service, NODE_NOBODY);
 }
 
 static void order_restart(struct sim *s, struct machine *m)

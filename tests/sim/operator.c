@@ -54,10 +54,16 @@ static void end_maintenance(struct sim *s, size_t service)
 {
         for (unsigned i = 1; i <= s->plan.n_candidates; i++) {
                 struct machine *m = sim_machine(s, (node_id)i);
+                struct node_service_view v;
+                bool is_off;
 
-                if (can_be_asked(s, m) && view_of(s, m, service).paused &&
-                    may_order(s, m->id, service)) {
-                        client_order(s, m, NODE_ORDER_RESUME, service, NODE_NOBODY);
+                if (!can_be_asked(s, m))
+                        continue;
+                v = view_of(s, m, service);
+                is_off = v.is_kept && node_is_current(m->engine.node) && (s->dead >> v.holder & 1);
+                if ((v.paused || is_off) && may_order(s, m->id, service)) {
+                        client_order(s, m, is_off ? NODE_ORDER_MASTER_IS_OFF : NODE_ORDER_RESUME,
+                                     service, NODE_NOBODY);
                         return;
                 }
         }

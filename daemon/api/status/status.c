@@ -188,6 +188,8 @@ static json_t *service_json(struct api *a, const struct api_target *t, struct in
         if (!o)
                 return NULL;
         api_put_elastic_ips(o, t->conf);
+        if (v.is_kept)
+                (void)json_object_set_new(o, "master_kept", json_true());
         if (t->conf->observer)
                 (void)json_object_set_new(o, "observed", json_true());
         (void)json_object_set_new(o, "vips", vips_json(t->conf));

@@ -12,6 +12,7 @@
 #define SETUP_TIMEOUT (24 * 3600 * USEC_PER_SEC)
 #define START_MAX (10 * USEC_PER_SEC) /* until a member that was just started knows what the cluster has decided */
 #define POLL_INTERVAL (50 * USEC_PER_MSEC)
+#define KEEP_TIMEOUT (10 * USEC_PER_SEC)
 #define RESULT_GRACE (2 * USEC_PER_SEC)
 #define FIGURE_INTERVAL (10 * USEC_PER_SEC)
 #define UNHEALTHY_MAX (10 * USEC_PER_SEC) /* of a restarted standby that is no longer rejoining */
@@ -68,6 +69,8 @@ static enum ctl_exit send_order(struct ctl *c, const char *verb, const char *don
                 (void)snprintf(seconds, sizeof(seconds), "%" PRIu64, c->options.at);
                 ctl_url_add(url, "at", seconds);
         }
+        if (c->options.master_is_off)
+                ctl_url_add(url, "master", "off");
         ask_here(c, CTL_POST, url, &a);
         if (!was_accepted(&a))
                 exit_status = ctl_complain(c, &a);
@@ -83,11 +86,6 @@ static enum ctl_exit send_order(struct ctl *c, const char *verb, const char *don
 enum ctl_exit ctl_cancel(struct ctl *c)
 {
         return send_order(c, "cancel", "no longer has a pending operation");
-}
-
-enum ctl_exit ctl_pause_service(struct ctl *c)
-{
-        return send_order(c, "pause", "is paused");
 }
 
 enum ctl_exit ctl_resume_service(struct ctl *c)
@@ -225,6 +223,42 @@ static enum ctl_exit print_end(struct waiting *w, enum ctl_exit exit_status, con
 static enum ctl_exit end_late(struct waiting *w)
 {
         return print_end(w, CTL_TIMED_OUT, "timed out; the operation may still complete: see \"failoverctl status\"");
+}
+
+static enum ctl_exit await_kept(struct waiting *w)
+{
+        while (!is_late(w)) {
+                const json_t *service;
+                struct ctl_answer a;
+                bool is_kept;
+
+                get_status(w, &a);
+                service = service_of(a.body, w->service);
+                is_kept = ctl_bool(service, "paused") && ctl_bool(service, "master_kept");
+                ctl_answer_done(&a);
+                if (is_kept)
+                        return print_end(w, CTL_YES, "paused; the master continues even without a quorum");
+                ctl_pause(POLL_INTERVAL);
+        }
+        return print_end(w, CTL_TIMED_OUT, "paused, but the master has not confirmed: it still needs a quorum");
+}
+
+enum ctl_exit ctl_pause_service(struct ctl *c)
+{
+        struct waiting w = { .c = c, .service = c->options.arguments[0], .began = ctl_now(),
+                             .timeout = c->options.timeout > 0 ? c->options.timeout : KEEP_TIMEOUT };
+        char url[CTL_URL_SIZE];
+        enum ctl_exit exit_status;
+        struct ctl_answer a;
+
+        if (!c->options.keep_master)
+                return send_order(c, "pause", "is paused");
+        service_url(url, w.service, "pause");
+        ctl_url_add(url, "master", "keep");
+        ask_here(c, CTL_POST, url, &a);
+        exit_status = was_accepted(&a) ? await_kept(&w) : ctl_complain(c, &a);
+        ctl_answer_done(&a);
+        return exit_status;
 }
 
 /* Moves: the result of the order is a key with an index of its own. */

@@ -181,6 +181,10 @@ static void print_service_head(const struct ctl *c, const json_t *service, bool 
                 printf(", no standby");
         if (ctl_bool(service, "paused"))
                 ctl_print_colored(c, stdout, CTL_YELLOW, ", paused");
+        if (ctl_bool(service, "master_kept"))
+                ctl_print_colored(c, stdout, CTL_YELLOW, ", %s",
+                                  ctl_bool(service, "paused") ? "master kept"
+                                                              : "no failover until the master confirms the resume");
         if (json_is_object(order))
                 ctl_print_colored(c, stdout, CTL_YELLOW, ", %s%s%s under way",
                                   ctl_string(order, "type"), ctl_has(order, "to") ? " to " : "",

@@ -291,6 +291,48 @@ static void paused_service_is_not_taken_over(void **state)
         bench_done(&b);
 }
 
+static void keep_master_and_cut_it_off(struct bench *b)
+{
+        start_databases(b);
+        bench_wait(b, BENCH_TTL);
+        (void)bench_order(b, 3, NODE_ORDER_KEEP_MASTER, NODE_NOBODY);
+        bench_wait(b, BENCH_TTL / 2);
+        bench_isolate(b, 1, true);
+        (void)bench_order(b, 3, NODE_ORDER_RESUME, NODE_NOBODY);
+        bench_wait(b, 4 * BENCH_TTL);
+        assert_int_equal(bench_lease(b, 3)->state, STORE_LEASE_HELD);
+        assert_int_equal(bench_lease(b, 3)->holder, 1);
+}
+
+static void kept_master_is_replaced_only_after_it_has_confirmed_the_resume(void **state)
+{
+        struct bench b;
+        uint64_t epoch;
+
+        (void)state;
+        keep_master_and_cut_it_off(&b);
+        epoch = bench_lease(&b, 3)->epoch;
+        bench_isolate(&b, 1, false);
+        bench_wait(&b, 3 * BENCH_TTL);
+        assert_int_equal(bench_lease(&b, 3)->epoch, epoch);
+        bench_isolate(&b, 1, true);
+        bench_wait(&b, 3 * BENCH_TTL);
+        assert_int_equal(bench_lease(&b, 3)->holder, 2);
+        bench_done(&b);
+}
+
+static void kept_master_is_replaced_when_it_is_said_to_be_off(void **state)
+{
+        struct bench b;
+
+        (void)state;
+        keep_master_and_cut_it_off(&b);
+        (void)bench_order(&b, 3, NODE_ORDER_MASTER_IS_OFF, NODE_NOBODY);
+        bench_wait(&b, 2 * BENCH_TTL);
+        assert_int_equal(bench_lease(&b, 3)->holder, 2);
+        bench_done(&b);
+}
+
 static void manual_service_waits_for_the_operator(void **state)
 {
         struct bench b;
@@ -381,6 +423,8 @@ int main(void)
                 cmocka_unit_test(dead_master_is_replaced_and_rejoins),
                 cmocka_unit_test(hint_has_the_standby_ready_when_the_lease_is_free),
                 cmocka_unit_test(paused_service_is_not_taken_over),
+                cmocka_unit_test(kept_master_is_replaced_only_after_it_has_confirmed_the_resume),
+                cmocka_unit_test(kept_master_is_replaced_when_it_is_said_to_be_off),
                 cmocka_unit_test(scheduled_switchover_waits_and_ends_only_the_mastership_that_it_names),
                 cmocka_unit_test(manual_service_waits_for_the_operator),
                 cmocka_unit_test(database_that_fails_moves_within_its_lease),

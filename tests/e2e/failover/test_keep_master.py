@@ -1,0 +1,46 @@
+"""During pause --keep-master the master needs no quorum, and nobody replaces it without its consent."""
+
+from expect import now, wait_for
+from harness.labs import shared_lab
+from harness.selection import databases
+from lab import SERVICE
+from pairlab import cut, firewall, fit_pair, hold_fault
+
+TTL = 4
+
+
+@shared_lab
+def lab(build, lab_class):
+    with lab_class(build=build, extra="  ttl = %ds\n" % TTL) as lab:
+        yield lab.start_pair()
+
+
+@databases("postgres", long=["mariadb"])
+def test_kept_master_serves_alone_until_it_has_confirmed_the_resume(lab):
+    primary, standby = fit_pair(lab)
+    writer, server = lab.write_by_address(patience_msec=2000), primary.postmaster()
+    standby.ctl("pause", SERVICE, "--keep-master")
+    hold_fault(1)
+    since = now()
+    cut(primary, standby, lab.witness)
+    wait_for("a leader among the others", lambda: "is resumed" in standby.ctl("resume", SERVICE, check=False))
+    hold_fault(2 * TTL)
+    assert "until the master confirms" in standby.ctl("status", check=False)
+    late = now()
+    wait_for("a write", lambda: writer.last_ack() > late)
+    assert not writer.errors(since)
+    firewall(primary)
+    wait_for("the master to confirm", lambda: "until the master confirms" not in standby.ctl("status", check=False))
+    assert lab.wait_whole()[0] is primary and primary.postmaster() == server
+
+
+@databases("postgres")
+def test_kept_master_that_is_off_is_replaced_when_the_operator_says_so(lab):
+    primary, standby = fit_pair(lab)
+    writer = lab.write_by_address(patience_msec=2000)
+    standby.ctl("pause", SERVICE, "--keep-master")
+    primary.die()
+    dead = now()
+    wait_for("a leader among the others",
+             lambda: "is resumed" in standby.ctl("resume", SERVICE, "--master-is-off", check=False))
+    wait_for("a write on the new master", lambda: (writer.last_ack() or 0) > dead + 1)
