@@ -73,7 +73,8 @@ def missing(node, **hello):
 def hardened(node):
     """A server that nobody has given to us: only root may do anything there."""
     w = node.world
-    install = [w.server_program, "--defaults-file=" + node.options, "--initialize-insecure", "--datadir=" + node.data]
+    install = [w.server_program, "--defaults-file=" + node.options, "--initialize-insecure", "--datadir=" + node.data,
+               "--autocommit=ON", "--completion-type=NO_CHAIN"]
     if not w.is_mysql:
         install = ["mariadb-install-db", "--defaults-file=" + node.options, "--datadir=" + node.data,
                    "--auth-root-socket-user=root", "--skip-test-db"]

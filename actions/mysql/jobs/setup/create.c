@@ -47,6 +47,8 @@ static int initialize(struct work *w, const char *data_dir, const char *const *o
         snprintf(init, sizeof(init), "--init-file=%s", path);
         while (*options)
                 args[n++] = *options++;
+        args[n++] = "--autocommit=ON"; /* the server's own script depends on these two */
+        args[n++] = "--completion-type=NO_CHAIN";
         args[n++] = "--initialize-insecure";
         args[n++] = dir;
         args[n] = init;
