@@ -155,6 +155,19 @@ static int send_data(struct work *w, int fd)
         return r < 0 ? r : backup_end(w, &b);
 }
 
+/* The clone will ask for its place in the log, which the server finds by reading that file from the start. */
+static void begin_new_log(struct work *w, MYSQL *m)
+{
+        char is_long[8];
+
+        if (sql_get(w, m,
+                    "SELECT variable_value > 64 << 20 FROM information_schema.global_status"
+                    " WHERE variable_name = 'binlog_snapshot_position'",
+                    is_long, sizeof(is_long)) == 0 &&
+            strcmp(is_long, "1") == 0)
+                (void)sql_run(w, m, "FLUSH LOCAL BINARY LOGS"); /* else it only takes longer */
+}
+
 static int serve(struct work *w, MYSQL *m, const struct request *q, int fd)
 {
         char error[TEXT_SIZE];
@@ -162,8 +175,10 @@ static int serve(struct work *w, MYSQL *m, const struct request *q, int fd)
 
         work_log("info", "sending a base backup to %s", q->name);
         r = send_beginning(w, m, fd);
-        if (r == 0)
+        if (r == 0) {
+                begin_new_log(w, m);
                 r = send_data(w, fd);
+        }
         snprintf(error, sizeof(error), "%s", w->error);
         if (r < 0)
                 (void)transfer_send(fd, TRANSFER_FAILED, error, strlen(error)); /* it may be gone */
