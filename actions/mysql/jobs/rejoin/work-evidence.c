@@ -241,7 +241,7 @@ static int find_and_save(struct work *w)
 {
         _cleanup_(sql_closep) MYSQL *there = NULL;
         struct evidence e = { .work = w };
-        struct gtid_set theirs;
+        struct gtid_set theirs = { 0 };
         struct options o;
         int r;
 
