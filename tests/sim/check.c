@@ -167,6 +167,9 @@ void check_freeze(struct sim *s, struct machine *m, size_t service)
         if (!d->streaming || s->accepting[service] != d->upstream || check_clock_lies(s) ||
             !is_up_to_date(s, m, service))
                 return;
+        /* A master that has not heard of this member's downgrade renews out of its sight. */
+        if (m->is_earlier && master->renewed_directly)
+                return;
         if (!instant_reached(instant_after(hold->demote_at, soft), machine_clock(s, master)))
                 sim_fail(s, "%s stops to receive from %s, which is master", sim_node_name(s, m->id),
                          sim_node_name(s, master->id));

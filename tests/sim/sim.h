@@ -299,6 +299,7 @@ struct machine {
         node_id node; /* the member that it is, or was; nobody: it has no log */
         struct members joined; /* whom it was told to join */
         bool wants_to_join;
+        bool renewed_directly; /* when it sent its last hold */
         bool is_earlier; /* its version knows no direct renewals */
         struct members known; /* whom its engine would talk to, when it last said so */
         bool up;
