@@ -138,7 +138,9 @@ static void look_at_service(struct node *n, struct node_service *s)
         const struct store_lease *l = store_lease(n->store, s->config.name);
 
         if (is_wanted(n, s, l)) {
-                if (!is_claimed(s) && node_presence_of_all(n))
+                /* An earlier process that claimed this epoch has heard all members. */
+                if (!is_claimed(s) &&
+                    (node_presence_of_all(n) || node_pause_spares(n, s->config.name, l->epoch)))
                         change_claim(n, s, STORE_SET);
         } else if (s->pause.version != 0 && may_withdraw(n, s, l)) {
                 s->pause.is_withdrawn = true;

@@ -333,6 +333,27 @@ static void kept_master_is_replaced_when_it_is_said_to_be_off(void **state)
         bench_done(&b);
 }
 
+static void kept_master_stays_kept_after_a_restart_while_a_member_is_off(void **state)
+{
+        struct bench b;
+
+        (void)state;
+        start_databases(&b);
+        bench_wait(&b, BENCH_TTL);
+        (void)bench_order(&b, 3, NODE_ORDER_KEEP_MASTER, NODE_NOBODY);
+        bench_wait(&b, BENCH_TTL / 2);
+        bench_stop(&b, 2);
+        bench_stop(&b, 1);
+        bench_run(&b, 1, true);
+        say_status(&b, 1);
+        bench_wait(&b, BENCH_TTL);
+        assert_true(bench_view(&b, 1).holds && bench_view(&b, 1).is_kept);
+        bench_stop(&b, 3);
+        bench_wait(&b, 2 * BENCH_TTL);
+        assert_true(bench_view(&b, 1).holds);
+        bench_done(&b);
+}
+
 static void manual_service_waits_for_the_operator(void **state)
 {
         struct bench b;
@@ -425,6 +446,7 @@ int main(void)
                 cmocka_unit_test(paused_service_is_not_taken_over),
                 cmocka_unit_test(kept_master_is_replaced_only_after_it_has_confirmed_the_resume),
                 cmocka_unit_test(kept_master_is_replaced_when_it_is_said_to_be_off),
+                cmocka_unit_test(kept_master_stays_kept_after_a_restart_while_a_member_is_off),
                 cmocka_unit_test(scheduled_switchover_waits_and_ends_only_the_mastership_that_it_names),
                 cmocka_unit_test(manual_service_waits_for_the_operator),
                 cmocka_unit_test(database_that_fails_moves_within_its_lease),
