@@ -79,6 +79,14 @@ static void judge_lease(const struct subject *s, const json_t *service)
                                            "service %s is paused: there is no automatic failover",
                                            s->service),
                                "run \"failoverctl resume %s\" when you are done", s->service);
+        else if (is_true(service, "master_kept"))
+                problem_advise(
+                        problem_add(
+                                s, PROBLEM_PAUSED,
+                                "service %s has no automatic failover until its master confirms the resume",
+                                s->service),
+                        "if the master's machine is off, run \"failoverctl resume %s --master-is-off\"",
+                        s->service);
 }
 
 /* A node that knows why it lacks its addresses reports that itself. A witness has no @node. */

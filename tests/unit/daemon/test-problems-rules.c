@@ -76,6 +76,7 @@ static const struct example {
         { "master_not_serving@a!",   .master = "'state': 'promoting', 'writable': false" },
         { "master_not_serving@a!",   .service = "'database': false", .master = "'state': 'demoting'" },
         { "paused",                  .service = "'paused': true, " NO_STANDBY },
+        { "paused",                  .service = "'master_kept': true" },
         { "cannot_fail_over!",       .service = NO_STANDBY },
         { "",                        .service = "'mode': 'manual', " NO_STANDBY },
         { "",                        .service = "'nodes': [], " NO_STANDBY },
