@@ -34,6 +34,14 @@ static bool is_letting_go(const struct service *s)
         return s->grip >= GRIP_SOFT;
 }
 
+/* Never more than a release leaves the agent, so that a short lease still ends with the kill. */
+static usec_t time_to_freeze(const struct conf_service *c)
+{
+        usec_t until_kill = c->demote_soft + c->demote_hard / 2;
+
+        return until_kill < FREEZE_MIN ? until_kill : FREEZE_MIN;
+}
+
 /* When the next thing happens in the state that @s is in. */
 static struct instant next_alarm(const struct service *s, struct instant now)
 {
@@ -45,7 +53,8 @@ static struct instant next_alarm(const struct service *s, struct instant now)
         case GRIP_HELD:
                 return s->hold.demote_at;
         case GRIP_SUSPENDING:
-                return instant_later(instant_before(s->hold.close_by, hard), instant_after(now, FREEZE_MIN));
+                return instant_later(instant_before(s->hold.close_by, hard),
+                                     instant_after(now, time_to_freeze(s->conf)));
         case GRIP_SUSPENDED:
                 return s->hold.suspend_until;
         case GRIP_SOFT:
