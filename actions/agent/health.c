@@ -15,7 +15,9 @@ void health_note(struct agent *a, enum look look, const char *reason)
         if (!good && suspension_excuses(a))
                 return;
         h->good = good ? h->good + 1 : 0;
-        h->bad = good ? 0 : h->bad + 1;
+        /* Steps look in between as well, and must not turn one bad moment into `fall` of them. */
+        h->bad = good ? 0 : h->bad + (h->bad == 0 || !h->has_counted);
+        h->has_counted = !good;
         if (h->good >= a->settings.rise || h->bad >= a->settings.fall) {
                 h->healthy = good;
                 h->ill = !good;
@@ -46,6 +48,7 @@ static void on_tick(evutil_socket_t fd, short what, void *userdata)
         (void)what;
         if (!a->locked)
                 return;
+        a->health.has_counted = false;
         watch_look(a);
         suspension_look(a);
         if (a->suspension.is_active) {

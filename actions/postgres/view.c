@@ -301,6 +301,7 @@ static void on_ready(void *userdata)
 {
         struct agent *a = userdata;
 
+        a->server->pulse.probe_bad = false; /* this new connection has got an answer */
         if (session_is_free(a->server->watching))
                 view_hurry(a);
         step_poll(a);

@@ -86,6 +86,20 @@ def test_stopped_database_recovers_if_left_alone(w):
         assert node.postmaster() == pid
 
 
+def test_one_failed_connection_counts_once_however_often_the_server_is_asked(w):
+    fall = 50  # far more health checks than run before the interval changes
+    node, agent, _ = w.primary(fall=fall)
+    socket = "%s/.s.PGSQL.%d" % (w.dir, node.port)
+    os.rename(socket, socket + ".away")
+    agent.wait_status(reason="new connections get no answer")
+    agent.send(node.hello(fall=fall, health_interval_usec=600 * 10**6))
+    for _ in range(2 * fall):
+        agent.run("start", 1, ok=False)  # each step asks the server at once
+        agent.run("position", 1)  # and this one waits for an answer
+    assert "hung" not in [m["state"] for m in agent.all("status")]
+    os.rename(socket + ".away", socket)
+
+
 def test_restarted_agent_adopts_the_database(w):
     node, agent, _ = w.primary()
     pid = node.postmaster()
