@@ -247,7 +247,8 @@ static void drop_outdated(struct failover *f, const struct failover_view *v, boo
         if (f->care_step == 0)
                 return;
         if ((f->care_kind == FAILOVER_STEP_REJOIN && (ends || f->care_peer != v->holder)) ||
-            (f->care_kind == FAILOVER_STEP_FREEZE && !ends) || (f->care_kind == FAILOVER_STEP_CHECKPOINT && ends) ||
+            (f->care_kind == FAILOVER_STEP_FREEZE && !ends) ||
+            (f->care_kind == FAILOVER_STEP_CHECKPOINT && ends && !v->paused) ||
             (f->care_kind == FAILOVER_STEP_START && !ends && care_master_serves(f, v) &&
              own_report(f, v)->database == FAILOVER_DATABASE_STARTING))
                 care_drop(f);
