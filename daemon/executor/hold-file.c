@@ -13,7 +13,7 @@
 #include "daemon/executor/internal.h"
 
 enum {
-        HOLD_FILE_MAX = 2048, /* bytes; a file that is longer is not ours */
+        HOLD_FILE_MAX = 4096, /* bytes; a file that is longer is not ours */
 };
 
 static void print_name(const struct service *s, char ret[static NOTE_NAME_SIZE])
@@ -112,5 +112,5 @@ enum hold_file hold_file_read(struct service *s)
         s->hold = hold;
         holdings_load(s, object);
         json_decref(object);
-        return instant_reached(hold.close_by, now) ? HOLD_FILE_OVER : HOLD_FILE_LIVE;
+        return instant_reached(s->hold.close_by, now) ? HOLD_FILE_OVER : HOLD_FILE_LIVE;
 }

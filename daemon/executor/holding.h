@@ -48,6 +48,7 @@ struct holding_kind {
 
         /* What a successor must know, into the file of the hold and out of it. 0, or -1 without memory. */
         int (*save)(const struct holding *h, json_t *file);
+        /* It may end the hold that was read, by clearing its close_by. */
         void (*load)(struct holding *h, const json_t *file);
         /* By what was loaded: whether it goes on beyond its time, because nobody has let go of it. Or NULL. */
         bool (*is_left_over)(const struct holding *h);

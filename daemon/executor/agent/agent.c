@@ -200,12 +200,25 @@ static void released(struct holding *h)
 
 static int save(const struct holding *h, json_t *file)
 {
-        return database_save(&((const struct agent *)h)->database, file);
+        const struct agent *a = (const struct agent *)h;
+
+        if (a->conf->data_dir && json_object_set_new(file, "data_dir", json_string(a->conf->data_dir)) < 0)
+                return -1;
+        return database_save(&a->database, file);
 }
 
+/* A hold is for one database. With another one it ends now, and no agent would watch the old server any more. */
 static void load(struct holding *h, const json_t *file)
 {
-        database_load(&((struct agent *)h)->database, file);
+        const char *before = message_get_string(file, "data_dir"); /* older files lack it */
+        struct agent *a = (struct agent *)h;
+
+        database_load(&a->database, file);
+        if (!before || !a->conf->data_dir || cluster_is_in(a, before))
+                return;
+        (void)log_warning(0, "the data_dir of %s is no longer %s: releasing the service", h->service->conf->name, before);
+        cluster_kill_postmaster(a);
+        h->service->hold.close_by = INSTANT_NEVER;
 }
 
 static bool is_left_over(const struct holding *h)

@@ -36,9 +36,19 @@ bool cluster_is_alive(const struct agent *a)
         return d->postmaster > 0 && proc_start(d->postmaster) == d->postmaster_start;
 }
 
-/* By a pidfd, so that nobody else who has got the number meanwhile is hit. */
-static void kill_postmaster(const struct database *d)
+bool cluster_is_in(const struct agent *a, const char *directory)
 {
+        struct stat ours, st;
+
+        return strcmp(a->conf->data_dir, directory) == 0 ||
+               (stat(a->conf->data_dir, &ours) == 0 && stat(directory, &st) == 0 && ours.st_dev == st.st_dev &&
+                ours.st_ino == st.st_ino);
+}
+
+/* By a pidfd, so that nobody else who has got the number meanwhile is hit. */
+void cluster_kill_postmaster(const struct agent *a)
+{
+        const struct database *d = &a->database;
         int fd;
 
         if (d->postmaster <= 0)
@@ -104,7 +114,7 @@ static int kill_cluster(const void *arg)
                 is_known |= n > 0;
                 if (n == 0 && !cluster_is_alive(a))
                         return is_known ? 0 : 1;
-                kill_postmaster(&a->database);
+                cluster_kill_postmaster(a);
                 (void)nanosleep(&wait, NULL); /* shorter is as good */
         }
         return 1;
@@ -129,7 +139,7 @@ void cluster_kill(struct agent *a)
 {
         int r;
 
-        kill_postmaster(&a->database);
+        cluster_kill_postmaster(a);
         if (child_is_running(&a->killer))
                 return;
         a->killer.on_ended = on_killer_ended;

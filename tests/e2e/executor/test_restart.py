@@ -76,6 +76,26 @@ def test_after_the_lease_nothing_is_adopted_and_a_database_left_behind_dies(host
     check(host.cluster() == [], "really")
 
 
+def test_a_hold_is_for_one_data_directory(host):
+    host.configure(database=True, vip=False)
+    engine = host.start().accept("engine")
+    _, pid = agent_of_primary(host, engine)
+    hold(engine)
+    engine.hear("ack")
+    configuration = host.conf.read_text()
+
+    def holds_with(data_dir):
+        host.stop()
+        host.conf.write_text(configuration.replace(f'"{host.data}"', f'"{data_dir}"'))
+        return host.start().accept("engine").hear("hello")["holds"]
+
+    link = host.data.with_name("link")
+    link.symlink_to(host.data)
+    check(holds_with(link), "the same directory under another name is not adopted")
+    check(holds_with(host.data.with_name("other")) == [], "another database got the hold")
+    wait_for("the old server to end", lambda: pid not in host.cluster())
+
+
 def test_the_file_of_a_hold_is_the_one_that_every_version_reads(host):
     """A package upgrade, or the way back, within the TTL moves nothing."""
     host.configure(database=True)

@@ -232,6 +232,27 @@ def test_an_upgraded_database_is_adopted_and_so_is_the_old_one_again(lab):
 
 @pytest.mark.long
 @pytest.mark.own_lab
+@pytest.mark.parametrize("old_one_runs", [False, True])
+def test_a_restart_with_another_data_dir_opens_nothing(lab, old_one_runs):
+    master, _ = lab.wait_whole()
+    other = master.data_dir + "-other"
+    as_postgres(master, lab.bin + "/pg_basebackup", "-h", master.socket_dir, "-c", "fast", "-N", "-D", other)
+    master.ctl("pause", SERVICE)
+    wait_until_told(master, "paused", "status")
+    if not old_one_runs:
+        pg_ctl(master, "stop")
+    master.stop()
+    replace(master.conf, (master.data_dir, other))
+    master.start()
+    wait_for("the free lease", lambda: not master.is_primary() and all(
+        words in master.ctl("status", check=False) for words in ("as %s sees it" % master.name, "has no master")),
+        poll=0.2)
+    assert os.path.exists(other + "/backup_label"), "a server was started there"
+    assert not master.has_address()
+
+
+@pytest.mark.long
+@pytest.mark.own_lab
 def test_the_last_standby_becomes_the_master_of_a_cluster_of_its_own(lab):
     master, left = lab.wait_whole()
     master.sql("INSERT INTO ledger VALUES (1)")
