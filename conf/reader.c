@@ -128,9 +128,19 @@ static void complain_unknown(struct file_reader *reader, const cfg_t *cfg, const
                        is_root ? "" : describe_block(cfg, block), advice);
 }
 
+/* The option with one value whose "=" libconfuse has read, and whose value it has not; or NULL. */
+static const char *find_unfinished(const cfg_t *cfg)
+{
+        for (const cfg_opt_t *o = cfg->opts; o->name; o++)
+                if ((o->flags & (CFGF_RESET | CFGF_LIST)) == CFGF_RESET)
+                        return o->name;
+        return NULL;
+}
+
 /* What to write instead of that which libconfuse refuses with @message. */
 static void advise_on_syntax(const cfg_t *cfg, const char *message, char ret[static CONF_TEXT_SIZE])
 {
+        const char *no_list = strcmp(message, "unexpected token '{'") == 0 ? find_unfinished(cfg) : NULL;
         const struct conf_section *section = NULL;
         char name[NAME_SIZE];
 
@@ -139,12 +149,14 @@ static void advise_on_syntax(const cfg_t *cfg, const char *message, char ret[sta
         if (section && !section->is_titled)
                 (void)snprintf(ret, CONF_TEXT_SIZE, "this block has no title, so write %s { %s }", name,
                                strcmp(name, "vip") == 0 ? "address = \"ADDRESS\"" : "NAME = VALUE");
-        else if (strcmp(message, "unexpected token '{'") == 0 &&
+        else if (no_list && strcmp(no_list, "address") == 0 &&
                  (strcmp(cfg->name, "vip") == 0 || strcmp(cfg->name, "elastic_ip") == 0))
                 (void)snprintf(ret, CONF_TEXT_SIZE,
                                "this option takes one value, so write a block for each address: %s { address = \"A\" } "
                                "%s { address = \"B\" }",
                                cfg->name, cfg->name);
+        else if (no_list)
+                (void)snprintf(ret, CONF_TEXT_SIZE, "this option takes one value, so write %s = \"VALUE\"", no_list);
         else
                 (void)snprintf(ret, CONF_TEXT_SIZE,
                                "write an option as NAME = VALUE, a list as NAME = { VALUE, VALUE }, a block as "

@@ -56,6 +56,10 @@ static const struct bad bad[] = {
         { HEAD "service \"s\" { vip {\n address = { \"10.0.0.8\", \"10.0.0.9\" } } }", 3,
           "unexpected token '{'; this option takes one value, so write a block for each address: "
           "vip { address = \"A\" } vip { address = \"B\" }" },
+        { HEAD "service \"s\" { elastic_ip { address = 10.0.0.9\n command = { \"/bin/ip\", \"x\" } } }", 3,
+          "unexpected token '{'; this option takes one value, so write command = \"VALUE\"" },
+        { HEAD "service \"s\" { vip {\n interface = { eth0, eth1 } } }", 3,
+          "unexpected token '{'; this option takes one value, so write interface = \"VALUE\"" },
         { HEAD "service \"s\" {\n vip \"a\" { address = 10.0.0.9 } }", 3,
           "missing opening brace for section 'vip'; this block has no title, so write vip { address = \"ADDRESS\" }" },
         { HEAD "service \"s\" { vip { address = 10.0.0.9\n rules = { \"from fd00::1 table 7\" } } }", 3,
