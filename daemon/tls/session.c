@@ -29,6 +29,8 @@ struct tls_session {
         struct tls_dates dates;
         char name[COMMON_NAME_SIZE];
         char serial[TLS_SERIAL_SIZE];
+        bool is_member;
+        size_t n_known; /* of the roll, when the certificate was last added to it */
 };
 
 /* Failures. Only the first one of a session counts. */
@@ -135,8 +137,19 @@ int session_verify(X509_STORE_CTX *shown, void *userdata)
         return error == X509_V_OK;
 }
 
+static void remember(struct tls_session *s)
+{
+        char fingerprint[DIGEST_TEXT_SIZE];
+
+        certificate_fingerprint(s->certificate, fingerprint);
+        (void)roll_add(&s->tls->known, fingerprint); /* mostly it is there */
+        s->n_known = s->tls->known.n_words;
+}
+
 bool tls_session_check(struct tls_session *s)
 {
+        if (s->is_member && s->n_known != s->tls->known.n_words)
+                remember(s); /* or the renewals of other members would push it out */
         if (s->certificate && s->generation != s->tls->generation)
                 (void)verify(s, s->certificate,
                              SSL_get_peer_cert_chain(s->ssl)); /* sets the problem */
@@ -147,15 +160,15 @@ bool tls_session_check(struct tls_session *s)
 
 bool tls_session_check_member(struct tls_session *s, const char *name)
 {
-        char why[TLS_PROBLEM_SIZE], fingerprint[DIGEST_TEXT_SIZE];
+        char why[TLS_PROBLEM_SIZE];
 
         if (!is_of_member(s, name)) {
                 (void)problem_set(why, 0, "its certificate is not that of member %s", name);
                 (void)refuse(s, TLS_REFUSED_WRONG, why);
                 return false;
         }
-        certificate_fingerprint(s->certificate, fingerprint);
-        (void)roll_add(&s->tls->known, fingerprint); /* mostly it is there */
+        s->is_member = true;
+        remember(s);
         return true;
 }
 

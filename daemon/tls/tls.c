@@ -18,6 +18,7 @@
 enum {
         TELLING_BURST = 10,
         DATE_SIZE = 32,
+        KNOWN_LIMIT = 16384, /* certificates, of 65 bytes each */
 };
 
 struct tls *tls_new(const struct conf *conf)
@@ -26,8 +27,8 @@ struct tls *tls_new(const struct conf *conf)
         struct tls *t = must_alloc(1, sizeof(*t));
 
         t->conf = conf;
-        roll_init(&t->revoked, dir.s, "revoked");
-        roll_init(&t->known, dir.s, "known");
+        roll_init(&t->revoked, dir.s, "revoked", SIZE_MAX);
+        roll_init(&t->known, dir.s, "known", KNOWN_LIMIT);
         tls_refresh(t);
         return t;
 }
@@ -182,7 +183,7 @@ int tls_examine(const struct conf *conf, char ret[static TLS_PROBLEM_SIZE])
         struct tls_dates dates;
         int r;
 
-        roll_init(&revoked, conf_tls_path(conf, CONF_TLS_DIR).s, "revoked");
+        roll_init(&revoked, conf_tls_path(conf, CONF_TLS_DIR).s, "revoked", SIZE_MAX);
         r = context_load(&(struct tls){ .conf = conf }, &context, &dates, ret);
         if (r < 0)
                 return r;
