@@ -212,6 +212,7 @@ int call_run(struct cloud *c, struct call *call)
 
         call->json = cloud_keep(c, call->json);
         call->text = call->code = "";
+        c->n_calls += !call->is_metadata;
         if (!call->is_metadata && !c->plain_url && call_is_plain(call->url))
                 c->plain_url = origin_of(c, call->url);
         if (!t.easy || !set_request(&t) || !set_connection(&t) || !set_callbacks(&t) ||

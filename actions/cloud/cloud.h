@@ -66,6 +66,7 @@ struct cloud {
         struct instant round_ends_at;
         bool has_written;
         bool is_proving;
+        unsigned n_calls; /* of the API, since the proof began */
         const char *untested; /* what the proof had to leave out, and why; or NULL */
         const char *plain_url; /* where secrets went without TLS, or NULL */
         json_t *kept;

@@ -140,6 +140,7 @@ static int execute(struct cloud *c, const char *verb, bool writes)
 
         if (r < 0)
                 return r;
+        c->n_calls++;
         r = process_start(c->base, &options, &process);
         if (r < 0)
                 return cloud_say(c, -EAGAIN, "%s: cannot start a process: %s", verb, strerror(-r));
@@ -184,10 +185,14 @@ static int release(struct cloud *c)
         return execute(c, "release", true);
 }
 
+/* A script that does not know the argument may fail, succeed, or even take it for "claim". */
 static int prove(struct cloud *c)
 {
-        int r = execute(c, "preflight", false);
+        int r;
 
+        if (c->is_proving && !json_is_true(at(c->seen, "preflight")))
+                return -EOPNOTSUPP;
+        r = execute(c, "preflight", false);
         return r < 0 ? r
                      : cloud_say(c, 0, "%s",
                                  either(text_at(c->seen, "reason"),

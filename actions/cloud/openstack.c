@@ -80,7 +80,7 @@ static int fetch_token(struct cloud *c)
         if (!c->settings.endpoint[0] && call_is_plain(url) && !call_is_plain(call.url))
                 return cloud_say(
                         c, -EACCES,
-                        "the catalog names neutron without TLS; to send the token in plaintext, set endpoint = \"%s\"",
+                        "neutron lacks TLS; to send the token in plaintext, set endpoint = \"%s\" and restart failoverd",
                         url);
         cloud_learn(c, "neutron", with_version(c, url, "v2.0"));
         return token_take(c, call.subject_token,

@@ -15,6 +15,11 @@ enum {
                 10, /* so long a failure is remembered: the service does not go to and fro */
         REFUSALS_MAX = 2, /* one may come of a revoked token, and the next round gets a new one */
         VALID_INTERVALS = 3, /* of a look or a proof, while later ones get no answer */
+        /*
+         * Clouds limit requests: Hetzner to 3600 an hour for a whole project. With this many
+         * intervals for each call of a proof, an agent at rest makes 4 calls in 3 intervals at most.
+         */
+        INTERVALS_PER_PROOF_CALL = 4,
 };
 
 static usec_t shorter(usec_t a, usec_t b)
@@ -65,14 +70,22 @@ void pace_change(struct pace *p, uint64_t epoch, struct instant now)
         p->is_missing = true;
 }
 
+/* Short soon after a change: that is when a late call of the former master takes effect. */
+static usec_t pause_when_calm(struct pace *p)
+{
+        usec_t pause = draw(p, ++p->n_calm, p->interval);
+
+        /* At rest, the last tenth of the interval is jitter enough. */
+        return pause < p->interval / 2 ? pause : p->interval - (p->interval - pause) / 5;
+}
+
 static usec_t pause_after(struct pace *p, const struct outcome *o)
 {
         bool is_urgent = p->epoch != 0 && p->is_missing;
 
         switch (o->error) {
         case 0:
-                /* Soon after a change: that is when a late call of the former master takes effect. */
-                return draw(p, ++p->n_calm, p->interval);
+                return pause_when_calm(p);
         case -EACCES:
                 /* A master without its address may have nobody to hand over to. */
                 if (!is_urgent && p->n_refusals >= REFUSALS_MAX)
@@ -125,13 +138,19 @@ bool pace_wants_proof(const struct pace *p, const struct outcome *o)
 
 bool pace_note_proof(struct pace *p, const struct outcome *o)
 {
-        p->proof_next = instant_after(o->now, p->interval / 2);
+        usec_t period = p->interval * (o->n_calls > 0 ? o->n_calls * INTERVALS_PER_PROOF_CALL : 1);
+
+        p->proof_next = instant_after(o->now, period);
         switch (o->error) {
+        case -EOPNOTSUPP:
+                p->n_proof_refusals = p->n_proof_failures = 0;
+                p->proved_until = INSTANT_NEVER;
+                break;
         case 0:
                 if (p->n_proof_refusals >= REFUSALS_MAX) /* the cause was known, and is gone */
                         p->stuck_until = INSTANT_NEVER;
-                p->n_proof_refusals = 0;
-                p->proved_until = instant_after(o->now, VALID_INTERVALS * p->interval);
+                p->n_proof_refusals = p->n_proof_failures = 0;
+                p->proved_until = instant_after(o->now, VALID_INTERVALS * period);
                 break;
         case -EACCES:
                 if (++p->n_proof_refusals >= REFUSALS_MAX) {
@@ -145,7 +164,8 @@ bool pace_note_proof(struct pace *p, const struct outcome *o)
                 p->next = instant_after(p->next, shorter(o->retry_after, p->budget));
                 break;
         default:
-                p->proof_next = o->now;
+                if (p->n_proof_failures++ == 0)
+                        p->proof_next = o->now;
         }
         return !instant_reached(p->proved_until, o->now);
 }

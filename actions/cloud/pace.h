@@ -17,6 +17,7 @@ struct outcome {
         int error; /* 0, or as in cloud.h */
         bool has_written;
         usec_t retry_after; /* what the cloud asks for */
+        unsigned n_calls; /* that a proof has made */
 };
 
 struct pace {
@@ -38,6 +39,7 @@ struct pace {
         struct instant proof_next;
         struct instant proved_until; /* the last proof outweighs failed ones until then */
         unsigned n_proof_refusals; /* since the last one that passed */
+        unsigned n_proof_failures; /* neither refused nor throttled, since then */
 };
 
 /* The lease has come, or with @epoch 0 gone. */

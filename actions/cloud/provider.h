@@ -28,6 +28,7 @@ struct provider {
         /*
          * After a look: tests the rights that these two need, and that the address can come here.
          * Says how, also with 0. It runs on every node all the time, so it must change nothing.
+         * -EOPNOTSUPP: there is no such test.
          */
         int (*prove)(struct cloud *c);
         /* The lease is gone: ends what is held on this machine. Or NULL. */

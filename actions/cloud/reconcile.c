@@ -20,7 +20,7 @@ struct reconciler {
         enum whereabouts whereabouts;
         char reason[WHY_SIZE];
         bool is_proved;
-        char obstacle[WHY_SIZE]; /* why it is not; empty before the first proof */
+        char obstacle[WHY_SIZE]; /* why it is not; empty if there was no proof */
 };
 
 static void tell(struct reconciler *x, json_t *message)
@@ -98,13 +98,15 @@ static void prove(struct reconciler *x)
         struct outcome o = { 0 };
 
         c->is_proving = true;
+        c->n_calls = 0;
         o.error = c->provider->prove(c);
         if (o.error == -ECANCELED)
                 return;
         o.now = clock_now();
         o.retry_after = c->retry_after;
+        o.n_calls = c->n_calls;
         x->is_proved = pace_note_proof(&c->pace, &o);
-        if (x->is_proved)
+        if (x->is_proved || o.error == -EOPNOTSUPP)
                 x->obstacle[0] = '\0';
         else if (o.error == -EACCES || !x->obstacle[0]) /* a refusal says more than bad luck */
                 memcpy(x->obstacle, c->why, sizeof(x->obstacle));

@@ -67,6 +67,10 @@ static void judge_elastic_ip(const struct subject *s, const json_t *elastic)
                 problem = problem_add(&at, PROBLEM_ELASTIC_IP,
                                       "%s could not get the elastic IP when it was master",
                                       s->node);
+        else if (!is_true(elastic, "proved"))
+                problem_add(s, PROBLEM_EVIDENCE_UNPROVED,
+                            "it is not proved that %s can move the elastic IP of service %s",
+                            s->node, s->service);
         if (problem)
                 problem_advise(problem, "run \"failoverctl preflight %s\" there", s->service);
 }

@@ -24,9 +24,9 @@ case $2 in
 status)
         ask GET ""
         if [ "$answer" = "$FAILOVERD_NODE" ]; then
-                echo '{"state": "held"}'
+                echo '{"state": "held", "preflight": true}'
         else
-                echo '{"state": "not held"}'
+                echo '{"state": "not held", "preflight": true}'
         fi
         ;;
 claim) ask PUT "/$FAILOVERD_NODE" ;;

@@ -73,13 +73,33 @@ def test_throttling_refusal_and_silence_are_told_apart(b, cloud):
 
 @providers()
 def test_a_standby_notices_that_a_right_goes_and_comes_back(b, cloud):
-    agent = b.agent()
+    agent = b.agent(interval=0.1)
     agent.expect("not held", proved=True)
     b.fail("refusal", lambda request: cloud.is_write(request) or "ermissions" in request.path)
     agent.expect_obstacle("refused")
     b.fail("")
     agent.expect("not held", proved=True, obstacle="")
     equal(cloud.moves, [])
+
+
+@providers("hetzner", "command")
+def test_the_rights_are_tested_every_four_intervals_at_most(b, cloud):
+    b.agent(interval=0.1)
+    wait_for("three tests", lambda: sum(map(cloud.is_write, cloud.requests)) >= 3, PATIENCE)
+    tests = [request.arrived for request in cloud.requests if cloud.is_write(request)]
+    check(tests[2] - tests[1] > 0.35, "tests at %s" % tests)
+
+
+@providers("command")
+@pytest.mark.parametrize("otherwise", ["exit 77", "exit 0", 'exec "$0" "$1" claim'])
+def test_an_executable_that_announces_no_test_is_unproved_and_works(b, cloud, otherwise):
+    script = 'case $2 in status | claim) "$0" "$@" | sed "s/, .preflight.: true//" ;; *) %s ;; esac' % otherwise
+    agent = b.agent(interval=0.1, command=["/bin/sh", "-c", script, cloud.EXAMPLE, cloud.urls[0]])
+    agent.expect("not held")
+    b.let_look(agent)
+    equal(cloud.writes(), [], "changes without a lease")
+    agent.take(1)
+    equal({(status["proved"], status["obstacle"]) for status in agent.statuses[1:]}, {(False, "")})
 
 
 @providers()
@@ -148,7 +168,7 @@ def test_an_alias_is_not_detached_for_a_node_in_another_subnet(b, cloud):
 
 @providers("gcp-route")
 def test_another_route_to_the_address_is_found(b, cloud):
-    agent = b.agent()
+    agent = b.agent(interval=0.1)
     agent.take(1)
     cloud.add("spare", 2, 2000)
     has(b.preflight(), "ok: ")

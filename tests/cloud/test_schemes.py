@@ -98,6 +98,10 @@ class Keystone(Counterpart):
         catalog = [{"type": "network", "endpoints": [{"interface": "public", "url": self.neutron}]}]
         return 201, {"token": {"catalog": catalog}}, {"X-Subject-Token": self.secret}
 
+    @route("GET", "/login/neutron/v2.0/floatingips")
+    def floating_ips(self, request):
+        return 200, {"floatingips": []}
+
 
 @pytest.mark.parametrize("provider", ["hetzner"])
 @pytest.mark.parametrize("interface", ["public", "publicURL"])
@@ -108,8 +112,20 @@ def test_a_catalog_cannot_send_the_token_in_the_clear(b, cloud, interface):
         environment = {"OS_AUTH_URL": without_scheme(keystone.urls[0]) + "/login", "OS_INTERFACE": interface}
         finding = b.preflight(provider="openstack", endpoint="", environment=environment,
                               ca_file=serve_tls(b, keystone))
-    check("the catalog names neutron without TLS" in finding, finding)
+    check("neutron lacks TLS" in finding, finding)
     equal(cloud.requests, [])
+
+
+@pytest.mark.parametrize("provider", ["hetzner"])
+def test_a_standby_reports_a_plain_neutron_at_once_with_a_remedy_that_works(b, cloud):
+    os.remove(cloud.file)
+    with Keystone(b.folder) as keystone, Keystone(b.folder) as neutron:
+        url = keystone.neutron = neutron.urls[0] + "/login/neutron"
+        options = {"provider": "openstack", "instance": "port", "ca_file": serve_tls(b, keystone),
+                   "environment": {"OS_AUTH_URL": without_scheme(keystone.urls[0]) + "/login"}}
+        b.agent(endpoint="", interval=3600, **options).expect("unknown", 'set endpoint = "%s" and restart' % url)
+        equal(neutron.requests, [])
+        b.agent(endpoint=url, interval=3600, **options).expect("unknown", "the project has no such floating IP")
 
 
 @pytest.mark.parametrize("provider", ["azure-ip"])

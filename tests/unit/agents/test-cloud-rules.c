@@ -193,9 +193,9 @@ static void a_proof_ends_with_two_refusals_or_with_age(void **state)
         (void)state;
         assert_false(prove(&p, -EAGAIN, 1));
         assert_true(prove(&p, 0, 2));
-        assert_false(pace_wants_proof(&p, &(struct outcome){ .now = AT(11) }));
-        assert_true(pace_wants_proof(&p, &(struct outcome){ .now = AT(12) }));
-        assert_false(pace_wants_proof(&p, &(struct outcome){ .now = AT(12), .error = -EAGAIN }));
+        assert_false(pace_wants_proof(&p, &(struct outcome){ .now = AT(21) }));
+        assert_true(pace_wants_proof(&p, &(struct outcome){ .now = AT(22) }));
+        assert_false(pace_wants_proof(&p, &(struct outcome){ .now = AT(22), .error = -EAGAIN }));
         assert_true(prove(&p, -EBUSY, 61));
         assert_false(prove(&p, -EBUSY, 62));
         assert_true(prove(&p, 0, 70));
@@ -203,6 +203,31 @@ static void a_proof_ends_with_two_refusals_or_with_age(void **state)
         assert_true(prove(&p, -EACCES, 80));
         assert_in_range(p.next.usec, SEC(80), SEC(81));
         assert_false(prove(&p, -EACCES, 81));
+}
+
+/* Hetzner allows 3600 an hour, which must do for 3 nodes with 5 addresses. */
+static void an_agent_at_rest_makes_240_calls_an_hour_whatever_its_proof(void **state)
+{
+        static const int errors[] = { 0, -EACCES, -EAGAIN, -EBUSY };
+        enum { HOURS = 10 };
+
+        (void)state;
+        for (unsigned i = 0; i < 4 * 8; i++) {
+                struct outcome proof = { .error = errors[i % 4], .n_calls = 1 + i / 4 };
+                struct pace p = master(i + 1);
+                unsigned n_calls = 0;
+
+                while (!instant_reached(AT(HOURS * 3600), p.next)) {
+                        proof.now = p.next;
+                        assert_in_range(note(&p, HELD, 0), 1, p.interval);
+                        n_calls++;
+                        if (!pace_wants_proof(&p, &(struct outcome){ .now = proof.now }))
+                                continue;
+                        assert_int_equal(pace_note_proof(&p, &proof), proof.error == 0);
+                        n_calls += proof.n_calls;
+                }
+                assert_in_range(n_calls / HOURS, 220, 240);
+        }
 }
 
 static void a_known_obstacle_ends_a_move_until_it_is_gone(void **state)
@@ -246,6 +271,7 @@ int main(void)
                 cmocka_unit_test(refused_reads_end_a_move_only_if_the_address_was_seen_elsewhere),
                 cmocka_unit_test(a_throttled_read_is_excused_for_a_while),
                 cmocka_unit_test(a_proof_ends_with_two_refusals_or_with_age),
+                cmocka_unit_test(an_agent_at_rest_makes_240_calls_an_hour_whatever_its_proof),
                 cmocka_unit_test(a_known_obstacle_ends_a_move_until_it_is_gone),
                 cmocka_unit_test(unknown_is_not_lost),
         };
