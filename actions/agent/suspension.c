@@ -96,18 +96,12 @@ static void tell_frozen(struct agent *a)
         agent_log(a, "warning", "the server is frozen: the hold was not renewed in time");
 }
 
-void suspension_look(struct agent *a)
+static void go_on_freezing(struct agent *a)
 {
         struct suspension *s = &a->suspension;
         struct instant now = clock_now();
 
-        if (!s->is_active)
-                return;
-        if (hold_covers(a, a->hold.epoch, 0)) {
-                thaw(a);
-        } else if (!may_suspend(a)) {
-                hold_close(a);
-        } else if (!instant_reached(s->freeze_at, now)) {
+        if (!instant_reached(s->freeze_at, now)) {
                 timer_arm(s->timer, s->freeze_at);
         } else if (freeze(a)) {
                 tell_frozen(a);
@@ -119,6 +113,18 @@ void suspension_look(struct agent *a)
         } else {
                 timer_arm(s->timer, instant_after(now, ROUND));
         }
+}
+
+void suspension_look(struct agent *a)
+{
+        if (!a->suspension.is_active)
+                return;
+        if (hold_covers(a, a->hold.epoch, 0))
+                thaw(a);
+        else if (may_suspend(a))
+                go_on_freezing(a);
+        else
+                hold_close(a);
 }
 
 bool suspension_begin(struct agent *a)

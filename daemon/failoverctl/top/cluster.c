@@ -7,7 +7,7 @@
 #include "daemon/problems/problems.h"
 #include "system/clock.h"
 
-#define DAY (24 * 3600 * USEC_PER_SEC)
+#define DAY (86400 * USEC_PER_SEC)
 
 static const enum ctl_color severity_colors[PROBLEM_SEVERITIES] = { CTL_PLAIN, CTL_YELLOW,
                                                                     CTL_RED };

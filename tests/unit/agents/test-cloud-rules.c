@@ -217,7 +217,7 @@ static void an_agent_at_rest_makes_240_calls_an_hour_whatever_its_proof(void **s
                 struct pace p = master(i + 1);
                 unsigned n_calls = 0;
 
-                while (!instant_reached(AT(HOURS * 3600), p.next)) {
+                while (!instant_reached(AT((usec_t)HOURS * 3600), p.next)) {
                         proof.now = p.next;
                         assert_in_range(note(&p, HELD, 0), 1, p.interval);
                         n_calls++;
