@@ -113,10 +113,12 @@ static void watch(struct failover *f, const struct failover_view *v, node_id nod
                    v->reports[node].database != FAILOVER_DATABASE_UNKNOWN) {
                 s->until = instant_earlier(s->until, instant_after(v->now, RECONNECT_GRACE));
         }
-        if (instant_reached(s->until, v->now))
-                s->keeps_up = false;
-        else
+        if (!instant_reached(s->until, v->now)) {
                 f->wake = instant_earlier(f->wake, s->until);
+        } else if (s->keeps_up) {
+                s->keeps_up = false;
+                s->goal = 0; /* likewise if it has stalled with its connection open */
+        }
 }
 
 void standbys_watch(struct failover *f, const struct failover_view *v)

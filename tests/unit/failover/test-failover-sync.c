@@ -294,6 +294,15 @@ static void a_returning_standby_is_not_waited_for_until_it_has_caught_up(void **
         report(&w, 9900, 9700);
         assert_int_equal(w.view.sync.order.standbys, TWO);
         assert_int_equal(w.view.sync.order.number, 1);
+
+        /* Now it stalls, and goes on reporting that it streams. */
+        for (unsigned i = 0; i < 8; i++) {
+                w.view.now = instant_after(w.view.now, config.ttl / 2);
+                report(&w, 9900, 9700);
+        }
+        assert_int_equal(w.view.sync.order.number, 0);
+        report(&w, 20000, 10000);
+        assert_int_equal(w.view.sync.order.number, 0);
         failover_free(w.f);
 }
 
