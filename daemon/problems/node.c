@@ -1,4 +1,5 @@
 /* Problems of one node of a service, by its last report. */
+#include <string.h>
 #include <sys/param.h>
 
 #include "daemon/problems/internal.h"
@@ -226,6 +227,18 @@ static bool judge_obstacle(const struct subject *s, const json_t *node)
         return true;
 }
 
+/* Returns whether @reason is only a note of the agent. A note explains no fault, and hides none. */
+static bool judge_note(const struct subject *s, const char *reason)
+{
+        static const char prefix[] = "note: ";
+
+        if (strncmp(reason, prefix, strlen(prefix)) != 0)
+                return false;
+        problem_add(s, PROBLEM_DATABASE_NOTE, "the database on %s: %s", s->node,
+                    reason + strlen(prefix));
+        return true;
+}
+
 void problems_of_node(const struct subject *s, const json_t *service, const json_t *node)
 {
         const char *reason = text_at(node, "reason");
@@ -250,7 +263,7 @@ void problems_of_node(const struct subject *s, const json_t *service, const json
                 return;
         }
         judge_standby(s, service, node);
-        if (judge_obstacle(s, node) || is_word(node, "divergence", reason))
+        if (judge_obstacle(s, node) || is_word(node, "divergence", reason) || judge_note(s, reason))
                 reason = ""; /* it has been said */
         if (!is_true(service, "database"))
                 judge_unmanaged(s, service, node, reason);

@@ -42,6 +42,7 @@ static const struct {
         [PROBLEM_DATABASE_DOWN]       = { "database_down",       BY_ROLE,  "if this lasts, read the journal and the database's log on that node" },
         [PROBLEM_DATABASE_UNHEALTHY]  = { "database_unhealthy",  BY_ROLE,  "unless the text names a remedy, read the database's log on that node" },
         [PROBLEM_DATABASE_WARNING]    = { "database_warning",    WARNING,  "correct this before the next failover" },
+        [PROBLEM_DATABASE_NOTE]       = { "database_note",       NOTICE,   "correct this when it is convenient" },
         [PROBLEM_DATABASE_OUTDATED]   = { "database_outdated",   WARNING,  "restart it with failoverctl on that node" },
         [PROBLEM_DATABASE_DISK]       = { "database_disk",       CRITICAL, "free some space, or repair the disk" },
         [PROBLEM_NOT_WRITABLE]        = { "not_writable",        CRITICAL, "if this lasts, read the journal on that node" },

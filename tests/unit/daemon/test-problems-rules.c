@@ -90,6 +90,8 @@ static const struct example {
         { "database_unhealthy@a!",   .master = "'healthy': false" },
         { "evidence_unproved@a? database_unhealthy@b", .service = "'database': false, 'observed': true", .master = NO_PROOFS, .standby = "'reason': 'x'" },
         { "database_warning@a",      .master = "'reason': 'x'" },
+        { "database_note@a?",        .master = "'reason': 'note: x'" },
+        { "database_note@a? evidence_missing@a", .master = PROOF("commit", "denied", 0) ", 'reason': 'note: x'" },
         { "database_outdated@a",     .master = "'outdated': true" },
         { "database_disk@a!",        .service = "'disk_here': {'state': 'hangs'}" },
         { "not_writable@a!",         .master = "'writable': false" },
