@@ -5,7 +5,7 @@ import signal
 
 from expect import wait_for
 from harness.selection import databases
-from mysql.servers import POLL, has_told, on_both
+from mysql.servers import POLL, has_told
 from mysql.steps import insert, missing, numbers_in, switch_over
 
 on_both_long = databases(long=["mariadb", "mysql"])
@@ -19,7 +19,7 @@ def set_password(w, password):
         file.write(password + "\n")
 
 
-@on_both
+@on_both_long
 def test_changed_password_reaches_the_running_standby(w):
     """One that is too long for a replica changes nothing."""
     one, a1, two, a2 = w.pair()

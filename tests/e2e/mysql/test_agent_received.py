@@ -6,7 +6,7 @@ import subprocess
 
 from expect import LIMIT, wait_for
 from harness.selection import databases
-from mysql.servers import POLL, has_told, on_both, on_mariadb
+from mysql.servers import POLL, has_told, on_both
 from mysql.steps import insert, kill, numbers_in, wait_reason
 
 ROWS = 5
@@ -214,7 +214,7 @@ def test_killed_standby_goes_on_behind_what_it_has_applied(w):
     crash_both_and_promote(w, 300, ROWS)  # more events than are listed at a time
 
 
-@on_mariadb
+@databases(long=["mariadb"])
 def test_killed_standby_with_a_parallel_applier_has_it_all(w):
     two = w.nodes[1]
     two.configure("slave_parallel_threads = 4\nslave_parallel_mode = conservative")
