@@ -9,6 +9,8 @@ from harness.selection import databases
 from mysql.servers import POLL, has_told, on_mariadb, on_mysql
 from mysql.steps import ask, evidence_of, fail_over, insert, missing, numbers_in, switch_over, wait_reason
 
+on_mariadb_long = databases(long=["mariadb"])
+
 
 def warnings(node):
     return " ".join(line["text"] for line in ask(node, "preflight") if line["verdict"] == "warn")
@@ -30,11 +32,13 @@ def test_clone_that_would_leave_tables_empty_is_refused(w):
     assert "test.old (MyISAM)" in a2.run("clone", 1, ok=False, primary=one.member())["error"]
 
 
-@on_mariadb
+@on_mariadb_long
 def test_crash_with_a_table_without_transactions_takes_a_clone(w):
     """A clean end does not."""
     one, a1, two, a2 = w.pair()
-    one.sql("CREATE TABLE test.old (n int) ENGINE = MyISAM; CREATE USER app; GRANT ALL ON *.* TO app")
+    one.sql("CREATE USER app; GRANT ALL ON *.* TO app")
+    wait_reason(a1, "note: read_only does not keep 'app'@'%' from", healthy=True)
+    one.sql("CREATE TABLE test.old (n int) ENGINE = MyISAM")
     found = warnings(one)
     assert "test.old (MyISAM)" in found and "does not keep 'app'@'%' from" in found, found
     a2.run("demote", 1, mode="fast")
@@ -99,7 +103,7 @@ def test_hundreds_of_uuids_are_counted_and_compared(w):
     assert has_told(a1, "1 transactions, 1 rows of `test`.`t`") and evidence_of(one) and numbers_in(one) == []
 
 
-@databases(long=["mariadb"])
+@on_mariadb_long
 def test_master_that_crashed_with_such_a_table_may_go_on(w):
     one, a1, _ = w.primary()
     one.sql("CREATE TABLE test.old (n int) ENGINE = Aria")

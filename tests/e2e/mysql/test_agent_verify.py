@@ -1,15 +1,20 @@
 """The command verify finds each difference between a standby and its master, and invents none."""
 
-from mysql.servers import on_both
+from concurrent.futures import ThreadPoolExecutor
+
+from expect import wait_for
+from harness.selection import databases
+from mysql.servers import POLL
 from mysql.steps import keep_writing, verify
 
+READERS = "SELECT count(*) FROM mysql.user WHERE user = 'failoverd_verify'"
 DIGITS = "(SELECT 0 n UNION SELECT 1 UNION SELECT 2 UNION SELECT 3 UNION SELECT 4)"
 # 15,625 rows, so that the first chunk ends among rows with the same first column.
 FILL = ("INSERT INTO test.`a ``b` SELECT concat('it''s ', a.n), unhex(concat('FF', b.n, c.n, d.n, 0)),"
         " 9007199254740993 + 5 * e.n + f.n, NULL FROM " + ", ".join(DIGITS + name for name in "abcdef"))
 
 
-@on_both
+@databases(long=["mariadb", "mysql"])
 def test_differences_are_found_while_clients_write(w):
     one, _, two, _ = w.pair()
     one.sql("CREATE TABLE test.`a ``b` (s varchar(9), b binary(3), n bigint, v text, PRIMARY KEY (s, b, n));" + FILL +
@@ -30,8 +35,28 @@ def test_differences_are_found_while_clients_write(w):
     assert verify(one) == [
         *("differs `test`.`%s` has different %s on db-2 than on db1" % found for found in differences),
         "warn 4 of 10 tables are the same on db-2 as on db1"]
-    assert one.sql("SELECT count(*) FROM mysql.user WHERE user = 'failoverd_verify'") == "0"
+    assert one.sql(READERS) == "0"
 
     assert verify(two, master=one) == ["run this on the master, db1"]
     two.sql("STOP REPLICA SQL_THREAD")
     assert verify(one) == ["warn db-2 was not compared: it is not replicating"]
+
+
+@databases(long=["mariadb"])
+def test_run_that_loses_its_master_writes_nothing_and_leaves_no_account(w):
+    """A switchover begins like this: it spares the agent's account, which MariaDB's read_only does not stop."""
+    one, a1, two, _ = w.pair()
+    lock = two.lock("LOCK TABLES test.t WRITE")
+    with ThreadPoolExecutor() as pool:
+        run = pool.submit(verify, one)
+        wait_for("the reader", lambda: two.sql("SELECT id FROM information_schema.processlist"
+                                               " WHERE user = 'failoverd_verify' AND state LIKE '%lock'"), poll=POLL)
+        one.sql("SET GLOBAL read_only = ON")
+        two.sql("KILL " + lock)
+        assert "is left for the master's agent" in run.result()[-1]
+    assert verify(one) == ["the server on db1 is read-only"]
+    assert one.sql(READERS) != "0"
+
+    a1.hold(2)
+    a1.run("promote", 2)
+    wait_for("the end of the account", lambda: two.sql(READERS) == "0", poll=POLL)

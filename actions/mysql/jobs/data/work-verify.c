@@ -10,9 +10,9 @@
 #include "actions/mysql/jobs/data/compare.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/jobs/replica.h"
+#include "actions/mysql/jobs/setup/accounts.h"
 #include "election/base/cleanup.h"
 
-#define READER "failoverd_verify"
 #define READ_RIGHTS "SELECT, LOCK TABLES ON *.*"
 
 /* The other engines keep no rows of their own. */
@@ -35,18 +35,7 @@ struct verify {
 
 /* --- An account that can read. The replication user cannot, unless an administrator has allowed it. */
 
-static int drop_reader(const struct verify *v)
-{
-        const struct settings *s = v->work->settings;
-        int r = 0;
-
-        for (size_t i = 0; r == 0 && i < s->n_members; i++)
-                r = sql_run(v->work, v->here, "DROP USER IF EXISTS " READER "@'%s'",
-                            s->members[i].address);
-        return r;
-}
-
-/* Only this process ever knows the password, so the account of a run that was cut off is useless. */
+/* If this run is cut off, the master's agent drops the account: see accounts_sweep(). */
 static int make_reader(struct verify *v)
 {
         struct work *w = v->work;
@@ -59,13 +48,15 @@ static int make_reader(struct verify *v)
         /* The beginning is for password policies. */
         snprintf(v->reader.password, sizeof(v->reader.password),
                  "AZaz09+-%016" PRIx64 "%016" PRIX64, random[0], random[1]);
-        r = drop_reader(v);
+        r = accounts_drop_reader(w, v->here);
+        if (r < 0)
+                return r;
         for (size_t i = 0; r == 0 && i < s->n_members; i++) {
                 r = sql_run(w, v->here,
-                            "CREATE USER IF NOT EXISTS " READER "@'%s' IDENTIFIED BY '%s'",
+                            "CREATE USER IF NOT EXISTS " ACCOUNTS_READER "@'%s' IDENTIFIED BY '%s'",
                             s->members[i].address, v->reader.password);
                 if (r == 0)
-                        r = sql_run(w, v->here, "GRANT " READ_RIGHTS " TO " READER "@'%s'",
+                        r = sql_run(w, v->here, "GRANT " READ_RIGHTS " TO " ACCOUNTS_READER "@'%s'",
                                     s->members[i].address);
         }
         if (r < 0)
@@ -74,7 +65,7 @@ static int make_reader(struct verify *v)
                         "cannot create an account to read with (%.100s): GRANT " READ_RIGHTS
                         " to the accounts of %s",
                         mysql_error(v->here), s->replication_user);
-        v->reader.user = READER;
+        v->reader.user = ACCOUNTS_READER;
         return 0;
 }
 
@@ -99,7 +90,8 @@ static int find_reader(struct verify *v)
                 return work_fail(w, "run this on the master, %s", w->order.primary.name);
         r = sql_connect_here(w, &here);
         if (r == 0)
-                r = sql_get(w, here, "SELECT get_lock('" READER "', 0)", answer, sizeof(answer));
+                r = sql_get(w, here, "SELECT get_lock('" ACCOUNTS_READER "', 2)", answer,
+                            sizeof(answer));
         if (r < 0)
                 return r;
         if (strcmp(answer, "1") != 0)
@@ -241,8 +233,10 @@ int work_verify(struct work *w)
                 return r;
         v.master = master;
         r = verify_members(&v);
-        if (v.here && v.reader.user && drop_reader(&v) < 0)
-                advice_find(VERDICT_WARNING, NULL, "cannot drop the account " READER ": %s",
+        if (v.here && v.reader.user && accounts_drop_reader(w, v.here) < 0)
+                advice_find(VERDICT_WARNING, NULL,
+                            "the account " ACCOUNTS_READER
+                            " is left for the master's agent to drop: %s",
                             w->error);
         sql_closep(&v.here);
         return r;

@@ -159,3 +159,34 @@ int accounts_make(struct work *w, MYSQL *m)
         }
         return r;
 }
+
+/* --- The account of "failoverctl verify" */
+
+#define READERS "FROM mysql.user WHERE user = '" ACCOUNTS_READER "'"
+
+int accounts_drop_reader(struct work *w, MYSQL *m)
+{
+        _cleanup_(freep) char *accounts = NULL;
+        bool is_read_only = true;
+        int r = sql_get_whole(w, m, &accounts,
+                              "SELECT group_concat(quote(user), '@', quote(host)) " READERS);
+
+        if (r == 0)
+                r = sql_is_read_only(w, m, &is_read_only);
+        if (r != 0)
+                return r;
+        if (is_read_only)
+                return work_fail(w, "the server on %s is read-only", w->settings->node);
+        return accounts[0] == '\0' ? 0 : sql_run(w, m, "DROP USER IF EXISTS %s", accounts);
+}
+
+/* The lock ends with the session @m. */
+int accounts_sweep(struct work *w, MYSQL *m)
+{
+        char is_left[8];
+        int r = sql_get(w, m,
+                        "SELECT if(count(*) > 0, get_lock('" ACCOUNTS_READER "', 0), 0) " READERS,
+                        is_left, sizeof(is_left));
+
+        return r < 0 || strcmp(is_left, "1") != 0 ? r : accounts_drop_reader(w, m);
+}

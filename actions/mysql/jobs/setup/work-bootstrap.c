@@ -38,12 +38,19 @@ static int look_for_global_lock(struct work *w, MYSQL *m)
                 waiting);
 }
 
+/* Accounts are only a note: what they write to a standby is found and saved, so no data are at risk. */
 static int look_for_hazards(struct work *w, MYSQL *m)
 {
-        char *text = w->found->hazard;
+        char *text = w->found->hazard, accounts[TEXT_SIZE];
+        int r;
 
         hazards_describe_tables(w, sql_dialect(m), text);
-        return text[0] != '\0' ? 0 : hazards_describe_accounts(w, m, text);
+        if (text[0] != '\0')
+                return 0;
+        r = hazards_describe_accounts(w, m, accounts);
+        if (accounts[0] != '\0')
+                snprintf(text, TEXT_SIZE, "note: %.*s", TEXT_SIZE - 7, accounts);
+        return r;
 }
 
 int work_keep_settled(struct work *w)
@@ -60,6 +67,8 @@ int work_keep_settled(struct work *w)
                 r = accounts_make(w, m);
         if (r == 0)
                 r = events_note(w, m);
+        if (r == 0)
+                r = accounts_sweep(w, m);
         return r < 0 ? r : look_for_hazards(w, m);
 }
 
