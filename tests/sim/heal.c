@@ -153,7 +153,7 @@ static void look(struct sim *s, struct occurrence *o)
                 return;
         }
         /* A last master that is gone for good may have had more data, and is waited for once. */
-        for (size_t i = 0; s->dead != 0 && i < s->plan.n_services; i++)
+        for (size_t i = 0; i < s->plan.n_services; i++)
                 if (s->now < s->heal_at + FAILOVER_RETURN_WAIT &&
                     successor_waits_for_last_master(s, i))
                         s->healed_at = s->now;

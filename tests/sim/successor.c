@@ -48,7 +48,10 @@ static void fail(struct sim *s, const struct occurrence *o, usec_t took)
         sim_fail(s, "no successor of %s: no candidate runs", sim_node_name(s, o->machine->id));
 }
 
-/* A candidate whose engine has started since it last saw the master at work leaves that the time to come back. */
+/*
+ * A candidate whose engine has started since it last saw the master at work gives it time to come
+ * back. Only a master that is gone for good excuses that wait.
+ */
 bool successor_waits_for_last_master(const struct sim *s, size_t service)
 {
         for (unsigned i = 1; i <= s->plan.n_candidates; i++) {
@@ -58,7 +61,8 @@ bool successor_waits_for_last_master(const struct sim *s, size_t service)
                 if (s->dead >> i & 1 || !engine_is_listening(s, m))
                         continue;
                 node_service_view(m->engine.node, service, machine_clock(s, m), &v);
-                if (strstr(v.reports[i].reason, "the last master, which has more data"))
+                if (s->dead >> v.holder & 1 &&
+                    strstr(v.reports[i].reason, "the last master, which has more data"))
                         return true;
         }
         return false;
