@@ -168,7 +168,7 @@ void check_freeze(struct sim *s, struct machine *m, size_t service)
             !is_up_to_date(s, m, service))
                 return;
         /* A master that has not heard of this member's downgrade renews out of its sight. */
-        if (m->is_earlier && master->renewed_directly)
+        if (master->downgrades_missed >> m->id & 1)
                 return;
         if (!instant_reached(instant_after(hold->demote_at, soft), machine_clock(s, master)))
                 sim_fail(s, "%s stops to receive from %s, which is master", sim_node_name(s, m->id),

@@ -310,7 +310,7 @@ static void carry_out_one(struct sim *s, struct machine *m, const struct node_ef
                 client_answered(s, m, e);
                 return;
         case NODE_HOLD:
-                m->renewed_directly = node_renews_directly(m->engine.node);
+                m->downgrades_missed = renewals_downgrades_missed(s, m);
                 hands_hold(s, m, e);
                 fault_aim(s, m, AIM_HELD);
                 return;

@@ -98,7 +98,8 @@ static void arrive(struct sim *s, struct occurrence *o)
         }
         if (from->engine.running)
                 introduce(s, m, from);
-        if (!m->engine.running || m->engine.life != o->life)
+        if (!m->engine.running || m->engine.life != o->life ||
+            renewals_is_stale_presence(m, from, o->data, o->n))
                 return;
         event.n = renewals_bytes_known(m, o->data, o->n);
         engine_feed(s, m, &event);

@@ -27,6 +27,31 @@ void renewals_choose_version(struct sim *s, struct machine *m)
                 STORY(s, m, "runs an earlier version");
 }
 
+static bool has_met(const struct machine *m, const struct machine *other)
+{
+        return m->engine.met[other->id] == other->engine.life;
+}
+
+bool renewals_is_stale_presence(const struct machine *m, const struct machine *from,
+                                const uint8_t *bytes, size_t n)
+{
+        return from->is_earlier && has_met(m, from) && n > MILESTONE_BYTES &&
+               bytes[0] == NODE_MESSAGE_MILESTONE &&
+               bytes[MILESTONE_BYTES] == NODE_EXTENSION_PRESENCE;
+}
+
+uint16_t renewals_downgrades_missed(const struct sim *s, const struct machine *m)
+{
+        uint16_t missed = 0;
+
+        if (!node_renews_directly(m->engine.node))
+                return 0;
+        for (unsigned i = 1; i <= s->plan.n_machines; i++)
+                if (s->machines[i].is_earlier && !has_met(m, &s->machines[i]))
+                        missed |= (uint16_t)(1u << i);
+        return missed;
+}
+
 size_t renewals_bytes_known(const struct machine *m, const uint8_t *bytes, size_t n)
 {
         struct reader r = reader_of(bytes, n);

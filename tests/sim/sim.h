@@ -299,7 +299,7 @@ struct machine {
         node_id node; /* the member that it is, or was; nobody: it has no log */
         struct members joined; /* whom it was told to join */
         bool wants_to_join;
-        bool renewed_directly; /* when it sent its last hold */
+        uint16_t downgrades_missed; /* bit by machine, when it sent its last hold */
         bool is_earlier; /* its version knows no direct renewals */
         struct members known; /* whom its engine would talk to, when it last said so */
         bool up;
@@ -757,6 +757,11 @@ void blips_start(struct sim *s);
 /* renewals.c: direct renewals. */
 void renewals_choose_version(struct sim *s, struct machine *m);
 /* How much of a message the version of @m would send or read. */
+/* Whether the message announces a process of @from whose connection to @m a later one has replaced. */
+bool renewals_is_stale_presence(const struct machine *m, const struct machine *from,
+                                const uint8_t *bytes, size_t n);
+/* The machines of an earlier version that @m takes for current, because they have not greeted it. */
+uint16_t renewals_downgrades_missed(const struct sim *s, const struct machine *m);
 size_t renewals_bytes_known(const struct machine *m, const uint8_t *bytes, size_t n);
 /* The first member has applied the expiry of a service's lease. */
 void renewals_check_expired(struct sim *s, const struct node_note *note);
