@@ -256,6 +256,8 @@ static void go_on_suspending(struct service *s)
                           "the lease was not renewed in time: suspending the service");
         if (s->grip != GRIP_SUSPENDED && set_grip(s, s->grip == GRIP_HELD ? GRIP_SUSPENDING : GRIP_SUSPENDED) < 0)
                 return;
+        if (s->grip == GRIP_SUSPENDED)
+                hold_file_write(s); /* before the gate holds back the answers to members */
         grip_check(s);
 }
 

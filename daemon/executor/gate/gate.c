@@ -279,6 +279,9 @@ static int save(const struct holding *h, json_t *file)
 {
         if (!h->service->gate.guards_server)
                 return 0;
+        if (h->service->grip == GRIP_SUSPENDED &&
+            json_object_set_new(file, "gate_stops_members", json_true()) < 0)
+                return -1;
         return json_object_set_new(file, "gate_listeners", gate_rules_listeners(h->service));
 }
 
@@ -290,6 +293,10 @@ static void load(struct holding *h, const json_t *file)
         take_hold(s);
         s->gate.guards_server = listeners != NULL;
         gate_rules_take_listeners(s, listeners);
+        /* S4: the members' sockets hold answers too, so they are reset with the others. */
+        s->gate.stops_members = message_is_true(file, "gate_stops_members");
+        if (s->gate.stops_members)
+                s->gate.closes_at = INSTANT_NEVER;
 }
 
 /* A closed gate proves no release, because some clients pass it. */
