@@ -196,21 +196,38 @@ static char *find_dbname(struct work *w, const char *dir)
         return dbname;
 }
 
+/*
+ * A WAL sender that is stuck on a vanished standby keeps its slot, and a checkpoint may wait for that. The timeout is
+ * set for this connection alone, because clients must outlast a suspension.
+ */
+static void put_primary_conninfo(struct work *w, struct buffer *b, const struct member *primary, const char *dbname)
+{
+        _cleanup_(freep) char *plain = work_conninfo(w, primary, dbname);
+        struct buffer whole = { 0 };
+
+        buffer_put_text(&whole, plain);
+        text_conninfo_put(&whole, "options", "-c tcp_user_timeout=10s");
+        buffer_put_u8(&whole, '\0');
+        text_setting_put(b, "primary_conninfo", (const char *)whole.bytes);
+        free(whole.bytes);
+}
+
 static void put_upstream(struct work *w, struct buffer *b, const char *dir, const struct member *primary)
 {
         _cleanup_(freep)
         char *dbname = find_dbname(w, dir);
         char slot[SLOT_NAME_SIZE] = "", path[PATH_SIZE];
-        char *conninfo;
 
         text_setting_put(b, "recovery_target_timeline", "latest");
         text_setting_put(b, "hot_standby", "on");
         /* With the default of 5 s one promotion in twenty waits that long. */
         text_setting_put(b, "wal_retrieve_retry_interval", "100ms");
-        conninfo = primary ? work_conninfo(w, primary, dbname) : NULL;
-        if (primary)
+        if (primary) {
+                put_primary_conninfo(w, b, primary, dbname);
                 text_slot_name(w->settings->node, slot);
-        text_setting_put(b, "primary_conninfo", conninfo ? conninfo : "");
+        } else {
+                text_setting_put(b, "primary_conninfo", "");
+        }
         text_setting_put(b, "primary_slot_name", slot);
         work_state_path(w, CONF_STANDBY, path);
         text_setting_put(b, "include_if_exists", path);
@@ -220,7 +237,6 @@ static void put_upstream(struct work *w, struct buffer *b, const char *dir, cons
         work_state_path(w, WORK_SYNC_CONF, path);
         if (file_exists(path))
                 text_setting_put(b, "include_if_exists", path);
-        free(conninfo);
 }
 
 /* Writes @text to @path if it says something else. */

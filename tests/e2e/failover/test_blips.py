@@ -66,8 +66,6 @@ def engine_stopped(_, node):
 
 def blip(lab, dice):
     primary, _ = fit_pair(lab)
-    if primary.user == "postgres":
-        primary.sql("ALTER ROLE app SET tcp_user_timeout = 0")  # or the server gives up after 10 s
     client = lab.write_by_address(unused_numbers(), PATIENT)
     wait_for("a write", client.last_ack)
     fault, length = dice.choice([network, disks]), 0.1 * 200 ** dice.random()

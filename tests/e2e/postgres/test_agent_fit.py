@@ -221,6 +221,14 @@ def conninfo(node):
         return [line for line in f if line.startswith("primary_conninfo")][0]
 
 
+def test_only_replication_has_a_tcp_timeout(w):
+    """A client must outlast a blip, but a standby that has vanished must not block its WAL sender."""
+    _, _, two, _ = w.pair()
+    streaming = two.sql("SHOW primary_conninfo") + " replication=true"
+    assert two.sql("SHOW tcp_user_timeout", database=streaming) == "10000"
+    assert two.sql("SHOW tcp_user_timeout", database=streaming + " options=''") == "0"
+
+
 def test_logical_slots_are_kept_on_the_standby(w):
     one, a1, two, a2 = w.pair()
     if VERSION < 17:

@@ -122,8 +122,8 @@ static int write_new_conf(struct work *w)
                              "max_wal_senders = %zu\nmax_replication_slots = %zu\n"
                              "password_encryption = 'scram-sha-256'\nwal_keep_size = " WAL_KEPT
                              "\nmax_slot_wal_keep_size = %lluMB\n%s\n"
-                             /* A member that vanished holds up a shutdown or checkpoint no longer than that. */
-                             "wal_sender_timeout = 10s\nwal_receiver_timeout = 10s\ntcp_user_timeout = 10s\n",
+                             /* A member that vanished holds up a shutdown no longer than that. */
+                             "wal_sender_timeout = 10s\nwal_receiver_timeout = 10s\n",
                  senders_wanted(w), senders_wanted(w), slots_may_keep(w), w->settings->own->facts->crash_sync);
         return write_shared_conf(w, text);
 }
