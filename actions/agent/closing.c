@@ -171,6 +171,12 @@ static void on_settled(struct agent *a, const struct work_result *result)
         agent_maybe_exit(a);
 }
 
+static int after_close(struct work *w)
+{
+        suspension_tidy_up(w);
+        return w->database->after_close(w);
+}
+
 void closing_gone(struct agent *a)
 {
         const struct work_order order = { .epoch = a->epoch.highest };
@@ -184,6 +190,6 @@ void closing_gone(struct agent *a)
         if (c->was_alive)
                 agent_log(a, "info", "the database is shut down, after %llu ms",
                           (unsigned long long)(took / USEC_PER_MSEC));
-        if (agent_work(a, a->database->after_close, &order, AFTER_TIMEOUT, on_settled, &c->worker) < 0)
+        if (agent_work(a, after_close, &order, AFTER_TIMEOUT, on_settled, &c->worker) < 0)
                 on_settled(a, &failed);
 }

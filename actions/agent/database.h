@@ -90,7 +90,8 @@ struct database {
 
         /* --- Suspending (suspension.h) */
 
-        void (*socket_path)(const struct agent *a, char *ret, size_t size);
+        /* The server's Unix socket; or NULL. */
+        void (*socket_path)(const struct settings *s, char *ret, size_t size);
 
         /* --- Jobs (work.h) */
 

@@ -351,6 +351,9 @@ static bool gives_way(const struct agent *a, const struct step *s)
 
         if (has_time(a->step))
                 return true;
+        /* The release counts as soon as the server is gone. may_begin() waits for the rest of the close. */
+        if (running == TYPE_DEMOTE && a->watch.state == WATCH_NONE && protocol[s->type].starts_server)
+                return true;
         if (s->type == TYPE_CLONE)
                 return !protocol[running].needs_hold && running != TYPE_DEMOTE && running != TYPE_BOOTSTRAP &&
                        running != TYPE_CLONE && !is_at_risk(a);
@@ -380,8 +383,8 @@ static const char *make_room(struct agent *a, const struct step *s)
         step_cancel(a, s->type == TYPE_DEMOTE      ? "the database must be shut down"
                        : s->epoch > a->step->epoch ? "a newer epoch has begun"
                        : s->type == TYPE_CLONE     ? "a clone was requested"
-                       : has_time(a->step)         ? "other work has priority"
-                                                   : "its master has failed");
+                       : s->type == TYPE_FREEZE && !has_time(a->step) ? "its master has failed"
+                                                   : "other work has priority");
         return NULL;
 }
 

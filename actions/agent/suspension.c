@@ -6,6 +6,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "actions/agent/agent.h"
 #include "system/proc.h"
@@ -52,18 +53,40 @@ static bool freeze(struct agent *a)
         return signal_all(a, SIGSTOP) && was_stopped;
 }
 
+struct socket_names {
+        char usual[PATH_SIZE + 32];
+        char hidden[PATH_SIZE + 32 + sizeof(HIDDEN_SUFFIX)];
+};
+
+static bool name_socket(const struct database *d, const struct settings *s,
+                        struct socket_names *ret)
+{
+        if (!d->socket_path)
+                return false;
+        d->socket_path(s, ret->usual, sizeof(ret->usual));
+        snprintf(ret->hidden, sizeof(ret->hidden), "%s" HIDDEN_SUFFIX, ret->usual);
+        return true;
+}
+
 /* A frozen server's Unix socket would let new clients wait. Under another name, they fail at once. */
 static void hide_socket(struct agent *a, bool hides)
 {
-        char path[PATH_SIZE + 32], hidden[sizeof(path) + sizeof(HIDDEN_SUFFIX)];
+        struct socket_names names;
 
-        if (a->suspension.hides_socket == hides)
+        if (a->suspension.hides_socket == hides || !name_socket(a->database, &a->settings, &names))
                 return;
-        a->database->socket_path(a, path, sizeof(path));
-        snprintf(hidden, sizeof(hidden), "%s" HIDDEN_SUFFIX, path);
-        a->suspension.hides_socket = hides && rename(path, hidden) == 0;
-        if (!hides && rename(hidden, path) < 0)
-                agent_log(a, "error", "cannot rename %s back: %s", hidden, strerror(errno));
+        a->suspension.hides_socket = hides && rename(names.usual, names.hidden) == 0;
+        if (!hides && rename(names.hidden, names.usual) < 0)
+                agent_log(a, "error", "cannot rename %s back: %s", names.hidden, strerror(errno));
+}
+
+void suspension_tidy_up(const struct work *w)
+{
+        struct socket_names names;
+
+        /* Even without a file, unlink() would wait for a frozen file system. */
+        if (name_socket(w->database, w->settings, &names) && access(names.hidden, F_OK) == 0)
+                (void)unlink(names.hidden); /* a leftover does no harm */
 }
 
 static void thaw(struct agent *a)
@@ -153,7 +176,7 @@ bool suspension_abort(struct agent *a)
         struct suspension *s = &a->suspension;
         bool has_stopped = s->has_stopped;
 
-        /* The socket stays hidden: a rename could delay the kill, and the next server makes its own. */
+        /* The socket stays hidden: a rename could delay the kill. suspension_tidy_up() removes it. */
         s->is_active = s->has_stopped = s->hides_socket = false;
         return has_stopped;
 }

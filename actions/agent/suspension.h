@@ -10,6 +10,7 @@
 #include "system/timer.h"
 
 struct agent;
+struct work;
 
 struct suspension {
         bool is_active;
@@ -32,6 +33,9 @@ void suspension_look(struct agent *a);
 
 /* The server is to be shut down. Returns whether it must be killed, because it may not run again. */
 bool suspension_abort(struct agent *a);
+
+/* In a job after a shutdown: removes the hidden socket of a server that was killed while frozen. */
+void suspension_tidy_up(const struct work *w);
 
 /* Whether a failed health check may be due to a suspension. */
 bool suspension_excuses(const struct agent *a);

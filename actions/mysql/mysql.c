@@ -159,9 +159,9 @@ static bool find_log(const char *data_dir, struct commit_log *ret)
         return snprintf(ret->dir, sizeof(ret->dir), "%s", data_dir) < (int)sizeof(ret->dir);
 }
 
-static void socket_path(const struct agent *a, char *ret, size_t size)
+static void socket_path(const struct settings *s, char *ret, size_t size)
 {
-        snprintf(ret, size, "%s", a->settings.own->socket);
+        snprintf(ret, size, "%s", s->own->socket);
 }
 
 const struct database mysql = {

@@ -129,9 +129,9 @@ static void look(struct agent *a)
         recovery_look(a);
 }
 
-static void socket_path(const struct agent *a, char *ret, size_t size)
+static void socket_path(const struct settings *s, char *ret, size_t size)
 {
-        snprintf(ret, size, "%s/.s.PGSQL.%u", a->settings.own->socket_dir, a->settings.port);
+        snprintf(ret, size, "%s/.s.PGSQL.%u", s->own->socket_dir, s->port);
 }
 
 const struct database postgres = {

@@ -1,6 +1,7 @@
 """A master that cannot renew its lease serves nobody, and continues if no other node has had the lease."""
 
 import contextlib
+import os
 import sys
 
 import pytest
@@ -63,9 +64,18 @@ def sessions(lab, primary, paths):
     return [session(lab, namespace, primary, where) for namespace, where in paths]
 
 
+def port_of(node):
+    return str(PORT if is_postgres(node) else marialab.PORT)
+
+
 def connect(namespace, node, where):
-    port = PORT if is_postgres(node) else marialab.PORT
-    return run("ip", "netns", "exec", namespace, sys.executable, "-ISc", CONNECT, where, str(port)).strip()
+    return run("ip", "netns", "exec", namespace, sys.executable, "-ISc", CONNECT, where, port_of(node)).strip()
+
+
+def sockets_to(node, peer):
+    """Those of @node's server that can still send, even after the server has been killed."""
+    return run(*node.inside("ss", "-Htn", "exclude", "time-wait", "exclude", "fin-wait-2", "exclude", "listening",
+                            "exclude", "closed", "sport", "=", ":" + port_of(node), "dst", peer.address))
 
 
 @contextlib.contextmanager
@@ -118,6 +128,7 @@ def test_master_that_is_replaced_acknowledges_nothing_on_any_path(lab):
     paths = direct_paths(lab, primary, standby)
     writers, by_vip = sessions(lab, primary, paths), session(lab, lab.client, primary, VIP)
     new, known, since = lab.write_to(standby, unused_numbers()), events(lab.witness, "suspended"), now()
+    journal = Journal(primary)
     with cut_off(lab, primary):
         assert connect(lab.client, primary, primary.address) == "ConnectionRefusedError"
         wait_for("a write on the new master", new.last_ack)
@@ -127,6 +138,25 @@ def test_master_that_is_replaced_acknowledges_nothing_on_any_path(lab):
     assert lab.wait_whole()[0] is standby
     assert max(w.last_ack() for w in writers) < new.acks()[0][1], "an answer came after the takeover"
     assert last_suspension(lab, known)["details"] == {"continued": False}
+    assert "another step is running" not in journal.text(), "the first rejoin was refused"
+    assert not os.path.exists(primary.socket + ".suspended")
+
+
+@databases("postgres", long=["mariadb", "mysql"])
+def test_successor_of_a_killed_executor_lets_no_late_answer_reach_a_member(lab):
+    primary, standby = fit_pair(lab)
+    writer = session(lab, standby.namespace, primary, primary.address)
+    new, since, journal = lab.write_to(standby, unused_numbers()), now(), Journal(primary)
+    with cut_off(lab, primary):
+        wait_for("a write on the new master", new.last_ack)
+        assert sockets_to(primary, standby)
+        kill_pids(primary.processes("executor"))
+        journal.wait("released: verified")
+        assert not sockets_to(primary, standby), "what these have queued would arrive when the network is back"
+    wait_for("the client to be told", lambda: writer.errors(since))
+    assert lab.wait_whole()[0] is standby
+    assert writer.last_ack() < new.acks()[0][1], "an answer came after the takeover"
+    assert not os.path.exists(primary.socket + ".suspended")
 
 
 @databases("postgres", long=["mariadb", "mysql"])
@@ -159,4 +189,5 @@ def test_suspension_that_cannot_go_on_ends_in_a_shutdown(lab, end):
         wait_for("the server to end", lambda: server not in primary.database_pids(), poll=0.1)
         wait_for("the virtual IP to go", lambda: not primary.has_address(), poll=0.1)
     lab.wait_whole()
+    assert not os.path.exists(primary.socket + ".suspended")
     configure(lab, TIMES)
