@@ -81,6 +81,7 @@ def sockets_to(node, peer):
 @contextlib.contextmanager
 def cut_off(lab, node):
     """From the other members, but not from the clients. Yields when its server is frozen."""
+    lab.outlast_lease(node, terms=0)  # a new master can be suspended from its first renewal on
     journal = Journal(node)
     cut(node, *(other for other in lab.nodes.values() if other is not node))
     try:
@@ -107,6 +108,7 @@ def assert_continued(lab, primary, server, writers, since):
 def test_blip_of_the_whole_network_moves_nothing(lab):
     primary, standby = fit_pair(lab)
     writers = sessions(lab, primary, [(lab.client, VIP), *direct_paths(lab, primary, standby)])
+    lab.outlast_lease(primary, terms=0)
     server, known, since, journal = primary.postmaster(), events(lab.witness, "suspended"), now(), Journal(primary)
     for node in lab.nodes.values():
         node.isolate()
