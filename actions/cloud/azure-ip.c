@@ -111,16 +111,16 @@ static int set_address(struct cloud *c, const json_t *nic, json_t *wanted)
         return r < 0 ? r : await_update(c, url, &call);
 }
 
-/* After a refusal, whose words stay. The detaching has changed the etag. */
+/* The detaching has changed the etag. */
 static int put_back(struct cloud *c, const json_t *owner)
 {
-        const char *why = cloud_text(c, "%s", c->why);
         struct call call = { .url = cloud_text(c, "%s" VERSION, text_at(owner, "id")) };
+        int r = call_api(c, &call);
 
-        /* If this fails, the next round finds it unassigned. */
-        if (call_api(c, &call) == 0 && at(call.answer, SUBNET))
-                (void)set_address(c, call.answer, configuration_of(c, owner));
-        return cloud_say(c, -EACCES, "%s", why);
+        if (r < 0)
+                return r;
+        return at(call.answer, SUBNET) ? set_address(c, call.answer, configuration_of(c, owner))
+                                       : provider_misses(c, "IP configuration");
 }
 
 static int claim(struct cloud *c)
@@ -133,7 +133,7 @@ static int claim(struct cloud *c)
         if (r < 0)
                 return r;
         r = set_address(c, c->seen, cloud_keep(c, new_configuration(c)));
-        return r == -EACCES && owner ? put_back(c, owner) : r;
+        return owner ? provider_undo(c, r, put_back, owner) : r;
 }
 
 static int release(struct cloud *c)

@@ -147,6 +147,11 @@ static int perform(struct transfer *t)
         }
         if (t->veto < 0)
                 return t->veto;
+        if (end->data.result == CURLE_SSL_CACERT_BADFILE)
+                return cloud_say(c, -EAGAIN, "cannot load the CAs; %s: %s",
+                                 c->settings.ca_file[0] ? "check ca_file"
+                                                        : "install ca-certificates",
+                                 t->error);
         if (end->data.result != CURLE_OK)
                 return cloud_say(c, -EAGAIN, "no answer: %s",
                                  either(t->error, curl_easy_strerror(end->data.result)));

@@ -67,6 +67,7 @@ void cloud_begin_round(struct cloud *c)
         c->epoch = mandate_epoch(&c->mandate, now);
         c->round_ends_at = instant_after(now, c->pace.budget);
         c->has_written = c->is_proving = false;
+        c->is_turned_down = c->has_put_back = false;
         c->untested = c->plain_url = NULL;
         c->seen = NULL;
         c->retry_after = 0;

@@ -65,6 +65,8 @@ struct cloud {
         uint64_t epoch; /* under which it began; 0: without the lease */
         struct instant round_ends_at;
         bool has_written;
+        bool is_turned_down; /* the cloud has reported a failure of its own, or throttles */
+        bool has_put_back; /* the address, where a failed move had taken it from */
         bool is_proving;
         unsigned n_calls; /* of the API, since the proof began */
         const char *untested; /* what the proof had to leave out, and why; or NULL */

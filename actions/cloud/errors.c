@@ -72,6 +72,7 @@ int errors_judge(struct cloud *c, struct call *call)
         if (call->status == 401 && !call->is_metadata)
                 token_forget(c);
         r = error_of(call);
+        c->is_turned_down = r == -EBUSY || call->status >= 500;
         verb = r == -EBUSY ? "throttled" : r == -EACCES ? "refused" : "failed";
         return cloud_say(c, r, "%s: HTTP %ld%s", verb, call->status, words);
 }

@@ -71,15 +71,16 @@ static int set_alias(struct cloud *c, const json_t *instance, bool is_wanted)
         return gcp_change(c, &call);
 }
 
-/* After a refusal, whose words stay. The detaching has changed the fingerprint. */
+/* The detaching has changed the fingerprint. */
 static int put_back(struct cloud *c, const json_t *owner)
 {
-        const char *why = cloud_text(c, "%s", c->why);
         struct call call = { .url = cloud_text(c, "/%s", gcp_name(text_at(owner, "selfLink"))) };
+        int r = call_api(c, &call);
 
-        if (call_api(c, &call) == 0 && at(call.answer, NIC "fingerprint"))
-                (void)set_alias(c, call.answer, true); /* or the next round finds it unassigned */
-        return cloud_say(c, -EACCES, "%s", why);
+        if (r < 0)
+                return r;
+        return at(call.answer, NIC "fingerprint") ? set_alias(c, call.answer, true)
+                                                  : provider_misses(c, "fingerprint");
 }
 
 static int check_owner(struct cloud *c, const json_t *owner)
@@ -104,8 +105,7 @@ static int claim(struct cloud *c)
                 r = set_alias(c, owner, false);
         if (r < 0)
                 return r;
-        r = set_alias(c, c->seen, true);
-        return r == -EACCES ? put_back(c, owner) : r;
+        return provider_undo(c, set_alias(c, c->seen, true), put_back, owner);
 }
 
 static int release(struct cloud *c)

@@ -13,6 +13,8 @@ enum {
         THROTTLED_DOUBLINGS = 2, /* the head start of pauses when the cloud throttles */
         STUCK_BUDGETS =
                 10, /* so long a failure is remembered: the service does not go to and fro */
+        TURNED_DOWN_MAX = 5, /* with their pauses, these outlast a hiccup of the cloud */
+        PUT_BACKS_MAX = 2, /* each interrupts the traffic to the address */
         REFUSALS_MAX = 2, /* one may come of a revoked token, and the next round gets a new one */
         VALID_INTERVALS = 3, /* of a look or a proof, while later ones get no answer */
         /*
@@ -46,6 +48,11 @@ static bool is_refused(const struct pace *p)
                (p->n_proof_refusals >= REFUSALS_MAX && p->n_failures >= REFUSALS_MAX);
 }
 
+static bool is_overdue(const struct pace *p, struct instant now)
+{
+        return instant_reached(instant_after(p->missing_since, p->budget), now);
+}
+
 bool pace_is_stuck(const struct pace *p, struct instant now)
 {
         if (p->epoch == 0)
@@ -53,8 +60,8 @@ bool pace_is_stuck(const struct pace *p, struct instant now)
         if (!p->is_missing)
                 return false;
         /* After a restart the address is usually in place, and a switchover would be for nothing. */
-        return (p->was_elsewhere && is_refused(p)) ||
-               instant_reached(instant_after(p->missing_since, p->budget), now);
+        return (p->was_elsewhere && is_refused(p)) || p->n_turned_down >= TURNED_DOWN_MAX ||
+               p->n_put_back >= PUT_BACKS_MAX || is_overdue(p, now);
 }
 
 void pace_change(struct pace *p, uint64_t epoch, struct instant now)
@@ -67,6 +74,7 @@ void pace_change(struct pace *p, uint64_t epoch, struct instant now)
         p->next = p->missing_since = now;
         p->seen_until = p->proof_next = INSTANT_NEVER;
         p->n_failures = p->n_refusals = p->n_calm = 0;
+        p->n_turned_down = p->n_put_back = 0;
         p->is_missing = true;
 }
 
@@ -96,8 +104,17 @@ static usec_t pause_after(struct pace *p, const struct outcome *o)
                        draw(p, THROTTLED_DOUBLINGS + p->n_failures++, p->interval);
         default:
                 return draw(p, p->n_failures++,
-                            is_urgent && !pace_is_stuck(p, o->now) ? RETRY_MAX : p->interval);
+                            is_urgent && !is_overdue(p, o->now) ? RETRY_MAX : p->interval);
         }
+}
+
+/* A master that has nobody to hand over to goes on trying, but seldom at another node's expense. */
+static usec_t pause_after_put_back(const struct pace *p, const struct outcome *o)
+{
+        if (!o->has_put_back || p->n_put_back < PUT_BACKS_MAX)
+                return 0;
+        return backoff_nth(p->n_put_back - PUT_BACKS_MAX, shorter(p->interval, p->budget),
+                           p->budget);
 }
 
 void pace_note(struct pace *p, const struct outcome *o)
@@ -113,7 +130,9 @@ void pace_note(struct pace *p, const struct outcome *o)
         if (o->has_written)
                 p->n_calm = 0;
         if (o->error == 0)
-                p->n_failures = 0;
+                p->n_failures = p->n_turned_down = p->n_put_back = 0;
+        p->n_turned_down += o->is_turned_down;
+        p->n_put_back += o->has_put_back;
         if (o->error == -EACCES)
                 p->n_refusals++;
         else if (o->error == 0 || !was_stuck)
@@ -122,7 +141,7 @@ void pace_note(struct pace *p, const struct outcome *o)
                 p->seen_until = instant_after(o->now, VALID_INTERVALS * p->interval);
                 p->was_elsewhere = o->whereabouts == NOT_HELD;
         }
-        p->next = instant_after(o->now, pause_after(p, o));
+        p->next = instant_after(o->now, pause_after(p, o) + pause_after_put_back(p, o));
 }
 
 bool pace_excuses(const struct pace *p, const struct outcome *o)

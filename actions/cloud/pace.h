@@ -15,6 +15,8 @@ struct outcome {
         struct instant now;
         enum whereabouts whereabouts;
         int error; /* 0, or as in cloud.h */
+        bool is_turned_down; /* a move has failed, and the cloud has said so: see cloud.h */
+        bool has_put_back;
         bool has_written;
         usec_t retry_after; /* what the cloud asks for */
         unsigned n_calls; /* that a proof has made */
@@ -30,6 +32,8 @@ struct pace {
         unsigned n_failures; /* rounds in a row, */
         unsigned n_calm; /* or those that found nothing to do */
         unsigned n_refusals; /* rounds in a row; once it is stuck, only a success ends the row */
+        unsigned n_turned_down; /* moves, since the last success, */
+        unsigned n_put_back; /* and those that detached the address for nothing */
         struct instant seen_until; /* the last look stands in for throttled ones until then */
         bool was_elsewhere; /* at the last look that had an answer, under whichever lease */
         bool is_missing; /* the master has not seen it here, or has seen it elsewhere, */

@@ -27,6 +27,19 @@ int provider_look_anew(struct cloud *c)
         return r < 0 ? r : c->provider->look(c);
 }
 
+int provider_undo(struct cloud *c, int r, int (*put_back)(struct cloud *, const json_t *),
+                  const json_t *owner)
+{
+        const char *why = cloud_text(c, "%s", c->why);
+        bool is_turned_down = c->is_turned_down;
+
+        if (r == 0 || (r != -EACCES && !is_turned_down))
+                return r;
+        c->has_put_back = put_back(c, owner) == 0; /* or the next round finds it unassigned */
+        c->is_turned_down = is_turned_down;
+        return cloud_say(c, r, "%s", why);
+}
+
 int provider_found_at(struct cloud *c, const char *owner)
 {
         if (!owner[0])
@@ -86,7 +99,8 @@ int provider_await(struct cloud *c, const struct operation *o, const json_t *ans
                 struct call call = { .url = o->url };
                 int r;
 
-                if (error[0] || (o->failed && is_at(answer, o->status, o->failed)))
+                c->is_turned_down = error[0] || (o->failed && is_at(answer, o->status, o->failed));
+                if (c->is_turned_down)
                         return cloud_say(c, -EAGAIN, "the operation has failed: %s",
                                          either(error, "no reason is given"));
                 if (is_at(answer, o->status, o->succeeded))
@@ -96,6 +110,8 @@ int provider_await(struct cloud *c, const struct operation *o, const json_t *ans
                 r = cloud_pause(c, attempt);
                 if (r == 0)
                         r = call_api(c, &call);
+                c->is_turned_down =
+                        false; /* the operation goes on, whatever became of the question */
                 if (r < 0)
                         return r;
                 answer = call.answer;

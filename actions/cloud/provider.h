@@ -20,7 +20,7 @@ struct provider {
         int (*look)(struct cloud *c);
         /*
          * After NOT_HELD: moves it here, from wherever an earlier attempt has stopped. It detaches
-         * the address first only if the cloud has no other way, and puts it back if it is refused then.
+         * the address first only if the cloud has no other way, and then ends with provider_undo().
          */
         int (*claim)(struct cloud *c);
         /* After HELD: detaches it. NULL if drop() does. */
@@ -43,6 +43,13 @@ const struct provider *provider_find(const char *name);
 
 /* Begins a round and looks. */
 int provider_look_anew(struct cloud *c);
+
+/*
+ * Returns @r, the result of attaching an address that was detached from @owner. After a definite
+ * failure it first calls @put_back. An attachment that may still succeed is left alone.
+ */
+int provider_undo(struct cloud *c, int r, int (*put_back)(struct cloud *, const json_t *),
+                  const json_t *owner);
 
 /* What look() returns when the address is at the instance @owner; "": at none. */
 int provider_found_at(struct cloud *c, const char *owner);

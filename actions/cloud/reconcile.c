@@ -19,6 +19,7 @@ struct reconciler {
         uint64_t release_id;
         enum whereabouts whereabouts;
         char reason[WHY_SIZE];
+        char failure[WHY_SIZE]; /* of the last round that failed under a lease */
         bool is_proved;
         char obstacle[WHY_SIZE]; /* why it is not; empty if there was no proof */
 };
@@ -75,13 +76,18 @@ static struct outcome outcome_of_look(int r)
 
 static struct outcome move_here(struct cloud *c)
 {
-        int r = c->provider->claim(c);
+        int r;
 
+        c->is_turned_down = false;
+        r = c->provider->claim(c);
         if (r < 0) {
-                bool may_have_moved = c->has_written && r != -EACCES && r != -EBUSY;
+                bool may_have_moved = c->has_written && !c->has_put_back && r != -EACCES &&
+                                      r != -EBUSY;
 
                 return (struct outcome){ .whereabouts = may_have_moved ? UNKNOWN : NOT_HELD,
-                                         .error = r };
+                                         .error = r,
+                                         .is_turned_down = c->is_turned_down,
+                                         .has_put_back = c->has_put_back };
         }
         r = read_back(c);
         if (r == NOT_HELD)
@@ -129,7 +135,14 @@ static void run_round(struct reconciler *x)
         pace_note(&c->pace, &o);
         if (o.error == -ECANCELED || pace_excuses(&c->pace, &o))
                 return;
-        reason = cloud_text(c, "%s", c->why);
+        if (c->epoch != 0 && o.error < 0)
+                memcpy(x->failure, c->why, sizeof(x->failure));
+        /* A former master goes on saying why it had to give up. */
+        if (c->epoch == 0 && o.whereabouts == NOT_HELD && x->failure[0] &&
+            pace_is_stuck(&c->pace, o.now))
+                reason = cloud_text(c, "%s; now %s", x->failure, c->why);
+        else
+                reason = cloud_text(c, "%s", c->why);
         if (pace_wants_proof(&c->pace, &o)) {
                 /* A switchover waits for the master's word. A standby's word needs the proof. */
                 if (c->epoch != 0)
@@ -145,6 +158,8 @@ static void change_epoch(struct reconciler *x, uint64_t epoch)
 
         if (epoch == 0 && c->provider->drop)
                 c->provider->drop(c);
+        if (epoch != 0)
+                x->failure[0] = '\0';
         pace_change(&c->pace, epoch, clock_now());
         if (epoch != 0 && x->whereabouts == HELD) /* others may have had it since we looked */
                 report(x, UNKNOWN, "not confirmed under this lease yet");

@@ -40,6 +40,20 @@ static void add_silence(const struct subject *s, const json_t *node)
                             s->service);
 }
 
+/* The node passes its test, so preflight would find nothing. */
+static void add_failed_move(const struct subject *s, const char *reason)
+{
+        json_t *problem = problem_add(s, PROBLEM_ELASTIC_IP,
+                                      "%s could not get the elastic IP when it was master%s%s",
+                                      s->node, colon_before(reason), reason);
+
+        if (problem)
+                problem_advise(problem,
+                               "this clears after ten times \"budget\"; to try again now, run "
+                               "\"failoverctl switchover %s --to %s\"",
+                               s->service, s->node);
+}
+
 static void judge_elastic_ip(const struct subject *s, const json_t *elastic)
 {
         const char *reason = text_at(elastic, "reason");
@@ -65,9 +79,7 @@ static void judge_elastic_ip(const struct subject *s, const json_t *elastic)
                                       "the elastic IP of service %s fails its test on %s: %s",
                                       s->service, s->node, text_at(elastic, "obstacle"));
         else if (!is_held && is_true(elastic, "stuck"))
-                problem = problem_add(&at, PROBLEM_ELASTIC_IP,
-                                      "%s could not get the elastic IP when it was master",
-                                      s->node);
+                add_failed_move(&at, reason);
         else if (!is_true(elastic, "proved"))
                 problem_add(s, PROBLEM_EVIDENCE_UNPROVED,
                             "it is not proved that %s can move the elastic IP of service %s",

@@ -114,6 +114,20 @@ def test_a_refused_move_leaves_the_address_where_it_was(b, cloud):
     check(cloud.detaches_first or all(request.node == 0 for request, *_ in cloud.moves), "it was detached")
 
 
+@providers("gcp-alias", "azure-ip", "digitalocean")
+def test_a_move_that_the_cloud_fails_is_undone_and_given_up_before_the_budget_ends(b, cloud):
+    first, second = b.agent(0, interval=3600), b.agent(1, interval=3600, budget=3600)
+    first.take(1)
+    first.release()
+    b.fail("outage", cloud.attaches)
+    second.hold(2, 600)
+    second.expect("not held" if cloud.detaches_first else "unknown", "HTTP 500", stuck=True)
+    check(cloud.is_at(0), "it is not with the first")
+    second.release()
+    second.expect("not held", "; now it is", stuck=True)
+    has(second.statuses[-1]["reason"], "HTTP 500")
+
+
 @providers("aws-private-ip", "aws-route", "gcp-alias", "azure-ip", "hetzner", "digitalocean")
 def test_a_node_that_the_address_cannot_reach_is_found(b, cloud, provider):
     cloud.banish(1)
@@ -320,6 +334,7 @@ def test_certificates_are_verified(b, cloud):
     cloud.tls.load_cert_chain(pem, pem + ".key")
     options = {"endpoint": cloud.urls[0].replace("http", "https") + "/v1", "instance": "4200000000"}
     has(b.preflight(**options), "missing: ", "certificate")
+    has(b.preflight(ca_file=pem + ".absent", **options), "missing: ", "cannot load the CAs; check ca_file")
     equal(cloud.requests, [])
     b.agent(ca_file=pem, **options).take(1)
 

@@ -109,6 +109,50 @@ static void the_second_refusal_ends_a_move(void **state)
         assert_false(pace_is_stuck(&p, p.next));
 }
 
+static usec_t turn_down(struct pace *p, int error, bool has_put_back)
+{
+        const struct outcome o = { .now = p->next,
+                                   .whereabouts = UNKNOWN,
+                                   .error = error,
+                                   .is_turned_down = error != -EACCES,
+                                   .has_put_back = has_put_back };
+
+        pace_note(p, &o);
+        return instant_until(p->next, o.now);
+}
+
+static void five_failures_of_the_cloud_end_a_move_but_not_the_retries(void **state)
+{
+        struct pace p = master(1);
+
+        (void)state;
+        for (unsigned i = 0; i < 5; i++) {
+                assert_false(pace_is_stuck(&p, p.next));
+                (void)turn_down(&p, i == 0 ? -EBUSY : -EAGAIN, false);
+        }
+        for (unsigned i = 0; i < 5; i++) {
+                assert_true(pace_is_stuck(&p, p.next));
+                assert_in_range(turn_down(&p, -EAGAIN, false), 1, SEC(5));
+        }
+        (void)note(&p, HELD, 0);
+        (void)turn_down(&p, -EAGAIN, false);
+        (void)note(&p, NOT_HELD, -EAGAIN);
+        assert_false(pace_is_stuck(&p, p.next));
+}
+
+static void an_address_is_seldom_detached_for_nothing(void **state)
+{
+        struct pace p = master(1);
+
+        (void)state;
+        assert_in_range(turn_down(&p, -EAGAIN, true), 1, SEC(1));
+        assert_false(pace_is_stuck(&p, p.next));
+        assert_in_range(turn_down(&p, -EAGAIN, true), SEC(20), SEC(21));
+        assert_true(pace_is_stuck(&p, AT(3)));
+        assert_in_range(turn_down(&p, -EACCES, true), SEC(40), SEC(42));
+        assert_in_range(turn_down(&p, -EACCES, true), SEC(60), SEC(62));
+}
+
 /* The hand-back itself may cancel the round that is under way. */
 static void a_refusal_is_remembered_whatever_ends_the_last_round(void **state)
 {
@@ -265,6 +309,8 @@ int main(void)
                 cmocka_unit_test(retries_are_jittered_and_end_with_the_budget),
                 cmocka_unit_test(the_margin_follows_the_lease),
                 cmocka_unit_test(the_second_refusal_ends_a_move),
+                cmocka_unit_test(five_failures_of_the_cloud_end_a_move_but_not_the_retries),
+                cmocka_unit_test(an_address_is_seldom_detached_for_nothing),
                 cmocka_unit_test(a_refusal_is_remembered_whatever_ends_the_last_round),
                 cmocka_unit_test(a_standby_that_is_refused_asks_seldom),
                 cmocka_unit_test(refused_reads_do_not_move_what_is_in_place),

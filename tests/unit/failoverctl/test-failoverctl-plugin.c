@@ -135,14 +135,14 @@ static void a_silent_cloud_is_a_warning_while_the_address_is_in_place(void **sta
 static void a_standby_that_could_not_get_the_address_is_named_for_that(void **state)
 {
         (void)state;
-        assert_report("address",
-                      json_pack("{s:s, s:[s], s:s, s:{s:b}, s:[{s:s, s:b, s:{s:s, s:b, s:s}}]}",
-                                "name", "s", "elastic_ips", "192.0.2.1", "holder", "a",
-                                "can_failover", "possible", 0, "nodes", "node", "b", "known", 1,
-                                "elastic_ip", "state", "not held", "stuck", 1, "reason",
-                                "it is at eni-1"),
-                      "FAILOVERD OK: s: b could not get the elastic IP when it was master "
-                      "[elastic_ip] | s_troubled=1;;\n");
+        assert_report(
+                "address",
+                json_pack("{s:s, s:[s], s:s, s:{s:b}, s:[{s:s, s:b, s:{s:s, s:b, s:s}}]}", "name",
+                          "s", "elastic_ips", "192.0.2.1", "holder", "a", "can_failover",
+                          "possible", 0, "nodes", "node", "b", "known", 1, "elastic_ip", "state",
+                          "not held", "stuck", 1, "reason", "throttled"),
+                "FAILOVERD OK: s: b could not get the elastic IP when it was master: throttled "
+                "[elastic_ip] | s_troubled=1;;\n");
 }
 
 static enum plugin_state state_of_own_disk(json_int_t left, bool has_given_range)
