@@ -70,6 +70,18 @@ bool identity_is_of_member(const struct conf *conf, X509 *own, X509 *c, const ch
                !names_another_member(conf, c, name);
 }
 
+bool identity_find_domain(const struct conf *conf, X509 *c, const char *name,
+                          char ret[static HOST_SIZE])
+{
+        struct tls_hosts domains;
+
+        certificate_domains(c, name, &domains);
+        if (domains.n == 0 || conf_tls_uses_cluster_ca(conf))
+                return false;
+        memcpy(ret, domains.list[0], HOST_SIZE);
+        return true;
+}
+
 void tls_member_hosts(const struct conf *conf, const char *name, struct tls_hosts *ret)
 {
         _cleanup_(certificates_freep) STACK_OF(X509) *chain = NULL;

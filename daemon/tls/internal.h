@@ -32,6 +32,10 @@ int context_load(const struct tls *t, SSL_CTX **ret, struct tls_dates *ret_dates
 /* Whether @c is the certificate of the member @name, for the member whose certificate is @own. */
 bool identity_is_of_member(const struct conf *conf, X509 *own, X509 *c, const char *name);
 
+/* The first domain in which @c names the member @name, if that could count; else returns false. */
+bool identity_find_domain(const struct conf *conf, X509 *c, const char *name,
+                          char ret[static HOST_SIZE]);
+
 /* trust.c */
 
 struct trust_question {

@@ -163,7 +163,15 @@ bool tls_session_check_member(struct tls_session *s, const char *name)
         char why[TLS_PROBLEM_SIZE];
 
         if (!is_of_member(s, name)) {
-                (void)problem_set(why, 0, "its certificate is not that of member %s", name);
+                char domain[HOST_SIZE];
+
+                if (identity_find_domain(s->tls->conf, s->certificate, name, domain))
+                        (void)problem_set(
+                                why, 0,
+                                "%s is not in \"domains\" here, so its certificate is not that of member %s",
+                                domain, name);
+                else
+                        (void)problem_set(why, 0, "its certificate is not that of member %s", name);
                 (void)refuse(s, TLS_REFUSED_WRONG, why);
                 return false;
         }

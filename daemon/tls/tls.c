@@ -181,6 +181,7 @@ int tls_examine(const struct conf *conf, char ret[static TLS_PROBLEM_SIZE])
         _cleanup_(SSL_CTX_freep) SSL_CTX *context = NULL;
         struct trust_question q = { .revoked = &revoked };
         struct tls_dates dates;
+        char domain[HOST_SIZE];
         int r;
 
         roll_init(&revoked, conf_tls_path(conf, CONF_TLS_DIR).s, "revoked", SIZE_MAX);
@@ -195,8 +196,17 @@ int tls_examine(const struct conf *conf, char ret[static TLS_PROBLEM_SIZE])
         if (r != X509_V_OK)
                 return problem_set(ret, -EINVAL, "%s: %s", conf_tls_path(conf, CONF_TLS_CERT).s,
                                    X509_verify_cert_error_string(r));
-        if (!tls_expiry_is_near(conf->node.name, &dates, ret))
-                ret[0] = '\0';
+        if (tls_expiry_is_near(conf->node.name, &dates, ret))
+                return 0;
+        /* Without "domains", each member goes by the domain of its own certificate. */
+        if (!identity_is_of_member(conf, NULL, q.certificate, conf->node.name) &&
+            identity_find_domain(conf, q.certificate, conf->node.name, domain))
+                return problem_set(
+                        ret, 1,
+                        "the files load, but only members with a certificate in %s will accept "
+                        "this one; list all domains in \"domains\" on every member",
+                        domain);
+        ret[0] = '\0';
         return 0;
 }
 

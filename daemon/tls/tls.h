@@ -37,7 +37,8 @@ void tls_refresh(struct tls *t);
 
 /*
  * Whether a member that starts now, as the user of this process, could use the files that @conf
- * names. Returns 0 and a warning or "", or a negative errno and why not. Changes nothing.
+ * names. Returns 0 and a warning or "", 1 and a condition that only the other members can
+ * verify, or a negative errno and why not. Changes nothing.
  */
 int tls_examine(const struct conf *conf, char ret[static TLS_PROBLEM_SIZE]);
 

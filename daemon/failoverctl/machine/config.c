@@ -1,4 +1,5 @@
 /* config: the files as the daemon reads them, also when no daemon runs. */
+#include <errno.h>
 #include <string.h>
 
 #include "daemon/executor/agent/agent-program.h"
@@ -57,6 +58,7 @@ static void print_machine(const struct ctl *c, const struct machine *m)
         }
 }
 
+/* @conf is NULL if the files do not load. @error is NULL if the check has passed. */
 static void print_result_json(const struct conf *conf, const struct conf_complaint *error, const struct machine *m)
 {
         json_t *warnings = json_array();
@@ -64,8 +66,8 @@ static void print_result_json(const struct conf *conf, const struct conf_complai
 
         for (size_t i = 0; conf && i < conf->n_warnings; i++)
                 (void)json_array_append_new(warnings, complaint_json(&conf->warnings[i]));
-        o = json_pack("{s:b, s:o, s:o, s:o}", "ok", conf != NULL, "error",
-                      conf ? json_null() : complaint_json(error), "warnings", warnings, "machine", machine_json(m));
+        o = json_pack("{s:b, s:o, s:o, s:o}", "ok", !error, "error",
+                      error ? complaint_json(error) : json_null(), "warnings", warnings, "machine", machine_json(m));
         ctl_print_json(o);
         json_decref(o);
 }
@@ -75,7 +77,7 @@ static void print_result(const struct ctl *c, const char *path, const struct con
 {
         for (size_t i = 0; conf && i < conf->n_warnings; i++)
                 print_complaint(c, &conf->warnings[i], "warning", CTL_YELLOW);
-        if (!conf)
+        if (error)
                 print_complaint(c, error, "error", CTL_RED);
         else
                 printf("%s is valid: node %s of cluster %s, %zu member%s, %zu service%s\n", path,
@@ -119,10 +121,16 @@ static enum ctl_exit check(struct ctl *c, const char *path, bool here)
                 machine.conf = conf;
                 machine_look(&machine);
         }
+        if (machine.is_tls_unusable) {
+                r = -EINVAL;
+                (void)snprintf(error.file, sizeof(error.file), "%s", path); /* may be cut */
+                (void)snprintf(error.text, sizeof(error.text),
+                               "the TLS files are unusable; correct them before failoverd starts or restarts");
+        }
         if (c->options.json) {
-                print_result_json(r < 0 ? NULL : conf, &error, &machine);
+                print_result_json(conf, r < 0 ? &error : NULL, &machine);
         } else {
-                print_result(c, path, r < 0 ? NULL : conf, &error);
+                print_result(c, path, conf, r < 0 ? &error : NULL);
                 print_machine(c, &machine);
         }
         machine_done(&machine);

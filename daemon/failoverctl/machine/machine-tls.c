@@ -44,6 +44,15 @@ static struct examination examine(const struct conf *conf)
         return found;
 }
 
+/* At its start, failoverd gives this directory and all in it to the engine's user. */
+static bool is_in_tls_dir(const struct conf *conf, const char *path)
+{
+        const struct conf_path dir = conf_tls_path(conf, CONF_TLS_DIR);
+        size_t n = strlen(dir.s);
+
+        return strncmp(path, dir.s, n) == 0 && path[n] == '/';
+}
+
 /* Names the file or directory that is closed to the engine. Returns false if there is none. */
 static bool find_closed(struct machine *m)
 {
@@ -61,6 +70,8 @@ static bool find_closed(struct machine *m)
                 machine_find(m, MACHINE_WRONG,
                              "TLS: user %s cannot read %s; check the owner and mode of %s",
                              conf->node.user, paths[i], closed);
+                if (is_in_tls_dir(conf, paths[i]))
+                        m->is_tls_unusable = false;
                 return true;
         }
         return false;
@@ -71,6 +82,8 @@ static void look_at_contents(struct machine *m)
         const struct examination e = examine(m->conf);
         const char *user = m->conf->node.user;
 
+        /* Only root can take on the engine's groups, so only root gets a certain answer. */
+        m->is_tls_unusable = e.is_done && e.result < 0 && geteuid() == 0;
         if ((!e.is_done || e.result == -EACCES) && find_closed(m))
                 return;
         if (!e.is_done)
@@ -78,7 +91,7 @@ static void look_at_contents(struct machine *m)
                              "TLS: cannot load the files as user %s; run this command as root",
                              user);
         else if (e.text[0])
-                machine_find(m, MACHINE_WRONG, "TLS: %s", e.text);
+                machine_find(m, e.result > 0 ? MACHINE_UNKNOWN : MACHINE_WRONG, "TLS: %s", e.text);
         else
                 machine_find(m, MACHINE_GOOD, "TLS: user %s can load the certificate and its key",
                              user);

@@ -23,6 +23,7 @@ struct machine {
         struct machine_finding *list;
         size_t n;
         size_t n_max;
+        bool is_tls_unusable; /* a failoverd that starts now would be cut off */
 };
 
 void machine_done(struct machine *m);

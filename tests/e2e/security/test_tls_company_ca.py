@@ -5,11 +5,12 @@ import json
 import os
 import shutil
 import ssl
+import subprocess
 import time
 
 import pytest
 
-from expect import check, equal, wait_for
+from expect import LIMIT, check, equal, wait_for
 from security.connections import fails, greet, metric
 from tlslab import DAY, SERVICE, Authority, read, replace, request
 
@@ -41,10 +42,13 @@ def tls_status_at(member):
     return json.loads(said[said.index("{"):said.rindex("}") + 1]) if '"handshakes"' in said else {}
 
 
-def findings(member):
-    """What "config check" finds wrong with TLS."""
-    found = json.loads(member.ctl("-o", "json", "config", "check"))["machine"]
-    return "\n".join(f["text"] for f in found if f["text"].startswith("TLS") and f["verdict"] != "good")
+def findings(member, status):
+    """What "config check" finds wrong with TLS. It must exit with @status."""
+    done = subprocess.run(["ip", "netns", "exec", member.name, member.lab.build + "/failoverctl", "-c", member.conf,
+                           "-o", "json", "config", "check"], capture_output=True, text=True, timeout=LIMIT)
+    said = json.loads(done.stdout)
+    equal((done.returncode, said["ok"], said["error"] is None), (status, not status, not status), done.stdout)
+    return "\n".join(f["text"] for f in said["machine"] if f["text"].startswith("TLS") and f["verdict"] != "good")
 
 
 def test_certificates_change_without_a_restart(lab):
@@ -79,12 +83,28 @@ def test_a_member_is_known_by_its_full_host_name_or_its_address(lab):
         for name, address in ("n3.test.example.com", None), ("n2.example.net", n3.address), ("host", n2.address):
             with n1.refusing("wrong", 'not that of member n3 ("%s"' % name):
                 check(not greet(lab, own.issue(name, address))[0], "a greeting is read from " + name)
+        n1.wait_said('test.example.com is not in "domains" here')
+        check("only members" not in findings(n2, 0), "config check doubts a domain that is listed")
+        n1.install(own.issue("n1.example.com", None))
+        check("only members with a certificate in example.com" in findings(n1, 0), "config check trusts the domain")
+        lab.wait_certificates()
 
     # Where its own member is away, failoverctl asks the others.
     for dead, alive in (n1, n2), (n2, n3):
         dead.kill()
         wait_for("an answer from " + alive.name, lambda a=alive: any(
             m["name"] == a.name and m["connection"] == "self" for m in tls_status_at(n1).get("members", [])), poll=0.2)
+
+
+def test_config_check_passes_what_a_start_mends(lab):
+    n1 = lab.stores[0]
+    key = n1.dir + "/lib/tls/member.key"
+    shutil.chown(key, "root")
+    check("cannot read " + key in findings(n1, 0), "config check does not name the key")
+    shutil.chown(key, "nobody")
+    os.rename(n1.dir + "/lib/tls/member.crt", n1.dir + "/aside")
+    check("--init-ca" in findings(n1, 0), "config check does not say how to get a certificate")
+    os.rename(n1.dir + "/aside", n1.dir + "/lib/tls/member.crt")
 
 
 def test_bad_files_replace_nothing(lab):
@@ -94,7 +114,7 @@ def test_bad_files_replace_nothing(lab):
                                 (own.issue("n1", usage="serverAuth"), "both serverAuth and clientAuth")):
             n1.install(identity)
             n1.wait_problem(words)
-            check(words in findings(n1), "config check does not say: " + words)
+            check(words in findings(n1, 1), "config check does not say: " + words)
         replace(n1.identity + ".crt", read(own.certificate) + read(n1.identity + ".crt"))
         n1.wait_problem("must begin with this member's certificate")
         replace(n1.identity + ".key", read(own.issue("n1") + ".key"))
@@ -112,9 +132,9 @@ def test_bad_files_replace_nothing(lab):
         os.symlink("archive/key", key)
         shutil.chown(key, "nobody")
         os.chmod(key, 0o600)
-        equal(findings(n1), "TLS: user nobody cannot read %s; check the owner and mode of %s" % (key, archive))
+        equal(findings(n1, 1), "TLS: user nobody cannot read %s; check the owner and mode of %s" % (key, archive))
         os.chmod(archive, 0o711)
-        equal(findings(n1), "")
+        equal(findings(n1, 0), "")
 
 
 def test_bad_certificates_are_refused(lab):
