@@ -74,6 +74,26 @@ static bool find_obstacle(const struct failover_config *c, const struct failover
         return p->reason[0] != '\0';
 }
 
+/* Who takes a free lease in spite of a red check, or of elastic IPs that may not follow. */
+static node_id find_last_resort(const struct failover_config *c, const struct failover_view *v)
+{
+        struct failover_verdict verdicts[MEMBERS_MAX];
+        struct failover_view vacant = *v;
+        unsigned n;
+
+        vacant.lease = FAILOVER_LEASE_FREE;
+        vacant.reserved_for = NODE_NOBODY;
+        n = failover_rank(c, &vacant, verdicts);
+        for (unsigned i = 0; i < n && verdicts[i].eligible; i++) {
+                node_id node = verdicts[i].node;
+
+                if (node != v->holder && !rank_is_unhealthy(c, v, node) &&
+                    !(v->reports[node].conditions & CONDITION_PROMOTION_WOULD_FAIL))
+                        return node;
+        }
+        return NODE_NOBODY;
+}
+
 void failover_foresee(const struct failover_config *c, const struct failover_view *view,
                       const struct failover_voters *voters, struct failover_prospect *ret)
 {
@@ -93,6 +113,9 @@ void failover_foresee(const struct failover_config *c, const struct failover_vie
                 return;
         }
         explain(ret, n > 0 ? "no standby is ready" : "the service has no other node");
+        best = find_last_resort(c, view);
+        if (best != NODE_NOBODY)
+                explain(ret, ", but %s would take over as a last resort", failover_member(c, best));
         for (unsigned i = 0; i < n; i++) {
                 const struct failover_report *r = &view->reports[standbys[i].node];
                 bool is_by_hook = standbys[i].eligible &&

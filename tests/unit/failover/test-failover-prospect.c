@@ -11,6 +11,8 @@
 
 #include "election/failover/failover.h"
 
+#define LAST_RESORT "no standby is ready, but b would take over as a last resort; "
+
 /* Addresses only, on a and b, with a witness; a is the master. */
 struct world {
         struct failover_config config;
@@ -59,18 +61,17 @@ static void each_obstacle_is_named(void **state)
         w = whole;
         w.view.reports[2].elastic.state = FAILOVER_ELASTIC_UNKNOWN;
         assert_prospect(&w, NODE_NOBODY,
-                        "no standby is ready; b: fit, but it would not get the elastic IPs");
+                        LAST_RESORT "b: fit, but it would not get the elastic IPs");
         w.view.reports[2].elastic = (struct failover_elastic){ .state = FAILOVER_ELASTIC_NOT_HELD,
                                                                .is_stuck = true,
                                                                .reason = "it is at eni-1" };
         assert_prospect(&w, NODE_NOBODY,
-                        "no standby is ready; b: fit, but it would not get the elastic IPs: "
-                        "the move failed when it was master");
+                        LAST_RESORT "b: fit, but it would not get the elastic IPs: "
+                                    "the move failed when it was master");
         w.view.reports[2].elastic = (struct failover_elastic){ .state = FAILOVER_ELASTIC_NOT_HELD,
                                                                .obstacle = "refused" };
-        assert_prospect(
-                &w, NODE_NOBODY,
-                "no standby is ready; b: fit, but it would not get the elastic IPs: refused");
+        assert_prospect(&w, NODE_NOBODY,
+                        LAST_RESORT "b: fit, but it would not get the elastic IPs: refused");
         w = whole;
         w.view.reports[2].conditions = CONDITION_PROMOTION_WOULD_FAIL;
         w.view.reports[2].checks = (struct failover_checks){ .problem = "hook x cannot run" };
@@ -85,6 +86,18 @@ static void each_obstacle_is_named(void **state)
         assert_prospect(&w, NODE_NOBODY, "the service is paused");
         w.view.lease = FAILOVER_LEASE_FREE;
         assert_prospect(&w, NODE_NOBODY, "the service has no master");
+}
+
+static void a_red_standby_is_named_if_it_is_the_last_resort(void **state)
+{
+        struct world w = whole;
+
+        (void)state;
+        w.view.reports[2].checks = (struct failover_checks){ .color = FAILOVER_RED,
+                                                             .problem = "red" };
+        assert_prospect(&w, NODE_NOBODY, "no standby is ready; b: red");
+        w.config.last_resort = true;
+        assert_prospect(&w, NODE_NOBODY, LAST_RESORT "b: red");
 }
 
 static void who_reaches_the_cloud_is_chosen_as_foreseen(void **state)
@@ -123,6 +136,7 @@ int main(void)
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(the_master_is_not_its_own_successor),
                 cmocka_unit_test(each_obstacle_is_named),
+                cmocka_unit_test(a_red_standby_is_named_if_it_is_the_last_resort),
                 cmocka_unit_test(who_reaches_the_cloud_is_chosen_as_foreseen),
                 cmocka_unit_test(a_reader_of_a_cluster_that_elects_by_itself_counts),
         };
