@@ -82,18 +82,38 @@ static bool find_homes(const char *key, char ret[static MESSAGE_SIZE])
         return n > 0;
 }
 
+/* Words that people bring along from other programs. Returns NULL for any other. */
+static const char *translate(const char *block, const char *name)
+{
+        static const struct {
+                const char *block, *name, *advice;
+        } words[] = {
+                { "check", "command",
+                  "write script = for a command that fails with any status but 0, or plugin = for a Nagios plugin" },
+                { "check", "weight", "checks have no weights; see last_resort in the service block" },
+                { "service", "weight", "checks have no weights; see last_resort" },
+                { "service", "nopreempt", "leave it out: a service moves back only with failback = true" },
+                { "service", "preempt_delay", "write failback = true and failback_delay =" },
+        };
+
+        for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
+                if (strcmp(block, words[i].block) == 0 && strcmp(name, words[i].name) == 0)
+                        return words[i].advice;
+        }
+        return NULL;
+}
+
 /* What would be accepted in the place of @name. */
 static void advise(const cfg_t *cfg, const char *name, char ret[static CONF_TEXT_SIZE])
 {
         static const char accepted[] = "accepted are ";
+        const char *translation = translate(cfg->name, name);
         struct suggestion near = { 0 };
         char homes[MESSAGE_SIZE];
         size_t n;
 
-        if (strcmp(cfg->name, "check") == 0 && strcmp(name, "command") == 0) {
-                (void)snprintf(ret, CONF_TEXT_SIZE,
-                               "write script = for a command that fails with any status but 0, or plugin = for a "
-                               "Nagios plugin");
+        if (translation) {
+                (void)snprintf(ret, CONF_TEXT_SIZE, "%s", translation);
                 return;
         }
         if (find_homes(name, homes)) {
@@ -191,6 +211,7 @@ static int option_parse(const struct conf_option *option, void *object, const ch
 {
         const struct conf_type *type = option->type;
         char found[QUOTED_SIZE], range[RANGE_SIZE], plain[CONF_VALUE_MAX + 1];
+        const char *fault;
         int r;
 
         r = type->parse(option, value, conf_option_field(option, object));
@@ -202,6 +223,11 @@ static int option_parse(const struct conf_option *option, void *object, const ch
                 return complain(ret_complaint, file, line, "%s: %s is out of range; write %s",
                                 option->key, quoted(value, found),
                                 print_range(option, range, sizeof(range)));
+        fault = type->find_fault ? type->find_fault(option, value) : NULL;
+        if (fault)
+                return complain(ret_complaint, file, line, "%s: %s is not %s, because of \"%.*s\"; write %s",
+                                option->key, quoted(value, found), type->noun, (int)strcspn(fault, " "), fault,
+                                type->accepted);
         return complain(ret_complaint, file, line, "%s: %s is not %s; write %s", option->key,
                         quoted(value, found), type->noun, type->accepted);
 }

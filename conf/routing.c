@@ -15,6 +15,11 @@ static int parse_routing(const struct conf_option *o, const char *value, void *f
         return add_text(value, field);
 }
 
+static const char *find_fault(const struct conf_option *o, const char *value)
+{
+        return routing_find_fault(value, o->type == &type_rules);
+}
+
 const struct conf_type type_routes = {
         .noun = "a route",
         .accepted = "\"NETWORK [via ADDRESS [onlink]] [dev INTERFACE] [src ADDRESS] [table NUMBER] "
@@ -22,6 +27,7 @@ const struct conf_type type_routes = {
                     "10.1.0.0/16 or default",
         .size = sizeof(char **),
         .parse = parse_routing,
+        .find_fault = find_fault,
         .print = text_print,
         .release = release_texts,
         .list_max = CONF_ROUTES_MAX,
@@ -33,6 +39,7 @@ const struct conf_type type_rules = {
                     "[priority NUMBER]\", with at least one of the first four",
         .size = sizeof(char **),
         .parse = parse_routing,
+        .find_fault = find_fault,
         .print = text_print,
         .release = release_texts,
         .list_max = CONF_ROUTES_MAX,

@@ -159,6 +159,16 @@ static void note_backslash(struct scanner *s)
         s->warned = s->line;
 }
 
+/* People expect single quotes to keep everything, as the shell's do. Only a pair at the end is unavoidable. */
+static void note_pair_of_backslashes(struct scanner *s)
+{
+        if (!sees(s, "\\\\") || sees(s, "\\\\'") || !is_for_shell(s) || s->warned == s->line)
+                return;
+        conf_warn(s->conf, s->path, s->line,
+                  "two backslashes in single quotes are read as one; write one, or four in double quotes to get two");
+        s->warned = s->line;
+}
+
 /*
  * From one quote to the next of its kind. What begins with a “typographic” one may end with any that looks like it.
  * Long strings end here: libconfuse lets them grow by 32 bytes at a time.
@@ -189,6 +199,8 @@ static int copy_string(struct scanner *s)
                         continue;
                 if (quote == '"')
                         note_backslash(s);
+                else
+                        note_pair_of_backslashes(s);
                 keep(s);
         }
         return complain(s->complaint, s->path, s->line, "the string is not closed; write %c",

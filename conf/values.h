@@ -16,6 +16,9 @@ struct conf_type {
          */
         int (*parse)(const struct conf_option *option, const char *value, void *field);
 
+        /* Optional, for values of several words: the one that parse() refuses, or NULL. */
+        const char *(*find_fault)(const struct conf_option *option, const char *value);
+
         /* Writes the text that parse() reads to the same, without quotes. */
         void (*print)(const struct conf_option *option, const void *field, FILE *file);
 

@@ -68,6 +68,12 @@ static int check_subject(const struct loading *l, const struct conf_check *c)
                               "process: \"%.80s\" is a path; write the name alone, for example "
                               "\"haproxy\"",
                               c->process);
+        /* A process can have any name, so this is no error. */
+        if (strpbrk(c->process, "|*^$\\") || strstr(c->process, " -"))
+                WARN(l, c, "process",
+                     "process: \"%.80s\" is compared literally with the names of processes; for a "
+                     "pattern or arguments, use a script with pgrep",
+                     c->process);
         if (c->tcp[0] && (contact_parse(c->tcp, 0, &server) < 0 || server.endpoint.port == 0))
                 return REFUSE(l, c, "tcp",
                               "tcp: \"%.80s\" is not a host with a port; write for example "

@@ -10,7 +10,20 @@
 
 enum { WORD_SIZE = ADDRESS_SIZE + 4 };
 
-enum field { TO, FROM, SOURCE, VIA, INTERFACE, MARK, TABLE, PRIORITY, ONLINK, BLACKHOLE, FIELDS };
+enum field {
+        TO,
+        FROM,
+        SOURCE,
+        VIA,
+        INTERFACE,
+        MARK,
+        TABLE,
+        PRIORITY,
+        SCOPE,
+        ONLINK,
+        BLACKHOLE,
+        FIELDS
+};
 
 struct keyword {
         const char *word;
@@ -21,7 +34,7 @@ static const struct keyword of_routes[] = {
         { "to", TO },           { "src", SOURCE },    { "via", VIA },
         { "gw", VIA },          { "dev", INTERFACE }, { "table", TABLE },
         { "metric", PRIORITY }, { "onlink", ONLINK }, { "blackhole", BLACKHOLE },
-        { NULL, FIELDS },
+        { "scope", SCOPE },     { NULL, FIELDS },
 };
 static const struct keyword of_rules[] = {
         { "to", TO },
@@ -37,7 +50,7 @@ static const struct keyword of_rules[] = {
 };
 
 /* Returns false behind the last word. One that is too long becomes "", which nothing accepts. */
-static bool next_word(const char **text, char ret[static WORD_SIZE])
+static bool next_word(const char **text, char ret[static WORD_SIZE], const char **word_at)
 {
         const char *word = *text + strspn(*text, " ");
         size_t n = strcspn(word, " "), n_kept = n < WORD_SIZE ? n : 0;
@@ -45,6 +58,7 @@ static bool next_word(const char **text, char ret[static WORD_SIZE])
         memcpy(ret, word, n_kept);
         ret[n_kept] = '\0';
         *text = word + n;
+        *word_at = n > 0 ? word : NULL;
         return n > 0;
 }
 
@@ -120,6 +134,8 @@ static bool read_value(struct routing *r, enum field field, char *word)
                 return strcmp(word, "main") == 0 || (read_number(word, &r->table) && r->table != 0);
         case PRIORITY:
                 return read_number(word, &r->priority);
+        case SCOPE: /* which a route without a gateway gets anyway */
+                return strcmp(word, "link") == 0;
         case ONLINK:
                 r->is_onlink = true;
                 return true;
@@ -138,10 +154,13 @@ static bool is_complete(const struct routing *r, const bool has[static FIELDS])
                 return has[TABLE] && (has[FROM] || has[TO] || has[INTERFACE] || has[MARK]);
         if (r->kind == ROUTING_BLACKHOLE && (has[VIA] || has[INTERFACE] || has[SOURCE]))
                 return false;
+        if (has[SCOPE] && (has[VIA] || has[BLACKHOLE]))
+                return false;
         return has[TO] && (has[VIA] || !has[ONLINK]);
 }
 
-int routing_parse(const char *text, bool is_rule, struct routing *ret)
+/* After a failure, @word_at is the word to blame, or NULL. */
+static int parse(const char *text, bool is_rule, struct routing *ret, const char **word_at)
 {
         struct routing r = { .kind = is_rule ? ROUTING_RULE : ROUTING_ROUTE,
                              .table = ROUTING_TABLE_MAIN,
@@ -149,7 +168,7 @@ int routing_parse(const char *text, bool is_rule, struct routing *ret)
         bool has[FIELDS] = { false };
         char word[WORD_SIZE];
 
-        while (next_word(&text, word)) {
+        while (next_word(&text, word, word_at)) {
                 const struct keyword *k = is_rule ? of_rules : of_routes;
                 enum field field;
 
@@ -158,7 +177,8 @@ int routing_parse(const char *text, bool is_rule, struct routing *ret)
                 if (!k->word && is_rule)
                         return -EINVAL;
                 field = k->word ? k->field : TO; /* the destination needs no keyword */
-                if (k->word && field != ONLINK && field != BLACKHOLE && !next_word(&text, word))
+                if (k->word && field != ONLINK && field != BLACKHOLE &&
+                    !next_word(&text, word, word_at))
                         return -EINVAL;
                 if (has[field] || !read_value(&r, field, word))
                         return -EINVAL;
@@ -168,6 +188,21 @@ int routing_parse(const char *text, bool is_rule, struct routing *ret)
                 return -EINVAL;
         *ret = r;
         return 0;
+}
+
+int routing_parse(const char *text, bool is_rule, struct routing *ret)
+{
+        const char *word_at;
+
+        return parse(text, is_rule, ret, &word_at);
+}
+
+const char *routing_find_fault(const char *text, bool is_rule)
+{
+        const char *word_at;
+        struct routing r;
+
+        return parse(text, is_rule, &r, &word_at) < 0 ? word_at : NULL;
 }
 
 static bool same_address(const struct address *a, const struct address *b)

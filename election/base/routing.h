@@ -37,4 +37,7 @@ struct routing {
 /* Reads a rule if @is_rule, and otherwise a route. Returns 0, or -EINVAL. */
 int routing_parse(const char *text, bool is_rule, struct routing *ret);
 
+/* The word in @text at which routing_parse() fails. NULL if no single word is to blame. */
+const char *routing_find_fault(const char *text, bool is_rule);
+
 bool routing_equal(const struct routing *a, const struct routing *b);

@@ -37,6 +37,7 @@ static void the_order_of_keywords_and_their_synonyms_make_no_difference(void **s
         (void)state;
         assert_true(routing_equal(&routes[0], &routes[1]));
         assert_false(routing_equal(&routes[0], &routes[2]));
+        assert_int_equal(parse("10.1.0.0/16 dev eth1 scope link", false).to_length, 16);
         assert_true(routing_equal(&rules[0], &rules[1]));
         assert_false(routing_equal(&rules[0], &rules[2]));
 }
@@ -60,6 +61,8 @@ static void what_the_kernel_would_refuse_or_misread_is_refused(void **state)
                 "default metric 0x",
                 "default dev a-name-of-16-bytes",
                 "default onlink",
+                "default scope host",
+                "default via 10.0.0.1 scope link",
                 "default mtu 1400",
                 "blackhole default via 10.0.0.1",
                 "default via 10.0.0.1 via 10.0.0.2",

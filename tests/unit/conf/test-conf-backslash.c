@@ -52,6 +52,8 @@ static void a_command_gets_the_backslashes_that_are_no_escapes(void **state)
                 { "\"echo \\'a\\' \\`b\\` \\x41\\101\"", "echo 'a' `b` AA", true },
                 { "\"echo \\\"\\$a\\\\s\\\" \\\nb\"", "echo \"$a\\s\" b", false },
                 { "'grep \"a\\s\\.\"'", "grep \"a\\s\\.\"", false },
+                { "'grep -F a\\\\b'", "grep -F a\\b", true },
+                { "'echo a\\\\'", "echo a\\", false },
         };
 
         (void)state;
@@ -81,11 +83,23 @@ static void other_values_are_read_as_ever(void **state)
         assert_string_equal(agent->services[0]->database->command, program.read);
 }
 
+static void a_pattern_for_a_process_causes_a_warning(void **state)
+{
+        const struct example pattern = { .written = "'haproxy|nginx'" },
+                             name = { .written = "'tmux: server'" };
+        _cleanup_(conf_freep) struct conf *odd = load("check c { process = ", &pattern, "}");
+        _cleanup_(conf_freep) struct conf *plain = load("check c { process = ", &name, "}");
+
+        (void)state;
+        assert_int_equal(odd->n_warnings, plain->n_warnings + 1);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(a_command_gets_the_backslashes_that_are_no_escapes),
                 cmocka_unit_test(other_values_are_read_as_ever),
+                cmocka_unit_test(a_pattern_for_a_process_causes_a_warning),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -64,6 +64,11 @@ static const struct bad bad[] = {
           "missing opening brace for section 'vip'; this block has no title, so write vip { address = \"ADDRESS\" }" },
         { HEAD "service \"s\" { vip { address = 10.0.0.9\n rules = { \"from fd00::1 table 7\" } } }", 3,
           "rules: \"from fd00::1 table 7\" is for IPv6; write it in the vip block of such an address" },
+        { HEAD "service \"s\" { vip { address = 10.0.0.9\n rules = { \"from all table web pref 9\" } } }", 3,
+          "rules: \"from all table web pref 9\" is not a rule, because of \"web\"; write \"[from NETWORK] [to NETWORK] "
+          "[iif INTERFACE] [fwmark NUMBER] table NUMBER [priority NUMBER]\", with at least one of the first four" },
+        { HEAD "service \"s\" {\n preempt_delay 30 }", 3,
+          "unknown option \"preempt_delay\" in service \"s\"; write failback = true and failback_delay =" },
         { HEAD "service \"s\" { check \"a\" {\n process = /usr/sbin/haproxy } }", 3,
           "process: \"/usr/sbin/haproxy\" is a path; write the name alone, for example \"haproxy\"" },
         { NODE CLUSTER "tls {\n domains = { \".example.com\" } }", 2,
