@@ -56,22 +56,36 @@ static bool is_among(const struct routing *routing, const struct routing *list, 
         return false;
 }
 
+/* Several addresses, also of different services, can have the same route or rule. */
+static bool is_in_use(const struct executor *x, const struct routing *routing)
+{
+        for (size_t i = 0; i < x->n_services; i++) {
+                const struct addresses *all = &x->services[i].addresses;
+
+                for (size_t k = 0; k < all->n; k++)
+                        if (is_among(routing, all->list[k]->routings, all->list[k]->n_routings))
+                                return true;
+        }
+        return false;
+}
+
 /* Rules go first, so that none leads to a table that is half empty. */
 static void remove_all_but(struct address_slot *a, const struct routing *wanted, size_t n)
 {
+        _cleanup_(freep) struct routing *added = TAKE_PTR(a->routings);
+        size_t n_added = a->n_routings;
         char text[ADDRESS_SIZE];
 
-        for (size_t i = a->n_routings; i-- > 0;) {
-                int r = is_among(&a->routings[i], wanted, n)
+        a->n_routings = 0;
+        for (size_t i = n_added; i-- > 0;) {
+                int r = is_among(&added[i], wanted, n) || is_in_use(a->service->executor, &added[i])
                                 ? 0
-                                : netlink_routing_remove(slot_netlink(a), &a->routings[i]);
+                                : netlink_routing_remove(slot_netlink(a), &added[i]);
 
                 if (r < 0)
                         (void)log_error(r, "cannot remove a route or rule of %s",
                                         slot_print(a, text));
         }
-        free(TAKE_PTR(a->routings));
-        a->n_routings = 0;
 }
 
 static bool has_any(const struct conf_vip *conf)
@@ -91,8 +105,17 @@ void slot_route(struct address_slot *a)
                 return;
         }
         wanted = must_alloc(sizeof(texts) / sizeof(texts[0]), sizeof(*wanted));
-        for (char *const *text = conf->routes; *text; texts[n++] = *text++)
-                wanted[n] = routing_of(a, *text, false);
+        /* Routes with a gateway come second, because one of the others may lead to it. */
+        for (unsigned pass = 0; pass < 2; pass++) {
+                for (char *const *text = conf->routes; *text; text++) {
+                        const struct routing route = routing_of(a, *text, false);
+
+                        if ((route.via.family != 0) == (pass == 1)) {
+                                wanted[n] = route;
+                                texts[n++] = *text;
+                        }
+                }
+        }
         for (char *const *text = conf->rules; *text; texts[n++] = *text++)
                 wanted[n] = routing_of(a, *text, true);
         remove_all_but(a, wanted, n);
@@ -127,18 +150,7 @@ static bool is_added(const struct executor *x, const struct routing *found)
 
         if (found->kind == ROUTING_ROUTE)
                 anywhere.interface[0] = '\0';
-        for (size_t i = 0; i < x->n_services; i++) {
-                const struct addresses *all = &x->services[i].addresses;
-
-                for (size_t k = 0; k < all->n; k++) {
-                        const struct address_slot *a = all->list[k];
-
-                        if (is_among(found, a->routings, a->n_routings) ||
-                            is_among(&anywhere, a->routings, a->n_routings))
-                                return true;
-                }
-        }
-        return false;
+        return is_in_use(x, found) || is_in_use(x, &anywhere);
 }
 
 void routings_clean(struct executor *x)

@@ -223,3 +223,36 @@ def test_routes_and_rules_come_stay_and_go_with_the_address(lab):
     second.wait_log("removed a rule left over", known)
     second.wait_routing(everything - {ADDRESS})
     check("removed a route" not in second.log()[known:], "a route that is still wanted was removed")
+
+
+def test_routes_come_in_any_order_and_stay_while_another_service_has_them(lab):
+    lb1 = lab.stores[0]
+    services = "".join(
+        'service "%s" { members = { "lb1" }  vip { address = "%s%d/24"  rules = { "to 192.0.2.0/24 table 7" }\n'
+        '  routes = { "192.168.7.0/24 via 192.168.9.1", "192.168.9.0/24 scope link" } } }\n' % (name, NETWORK, host)
+        for name, host in (("front", 100), ("back", 101)))
+    for node in lab.stores:
+        node.configure(services)
+    lab.start()
+    wait_for("both addresses", lambda: has_address(lb1, ADDRESS) and has_address(lb1, NETWORK + "101"), poll=0.1)
+    lb1.wait_routing({"192.168.7.0/24", "192.168.9.0/24", "192.0.2.0"})
+    check("cannot add the route" not in lb1.log(), "a route came before the route to its gateway")
+
+    def changes():
+        """All up to now: the monitor reports in order, so it has caught up once it shows a new mark."""
+        def is_marked():
+            for verb in "add", "del":
+                run("ip", "-n", lb1.name, "route", verb, "blackhole", mark)
+            return mark in pathlib.Path(log).read_text()
+
+        mark = marks.pop()
+        wait_for("the monitor", is_marked, poll=0.1)
+        return pathlib.Path(log).read_text()
+
+    log, marks = lb1.dir + "/monitor", ["192.0.2.1", "192.0.2.2"]
+    lb1.spawn("ip", "monitor", "route", "rule", log=log)
+    changes()
+    lb1.configure(re.sub(r"rules .*\n.*", 'routes = { "blackhole 192.0.2.64/26" } } }', services, count=1))
+    lb1.ctl("reload")
+    lb1.wait_routing({"192.168.7.0/24", "192.168.9.0/24", "192.0.2.0", "192.0.2.64/26"})  # it follows any deletion
+    equal(re.findall(r"Deleted.*(?:192\.168|lookup 7).*", changes()), [])
