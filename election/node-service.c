@@ -58,6 +58,19 @@ static unsigned conditions_of(const struct node_service *s)
         return conditions | s->config.failover.exclusions | failover_planned(s->failover, &s->view);
 }
 
+/*
+ * A switchover freezes no standby, so MariaDB and MySQL keep calling the old master until the
+ * promotion stops their receiver. The agent cannot know before that step that this is no fault.
+ */
+static bool calls_old_master(const struct node_service *s)
+{
+        const struct node_database_status *d = &s->status;
+
+        return failover_state(s->failover) == FAILOVER_PROMOTING &&
+               position_counts_transactions(&d->position) && d->role == FAILOVER_ROLE_STANDBY &&
+               d->healthy && !d->streaming && !d->frozen;
+}
+
 static void own_report(struct node *n, struct node_service *s)
 {
         struct failover_report *r = &s->view.reports[n->config.self];
@@ -126,7 +139,7 @@ static void own_report(struct node *n, struct node_service *s)
                  (s->view.lease == FAILOVER_LEASE_THEIRS || d->state != FAILOVER_DATABASE_RUNNING))
                 put_reason(r, errant, s->why_apart);
         else
-                put_reason(r, errant, d->reason);
+                put_reason(r, errant, calls_old_master(s) ? "" : d->reason);
 }
 
 /*

@@ -39,7 +39,8 @@ def test_tables_are_equal_behind_switchovers_under_load(lab):
     for _ in range(SWITCHOVERS):
         since = now()
         primary, standby = lab.wait_whole()
-        primary.ctl("switchover", SERVICE)
+        said = primary.ctl("switchover", SERVICE)
+        assert "promoting: Can't connect" not in said, said
         lab.wait_whole()
         wait_for("the client's next write", lambda: observer.client.last_ack() > since)
         outages.append(observer.client.outage(since))

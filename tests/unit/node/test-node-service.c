@@ -90,6 +90,41 @@ static void unhealthy_master_gives_way_only_if_its_agent_works(void **state)
         }
 }
 
+static bool mutes_the_new_master(struct bench *b, node_id from, node_id to, const uint8_t *bytes,
+                                 size_t n)
+{
+        (void)from;
+        (void)to;
+        (void)bytes;
+        (void)n;
+        if (bench_view(b, 2).state == FAILOVER_CAMPAIGNING)
+                b->machines[2].mute_hands = true;
+        return false;
+}
+
+static void calls_to_the_old_master_are_no_trouble_of_a_promotion(void **state)
+{
+        struct node_database_status *status;
+        struct bench b;
+
+        (void)state;
+        start_databases(&b);
+        b.catches = mutes_the_new_master;
+        (void)bench_order(&b, 3, NODE_ORDER_SWITCHOVER, 2);
+        bench_wait(&b, 500 * USEC_PER_MSEC);
+        status = &b.machines[2].status;
+        status->position.gtids.kind = GTID_MARIADB;
+        status->streaming = false;
+        strcpy(status->reason, "trouble");
+        for (unsigned i = 0; i < 2; i++) {
+                status->frozen = i == 1;
+                say_status(&b, 2);
+                assert_int_equal(bench_view(&b, 2).state, FAILOVER_PROMOTING);
+                assert_string_equal(bench_view(&b, 2).reports[2].reason, i == 1 ? "trouble" : "");
+        }
+        bench_done(&b);
+}
+
 static void switchover_hands_the_lease_over_and_back(void **state)
 {
         uint64_t epoch, request;
@@ -436,6 +471,7 @@ int main(void)
                 cmocka_unit_test(first_master_is_made_by_the_operator_and_followed),
                 cmocka_unit_test(unhealthy_master_gives_way_only_if_its_agent_works),
                 cmocka_unit_test(switchover_hands_the_lease_over_and_back),
+                cmocka_unit_test(calls_to_the_old_master_are_no_trouble_of_a_promotion),
                 cmocka_unit_test(mode_that_is_changed_counts_at_once),
                 cmocka_unit_test(old_master_has_closed_before_the_new_one_is_promoted),
                 cmocka_unit_test(orders_that_cannot_be_are_refused_with_their_reason),
