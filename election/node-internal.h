@@ -74,6 +74,7 @@ struct node_presence {
         struct instant started; /* when it first connected */
         bool is_told; /* it has announced itself, so it confirms direct renewals */
         bool disk_hangs;
+        struct node_faults faults;
 };
 
 /* Our own writes to the log. */

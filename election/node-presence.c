@@ -1,14 +1,19 @@
 /*
  * What each member tells all others about itself once a second: that it confirms direct renewals,
- * and whether its disk hangs. Earlier versions send no such message, and ignore it.
+ * whether its disk hangs, and its faults. Earlier versions send no such message, and ignore it.
  */
 #include "election/node-internal.h"
 
 #define PRESENCE_INTERVAL USEC_PER_SEC
 #define DISK_HANGS_AFTER (5 * USEC_PER_SEC)
 
-/* The bits are a format. */
-enum { PRESENCE_DISK_HANGS = 1 << 0 };
+/* The bits are a format. A reader ignores those that it does not know, and what follows them. */
+enum {
+        PRESENCE_DISK_HANGS = 1 << 0,
+        PRESENCE_CONFIG_INVALID = 1 << 1,
+        PRESENCE_MEMBERS_DIFFER = 1 << 2,
+        PRESENCE_STRAY_VIPS = 1 << 3, /* the number of such services follows, then their names */
+};
 
 void node_presence_write_begun(struct node *n, uint64_t generation)
 {
@@ -34,6 +39,16 @@ bool node_disk_hangs(const struct node *n, node_id id)
                 return w->generation_durable != w->generation &&
                        instant_reached(instant_after(w->waiting_since, DISK_HANGS_AFTER), n->now);
         return id <= MEMBERS_MAX && n->presences[id].disk_hangs;
+}
+
+void node_set_faults(struct node *n, const struct node_faults *faults)
+{
+        n->presences[n->config.self].faults = *faults;
+}
+
+const struct node_faults *node_faults_of(const struct node *n, node_id id)
+{
+        return &n->presences[id].faults;
 }
 
 static bool confirms_renewals(const struct node *n, node_id id)
@@ -66,18 +81,52 @@ void node_presence_restarted(struct node *n, node_id id)
 
 void node_presence_tell(struct node *n, node_id to)
 {
-        buffer_put_u8(node_send_extension(n, to, NODE_EXTENSION_PRESENCE),
-                      node_disk_hangs(n, n->config.self) ? PRESENCE_DISK_HANGS : 0);
+        const struct node_faults *faults = node_faults_of(n, n->config.self);
+        struct buffer *b = node_send_extension(n, to, NODE_EXTENSION_PRESENCE);
+        uint8_t n_strays = 0;
+
+        for (size_t i = 0; i < n->config.n_services; i++)
+                if (faults->has_stray_vips[i])
+                        n_strays++;
+        buffer_put_u8(b, (uint8_t)((node_disk_hangs(n, n->config.self) ? PRESENCE_DISK_HANGS : 0) |
+                                   (faults->is_config_invalid ? PRESENCE_CONFIG_INVALID : 0) |
+                                   (faults->do_members_differ ? PRESENCE_MEMBERS_DIFFER : 0) |
+                                   (n_strays > 0 ? PRESENCE_STRAY_VIPS : 0)));
+        if (n_strays > 0)
+                buffer_put_u8(b, n_strays);
+        for (size_t i = 0; i < n->config.n_services; i++)
+                if (faults->has_stray_vips[i])
+                        buffer_put_string(b, n->services[i].config.name);
         node_send_end(n);
+}
+
+static void get_strays(struct node *n, struct reader *r, struct node_faults *faults)
+{
+        for (unsigned left = reader_get_u8(r); left > 0; left--) {
+                char name[NAME_SIZE];
+                size_t service;
+
+                reader_get_string(r, name, sizeof(name));
+                if (r->failed)
+                        return;
+                service = node_service_find(n, name);
+                if (service < n->config.n_services)
+                        faults->has_stray_vips[service] = true;
+        }
 }
 
 void node_presence_told(struct node *n, node_id from, struct reader *r)
 {
         uint8_t flags = reader_get_u8(r);
+        struct node_faults faults = { .is_config_invalid = flags & PRESENCE_CONFIG_INVALID,
+                                      .do_members_differ = flags & PRESENCE_MEMBERS_DIFFER };
 
+        if (flags & PRESENCE_STRAY_VIPS)
+                get_strays(n, r, &faults);
         if (r->failed)
                 return;
         n->presences[from].is_told = true;
+        n->presences[from].faults = faults;
         n->presences[from].disk_hangs = flags & PRESENCE_DISK_HANGS;
 }
 

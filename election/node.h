@@ -403,6 +403,18 @@ bool node_renews_directly(const struct node *n);
 /* Whether a write to the log has been waiting for seconds on the member @id, by its last word. */
 bool node_disk_hangs(const struct node *n, node_id id);
 
+/* What only a member itself can find out. It is passed on for monitoring, and decides nothing. */
+struct node_faults {
+        bool is_config_invalid;
+        bool do_members_differ;
+        bool has_stray_vips[SERVICES_MAX];
+};
+
+/* The other members hear of ours within a second. */
+void node_set_faults(struct node *n, const struct node_faults *faults);
+/* By the last word of the member @id. Earlier versions tell of none. */
+const struct node_faults *node_faults_of(const struct node *n, node_id id);
+
 /* One service as this node sees it. */
 struct node_service_view {
         const char *name;

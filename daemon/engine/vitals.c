@@ -123,8 +123,32 @@ usec_t engine_longest_stall(const struct engine *e)
         return longest;
 }
 
+/* In its other states, a node is taking the addresses or giving them up, or is known to be fenced. */
+static bool is_standby_with_vips(struct engine *e, size_t service)
+{
+        struct node_service_view v;
+
+        node_service_view(e->node, service, clock_now(), &v);
+        return e->conf->services[service]->n_vips > 0 && node_is_current(e->node) && v.addresses &&
+               v.state == FAILOVER_STANDBY && v.holder != e->conf->self;
+}
+
+static void tell_faults(struct engine *e)
+{
+        const json_t *files = e->vitals.files;
+        struct node_faults faults = {
+                .is_config_invalid = json_string_length(json_object_get(files, "error")) > 0,
+                .do_members_differ = json_array_size(json_object_get(files, "differences")) > 0,
+        };
+
+        for (size_t i = 0; i < e->conf->n_services; i++)
+                faults.has_stray_vips[i] = engine_has_stray_vip(e, i) || is_standby_with_vips(e, i);
+        node_set_faults(e->node, &faults);
+}
+
 void engine_vitals_second(struct engine *e)
 {
+        tell_faults(e);
         e->vitals.second = (e->vitals.second + 1) % ENGINE_STALL_SECONDS;
         e->vitals.stalls[e->vitals.second] = 0;
 }

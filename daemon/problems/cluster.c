@@ -42,6 +42,13 @@ static void judge_member(json_t *list, const char *here, const json_t *member)
                 problem_add(&s, PROBLEM_MEMBER_SILENT, "%s does not respond", s.node);
         if (is_word(member, "disk", "hangs") && strcmp(s.node, here) != 0)
                 add_hung_disk(&s);
+        if (is_true(member, "config_invalid"))
+                problems_add_invalid_config(list, s.node, "its configuration files");
+        if (is_true(member, "members_differ"))
+                problem_advise(problem_add(&s, PROBLEM_MEMBERS_DIFFER,
+                                           "the files on %s differ from the cluster's member list",
+                                           s.node),
+                               "run \"failoverctl config check\" on %s", s.node);
         if (imaxabs(offset) > CLOCK_OFFSET_MAX_MSEC)
                 problem_add(&s, PROBLEM_CLOCK_OFFSET, "the clock of %s is %.1f s %s that of %s",
                             s.node, (double)imaxabs(offset) / 1000,

@@ -159,6 +159,16 @@ static void add_not_serving(const struct subject *s, const json_t *node, const c
                             s->service, text_at(node, "state"), colon_before(reason), reason);
 }
 
+static void add_suspension(const struct subject *s)
+{
+        problem_advise(
+                problem_add(
+                        s, PROBLEM_MASTER_NOT_SERVING,
+                        "%s is suspended: it cannot renew the lease of service %s, so clients wait",
+                        s->node, s->service),
+                "restore its contact with the other members; it continues unless another node takes over");
+}
+
 static bool holds_without_serving(const struct subject *s, const json_t *node)
 {
         return s->is_master && !is_word(node, "state", "master");
@@ -257,6 +267,10 @@ void problems_of_node(const struct subject *s, const json_t *service, const json
 
         if (problems_node_is_silent(service, node)) {
                 add_silence(s, node);
+                return;
+        }
+        if (is_word(node, "state", "suspended")) {
+                add_suspension(s); /* its frozen server would fail every other rule */
                 return;
         }
         if (has_text(node, "vips_differ_from"))

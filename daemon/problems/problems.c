@@ -153,6 +153,33 @@ void problem_escalate(json_t *problem)
                               problem_severity_name(PROBLEM_CRITICAL)); /* or it stays */
 }
 
+static bool names_its_service(const json_t *problem)
+{
+        const char *name = text_at(problem, "service"), *at = text_at(problem, "text");
+
+        while ((at = strstr(at, "service "))) {
+                at += strlen("service ");
+                if (strcspn(at, " :,;") == strlen(name) && strncmp(at, name, strlen(name)) == 0)
+                        return true;
+        }
+        return false;
+}
+
+void problems_name_services(json_t *list, const json_t *status)
+{
+        json_t *p;
+        size_t i;
+
+        if (json_array_size(json_object_get(status, "services")) < 2)
+                return;
+        json_array_foreach(list, i, p)
+                if (has_text(p, "service") && !names_its_service(p))
+                        (void)json_object_set_new(
+                                p, "text",
+                                json_sprintf("service %s: %s", text_at(p, "service"),
+                                             text_at(p, "text"))); /* or it stays */
+}
+
 json_t *problems_find(const json_t *status)
 {
         json_t *list = json_array();

@@ -106,6 +106,9 @@ json_t *problems_find_in_replication(const json_t *object, const char *service);
 /* Appends that the configuration of @node does not load, because of an error at @place. */
 void problems_add_invalid_config(json_t *list, const char *node, const char *place);
 
+/* For people: if @status has several services, each text in @list is made to name its own. */
+void problems_name_services(json_t *list, const json_t *status);
+
 const char *problem_code_name(enum problem_code code);
 const char *problem_severity_name(enum problem_severity severity);
 

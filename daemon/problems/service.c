@@ -89,16 +89,37 @@ static void judge_lease(const struct subject *s, const json_t *service)
                         s->service);
 }
 
+static void add_stray(const struct subject *n)
+{
+        problem_add(n, PROBLEM_ADDRESS_STRAY,
+                    "%s has the virtual IPs of service %s without the lease", n->node, n->service);
+}
+
+/* What the other members have told of themselves. */
+static void judge_strays(const struct subject *s, const json_t *service, const json_t *members)
+{
+        const json_t *member, *name;
+        size_t i, k;
+
+        json_array_foreach(members, i, member) {
+                const struct subject n = on_node(s, service, text_at(member, "name"));
+
+                json_array_foreach(json_object_get(member, "stray_vips"), k, name)
+                        if (!n.is_master && json_equal(name, json_object_get(service, "name")))
+                                add_stray(&n);
+        }
+}
+
 /* A node that knows why it lacks its addresses reports that itself. A witness has no @node. */
 static void judge_addresses_here(const struct subject *here, const json_t *service,
                                  const json_t *node)
 {
         if (json_array_size(json_object_get(service, "vips")) == 0)
                 return;
-        if (!here->is_master && is_true(service, "addresses_here"))
-                problem_add(here, PROBLEM_ADDRESS_STRAY,
-                            "%s has the virtual IPs of service %s without the lease", here->node,
-                            here->service);
+        /* A suspended master keeps them behind its closed gate. */
+        if (!here->is_master && is_true(service, "addresses_here") &&
+            !is_word(node, "state", "suspended"))
+                add_stray(here);
         if (here->is_master && is_false(service, "addresses_here") &&
             is_word(node, "state", "master") && !problems_node_has(node, CONDITION_ADDRESS))
                 problem_add(here, PROBLEM_ADDRESS,
@@ -186,6 +207,7 @@ void problems_of_service(json_t *list, const json_t *status, const json_t *servi
         if (!is_true(raft, "current") || is_true(raft, "removed"))
                 return; /* all else comes from an old log */
         judge_lease(&s, service);
+        judge_strays(&s, service, json_object_get(status, "members"));
         if (lacks_vote(raft, service)) {
                 problem_add(&here, PROBLEM_NOT_VOTING,
                             "%s is a non-voting member, and gets no reports on service %s",

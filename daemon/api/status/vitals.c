@@ -237,6 +237,24 @@ static json_t *disk_json(const struct api *a)
         return o;
 }
 
+static void add_faults(const struct api *a, json_t *member, node_id id)
+{
+        const struct node_faults *faults = node_faults_of(engine_node(a->engine), id);
+        json_t *strays = json_array();
+
+        if (faults->is_config_invalid)
+                set(member, "config_invalid", json_true());
+        if (faults->do_members_differ)
+                set(member, "members_differ", json_true());
+        for (size_t i = 0; i < a->conf->n_services; i++)
+                if (faults->has_stray_vips[i])
+                        (void)json_array_append_new(strays,
+                                                    json_string(a->conf->services[i]->name));
+        if (json_array_size(strays) > 0)
+                (void)json_object_set(member, "stray_vips", strays); /* as in set() */
+        json_decref(strays);
+}
+
 void api_add_vitals(struct api *a, json_t *status, struct instant now)
 {
         json_t *o;
@@ -256,6 +274,8 @@ void api_add_vitals(struct api *a, json_t *status, struct instant now)
                 set(o, "up", json_boolean(is_up));
                 if (is_up && node_disk_hangs(engine_node(a->engine), id))
                         set(o, "disk", json_string("hangs"));
+                if (is_up && id != a->conf->self)
+                        add_faults(a, o, id);
         }
         for (i = 0; i < a->conf->n_services; i++)
                 add_to_service(a, i, status, now);

@@ -394,6 +394,7 @@ static enum ctl_exit show(struct ctl *c, json_t *status)
                 (void)json_object_set(status, "problem_details", problems);
                 ctl_print_json(status);
         } else {
+                problems_name_services(problems, status);
                 print_status(c, status, problems);
         }
         json_decref(complaints);

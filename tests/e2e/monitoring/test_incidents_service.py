@@ -175,7 +175,8 @@ def witness_has_the_address(lab, master, standby):
     command = ("ip", "-n", lab.witness.namespace, "address")
     add_link(lab.witness)
     run(*command, "add", "10.78.0.100/32", "dev", "front")
-    yield lab.witness
+    yield master
+    wait_named(lab.witness, "address_stray")
     run(*command, "delete", "10.78.0.100/32", "dev", "front")
 
 
@@ -188,7 +189,8 @@ def with_good_files(node):
 
 def configuration_has_a_typo(lab, master, standby):
     with added(standby.conf, after="servise {\n"):
-        yield with_good_files(standby)
+        yield lab.witness
+        wait_named(with_good_files(standby), "config_invalid")
 
 
 def new_drop_in_has_a_typo(lab, master, standby):
@@ -202,7 +204,8 @@ def new_drop_in_has_a_typo(lab, master, standby):
 
 def files_give_a_member_another_address(lab, master, standby):
     write(standby.conf, lab.configuration(standby).replace(lab.witness.address, "192.0.2.9"))
-    yield standby
+    yield master
+    wait_named(standby, "members_differ")
     write(standby.conf, lab.configuration(standby))
 
 

@@ -267,8 +267,9 @@ def test_orders_are_possible_with_a_broken_file(lab):
 @pytest.mark.own_lab
 def test_changed_port_is_found_and_mended_by_the_command_that_is_told(lab):
     node, before = lab.db1, read(lab.db1)
-    change(node, 'member "db1" { address = "%s"' % node.address, 'member "db1" { address = "%s"  api_port = 4002'
-           % node.address)
+    for each in lab.nodes.values():
+        change(each, 'member "db1" { address = "%s"' % node.address,
+               'member "db1" { address = "%s"  api_port = 4002' % node.address)
     told = 'member "db1": api_port = 4002 in the files, but api_port = 4001 in the cluster\'s own list'
     command = "member update db1 %s:7001 %s:4002" % (node.address, node.address)
     try:
@@ -280,7 +281,8 @@ def test_changed_port_is_found_and_mended_by_the_command_that_is_told(lab):
         node.stop()
         node.start()
         wait_for("a start to say so", lambda: told in node.log()[length:], poll=0.1)
-        wait_for("an answer", lambda: node.ctl_json("status"), poll=0.1)
+        wait_for("the files of all members to be named",
+                 lambda: node.ctl("status", check=False).count("[members_differ]") == len(lab.nodes), poll=0.1)
         node.ctl(*command.split())
         wait_for("all to be well", lambda: "All is well" in node.ctl("status", check=False), poll=0.1)
         check("nothing has changed" in reload(node), "the files and the cluster agree")

@@ -58,6 +58,8 @@ static const struct example {
         { "member_silent@w cannot_fail_over!", .witness = "'up': false", .service = "'can_failover': {'possible': false}" },
         { "config_invalid@a",        .status = "'files': {'error': 'x'}" },
         { "members_differ@a",        .status = "'files': {'error': null, 'differences': [{'text': 'x', 'command': 'y'}]}" },
+        { "config_invalid@w",        .witness = "'config_invalid': true" },
+        { "members_differ@w",        .witness = "'members_differ': true" },
         { "certificate@a",           .status = "'tls': {'problems': ['x']}" },
         { "certificate@a!",          .status = "'tls': {'problems': ['x'], 'expires': 4}" },
         { "log_disk@a!",             .status = "'disk': {'state': 'refuses'}" },
@@ -116,6 +118,11 @@ static const struct example {
         { "address_stray@b!",        .status = "'node': 'b'" },
         { "address_stray@w!",        .status = "'node': 'w'" },
         { "",                        .status = "'node': 'w'", .service = "'addresses_here': false" },
+        { "address_stray@w!",        .witness = "'stray_vips': ['other', 's']" },
+        { "",                        .witness = "'stray_vips': ['other']" },
+        { "",                        .witness = "'name': 'a', 'stray_vips': ['s']" },
+        { "no_master! master_not_serving@a!", .service = "'holder': null", .master = "'state': 'suspended', 'writable': false" },
+        { "master_not_serving@a!",   .master = "'state': 'suspended', 'healthy': false, 'writable': false" },
         { "addresses_differ@b",      .standby = "'vips_differ_from': 'a'" },
         { "gate@a",                  .master = "'gate': 'failing'" },
         { "",                        .master = "'gate': 'off'", .standby = "'gate': 'unavailable'" },
@@ -510,11 +517,30 @@ static void only_a_divergence_that_stays_calls_for_a_clone(void **state)
                            "clone"));
 }
 
+static void texts_name_their_service_once_if_there_are_several(void **state)
+{
+        json_auto_t *one = parse("{", "'services': [{}]", "}");
+        json_auto_t *two = parse("{", "'services': [{}, {}]", "}");
+        json_auto_t *list = parse("[",
+                                  "{'service': 's', 'text': 'service s2 is down'},"
+                                  "{'service': 's', 'text': 'x of service s'}, {'text': 'y'}",
+                                  "]");
+        json_auto_t *wanted = json_deep_copy(list);
+
+        (void)state;
+        problems_name_services(list, one);
+        assert_true(json_equal(list, wanted));
+        problems_name_services(list, two);
+        replace(json_array_get(wanted, 0), "'text': 'service s: service s2 is down'");
+        assert_true(json_equal(list, wanted));
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(each_fault_gives_its_problems_and_no_others),
                 cmocka_unit_test(each_code_has_an_example),
+                cmocka_unit_test(texts_name_their_service_once_if_there_are_several),
                 cmocka_unit_test(evidence_tells_what_is_shown_and_what_is_not),
                 cmocka_unit_test(an_empty_status_is_not_well),
                 cmocka_unit_test(each_code_has_a_heading_in_the_runbook),

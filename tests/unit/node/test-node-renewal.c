@@ -131,6 +131,23 @@ static void hung_disk_is_known_everywhere_and_its_member_stops_leading(void **st
         assert_false(node_disk_hangs(node_of(b, 1), 3));
 }
 
+static void faults_of_a_witness_are_known_everywhere_until_they_end(void **state)
+{
+        const struct node_faults each[] = { { .is_config_invalid = true },
+                                            { .do_members_differ = true },
+                                            { .has_stray_vips = { true } },
+                                            { 0 } };
+        struct bench *b = *state;
+
+        for (size_t i = 0; i < sizeof(each) / sizeof(each[0]); i++) {
+                node_set_faults(b->machines[3].node, &each[i]);
+                stays_master_for(b, 2 * USEC_PER_SEC);
+                for (node_id id = 1; id <= 2; id++)
+                        assert_memory_equal(node_faults_of(node_of(b, id), 3), &each[i],
+                                            sizeof(each[i]));
+        }
+}
+
 static void new_position_is_known_without_the_log_and_logged_once(void **state)
 {
         struct node_database_status status = { .role = FAILOVER_ROLE_PRIMARY,
@@ -325,6 +342,7 @@ int main(void)
                 TEST(master_needs_neither_a_disk_nor_a_leader),
                 TEST(idle_members_write_every_five_seconds),
                 TEST(hung_disk_is_known_everywhere_and_its_member_stops_leading),
+                TEST(faults_of_a_witness_are_known_everywhere_until_they_end),
                 TEST(new_position_is_known_without_the_log_and_logged_once),
                 TEST(renewals_are_logged_while_a_member_has_an_earlier_version),
                 TEST(leader_that_cannot_reach_the_master_hands_over),
