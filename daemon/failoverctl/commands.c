@@ -27,9 +27,9 @@ static const struct ctl_command commands[] = {
           0, 0, CTL_OPTION_VERBOSE, false, true, ctl_status,
           "Shows the view of one member: the local one, or else the first one that answers.\n"
           "Exit status: 0 all is well, 1 there are problems, 3 no majority or no answer." },
-        { "top", "", "watch the cluster live in a terminal",
-          0, 0, 0, false, true, ctl_top,
-          "Moves to another member if its own is gone or has no quorum. The last line lists the keys." },
+        { "top", "[SERVICE]", "watch the cluster live in a terminal",
+          0, 1, 0, false, true, ctl_top,
+          "Uses another member while its own is gone or has no quorum. The last line lists the keys." },
         { "switchover", "SERVICE [--to NODE] [--at TIME]", "move the master without losing data",
           1, 1, CTL_OPTION_TO | CTL_OPTION_AT, false, true, ctl_switchover,
           "Without --to, the best candidate becomes master. Waits until it is done, refused or undone.\n"

@@ -234,6 +234,7 @@ struct ctl_answer {
         bool is_open; /* a change that was asked for may have been made, or may still be */
         bool is_late; /* the time was over */
         bool is_woken; /* one of the wakes ended it */
+        bool lacks_login; /* a member wanted credentials, and counts as not having answered */
         char problem[512]; /* why nobody answered */
 };
 void ctl_answer_done(struct ctl_answer *a);

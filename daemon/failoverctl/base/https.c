@@ -57,12 +57,15 @@ static void name_files(const struct ctl *c, CURL *curl)
 /* A member whose name is known must show its own certificate, at whatever address it lives. */
 void ctl_https_hosts(const struct ctl *c, const struct ctl_endpoint *e, struct tls_hosts *ret)
 {
-        if (e->name[0] && c->conf->tls.enabled) {
+        if (e->name[0] && c->conf && c->conf->tls.enabled) {
                 tls_member_hosts(c->conf, e->name, ret);
                 return;
         }
         (void)snprintf(ret->list[0], HOST_SIZE, "%s", e->name); /* fits */
         ret->n = 1;
+        /* Without a configuration, its domain is unknown. The address counts, as for --endpoint. */
+        if (e->name[0] && !c->conf)
+                ret->list[ret->n++][0] = '\0';
 }
 
 struct curl_slist *ctl_https_prepare(const struct ctl *c, const struct ctl_endpoint *e,

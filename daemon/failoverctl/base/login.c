@@ -130,5 +130,6 @@ void ctl_login_pass_over(struct ctl *c, struct ctl_answer *a)
         c->login.was_missed = true;
         ctl_answer_done(a);
         a->endpoint = i;
+        a->lacks_login = true;
         (void)snprintf(a->problem, sizeof(a->problem), "%s: no credentials", c->endpoints[i].name);
 }

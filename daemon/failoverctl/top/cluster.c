@@ -24,6 +24,16 @@ const char *top_print_time(uint64_t wall, char ret[static 32])
         return ret;
 }
 
+static const char *print_zone(char ret[static 32])
+{
+        time_t seconds = (time_t)(clock_wall() / USEC_PER_SEC);
+        struct tm tm;
+
+        if (!localtime_r(&seconds, &tm) || strftime(ret, 32, "%Z", &tm) == 0)
+                ret[0] = '\0';
+        return ret;
+}
+
 static void draw_counts(const json_t *problems, struct sheet *s)
 {
         size_t counts[PROBLEM_SEVERITIES] = { 0 }, i;
@@ -58,7 +68,7 @@ static void draw_blindness(const struct top_feed *f, struct sheet *s)
 void top_draw_verdict(const struct top *t, struct sheet *s)
 {
         const struct top_feed *f = &t->feed;
-        char at[32];
+        char at[32], zone[32];
 
         if (!f->status) {
                 sheet_put(s, CTL_RED, "%s", f->is_silent ? "NO ANSWER from any member yet" : "");
@@ -67,8 +77,8 @@ void top_draw_verdict(const struct top *t, struct sheet *s)
                 return;
         }
         sheet_put(s, CTL_BOLD, "%s", ctl_string(f->status, "cluster"));
-        sheet_put(s, CTL_PLAIN, ", as %s saw it at %s", ctl_string(f->status, "node"),
-                  top_print_time(f->heard_wall, at));
+        sheet_put(s, CTL_PLAIN, ", as %s saw it at %s %s", ctl_string(f->status, "node"),
+                  top_print_time(f->heard_wall, at), print_zone(zone));
         if (f->left[0])
                 sheet_put(s, CTL_DIM, " (moved from %s)", f->left);
         sheet_end_line(s);

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "daemon/failoverctl/top/top.h"
+#include "daemon/problems/problems.h"
 
 void top_order_next_target(struct top *t)
 {
@@ -31,10 +32,62 @@ void top_order_begin(struct top *t, enum ctl_exit (*run)(struct ctl *c))
                 return;
         t->order.run = run;
         memcpy(t->order.service, t->service, sizeof(t->order.service));
+        (void)snprintf(t->order.master, sizeof(t->order.master), "%s",
+                       ctl_string(service, "holder"));
         (void)snprintf(t->order.target, sizeof(t->order.target), "%s",
                        ctl_string(json_object_get(service, "can_failover"), "successor"));
         if (!t->order.target[0])
                 top_order_next_target(t);
+}
+
+/* The master refuses a switchover to a node that has one of these problems. */
+static const char *obstacle_on_target(const struct top *t)
+{
+        static const enum problem_code codes[] = {
+                PROBLEM_NODE_SILENT,   PROBLEM_DATABASE_ABSENT, PROBLEM_DATABASE_DOWN,
+                PROBLEM_NOT_STREAMING, PROBLEM_ADDRESS,         PROBLEM_CHECK_FAILING,
+        };
+        const json_t *p;
+        size_t i;
+
+        json_array_foreach(json_object_get(t->feed.status, "problems"), i, p)
+                for (size_t k = 0; k < sizeof(codes) / sizeof(codes[0]); k++)
+                        if (problem_is(p, codes[k]) &&
+                            strcmp(ctl_string(p, "service"), t->order.service) == 0 &&
+                            strcmp(ctl_string(p, "node"), t->order.target) == 0)
+                                return ctl_string(p, "text");
+        return NULL;
+}
+
+/* Why the command cannot work, or NULL. */
+static const char *obstacle(const struct top *t)
+{
+        if (top_feed_is_old(&t->feed) || top_feed_blinding(&t->feed))
+                return "no member with a quorum answers";
+        if (t->feed.is_read_only)
+                return "this needs the role operate; start top with --token-file or --user";
+        if (t->order.run != ctl_switchover)
+                return NULL;
+        if (strcmp(ctl_string(top_service(t), "holder"), t->order.master) != 0)
+                return "the master has changed meanwhile";
+        return obstacle_on_target(t);
+}
+
+bool top_order_is_possible(const struct top *t)
+{
+        return !obstacle(t);
+}
+
+static void draw_obstacle(const struct top *t, struct sheet *s)
+{
+        if (t->order.run == ctl_switchover)
+                sheet_put(s, CTL_BOLD, "Cannot switch %s over to %s", t->order.service,
+                          t->order.target[0] ? t->order.target : "another node");
+        else
+                sheet_put(s, CTL_BOLD, "Cannot %s %s",
+                          t->order.run == ctl_pause_service ? "pause" : "resume", t->order.service);
+        sheet_end_line(s);
+        sheet_wrap(s, CTL_YELLOW, obstacle(t));
 }
 
 static void draw_switchover(const struct top *t, struct sheet *s)
@@ -53,8 +106,8 @@ static void draw_switchover(const struct top *t, struct sheet *s)
                         ? "Expected loss: none. If the target does not receive everything, the master resumes."
                         : "Expected loss: none. Clients have to reconnect.");
         if (ctl_has(node, "lag"))
-                sheet_put(s, CTL_PLAIN, "%s is %s behind. ", t->order.target,
-                          top_print_lag(node, ctl_number(node, "lag"), lag));
+                sheet_put(s, CTL_PLAIN, "%s is %s behind%s. ", t->order.target,
+                          top_print_lag(node, ctl_number(node, "lag"), lag), top_replay_note(node));
         sheet_wrap(s, CTL_YELLOW, ctl_string(node, "reason"));
 }
 
@@ -62,6 +115,10 @@ void top_draw_order(const struct top *t, struct sheet *s)
 {
         bool pauses = t->order.run == ctl_pause_service;
 
+        if (obstacle(t)) {
+                draw_obstacle(t, s);
+                return;
+        }
         if (t->order.run == ctl_switchover) {
                 draw_switchover(t, s);
                 return;
@@ -88,15 +145,20 @@ void top_order_run(struct top *t)
 {
         struct ctl c = *t->ctl;
 
-        /* Commands go to the first endpoint: the local member, which knows its users, if there is one. */
-        if (c.options.endpoint)
-                c.endpoints[0] = c.endpoints[t->feed.member];
+        /* Commands go to the first endpoint, and show it no token that is meant for the others. */
+        c.endpoints[0] = c.endpoints[t->feed.member];
+        if (t->feed.member != 0)
+                c.login.is_for_others = false;
         c.n_wakes = 0;
         c.options.arguments[0] = t->order.service;
         c.options.n_arguments = 1;
-        c.options.to = t->order.target[0] ? t->order.target : NULL;
+        c.options.to = t->order.run == ctl_switchover && t->order.target[0] ? t->order.target
+                                                                            : NULL;
         (void)endwin(); /* the next refresh() returns to our screen */
-        (void)t->order.run(&c); /* it has printed the result */
-        wait_for_enter();
+        printf("Sending the command to %s.\n", ctl_string(t->feed.status, "node"));
+        (void)fflush(stdout); /* nobody else could be told */
+        /* The live view shows a pause and its end, but not a failure or the course of a switchover. */
+        if (t->order.run(&c) != CTL_YES || t->order.run == ctl_switchover)
+                wait_for_enter();
         t->order.run = NULL;
 }

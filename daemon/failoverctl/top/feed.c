@@ -1,4 +1,4 @@
-/* Keeps the status up to date, and moves to another member if ours is gone or has no quorum. */
+/* Keeps the status up to date, and uses another member while ours is gone or has no quorum. */
 #include <string.h>
 
 #include "daemon/failoverctl/top/top.h"
@@ -8,6 +8,9 @@
 #define ANSWER_MAX USEC_PER_SEC
 #define AGE_MAX (2 * USEC_PER_SEC)
 #define LAG_INTERVAL (5 * USEC_PER_SEC)
+#define RIGHT_INTERVAL (3 * USEC_PER_SEC)
+#define RETURN_INTERVAL (3 * USEC_PER_SEC)
+#define REFUSAL_REST (60 * USEC_PER_SEC)
 
 const json_t *top_find(const json_t *list, const char *key, const char *value)
 {
@@ -50,6 +53,7 @@ void top_feed_done(struct top_feed *f)
 {
         top_feed_close_service(f);
         json_decref(TAKE_PTR(f->status));
+        ctl_answer_done(&f->refusal);
 }
 
 static bool is_known(const struct ctl *c, const struct ctl_endpoint *e)
@@ -85,12 +89,17 @@ static void take_status(struct top_feed *f, struct ctl *c, struct ctl_answer *a)
         const char *clients = ctl_string(json_object_get(a->body, "tls"), "clients");
 
         if (a->endpoint != f->member) {
-                (void)snprintf(f->left, sizeof(f->left), "%s", ctl_string(f->status, "node"));
+                (void)snprintf(f->left, sizeof(f->left), "%s",
+                               a->endpoint == 0 ? "" : ctl_string(f->status, "node"));
+                f->right_heard = 0;
+                f->is_read_only = false;
+                f->first_tried = ctl_now();
                 top_feed_close_service(f);
         }
         json_decref(f->status);
         f->status = TAKE_PTR(a->body);
         (void)json_object_set_new(f->status, "problems", ctl_problems(f->status));
+        problems_name_services(json_object_get(f->status, "problems"), f->status);
         f->member = a->endpoint;
         f->heard = ctl_now();
         f->heard_wall = clock_wall();
@@ -140,6 +149,20 @@ static void ask_details(struct top_feed *f, struct ctl *c, const char *service)
         f->lag_heard = ctl_now();
 }
 
+static void ask_right(struct top_feed *f, struct ctl *c)
+{
+        json_t *access = NULL;
+
+        if (f->right_heard != 0 && ctl_now() - f->right_heard < RIGHT_INTERVAL)
+                return;
+        ask_service(f, c, "/v1/auth", &access);
+        if (ctl_has(access, "right"))
+                f->is_read_only = strcmp(ctl_string(access, "right"), "operate") != 0 &&
+                                  strcmp(ctl_string(access, "right"), "admin") != 0;
+        f->right_heard = ctl_now();
+        json_decref(access);
+}
+
 static size_t next_other(struct top_feed *f, const struct ctl *c)
 {
         do
@@ -148,20 +171,53 @@ static size_t next_other(struct top_feed *f, const struct ctl *c)
         return f->other;
 }
 
-void top_feed_ask(struct top_feed *f, struct ctl *c, const char *service)
+/* Only the first endpoint can tell all about itself, so we return to it unless it knows less. */
+static size_t choose(struct top_feed *f, const struct ctl *c)
+{
+        if (f->tries_other)
+                return next_other(f, c);
+        if (f->member == 0 || ctl_now() - f->first_tried < RETURN_INTERVAL)
+                return f->member;
+        return 0;
+}
+
+/* Returns whether the status of the endpoint @i is now shown. */
+static bool ask_status(struct top_feed *f, struct ctl *c, size_t i)
 {
         const struct ctl_question question = { .path = "/v1/status", .timeout = ANSWER_MAX };
-        bool is_other = f->tries_other, is_taken;
+        bool is_other = i != f->member, is_taken, is_refused;
         struct ctl_answer a;
 
-        ctl_ask_one(c, is_other ? next_other(f, c) : f->member, &question, &a);
-        is_taken = ctl_is_good(&a) && (!is_other || f->is_silent || !blinding_of(a.body));
+        if (ctl_now() < f->spared_until[i])
+                return false;
+        ctl_ask_one(c, i, &question, &a);
+        is_refused = a.status == 401 || a.status == 403 || a.lacks_login;
+        if (is_refused && i == 0) {
+                f->refusal = a;
+                return false;
+        }
+        if (is_refused)
+                f->spared_until[i] = ctl_now() + REFUSAL_REST;
+        if (i == 0)
+                f->first_tried = ctl_now();
+        is_taken = ctl_is_good(&a) && (!is_other || f->is_silent || !blinding_of(a.body) ||
+                                       (i == 0 && top_feed_blinding(f)));
         if (is_taken)
                 take_status(f, c, &a);
         else if (!is_other && !a.is_woken)
                 note_silence(f, &a);
         ctl_answer_done(&a);
+        return is_taken;
+}
+
+void top_feed_ask(struct top_feed *f, struct ctl *c, const char *service)
+{
+        size_t i = choose(f, c);
+        bool is_other = i != f->member, is_taken = ask_status(f, c, i);
+
         f->tries_other = !is_other && c->n_endpoints > 1 && (f->is_silent || top_feed_blinding(f));
-        if (is_taken && !top_feed_blinding(f))
-                ask_details(f, c, service);
+        if (!is_taken || top_feed_blinding(f))
+                return;
+        ask_right(f, c);
+        ask_details(f, c, service);
 }

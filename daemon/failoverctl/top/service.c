@@ -1,15 +1,30 @@
 /* One service: its master, what a failover would do, and its nodes by site. */
 #include <string.h>
+#include <sys/param.h>
 
 #include "daemon/failoverctl/services/replication.h"
 #include "daemon/failoverctl/top/top.h"
 #include "daemon/problems/problems.h"
 
-enum { LABEL_WIDTH = 10, BARS = 40, HOUR_MSEC = 3600 * 1000 };
+enum { LABEL_WIDTH = 10, SITE_WIDTH_MAX = 22, BARS = 40, HOUR_MSEC = 3600 * 1000 };
 
 static bool is_holder(const json_t *service, const json_t *node)
 {
         return strcmp(ctl_string(service, "holder"), ctl_string(node, "node")) == 0;
+}
+
+static bool is_suspended(const json_t *node)
+{
+        return strcmp(ctl_string(node, "state"), "suspended") == 0;
+}
+
+const char *top_replay_note(const json_t *node)
+{
+        const json_t *replay = json_object_get(json_object_get(node, "proofs"), "replay");
+
+        if (strcmp(ctl_string(replay, "state"), "failed") == 0)
+                return ", replay stalled";
+        return problems_node_is_delayed(node) ? ", replay delayed" : "";
 }
 
 static void draw_addresses(const json_t *list, struct sheet *s)
@@ -25,7 +40,10 @@ static void draw_master(const json_t *service, struct sheet *s)
 {
         sheet_cell(s, CTL_DIM, LABEL_WIDTH, "Service");
         sheet_put(s, CTL_BOLD, "%s: ", ctl_string(service, "name"));
-        if (ctl_has(service, "holder"))
+        if (is_suspended(top_find(json_object_get(service, "nodes"), "node",
+                                  ctl_string(service, "holder"))))
+                sheet_put(s, CTL_RED, "master %s is suspended", ctl_string(service, "holder"));
+        else if (ctl_has(service, "holder"))
                 sheet_put(s, CTL_GREEN, "master %s", ctl_string(service, "holder"));
         else
                 sheet_put(s, CTL_RED, "no master");
@@ -74,8 +92,8 @@ static void draw_replication(const json_t *node, struct sheet *s)
         sheet_put(s, CTL_PLAIN, "%s %s", ctl_bool(node, "synchronous") ? "<==sync==" : "<--async--",
                   ctl_has(node, "upstream") ? ctl_string(node, "upstream") : "somewhere");
         if (ctl_has(node, "lag"))
-                sheet_put(s, CTL_PLAIN, ", lag %s",
-                          top_print_lag(node, ctl_number(node, "lag"), lag));
+                sheet_put(s, CTL_PLAIN, ", lag %s%s",
+                          top_print_lag(node, ctl_number(node, "lag"), lag), top_replay_note(node));
 }
 
 static void draw_node(const json_t *service, const json_t *node, struct sheet *s)
@@ -94,7 +112,9 @@ static void draw_node(const json_t *service, const json_t *node, struct sheet *s
         sheet_cell(s, CTL_PLAIN, 12,
                    strcmp(state, "master") == 0 && !is_holder(service, node) ? "was master"
                                                                              : state);
-        if (!ctl_bool(service, "database"))
+        if (is_suspended(node))
+                sheet_put(s, CTL_RED, "clients wait");
+        else if (!ctl_bool(service, "database"))
                 sheet_put(s, CTL_PLAIN, "%s", ctl_string(node, "role"));
         else if (is_holder(service, node))
                 sheet_put(s, CTL_PLAIN, "%s",
@@ -112,19 +132,22 @@ static void draw_node(const json_t *service, const json_t *node, struct sheet *s
 static void draw_sites(const json_t *service, struct sheet *s)
 {
         const json_t *nodes = json_object_get(service, "nodes"), *first, *node;
+        int width = LABEL_WIDTH;
         size_t i, k;
 
+        json_array_foreach(nodes, i, node)
+                width = MAX(width, MIN((int)strlen(ctl_string(node, "site")) + 1, SITE_WIDTH_MAX));
         sheet_end_line(s);
         json_array_foreach(nodes, i, first) {
                 const char *site = ctl_string(first, "site");
 
                 if (top_find(nodes, "site", site) != first)
                         continue;
-                sheet_cell(s, CTL_DIM, LABEL_WIDTH, site[0] ? site : "Nodes");
+                sheet_cell(s, CTL_DIM, width, site[0] ? site : "Nodes");
                 json_array_foreach(nodes, k, node) {
                         if (strcmp(ctl_string(node, "site"), site) != 0)
                                 continue;
-                        s->column = LABEL_WIDTH;
+                        s->column = width;
                         draw_node(service, node, s);
                 }
         }
@@ -136,11 +159,9 @@ static void draw_lag(const json_t *lag, const json_t *node, struct sheet *s)
         const json_t *values = json_object_get(json_object_get(lag, "nodes"),
                                                ctl_string(node, "node"));
         size_t n = json_array_size(values);
-        double levels[BARS], peak = 0;
+        double levels[BARS], peak = -1;
         char text[32];
 
-        if (n == 0)
-                return;
         for (size_t i = 0; i < BARS; i++)
                 levels[i] = -1;
         for (size_t i = 0; i < n; i++) {
@@ -153,6 +174,8 @@ static void draw_lag(const json_t *lag, const json_t *node, struct sheet *s)
         }
         for (size_t i = 0; i < BARS; i++)
                 peak = levels[i] > peak ? levels[i] : peak;
+        if (peak < 0)
+                return;
         for (size_t i = 0; peak > 0 && i < BARS; i++)
                 levels[i] /= peak;
         sheet_cell(s, CTL_DIM, LABEL_WIDTH, "Lag, 1 h");
@@ -183,8 +206,7 @@ void top_draw_service(const struct top *t, struct sheet *s)
         top_draw_quorum(t, s);
         draw_sites(service, s);
         json_array_foreach(json_object_get(service, "nodes"), i, entry)
-                if (!is_holder(service, entry))
-                        draw_lag(t->feed.lag, entry, s);
+                draw_lag(t->feed.lag, entry, s);
         json_array_foreach(json_object_get(service, "checks_here"), i, entry)
                 draw_check(entry, s);
 }

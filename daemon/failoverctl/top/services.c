@@ -34,24 +34,41 @@ static bool is_listed(const struct top *t, const json_t *service)
                strcasestr(ctl_string(problem_of(t, service), "code"), t->filter);
 }
 
-void top_select(struct top *t, int by)
+/* A notice passes too quickly to move a row for it. */
+static enum problem_severity urgency_of(const struct top *t, const json_t *service)
 {
-        const char *names[SERVICES_MAX];
+        const json_t *problem = problem_of(t, service);
+
+        return problem ? problem_severity(problem) : PROBLEM_NOTICE;
+}
+
+/* The rows of the table, the most urgent first. Returns their number. */
+static int list_rows(const struct top *t, const json_t *ret[static SERVICES_MAX])
+{
         const json_t *service;
-        int n = 0, at = 0;
+        int n = 0;
         size_t i;
 
-        json_array_foreach(json_object_get(t->feed.status, "services"), i, service) {
-                if (n == SERVICES_MAX || !is_listed(t, service))
-                        continue;
-                names[n] = ctl_string(service, "name");
-                if (strcmp(names[n], t->service) == 0)
-                        at = n + by;
-                n++;
-        }
+        for (size_t urgency = PROBLEM_SEVERITIES; urgency-- > 0;)
+                json_array_foreach(json_object_get(t->feed.status, "services"), i, service)
+                        if (n < SERVICES_MAX && urgency_of(t, service) == urgency &&
+                            is_listed(t, service))
+                                ret[n++] = service;
+        return n;
+}
+
+void top_select(struct top *t, int by)
+{
+        const json_t *rows[SERVICES_MAX];
+        int n = list_rows(t, rows), at = 0;
+
+        for (int i = 0; i < n; i++)
+                if (strcmp(ctl_string(rows[i], "name"), t->service) == 0)
+                        at = i + by;
         if (at >= n)
                 at = n - 1;
-        (void)snprintf(t->service, sizeof(t->service), "%s", n == 0 ? "" : names[at < 0 ? 0 : at]);
+        (void)snprintf(t->service, sizeof(t->service), "%s",
+                       n == 0 ? "" : ctl_string(rows[at < 0 ? 0 : at], "name"));
 }
 
 static void draw_state(const struct top *t, const json_t *service, struct sheet *s)
@@ -89,23 +106,38 @@ static void draw_prospect(const json_t *service, struct sheet *s)
         sheet_cell(s, CTL_PLAIN, 10, lost);
 }
 
+/* Names come first: the columns on the right give way to them. */
+static int name_width(const struct top *t)
+{
+        size_t width = strlen("SERVICE"), i;
+        const json_t *service;
+
+        json_array_foreach(json_object_get(t->feed.status, "services"), i, service)
+                if (strlen(ctl_string(service, "name")) > width)
+                        width = strlen(ctl_string(service, "name"));
+        return (int)width + 2;
+}
+
+void top_draw_services_head(const struct top *t, struct sheet *s)
+{
+        top_draw_quorum(t, s);
+        sheet_put(s, CTL_DIM, "%-*s%-9s%-11s%-13s%-10s%s", name_width(t), "SERVICE", "STATE",
+                  "MASTER", "FAILOVER", "LOSES", "PROBLEM");
+        sheet_end_line(s);
+}
+
 int top_draw_services(const struct top *t, struct sheet *s)
 {
-        const json_t *service;
-        int selected = 0;
-        size_t i;
+        const json_t *rows[SERVICES_MAX];
+        int n = list_rows(t, rows), width = name_width(t), selected = 0;
 
-        top_draw_quorum(t, s);
-        sheet_put(s, CTL_DIM, "%-17s%-9s%-11s%-13s%-10s%s", "SERVICE", "STATE", "MASTER",
-                  "FAILOVER", "LOSES", "PROBLEM");
-        sheet_end_line(s);
-        json_array_foreach(json_object_get(t->feed.status, "services"), i, service) {
-                if (!is_listed(t, service))
-                        continue;
+        for (int i = 0; i < n; i++) {
+                const json_t *service = rows[i];
+
                 s->is_selected = strcmp(ctl_string(service, "name"), t->service) == 0;
                 if (s->is_selected)
                         selected = s->line;
-                sheet_cell(s, CTL_BOLD, 17, ctl_string(service, "name"));
+                sheet_cell(s, CTL_BOLD, width, ctl_string(service, "name"));
                 draw_state(t, service, s);
                 sheet_cell(s, CTL_PLAIN, 11,
                            ctl_has(service, "holder") ? ctl_string(service, "holder") : "none");

@@ -25,18 +25,28 @@ static void draw_step(const json_t *step, struct sheet *s)
         sheet_end_line(s);
 }
 
+/* A takeover begins when the lease is free. Clients have also waited for its expiry. */
+static void describe_change(const json_t *change, char *ret, size_t size)
+{
+        const json_t *expiry = top_find(json_object_get(change, "steps"), "name", "lease_expiry");
+        char waited[32], took[32];
+
+        (void)snprintf(
+                ret, size, "%s is master after %s%s%s of takeover: %s", ctl_string(change, "node"),
+                expiry ? ctl_print_msec(ctl_number(expiry, "took_ms"), waited) : "",
+                expiry ? " of lease expiry and " : "",
+                ctl_print_msec(ctl_number(change, "took_ms"), took), ctl_string(change, "text"));
+}
+
 static void draw_entry(const json_t *entry, struct sheet *s, bool is_detailed)
 {
-        char text[2 * CTL_CELL_SIZE], at[32], took[32];
+        char text[2 * CTL_CELL_SIZE], at[32];
         bool is_change = !ctl_has(entry, "kind");
         const json_t *step;
         size_t i;
 
         if (is_change)
-                (void)snprintf(text, sizeof(text), "%s is master after %s: %s",
-                               ctl_string(entry, "node"),
-                               ctl_print_msec(ctl_number(entry, "took_ms"), took),
-                               ctl_string(entry, "text"));
+                describe_change(entry, text, sizeof(text));
         else
                 (void)snprintf(text, sizeof(text), "%s, %s: %s", ctl_string(entry, "kind"),
                                ctl_string(entry, "node"), ctl_string(entry, "text"));
@@ -57,6 +67,8 @@ void top_draw_history(const json_t *history, struct sheet *s, size_t n_max, bool
                      *events = json_object_get(history, "events");
         size_t n_changes = json_array_size(changes), n_events = json_array_size(events);
 
+        if (!is_detailed && n_changes > 0)
+                draw_entry(json_array_get(changes, --n_changes), s, false);
         for (size_t n = 0; n < n_max && n_changes + n_events > 0; n++) {
                 const json_t *change = n_changes > 0 ? json_array_get(changes, n_changes - 1)
                                                      : NULL;

@@ -11,6 +11,7 @@
 
 enum {
         HEAD_ROWS = 3,
+        TABLE_HEAD_ROWS = 2,
         HISTORY_SHORT = 8, /* entries below a service */
         KEY_ESCAPE = 27,
         KEY_DELETE = 127,
@@ -32,6 +33,8 @@ static void open_page(struct top *t, enum top_page page)
 /* A single service needs no table, and a service that has gone has no page. */
 static void settle(struct top *t)
 {
+        if (!t->feed.status)
+                return;
         if (t->page == TOP_SERVICES && !t->order.run)
                 top_select(t, 0);
         if (t->page == TOP_SERVICES && count_services(t) == 1)
@@ -42,10 +45,17 @@ static void settle(struct top *t)
 
 static const char *help_of(const struct top *t)
 {
+        if (t->order.run && !top_order_is_possible(t))
+                return t->order.run == ctl_switchover ? "Tab other target   any other key cancels"
+                                                      : "any key cancels";
         if (t->order.run == ctl_switchover)
                 return "y confirm   Tab other target   any other key cancels";
         if (t->order.run)
                 return "y confirm   any other key cancels";
+        if (t->page == TOP_SERVICES && t->feed.is_read_only)
+                return "Enter open  / filter  h history  m members  q quit  (read-only)";
+        if (t->page == TOP_SERVICE && t->feed.is_read_only)
+                return "h history  m members  Esc back  q quit  (read-only)";
         if (t->page == TOP_SERVICES)
                 return "Enter open  / filter  s switch  p pause  r resume  h history  m members  q quit";
         if (t->page == TOP_SERVICE)
@@ -94,8 +104,16 @@ static bool draw_body(struct top *t)
         int selected = draw_page(t, &measured);
 
         s.n_rows = body_rows();
-        if (selected >= 0 && t->scroll > selected - 2)
-                t->scroll = selected - 2;
+        if (t->page == TOP_SERVICES && s.n_rows > TABLE_HEAD_ROWS) {
+                struct sheet head = s;
+
+                head.is_dim = measured.is_dim;
+                top_draw_services_head(t, &head);
+                s.row += TABLE_HEAD_ROWS;
+                s.n_rows -= TABLE_HEAD_ROWS;
+        }
+        if (selected >= 0 && t->scroll > selected)
+                t->scroll = selected;
         if (selected >= 0 && t->scroll <= selected - s.n_rows)
                 t->scroll = selected - s.n_rows + 1;
         if (t->scroll > measured.line - s.n_rows)
@@ -148,7 +166,7 @@ static void edit_filter(struct top *t, int key)
 
 static void answer_question(struct top *t, int key)
 {
-        if (key == 'y')
+        if (key == 'y' && top_order_is_possible(t))
                 top_order_run(t);
         else if (key == '\t')
                 top_order_next_target(t);
@@ -235,23 +253,32 @@ static bool take_keys(struct top *t, usec_t until)
         return true;
 }
 
-static void run(struct top *t)
+/* Returns CTL_YES when the user quits. */
+static enum ctl_exit run(struct top *t)
 {
         usec_t ask_at = 0;
 
         do {
                 if (ctl_now() >= ask_at) {
+                        bool is_first = !t->feed.status;
+
                         top_feed_ask(&t->feed, t->ctl, t->page == TOP_SERVICES ? "" : t->service);
+                        if (t->feed.refusal.status != 0)
+                                return CTL_REFUSED;
+                        if (is_first && t->feed.status && t->page == TOP_SERVICE && !top_service(t))
+                                return CTL_USAGE;
                         ask_at = ctl_now() + (t->feed.tries_other ? 0 : INTERVAL);
                         settle(t);
                 }
                 draw(t);
         } while (take_keys(t, ask_at));
+        return CTL_YES;
 }
 
 enum ctl_exit ctl_top(struct ctl *c)
 {
         struct top t = { .ctl = c };
+        enum ctl_exit exit_status;
         SCREEN *screen;
 
         if (c->options.json || !isatty(STDIN_FILENO) || !isatty(STDOUT_FILENO)) {
@@ -276,9 +303,17 @@ enum ctl_exit ctl_top(struct ctl *c)
         t.has_color = c->color && sheet_start_colors();
         c->wakes[c->n_wakes++] = STDIN_FILENO;
         c->login.was_missed = true; /* its message would garble the screen */
-        run(&t);
+        if (c->options.n_arguments > 0) {
+                (void)snprintf(t.service, sizeof(t.service), "%s", c->options.arguments[0]);
+                t.page = TOP_SERVICE;
+        }
+        exit_status = run(&t);
         (void)endwin();
         delscreen(screen);
+        if (exit_status == CTL_REFUSED)
+                exit_status = ctl_complain(c, &t.feed.refusal);
+        else if (exit_status == CTL_USAGE)
+                fprintf(stderr, "failoverctl: unknown service \"%s\"\n", t.service);
         top_feed_done(&t.feed);
-        return CTL_YES;
+        return exit_status;
 }

@@ -9,12 +9,15 @@ struct top_feed {
         json_t *history, *lag; /* of the service that is open; or NULL */
         size_t member; /* the endpoint that they come from */
         size_t other; /* the endpoint that was last tried in its place */
-        usec_t heard, lag_heard; /* by ctl_now() */
+        usec_t heard, lag_heard, right_heard, first_tried; /* by ctl_now() */
+        usec_t spared_until[CTL_ENDPOINTS_MAX]; /* it has refused us, and logs each refusal */
+        struct ctl_answer refusal; /* by the first endpoint, which ends top; or all zero */
+        bool is_read_only; /* @member would refuse our commands */
         uint64_t heard_wall;
         bool is_silent; /* the last question to @member has failed */
         bool tries_other; /* the next question goes to another member */
         char problem[512]; /* why it has failed */
-        char left[NAME_SIZE]; /* the member that was used before, or "" */
+        char left[NAME_SIZE]; /* the member that was used before, or "" on the first endpoint */
 };
 
 enum top_page {
@@ -28,6 +31,7 @@ enum top_page {
 struct top_order {
         enum ctl_exit (*run)(struct ctl *c); /* NULL: there is none */
         char service[NAME_SIZE], target[NAME_SIZE];
+        char master[NAME_SIZE]; /* when the question was asked */
 };
 
 struct top {
@@ -71,6 +75,8 @@ void top_draw_members(const struct top *t, struct sheet *s);
 
 /* Selects the service that is @by rows further in the filtered table. */
 void top_select(struct top *t, int by);
+/* The lines above the table, which do not scroll. */
+void top_draw_services_head(const struct top *t, struct sheet *s);
 /* Returns the line of the selected service. */
 int top_draw_services(const struct top *t, struct sheet *s);
 /* An amount of lag on @node, in bytes or transactions. */
@@ -78,11 +84,16 @@ const char *top_print_lag(const json_t *node, int64_t lag, char ret[static 32]);
 
 /* service.c */
 
+/* What the lag of @node leaves out, with a comma before it; or "". */
+const char *top_replay_note(const json_t *node);
 void top_draw_service(const struct top *t, struct sheet *s);
 
 /* timeline.c */
 
-/* The newest @n_max entries; with @is_detailed, their whole text and the steps of each change. */
+/*
+ * The newest @n_max entries. With @is_detailed, they have their whole text and the steps of each
+ * change. Without it, the last change of master comes first, whatever has happened since.
+ */
 void top_draw_history(const json_t *history, struct sheet *s, size_t n_max, bool is_detailed);
 
 /* confirm.c */
@@ -90,6 +101,8 @@ void top_draw_history(const json_t *history, struct sheet *s, size_t n_max, bool
 /* Asks for the confirmation of ctl_switchover(), ctl_pause_service() or ctl_resume_service(). */
 void top_order_begin(struct top *t, enum ctl_exit (*run)(struct ctl *c));
 void top_order_next_target(struct top *t);
+/* Whether nothing is known to be in its way. */
+bool top_order_is_possible(const struct top *t);
 void top_draw_order(const struct top *t, struct sheet *s);
-/* Runs the command as the command line would, on the terminal's normal screen. */
+/* Sends the command to the member that is shown, with its output on the terminal's normal screen. */
 void top_order_run(struct top *t);

@@ -35,12 +35,12 @@ class Terminal:
 
 
 @contextlib.contextmanager
-def top(*command):
+def top(*command, arguments=()):
     """@command starts failoverctl. When that ends, the screen shows its exit status."""
     with tempfile.TemporaryDirectory() as folder:
         terminal = Terminal(folder)
         terminal.tmux("new-session", "-d", "-x", "80", "-y", "24",
-                      shlex.join([*command, "top"]) + '; echo "exit status $?"; read -r line',
+                      shlex.join([*command, "top", *arguments]) + '; echo "exit status $?"; read -r line',
                       ";", "set-option", "status", "off")
         try:
             yield terminal

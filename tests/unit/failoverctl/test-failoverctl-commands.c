@@ -13,6 +13,7 @@
 
 #include <getopt.h>
 
+#include "daemon/failoverctl/base/https.h"
 #include "daemon/failoverctl/ctl.h"
 
 #define PAGE "docs/failoverctl.md"
@@ -233,6 +234,17 @@ static void sizes_and_times_are_printed_for_people(void **state)
         assert_string_equal(ctl_print_msec(2500, text), "2.5 s");
 }
 
+static void a_member_is_verified_without_a_configuration(void **state)
+{
+        struct tls_hosts hosts;
+
+        (void)state;
+        ctl_https_hosts(&(struct ctl){ 0 }, &(struct ctl_endpoint){ .name = "db1" }, &hosts);
+        assert_int_equal(hosts.n, 2);
+        assert_string_equal(hosts.list[0], "db1");
+        assert_string_equal(hosts.list[1], "");
+}
+
 static void urls_are_escaped(void **state)
 {
         char url[CTL_URL_SIZE] = "/x?";
@@ -354,6 +366,7 @@ int main(int argc, char **argv)
                 cmocka_unit_test(help_needs_no_arguments),
                 cmocka_unit_test(slips_get_a_suggestion),
                 cmocka_unit_test(sizes_and_times_are_printed_for_people),
+                cmocka_unit_test(a_member_is_verified_without_a_configuration),
                 cmocka_unit_test(urls_are_escaped),
                 cmocka_unit_test(the_page_lists_every_command),
                 cmocka_unit_test(the_page_names_every_option_and_exit_status),
