@@ -51,6 +51,7 @@ def test_a_healthy_cluster_is_seen_at_a_glance(lab):
     page.element("input[type=search]").send_keys("ord")
     page.sees("#overview h2", "1 of 4")
     page.element(".services a", SERVICE).send_keys("\n")
+    page.sees(".back:focus")
     page.sees(".facts", master.name, "Ready, to " + standby.name, "It would lose", VIP)
     page.sees(".site", SITES[standby.name], standby.name, "asynchronous", "lag")
     page.sees(".arrows .asynchronous")
@@ -74,6 +75,51 @@ def test_the_output_of_a_check_is_text(lab):
     check(any("TrustedHTML" in entry["message"] for entry in page.driver.get_log("browser")), "no policy forbids it")
 
 
+# Runs a story on a copy of the page's data. The story returns the HTML of what it has drawn, and cannot be interrupted
+# by a line of the stream.
+STORY = """
+const names = ["feed", "banner", "history", "orders", "problems", "service", "dom"];
+return Promise.all(names.map(name => import(`./${name}.js`))).then(modules => {
+  const m = Object.assign({}, ...modules), before = { ...m.feed };
+  const { status, history } = m.feed.view = structuredClone(m.feed.view);
+  const service = status.services.find(({ name }) => name === "orders");
+  const master = service.nodes.find(n => n.node === service.holder), standby = service.nodes.find(n => n !== master);
+  Object.assign(m.feed, { isLive: true, access: { right: "operate" } });
+  try { return m.h("div", {}, (() => { %s })()).innerHTML } finally { m.closeOrder(); Object.assign(m.feed, before) }
+})"""
+
+STORIES = [
+    ("""const at = s => new Date(1e12 + s * 1000).toISOString();
+        const steps = [{ name: "lease_expiry", at_ms: 0, took_ms: 10000, ok: true }];
+        history.cluster = { history: [], more: true, events: [...Array(20).keys()].map(
+          i => ({ kind: "refused", node: "db1", at: at(9 + i), text: "" })) };
+        history.services.orders = { history: [{ node: "db2", cause: "expired", at: at(0), took_ms: 241, steps }] };
+        return m.historyCard(history, [service])""", ["Failover to db2", "lease expiry 10 s", "takeover 241 ms"]),
+    ("""const problem = { code: "cannot_fail_over", severity: "critical", text: "x", advice: "y" };
+        return m.problemsCard([...[...Array(64).keys()].map(i => ({ ...problem, service: `s${i}` })),
+                               { ...problem, code: "member_unreachable", severity: "warning" }])""",
+     [">s0<", "63 more like this", "member_unreachable"]),
+    ("""Object.assign(standby, { lag: 0, proofs: { replay: { state: "failed" } } });
+        return m.serviceCard(status, service)""", ["but replay stalled"]),
+    ('master.state = "suspended"; return m.serviceCard(status, service)', ["suspended: clients wait"]),
+    ("""m.orderButtons(service).firstChild.onclick(); service.holder = standby.node;
+        return m.orderDialog()""", ["the master has changed", 'class="primary" disabled']),
+    ('m.feed.isLive = false; status.tls.clients = "required"; return m.banner(m.verdict())', ['href="https://']),
+    ("""Object.assign(m.feed, { isLive: false, error: { status: 401, message: "expired" } });
+        return m.banner(m.verdict())""", ["Sign in again", "Expired"]),
+]
+
+
+@in_chromium
+def test_rare_states_read_well(lab):
+    lab.wait_well()
+    page = lab.open_service(lab.witness)
+    page.sees("#verdict", "All is well")
+    for story, parts in STORIES:
+        html = page.run(STORY % story)
+        check(all(part in html for part in parts), (parts, html))
+
+
 @in_chromium
 def test_a_switchover_by_click_needs_rights_and_is_audited(lab):
     master, standby = lab.wait_well()
@@ -86,6 +132,8 @@ def test_a_switchover_by_click_needs_rights_and_is_audited(lab):
     equal(page.texts(".orders"), [], "commands for the role read")
     equal(page.run("""return import('./api.js').then(api => api.ask('services/orders/pause', {method: 'POST'}))
                           .catch(error => error.status)"""), 403)
+    lab.witness.ctl("token", "grant", "viewer", "operate")
+    page.sees(".orders", "Pause")
     page.element("#account button", "Sign out").send_keys("\n")
     page.sign_in(lab.token("alice", "operate"))
 
@@ -94,6 +142,7 @@ def test_a_switchover_by_click_needs_rights_and_is_audited(lab):
         page.sees("dialog", *confirmation)
         page.click("dialog .primary", until="dialog [role]")
         page.sees("dialog", "Done")
+        page.sees("dialog button:focus", "Close")
         page.click("dialog button", "Close", until="dialog:not([open])")
 
     command("Pause", "no node takes over")
@@ -249,3 +298,19 @@ def test_top_moves_to_another_member(lab):
         for node in lab.databases():
             node.isolate()
         check(re.search(CLOCK, terminal.sees("NO ANSWER")), "since when")
+
+
+@in_chromium
+@pytest.mark.long
+@pytest.mark.own_lab
+@pytest.mark.needs("tmux")
+def test_a_suspended_master_reads_well(lab):
+    master, standby = lab.wait_well()
+    page = lab.open_service(master)
+    with top(os.path.join(lab.build, "failoverctl"), "--endpoint", master.address, arguments=[SERVICE]) as terminal:
+        terminal.sees("All is well")
+        cut(master, standby, lab.witness)
+        cut(standby, lab.witness)
+        page.sees(".facts .master", "suspended: clients wait")
+        print(page.sees("main", master.name + " is suspended", "no quorum"))
+        print(terminal.sees("NO QUORUM", "master %s is suspended" % master.name, "clients wait"))

@@ -7,10 +7,12 @@ import { mark, SEVERITIES, severityOf, worstOf } from "./marks.js";
 
 const ago = ms => `${duration(Math.max(1000, Math.round(ms / 1000) * 1000)).replace(".0", "")} ago`;
 
-function otherMembers({ members, node }) {
+function otherMembers({ members, node, tls }) {
+  // A proxy may have served this page with another scheme than the members use.
+  const scheme = { required: "https:", off: "http:" }[tls.clients] ?? location.protocol;
   const link = ({ name, address, api_port: port }) => {
     const host = address.includes(":") ? `[${address}]` : address;
-    return [" ", h("a", { href: `${location.protocol}//${host}:${port}/ui/${location.hash}` }, name)];
+    return [" ", h("a", { href: `${scheme}//${host}:${port}/ui/${location.hash}` }, name)];
   };
   const others = members.filter(member => member.name !== node);
   return others.length > 0 && [" Try another member:", others.map(link)];
@@ -25,6 +27,13 @@ function withoutData() {
 }
 
 function gone(status) {
+  if ([401, 403].includes(feed.error?.status)) {
+    return {
+      level: "critical",
+      title: `Sign in again: this page has not been updated since ${time(feed.heardAt)}`,
+      text: capital(feed.error.message),
+    };
+  }
   return {
     level: "critical",
     title: `No contact with ${status.node} since ${time(feed.heardAt)}`,

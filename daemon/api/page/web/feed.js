@@ -95,3 +95,10 @@ export async function connect() {
   markOld();
   if (feed.error || mayRead()) retry = setTimeout(connect, RETRY_MS);
 }
+
+// Someone who is signed in may be waiting for a role.
+export async function noticeNewRight() {
+  if (document.hidden || !credentials() || !feed.access || mayOperate()) return;
+  const access = await ask("auth").catch(error => (error.status === 401 ? {} : feed.access));
+  if (access.right !== feed.access.right) connect();
+}

@@ -23,13 +23,17 @@ export function duration(ms) {
   return `${Math.round(ms / 86400e3)} days`;
 }
 
-const TIME = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
+const TIME = new Intl.DateTimeFormat("en-GB", { timeStyle: "long" });
 const DATE = new Intl.DateTimeFormat("en-GB", { dateStyle: "medium" });
 
 export const date = when => DATE.format(new Date(when));
 
-// In the browser's time zone, and with the date unless it is today.
+// With the browser's time zone, and with the date unless it is today.
 export function time(when) {
   const clock = TIME.format(new Date(when));
   return date(when) === date(Date.now()) ? clock : `${date(when)}, ${clock}`;
 }
+
+// Lag counts only what a standby has not received.
+export const replayNote = node =>
+  ({ failed: ", but replay stalled", delayed: ", but replay delayed" })[node.proofs?.replay?.state] ?? "";

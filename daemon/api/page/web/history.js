@@ -33,7 +33,11 @@ function entriesOf(service, recent) {
   return [...changes, ...events];
 }
 
-function steps(list) {
+const expiryOf = change => change.steps?.find(step => step.name === "lease_expiry");
+
+function steps(change) {
+  // An old master that is cut off tries to release its lease until the network is back.
+  const list = change.steps.filter(step => !expiryOf(change) || step.name !== "release_lease");
   const begin = Math.min(...list.map(step => step.at_ms));
   const length = Math.max(1, ...list.map(step => step.at_ms + step.took_ms - begin));
   const percent = ms => 100 * ms / length;
@@ -47,7 +51,7 @@ function steps(list) {
 
 function changeDetails(change) {
   return h("div", { class: "opened" },
-    change.steps ? steps(change.steps) : h("p", { class: "quiet" }, "No steps were recorded."),
+    change.steps ? steps(change) : h("p", { class: "quiet" }, "No steps were recorded."),
     change.losses.map(loss => h("p", { class: "lost" }, `${loss.node}: ${loss.text}`)),
     change.losses.length === 0 && FAILOVERS.includes(change.cause) &&
       h("p", { class: "quiet" }, "No lost transactions are on record. An old master counts them when it returns."));
@@ -61,13 +65,15 @@ function item(entry, namesService) {
   const summary = [
     h("span", { class: "headline" },
       h("strong", {}, namesService && entry.service && `${entry.service} · `, title),
-      entry.took_ms > 0 && h("span", { class: "tag" }, duration(entry.took_ms)),
+      expiryOf(entry) && h("span", { class: "tag" }, `lease expiry ${duration(expiryOf(entry).took_ms)}`),
+      entry.took_ms > 0 && h("span", { class: "tag" }, isChange && "takeover ", duration(entry.took_ms)),
       entry.losses?.length > 0 && h("span", { class: "tag lost" }, "data lost"),
       h("time", { class: "quiet", datetime: entry.at }, time(entry.at))),
     h("span", { class: "quiet" }, entry.text),
   ];
   const content = () => (isChange ? changeDetails(entry) : h("div", { class: "opened" }, fields(entry.details)));
-  return h("li", { "data-key": keyOf(entry), class: isFailover ? "change failover" : isChange ? "change" : "event" },
+  const style = isFailover ? "change failover" : isChange ? "change" : entry.kind === "lost" ? "event loss" : "event";
+  return h("li", { "data-key": keyOf(entry), class: style },
     isChange || entry.details ? disclosure(keyOf(entry), summary, content) : h("div", {}, summary));
 }
 
@@ -81,6 +87,13 @@ function isCut([name, recent]) {
   const { history = [], events = [] } = older.get(name) ?? {};
   const own = [...history, ...events.filter(event => (event.service ?? "") === name)];
   return recent.more && !own.some(entry => Date.parse(entry.at) >= completeSince([name, recent]));
+}
+
+// Commands and refusals must not push this out of sight.
+function lastChange(sources) {
+  const known = source => entriesOf(...source)
+    .filter(entry => !entry.kind && (!isCut(source) || Date.parse(entry.at) >= completeSince(source)));
+  return sources.flatMap(known).sort(byTime).at(-1);
 }
 
 export function historyCard(history, services) {
@@ -97,8 +110,14 @@ export function historyCard(history, services) {
     }
     redraw();
   };
+  const shown = entries.slice(0, limit);
+  const last = lastChange(sources);
+  const timeline = (key, list) =>
+    h("ol", { class: "timeline", "data-key": key }, list.map(entry => item(entry, services.length > 1)));
   return card("history", "History",
+    last && !shown.some(entry => keyOf(entry) === keyOf(last)) &&
+      [h("h3", {}, "Earlier change of master"), timeline("last", [last]), h("h3", {}, "Latest events")],
     entries.length === 0 && h("p", { class: "quiet" }, "Nothing is on record."),
-    h("ol", { class: "timeline" }, entries.slice(0, limit).map(entry => item(entry, services.length > 1))),
+    timeline("latest", shown),
     (entries.length > limit || Boolean(cut)) && h("button", { onclick: showOlder }, "Show older"));
 }

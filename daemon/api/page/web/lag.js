@@ -36,7 +36,8 @@ function chart(values, width, peak) {
 
 export function lagChart(service) {
   const answer = seriesOf(service.name);
-  const nodes = service.nodes.filter(node => node.node !== service.holder && answer?.nodes[node.node]?.length > 0);
+  // A master keeps the lag that it had as a standby.
+  const nodes = service.nodes.filter(node => answer?.nodes[node.node]?.some(value => value !== null));
   if (nodes.length === 0) return null;
   const longest = Math.max(...nodes.map(node => answer.nodes[node.node].length));
   const minutes = SPANS_MINUTES.find(span => span * 60e3 >= longest * answer.step_ms) ?? 60;

@@ -4,7 +4,7 @@
 import { drawArrows } from "./arrows.js";
 import { banner, verdict } from "./banner.js";
 import { h, update } from "./dom.js";
-import { connect, feed, isCurrent } from "./feed.js";
+import { connect, feed, isCurrent, noticeNewRight } from "./feed.js";
 import { historyCard } from "./history.js";
 import { account, closeLogin, loginDialog } from "./login.js";
 import { membersCard } from "./members.js";
@@ -14,6 +14,7 @@ import { problemsCard } from "./problems.js";
 import { serviceCard } from "./service.js";
 
 const CARDS_MAX = 3; // more services begin as a table
+const RIGHT_POLL_MS = 2000;
 
 const page = document.getElementById("page");
 const dialog = document.getElementById("dialog");
@@ -40,6 +41,8 @@ function drawDialog() {
   update(dialog, [form]);
   if (form && !dialog.open) dialog.showModal();
   if (!form && dialog.open) dialog.close();
+  // The button that had the focus may be gone.
+  if (form && document.activeElement === document.body) dialog.querySelector("[autofocus]")?.focus();
 }
 
 function draw() {
@@ -77,9 +80,11 @@ addEventListener("redraw", drawSoon);
 addEventListener("resize", drawSoon);
 addEventListener("hashchange", () => {
   scrollTo(0, 0);
-  drawSoon();
+  draw();
+  page.querySelector(".back, #overview a")?.focus({ preventScroll: true });
 });
 document.addEventListener("visibilitychange", connect);
 setInterval(() => feed.isLive || drawSoon(), 1000); // the age of old data keeps growing
+setInterval(noticeNewRight, RIGHT_POLL_MS);
 draw();
 connect();

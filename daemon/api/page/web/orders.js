@@ -3,13 +3,16 @@
 import { ask, servicePath } from "./api.js";
 import { h, redraw } from "./dom.js";
 import { feed, isCurrent, mayOperate } from "./feed.js";
-import { amount, capital, unitOf } from "./format.js";
+import { amount, capital, replayNote, unitOf } from "./format.js";
 
+const VERDICTS_POLL_MS = 1000;
 const RESULT_POLL_MS = 250;
 const RESULT_MAX_MS = 90000; // longer than a switchover may wait
 const LABELS = { switchover: "Switch over", pause: "Pause", resume: "Resume" };
+// The master refuses a switchover to a node that has one of these problems.
+const OBSTACLES = ["node_silent", "database_absent", "database_down", "not_streaming", "address", "check_failing"];
 
-let order = null; // while the dialog is open: { verb, name, verdicts, target, isSent, outcome, error }
+let order = null; // while the dialog is open: { verb, name, master, verdicts, target, isSent, outcome, error }
 
 export function closeOrder() {
   order = null;
@@ -17,17 +20,31 @@ export function closeOrder() {
 }
 
 async function open(verb, service) {
-  const opened = order = { verb, name: service.name };
+  const opened = order = { verb, name: service.name, master: service.holder };
   redraw();
-  if (verb !== "switchover") return;
-  try {
-    const { verdicts } = await ask(servicePath(service.name, "why-not"));
-    opened.verdicts = verdicts.filter(verdict => verdict.node !== service.holder);
-    opened.target = (opened.verdicts.find(verdict => verdict.eligible) ?? opened.verdicts[0])?.node;
-  } catch (error) {
-    opened.error = error.message;
+  while (verb === "switchover" && order === opened && !opened.isSent) {
+    try {
+      const { verdicts } = await ask(servicePath(opened.name, "why-not"));
+      opened.verdicts = verdicts.filter(verdict => verdict.node !== opened.master);
+      opened.target ??= (opened.verdicts.find(verdict => verdict.eligible) ?? opened.verdicts[0])?.node;
+    } catch (error) {
+      if (!opened.verdicts) opened.error = error.message;
+      if (!opened.verdicts || error.status < 500) break;
+    }
+    redraw();
+    await new Promise(resolve => setTimeout(resolve, VERDICTS_POLL_MS));
   }
   redraw();
+}
+
+// Why the switchover that the dialog offers cannot work, if that is known.
+function obstacleOf(service) {
+  if (order.verb !== "switchover" || order.isSent) return null;
+  if (service.holder !== order.master) return `the master has changed to ${service.holder ?? "none"} meanwhile`;
+  const verdict = order.verdicts?.find(({ node }) => node === order.target);
+  const reason = verdict?.eligible === false ? verdict.reason : feed.view.status.problems
+    .find(p => p.service === service.name && p.node === order.target && OBSTACLES.includes(p.code))?.text;
+  return reason && `${order.target} cannot take over: ${reason}`;
 }
 
 export function orderButtons(service) {
@@ -78,7 +95,7 @@ function target(service, { node: name, reason }) {
   return h("label", { class: "choice", "data-key": name },
     h("input", { type: "radio", name: "target", checked: order.target === name, onchange: choose }),
     h("span", {}, h("strong", {}, name), node?.site && ` at ${node.site}`,
-      node?.lag != null && `, ${amount(node.lag, unitOf(node))} behind`, h("span", { class: "quiet" }, reason)));
+      node?.lag != null && `, ${amount(node.lag, unitOf(node))} behind${replayNote(node)}`, h("span", { class: "quiet" }, reason)));
 }
 
 const loss = text => h("p", {}, h("strong", {}, "Expected loss: none."), ` ${text}`);
@@ -89,9 +106,9 @@ function explanation(service) {
     return h("p", {}, "Failover and repairs start again. If the master has failed, a failover follows at once.");
   }
   return [
-    h("fieldset", {}, h("legend", {}, `From ${service.holder ?? "no master"} to`),
+    h("fieldset", {}, h("legend", {}, `From ${order.master ?? "no master"} to`),
       order.verdicts?.map(verdict => target(service, verdict))),
-    loss(service.database ? "Writes stop until the target has received everything. If it does not, the master resumes."
+    !obstacleOf(service) && loss(service.database ? "Writes stop until the target has received everything. If it does not, the master resumes."
       : "Clients have to reconnect."),
   ];
 }
@@ -99,10 +116,12 @@ function explanation(service) {
 export function orderDialog() {
   const service = order && feed.view?.status.services.find(({ name }) => name === order.name);
   if (!service) return null;
-  const isReady = isCurrent() && (order.verb !== "switchover" || order.target);
+  const obstacle = obstacleOf(service);
+  const isReady = isCurrent() && !obstacle && (order.verb !== "switchover" || order.target);
   return h("form", { "data-key": "order", onsubmit: send },
     h("h2", { id: "dialog-title" }, `${LABELS[order.verb]} ${order.name}${order.isSent ? "" : "?"}`),
     !order.isSent && explanation(service),
+    obstacle && h("p", { class: "error obstacle", "aria-live": "polite" }, `Not possible: ${obstacle}.`),
     order.isSent && !order.error && h("p", { role: "status" }, order.outcome ?? "Under way…"),
     order.error && h("p", { class: "error", role: "alert" }, capital(order.error)),
     h("footer", {},

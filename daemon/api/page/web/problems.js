@@ -7,18 +7,33 @@ import { card, disclosure } from "./widgets.js";
 
 const SHOWN_AT_FIRST = 4;
 
+// The same problem of many services must not hide the others, which may be its cause.
+function grouped(problems) {
+  const groups = new Map();
+  for (const problem of problems) {
+    const key = [problem.code, problem.severity, problem.node, problem.service ? "" : problem.text].join(" ");
+    groups.set(key, [...groups.get(key) ?? [], problem]);
+  }
+  return [...groups].flatMap(([key, [first, ...others]]) =>
+    (others.length > 1 ? [{ ...first, key, others }] : [first, ...others]));
+}
+
+const line = ({ service, text }) => h("p", {}, service && [h("span", { class: "tag" }, service), " "], text);
+
 const item = problem => h("li", { "data-code": problem.code },
   mark(severityOf(problem)),
   h("div", {},
-    h("p", {}, problem.text),
-    h("p", { class: "quiet" }, `${capital(problem.advice)}. `, h("code", {}, problem.code))));
+    line(problem),
+    h("p", { class: "quiet" }, `${capital(problem.advice)}. `, h("code", {}, problem.code)),
+    problem.others &&
+      disclosure(`problems ${problem.key}`, `${problem.others.length} more like this`, () => problem.others.map(line))));
 
 const list = problems => h("ul", { class: "problems" }, problems.map(item));
 
 export function problemsCard(problems) {
   if (problems.length === 0) return null;
-  const first = [...problems].sort(bySeverity);
+  const first = grouped(problems).sort(bySeverity);
   const rest = first.length > SHOWN_AT_FIRST + 1 ? first.splice(SHOWN_AT_FIRST) : [];
   return card("problems", "Problems", list(first),
-    rest.length > 0 && disclosure("problems", count(rest.length, "more problem"), () => list(rest)));
+    rest.length > 0 && disclosure("problems", count(rest.flatMap(p => [p, ...p.others ?? []]).length, "more problem"), () => list(rest)));
 }

@@ -30,7 +30,10 @@ export function lossOf({ possible_loss: loss }) {
   };
 }
 
-function masterOf({ holder, order, epoch }) {
+function masterOf({ holder, order, epoch, nodes }) {
+  if (nodes.some(node => node.node === holder && node.state === "suspended")) {
+    return { title: holder, text: "suspended: clients wait" };
+  }
   const text = order ? `${order.type}${order.to ? ` to ${order.to}` : ""} under way` : holder && `epoch ${epoch}`;
   return { title: holder ?? "None", text };
 }

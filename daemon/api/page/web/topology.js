@@ -1,7 +1,7 @@
 // The nodes of a service, grouped by site. The style sheet places them, and arrows.js connects them.
 
 import { h, svg } from "./dom.js";
-import { amount, duration, unitOf, words } from "./format.js";
+import { amount, duration, replayNote, unitOf, words } from "./format.js";
 import { ifCurrent, mark, worstOf } from "./marks.js";
 
 function stateOf(service, node) {
@@ -11,6 +11,7 @@ function stateOf(service, node) {
 }
 
 function databaseOf(service, node) {
+  if (node.reporting && node.state === "suspended") return "clients wait";
   if (!node.reporting || !node.database) return null;
   if (node.database !== "running") return `database ${node.database}`;
   if (node.commits_wait_for) return "commits wait";
@@ -21,10 +22,10 @@ function databaseOf(service, node) {
 
 // Where the node's data come from: { from, kind, label, lag }, or null if it replicates nothing.
 function linkOf(service, node) {
-  if (!service.database || node.node === service.holder) return null;
+  if (!service.database || node.node === service.holder || node.state === "suspended") return null;
   if (!node.reporting) return { from: service.holder, kind: "broken", label: "unknown" };
   const lag = node.lag != null && node.database === "running" &&
-    `lag ${amount(node.lag, unitOf(node))}${node.lag_ms ? `, ${duration(node.lag_ms)}` : ""}`;
+    `lag ${amount(node.lag, unitOf(node))}${node.lag_ms ? `, ${duration(node.lag_ms)}` : ""}${replayNote(node)}`;
   if (!node.streaming) return { from: service.holder, kind: "broken", label: "not streaming", lag };
   const kind = node.synchronous ? "synchronous" : "asynchronous";
   return { from: node.upstream, kind, label: kind, lag };
