@@ -48,10 +48,11 @@ static void add_failed_move(const struct subject *s, const char *reason)
                                       s->node, colon_before(reason), reason);
 
         if (problem)
-                problem_advise(problem,
-                               "this clears after ten times \"budget\"; to try again now, run "
-                               "\"failoverctl switchover %s --to %s\"",
-                               s->service, s->node);
+                problem_advise(
+                        problem,
+                        "this clears by itself, after 20 min by default; to try again now, run "
+                        "\"failoverctl switchover %s --to %s\"",
+                        s->service, s->node);
 }
 
 static void judge_elastic_ip(const struct subject *s, const json_t *elastic)
