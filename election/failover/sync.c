@@ -193,7 +193,7 @@ static void narrow(struct failover *f, const struct failover_view *v)
 
         if (!is_answered(v) || standbys_count_at(f, v, r->order.standbys, next.floor) < next.copies)
                 return;
-        if (next.members != r->members || next.copies != r->copies || is_floor_due)
+        if (next.members != r->members || is_floor_due || next.copies != r->copies)
                 write_record(f, v, next);
 }
 
