@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "actions/agent/loss.h"
+#include "actions/agent/report/loss.h"
 #include "election/base/charset.h"
 
 void agent_log(struct agent *a, const char *level, const char *format, ...)

@@ -10,10 +10,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "actions/agent/closing.h"
 #include "actions/agent/cluster.h"
+#include "actions/agent/hold/closing.h"
+#include "actions/agent/report/status.h"
 #include "actions/agent/settings.h"
-#include "actions/agent/status.h"
 #include "actions/agent/step.h"
 #include "actions/agent/task.h"
 #include "actions/agent/watch.h"

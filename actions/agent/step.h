@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "actions/agent/closing.h"
+#include "actions/agent/hold/closing.h"
 #include "actions/agent/settings.h"
 #include "actions/agent/work.h"
 #include "election/base/time.h"

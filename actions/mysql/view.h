@@ -2,7 +2,7 @@
 #pragma once
 
 #include "actions/agent/agent.h"
-#include "actions/agent/replay.h"
+#include "actions/agent/report/replay.h"
 #include "actions/mysql/heartbeat.h"
 #include "actions/mysql/session.h"
 #include "election/base/gtid.h"

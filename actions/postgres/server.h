@@ -8,7 +8,7 @@
 
 #include "actions/agent/agent.h"
 #include "actions/agent/attempts.h"
-#include "actions/agent/replay.h"
+#include "actions/agent/report/replay.h"
 #include "actions/postgres/formats/pidfile.h"
 #include "actions/postgres/jobs/jobs.h"
 #include "actions/postgres/own-settings.h"

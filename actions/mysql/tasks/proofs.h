@@ -1,4 +1,4 @@
-/* The probes of a MariaDB or MySQL server; see actions/agent/proofs.h. Commits are in probe.h. */
+/* The probes of a MariaDB or MySQL server; see actions/agent/report/proofs.h. Commits are in probe.h. */
 #pragma once
 
 #include "actions/agent/agent.h"

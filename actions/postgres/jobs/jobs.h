@@ -6,7 +6,7 @@
 
 #include "actions/agent/work.h"
 #include "actions/postgres/formats/controldata.h"
-#include "actions/postgres/jobs/work-logical.h"
+#include "actions/postgres/jobs/wal/work-logical.h"
 #include "actions/postgres/own-settings.h"
 
 /* The primary at the last test commit. As long as this stays the same, it is idle. */

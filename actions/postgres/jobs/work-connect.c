@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/passfile.h"
+#include "actions/postgres/jobs/config/passfile.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"
 

@@ -4,10 +4,10 @@
 #include <stdio.h>
 
 #include "actions/postgres/formats/lsn.h"
+#include "actions/postgres/jobs/wal/work-restore.h"
+#include "actions/postgres/jobs/wal/work-timeline.h"
 #include "actions/postgres/jobs/work-files.h"
-#include "actions/postgres/jobs/work-restore.h"
 #include "actions/postgres/jobs/work-source.h"
-#include "actions/postgres/jobs/work-timeline.h"
 #include "election/base/cleanup.h"
 
 /* A standby that diverged would try for ever, or worse, so it is not even pointed there. */

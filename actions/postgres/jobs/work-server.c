@@ -10,13 +10,13 @@
 #include <unistd.h>
 
 #include "actions/postgres/formats/pidfile.h"
-#include "actions/postgres/jobs/server-log.h"
+#include "actions/postgres/jobs/config/server-log.h"
+#include "actions/postgres/jobs/config/work-limits.h"
+#include "actions/postgres/jobs/wal/work-restore.h"
+#include "actions/postgres/jobs/wal/work-timeline.h"
 #include "actions/postgres/jobs/work-files.h"
-#include "actions/postgres/jobs/work-limits.h"
 #include "actions/postgres/jobs/work-local.h"
 #include "actions/postgres/jobs/work-parts.h"
-#include "actions/postgres/jobs/work-restore.h"
-#include "actions/postgres/jobs/work-timeline.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 #include "system/oom.h"

@@ -6,7 +6,7 @@
 
 #include "actions/postgres/formats/lsn.h"
 #include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/escapes.h"
+#include "actions/postgres/jobs/probes/escapes.h"
 #include "actions/postgres/jobs/work-files.h"
 #include "actions/postgres/jobs/work-local.h"
 #include "election/base/cleanup.h"

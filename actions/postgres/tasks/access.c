@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/postgres/jobs/work-access.h"
+#include "actions/postgres/jobs/config/work-access.h"
 #include "actions/postgres/server.h"
 
 #define ACCESS_PAUSE (500 * USEC_PER_MSEC)

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "actions/postgres/jobs/server-log.h"
+#include "actions/postgres/jobs/config/server-log.h"
 #include "actions/postgres/server.h"
 
 /* A running server has the file open, so the kernel answers from its cache. */

@@ -3,7 +3,7 @@
 
 #include <signal.h>
 
-#include "actions/postgres/jobs/work-logical.h"
+#include "actions/postgres/jobs/wal/work-logical.h"
 #include "actions/postgres/server.h"
 
 #define LOOK_INTERVAL (5 * USEC_PER_SEC)

@@ -1,4 +1,4 @@
-/* The probes of a PostgreSQL server; see actions/agent/proofs.h. */
+/* The probes of a PostgreSQL server; see actions/agent/report/proofs.h. */
 #pragma once
 
 #include "actions/agent/agent.h"

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "actions/agent/replay.h"
+#include "actions/agent/report/replay.h"
 
 static enum replay_pace look(struct replay *r, uint64_t second, uint64_t received,
                              uint64_t replayed)

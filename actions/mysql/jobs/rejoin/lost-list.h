@@ -1,7 +1,7 @@
 /* The account of lost transactions, made from what mariadb-binlog or mysqlbinlog has printed of them. */
 #pragma once
 
-#include "actions/agent/loss.h"
+#include "actions/agent/report/loss.h"
 
 /* Tells those in the evidence at @path, EPOCH_NAME.sql, once. By their GTIDs they are @n_expected. */
 void lost_list_tell(struct work *w, const char *path, uint64_t n_expected);

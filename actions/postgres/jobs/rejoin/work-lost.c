@@ -9,14 +9,14 @@
 #include <sys/param.h>
 
 #include "actions/agent/jobs/evidence.h"
-#include "actions/agent/loss.h"
+#include "actions/agent/report/loss.h"
 #include "actions/postgres/formats/commits.h"
 #include "actions/postgres/formats/lsn.h"
 #include "actions/postgres/jobs/rejoin/work-tables.h"
 #include "actions/postgres/jobs/rejoin/work-wal.h"
+#include "actions/postgres/jobs/wal/work-timeline.h"
 #include "actions/postgres/jobs/work-files.h"
 #include "actions/postgres/jobs/work-local.h"
-#include "actions/postgres/jobs/work-timeline.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"
 #include "system/files.h"

@@ -1,7 +1,7 @@
 /* What a copy of the primary needs, looked at before anything is closed or written. */
 #pragma once
 
-#include "actions/postgres/jobs/work-outside.h"
+#include "actions/postgres/jobs/config/work-outside.h"
 #include "actions/postgres/jobs/work-parts.h"
 #include "actions/postgres/jobs/work-source.h"
 

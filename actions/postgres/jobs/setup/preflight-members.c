@@ -9,7 +9,7 @@
 
 #include "actions/agent/jobs/advice.h"
 #include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/work-access.h"
+#include "actions/postgres/jobs/config/work-access.h"
 #include "actions/postgres/jobs/work-connect.h"
 #include "actions/postgres/jobs/work-files.h"
 #include "election/base/cleanup.h"

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/passfile.h"
-#include "actions/postgres/jobs/work-access.h"
+#include "actions/postgres/jobs/config/passfile.h"
+#include "actions/postgres/jobs/config/work-access.h"
 #include "election/base/cleanup.h"
 
 static char *take(struct buffer *b)

@@ -1,5 +1,5 @@
 /* Raising what a standby needs as much of as its primary has. */
-#include "actions/postgres/jobs/work-limits.h"
+#include "actions/postgres/jobs/config/work-limits.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* Finds, reads and rotates the server's log. */
-#include "actions/postgres/jobs/server-log.h"
+#include "actions/postgres/jobs/config/server-log.h"
 
 #include <errno.h>
 #include <stdio.h>

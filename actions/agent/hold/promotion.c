@@ -1,5 +1,5 @@
 /* Beginning and end of a promotion, under the hold. */
-#include "actions/agent/promotion.h"
+#include "actions/agent/hold/promotion.h"
 
 #include "actions/agent/agent.h"
 

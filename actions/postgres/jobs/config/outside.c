@@ -1,5 +1,5 @@
 /* Looking for the configuration of a data directory where Debian's tools put it. */
-#include "actions/postgres/jobs/outside.h"
+#include "actions/postgres/jobs/config/outside.h"
 
 #include <glob.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
  * What was received may end in the middle of a record, which cannot be replayed yet. So replay that
  * does not move is at fault only once still more has arrived.
  */
-#include "actions/agent/replay.h"
+#include "actions/agent/report/replay.h"
 
 #define STANDS_STILL (5 * USEC_PER_SEC)
 

@@ -1,5 +1,5 @@
 /* The configuration outside of the data directory comes by a function that bootstrap makes on the primary. */
-#include "actions/postgres/jobs/work-outside.h"
+#include "actions/postgres/jobs/config/work-outside.h"
 
 #include <errno.h>
 #include <libgen.h>
@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 
 #include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/outside.h"
+#include "actions/postgres/jobs/config/outside.h"
 #include "actions/postgres/jobs/work-files.h"
 #include "actions/postgres/jobs/work-source.h"
 #include "election/base/cleanup.h"

@@ -1,5 +1,5 @@
 /* Keeping WAL for the archive, and handing it over as PostgreSQL does. */
-#include "actions/postgres/jobs/work-archive.h"
+#include "actions/postgres/jobs/wal/work-archive.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -13,9 +13,9 @@
 #include <unistd.h>
 
 #include "actions/postgres/formats/text.h"
+#include "actions/postgres/jobs/wal/work-timeline.h"
 #include "actions/postgres/jobs/work-files.h"
 #include "actions/postgres/jobs/work-local.h"
-#include "actions/postgres/jobs/work-timeline.h"
 #include "election/base/buffer.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"

@@ -1,5 +1,5 @@
 /* Judging the server by what its database's room sees, and asking for that. */
-#include "actions/agent/health.h"
+#include "actions/agent/report/health.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* Compares what one function returns on both servers. The replication user could not read all of it by itself. */
-#include "actions/postgres/jobs/work-differences.h"
+#include "actions/postgres/jobs/config/work-differences.h"
 
 #include <string.h>
 

@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/work-access.h"
-#include "actions/postgres/jobs/work-differences.h"
+#include "actions/postgres/jobs/config/work-access.h"
+#include "actions/postgres/jobs/config/work-differences.h"
 #include "actions/postgres/jobs/work-local.h"
 #include "actions/postgres/jobs/work-source.h"
 #include "election/base/cleanup.h"

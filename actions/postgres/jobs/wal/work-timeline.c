@@ -1,5 +1,5 @@
 /* What this server wrote as a primary, kept in the agent's state directory. */
-#include "actions/postgres/jobs/work-timeline.h"
+#include "actions/postgres/jobs/wal/work-timeline.h"
 
 #include <dirent.h>
 #include <inttypes.h>

@@ -1,5 +1,5 @@
 /* Keeps the last result of each probe, and decides when a failure has lasted long enough. */
-#include "actions/agent/proofs.h"
+#include "actions/agent/report/proofs.h"
 
 #include "actions/agent/agent.h"
 #include "election/base/charset.h"

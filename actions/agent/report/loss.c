@@ -1,5 +1,5 @@
 /* A list has one JSON object a line; docs/agent-protocol.md describes it, and the message. */
-#include "actions/agent/loss.h"
+#include "actions/agent/report/loss.h"
 
 #include <glob.h>
 #include <inttypes.h>

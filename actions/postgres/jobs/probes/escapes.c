@@ -1,5 +1,5 @@
 /* Looking for escapes in the server's settings, its sessions, and its log. */
-#include "actions/postgres/jobs/escapes.h"
+#include "actions/postgres/jobs/probes/escapes.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "actions/postgres/formats/text.h"
+#include "actions/postgres/jobs/config/work-limits.h"
 #include "actions/postgres/jobs/work-files.h"
-#include "actions/postgres/jobs/work-limits.h"
 #include "actions/postgres/jobs/work-local.h"
 #include "actions/postgres/jobs/work-source.h"
 #include "election/base/cleanup.h"

@@ -1,5 +1,5 @@
 /* Recognizes a restored backup, and recovers it as far as the administrator wants. */
-#include "actions/postgres/jobs/work-restore.h"
+#include "actions/postgres/jobs/wal/work-restore.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* Freezing the server and letting it go on. docs/leases.md has the rules, S1 to S6. */
-#include "actions/agent/suspension.h"
+#include "actions/agent/hold/suspension.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -1,5 +1,5 @@
 /* Telling the executor how the server is. */
-#include "actions/agent/status.h"
+#include "actions/agent/report/status.h"
 
 #include <stdio.h>
 #include <string.h>

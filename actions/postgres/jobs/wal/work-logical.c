@@ -3,7 +3,7 @@
  * copy the slots (sync_replication_slots), and the primary sends subscribers only what the standbys have
  * (synchronized_standby_slots). Nothing is set while there is no failover slot.
  */
-#include "actions/postgres/jobs/work-logical.h"
+#include "actions/postgres/jobs/wal/work-logical.h"
 
 #include <fcntl.h>
 #include <stdio.h>
