@@ -326,6 +326,8 @@ void errant_look(struct failover *f, const struct failover_view *v);
 /* health.c */
 /* Whether clients are served by this master, for all that is known. */
 bool health_is_good(const struct failover *f, const struct failover_view *v);
+/* It would be good but for a red check. */
+bool health_is_only_red(const struct failover *f, const struct failover_view *v);
 /* Notes for people that a master's health has gone bad, and why, and that it is well again. */
 void health_tell(struct failover *f, const struct failover_view *v);
 /* Of a master: for so long that another node should have the service. */

@@ -14,12 +14,22 @@
 /* without a move, until the next one is as if there had been none */
 #define CALM (3600 * USEC_PER_SEC)
 
-bool health_is_good(const struct failover *f, const struct failover_view *v)
+static bool serves(const struct failover *f, const struct failover_view *v)
 {
         const struct failover_report *own = own_report(f, v);
 
         return (!f->config.has_database || own->database == FAILOVER_DATABASE_RUNNING) &&
-               !own->unhealthy && own->checks.color != FAILOVER_RED && !v->unaddressed;
+               !own->unhealthy && !v->unaddressed;
+}
+
+bool health_is_good(const struct failover *f, const struct failover_view *v)
+{
+        return serves(f, v) && own_report(f, v)->checks.color != FAILOVER_RED;
+}
+
+bool health_is_only_red(const struct failover *f, const struct failover_view *v)
+{
+        return serves(f, v) && own_report(f, v)->checks.color == FAILOVER_RED;
 }
 
 void health_tell(struct failover *f, const struct failover_view *v)
@@ -84,14 +94,16 @@ static node_id find_green(const struct failover *f, const struct failover_view *
         return found;
 }
 
-/* A green master, on whichever node, shows that the service is not red everywhere. */
+/* A green master that clients reach, on whichever node, shows that the service is not red everywhere. */
 static void watch_master(struct failover *f, const struct failover_view *v)
 {
         const struct failover_report *r = &v->reports[v->holder];
 
         if (v->lease == FAILOVER_LEASE_UNUSED || v->lease == FAILOVER_LEASE_FREE)
                 return;
-        if (r->state == FAILOVER_MASTER && r->checks.color <= FAILOVER_GREEN) {
+        if (r->state == FAILOVER_MASTER && r->checks.color <= FAILOVER_GREEN &&
+            (r->elastic.state == FAILOVER_ELASTIC_NONE ||
+             r->elastic.state == FAILOVER_ELASTIC_HELD)) {
                 f->red_patience = 0;
                 memset(f->tried_at, 0, sizeof(f->tried_at));
         }

@@ -100,6 +100,13 @@ static bool is_exempt(const struct failover_view *v, node_id node)
         return node == v->holder || (v->lease == FAILOVER_LEASE_FREE && node == v->reserved_for) || order_forces(v, node);
 }
 
+/* The cloud refuses the master the elastic IPs, and @node, which left only for its check, can have them. */
+static bool may_take_back(const struct failover_view *v, node_id node)
+{
+        return v->lease != FAILOVER_LEASE_FREE && v->reports[v->holder].elastic.is_stuck &&
+               v->reports[node].yielded == FAILOVER_CAUSE_CHECK && failover_elastic_works(&v->reports[node].elastic);
+}
+
 static bool fit(const struct failover_config *c, const struct failover_view *v,
                 struct failover_verdict *ret)
 {
@@ -118,7 +125,8 @@ static bool fit(const struct failover_config *c, const struct failover_view *v,
                 return reject(ret, "%s", r->reason);
         if (r->drained)
                 return reject(ret, "%s", r->conditions & CONDITION_ADDRESS ? r->reason : "it is being drained");
-        if (is_red(r) && !is_exempt(v, ret->node) && !(c->last_resort && v->lease == FAILOVER_LEASE_FREE))
+        if (is_red(r) && !is_exempt(v, ret->node) && !may_take_back(v, ret->node) &&
+            !(c->last_resort && v->lease == FAILOVER_LEASE_FREE))
                 return reject(ret, "%s", r->checks.problem);
         if (!c->has_database)
                 return !c->observes || observed_is_primary(r, ret->reason);

@@ -22,8 +22,9 @@ static bool would_strand_elastic(const struct failover *f, const struct failover
         if (!failover_elastic_fails(there) ||
             own_report(f, v)->elastic.state == FAILOVER_ELASTIC_NOT_HELD)
                 return false;
-        /* An operator may try a node again that has failed before, if its test passes. */
-        if (order_is_current(v, FAILOVER_ORDER_SWITCHOVER))
+        /* An operator or a red check may try a node again that has failed before, if its test passes. */
+        if (order_is_current(v, FAILOVER_ORDER_SWITCHOVER) ||
+            (health_is_only_red(f, v) && v->drain != FAILOVER_DRAIN_STOP))
                 return there->state == FAILOVER_ELASTIC_UNKNOWN || there->obstacle[0];
         return health_is_good(f, v) && v->drain != FAILOVER_DRAIN_STOP;
 }

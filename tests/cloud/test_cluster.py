@@ -268,6 +268,27 @@ def test_who_cannot_get_it_hands_over_but_only_to_one_who_can(lab):
     lab.fail("")
 
 
+@pytest.mark.own_lab
+@pytest.mark.long
+def test_a_red_master_gets_the_service_back_while_the_move_is_refused(lab):
+    master, _ = lab.at_rest()
+    red, epoch = master.dir + "/red", master.service()["epoch"]
+    with open(master.conf, encoding="ascii") as file:
+        text = file.read()
+    with open(master.conf, "w", encoding="ascii") as file:
+        file.write(text.replace('service "front" {', 'service "front" {\n  check "web" '
+                                '{ script = "test ! -e %s"  user = "root"  interval = 200ms  timeout = 3s }' % red))
+    master.ctl("reload")
+    lab.fail("refusal", lambda request: request.node != master.number and lab.cloud.is_move(request))
+    open(red, "w", encoding="ascii").close()
+    wait_for("the service to come back", lambda: (s := master.service())["epoch"] > epoch and s["holder"] == master.name
+             and master.answers_probe(), poll=0.1)
+    check(lab.cloud.is_at(master.number), "the address has left")
+    lab.fail("")
+    wait_for("another attempt", lambda: not lab.cloud.is_at(master.number), poll=0.3)
+    check(lab.at_rest()[0] is not master, "the red node is the master")
+
+
 def test_no_secret_is_shown(lab):
     """The cloud quotes the token in its errors. check_logs() also runs after each of the other tests."""
     master, _ = lab.at_rest()

@@ -30,6 +30,7 @@ static void begin(struct world *w, enum failover_order_type order)
                                                 .names = { NULL, "a", "b" },
                                                 .has_address = true,
                                                 .automatic = true,
+                                                .health_failover = true,
                                                 .ttl = 10 * USEC_PER_SEC,
                                                 .report_interval = 3600 * USEC_PER_SEC,
                                                 .elastic_budget = BUDGET };
@@ -199,6 +200,37 @@ static void only_a_master_that_must_go_leaves_its_address_behind(void **state)
         failover_free(w.f);
 }
 
+static void a_refused_master_hands_back_to_a_red_node_only_if_that_was_master(void **state)
+{
+        struct world w;
+
+        (void)state;
+        begin(&w, FAILOVER_ORDER_NONE);
+        w.view.reports[2].checks.color = FAILOVER_RED;
+        refuse(&w);
+        assert_look(&w, FAILOVER_MASTER, "");
+        w.view.reports[2].yielded = FAILOVER_CAUSE_CHECK;
+        assert_look(&w, FAILOVER_SWITCHING, "");
+        failover_free(w.f);
+}
+
+static void a_red_master_goes_only_to_a_node_that_passes_the_test(void **state)
+{
+        struct world w;
+
+        (void)state;
+        begin(&w, FAILOVER_ORDER_NONE);
+        elastic(&w, 1)->state = FAILOVER_ELASTIC_HELD;
+        w.view.reports[1].state = FAILOVER_MASTER;
+        w.view.reports[1].checks.color = FAILOVER_RED;
+        elastic(&w, 2)->is_stuck = true;
+        strcpy(elastic(&w, 2)->obstacle, "no right");
+        assert_look(&w, FAILOVER_MASTER, "");
+        elastic(&w, 2)->obstacle[0] = '\0';
+        assert_look(&w, FAILOVER_SWITCHING, "");
+        failover_free(w.f);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -209,6 +241,8 @@ int main(void)
                 cmocka_unit_test(it_fails_if_no_node_can_get_the_address),
                 cmocka_unit_test(it_waits_for_the_old_master_but_not_for_ever),
                 cmocka_unit_test(only_a_master_that_must_go_leaves_its_address_behind),
+                cmocka_unit_test(a_refused_master_hands_back_to_a_red_node_only_if_that_was_master),
+                cmocka_unit_test(a_red_master_goes_only_to_a_node_that_passes_the_test),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
