@@ -21,7 +21,7 @@ enum {
         PEERS_QUEUE_MAX =
                 8 << 20, /* bytes that wait for one member; beyond it the newest is dropped */
         PEERS_PENDING_MAX = 32, /* connections that have not introduced themselves yet */
-        PEERS_REASON_SIZE = 160, /* bytes of a reason, with the final NUL */
+        PEERS_REASON_SIZE = 256, /* bytes of a reason, with the final NUL */
 };
 
 struct event_base;

@@ -36,6 +36,17 @@ bool identity_is_of_member(const struct conf *conf, X509 *own, X509 *c, const ch
 bool identity_find_domain(const struct conf *conf, X509 *c, const char *name,
                           char ret[static HOST_SIZE]);
 
+/* shown.c */
+
+/* Saves @c as the last certificate of the member @name, if it @is_new or none is saved. */
+void shown_save(const struct conf *conf, const char *name, const X509 *c, bool is_new);
+
+/*
+ * Whether this member, with @own, and the others would still recognize each other. Returns how many
+ * have been compared, or -EINVAL and why.
+ */
+int shown_compare(const struct conf *conf, X509 *own, char problem[static TLS_PROBLEM_SIZE]);
+
 /* trust.c */
 
 struct trust_question {

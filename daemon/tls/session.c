@@ -137,19 +137,22 @@ int session_verify(X509_STORE_CTX *shown, void *userdata)
         return error == X509_V_OK;
 }
 
-static void remember(struct tls_session *s)
+/* Returns whether the certificate is new. */
+static bool remember(struct tls_session *s)
 {
         char fingerprint[DIGEST_TEXT_SIZE];
+        bool is_new;
 
         certificate_fingerprint(s->certificate, fingerprint);
-        (void)roll_add(&s->tls->known, fingerprint); /* mostly it is there */
+        is_new = roll_add(&s->tls->known, fingerprint);
         s->n_known = s->tls->known.n_words;
+        return is_new;
 }
 
 bool tls_session_check(struct tls_session *s)
 {
         if (s->is_member && s->n_known != s->tls->known.n_words)
-                remember(s); /* or the renewals of other members would push it out */
+                (void)remember(s); /* or the renewals of other members would push it out */
         if (s->certificate && s->generation != s->tls->generation)
                 (void)verify(s, s->certificate,
                              SSL_get_peer_cert_chain(s->ssl)); /* sets the problem */
@@ -176,7 +179,7 @@ bool tls_session_check_member(struct tls_session *s, const char *name)
                 return false;
         }
         s->is_member = true;
-        remember(s);
+        shown_save(s->tls->conf, name, s->certificate, remember(s));
         return true;
 }
 

@@ -196,10 +196,13 @@ int tls_examine(const struct conf *conf, char ret[static TLS_PROBLEM_SIZE])
         if (r != X509_V_OK)
                 return problem_set(ret, -EINVAL, "%s: %s", conf_tls_path(conf, CONF_TLS_CERT).s,
                                    X509_verify_cert_error_string(r));
+        r = shown_compare(conf, q.certificate, ret);
+        if (r < 0)
+                return r;
         if (tls_expiry_is_near(conf->node.name, &dates, ret))
                 return 0;
         /* Without "domains", each member goes by the domain of its own certificate. */
-        if (!identity_is_of_member(conf, NULL, q.certificate, conf->node.name) &&
+        if (r == 0 && !identity_is_of_member(conf, NULL, q.certificate, conf->node.name) &&
             identity_find_domain(conf, q.certificate, conf->node.name, domain))
                 return problem_set(
                         ret, 1,

@@ -10,7 +10,7 @@ import time
 
 import pytest
 
-from expect import LIMIT, check, equal, wait_for
+from expect import LIMIT, check, equal, run, wait_for
 from security.connections import fails, greet, metric
 from tlslab import DAY, SERVICE, Authority, read, replace, request
 
@@ -86,7 +86,7 @@ def test_a_member_is_known_by_its_full_host_name_or_its_address(lab):
         n1.wait_said('test.example.com is not in "domains" here')
         check("only members" not in findings(n2, 0), "config check doubts a domain that is listed")
         n1.install(own.issue("n1.example.com", None))
-        check("only members with a certificate in example.com" in findings(n1, 0), "config check trusts the domain")
+        check("only members" not in findings(n1, 0), "config check doubts the domain that the others have")
         lab.wait_certificates()
 
     # Where its own member is away, failoverctl asks the others.
@@ -94,6 +94,14 @@ def test_a_member_is_known_by_its_full_host_name_or_its_address(lab):
         dead.kill()
         wait_for("an answer from " + alive.name, lambda a=alive: any(
             m["name"] == a.name and m["connection"] == "self" for m in tls_status_at(n1).get("members", [])), poll=0.2)
+
+    # The others would refuse the first; n1 itself would refuse n2 with the second.
+    for name, address in ("n1.corp.example.com", None), ("n1", n1.address):
+        n1.install(own.issue(name, address))
+        check('member n2 ("n2.example.com") are in different domains' in findings(n1, 1), "config check passes " + name)
+    run("sh", "-c", "rm %s/shown-*" % n1.tls_dir)
+    n1.install(own.issue("n1.example.com", None))
+    check("only members with a certificate in example.com" in findings(n1, 0), "config check trusts an unknown domain")
 
 
 def test_config_check_passes_what_a_start_mends(lab):
