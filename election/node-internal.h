@@ -89,7 +89,7 @@ struct node_writes {
 struct node_doubt {
         bool stands; /* it was not seen since */
         struct instant since;
-        struct instant paid_until; /* by the hints that were believed; see node-hint.c */
+        struct instant paid_until; /* by the hints that were believed; see service/hint.c */
 };
 
 /* Orders that wait in the store for their time, or for this node. Each is known by the index of its key. */
@@ -100,7 +100,7 @@ struct node_deferred {
         bool is_restarting; /* and the outcome is to be written into that key */
 };
 
-/* What this process knows of the key kept/SERVICE; see node-pause.c. */
+/* What this process knows of the key kept/SERVICE; see service/pause.c. */
 struct node_pause {
         bool is_ordered; /* the service is paused with --keep-master */
         uint64_t version; /* of the key; 0: there is none */
@@ -269,7 +269,7 @@ struct node_disk {
         struct milestone last;
 };
 
-/* When this node was in contact with a majority; see node-suspend.c. */
+/* When this node was in contact with a majority; see service/suspend.c. */
 struct node_contact {
         struct instant heard[MEMBERS_MAX + 1]; /* by id */
         struct instant last;
@@ -403,11 +403,11 @@ enum node_extension {
 struct buffer *node_send_extension(struct node *n, node_id to, enum node_extension extension);
 void node_received(struct node *n, node_id from, const uint8_t *bytes, size_t size);
 
-/* node-report.c */
+/* service/report.c */
 void node_message_put_report(struct buffer *b, const struct failover_report *r);
 void node_message_get_report(struct reader *r, struct failover_report *ret);
 
-/* node-lease.c */
+/* service/lease.c */
 /* The deadlines of a lease that was granted for @ttl, whatever the configuration says now. */
 struct lease_chain node_lease_chain(const struct node_service_config *c, usec_t ttl);
 void node_lease_applied(struct node *n, const struct store_result *result);
@@ -468,7 +468,7 @@ void node_presence_told(struct node *n, node_id from, struct reader *r);
 bool node_presence_of_all(const struct node *n);
 void node_presence_look(struct node *n);
 
-/* node-pause.c */
+/* service/pause.c */
 /* Why the master cannot be kept, or NULL. */
 const char *node_pause_objection(const struct node *n, size_t service);
 /* After the store has changed. @pause is the value of paused/SERVICE, or NULL. */
@@ -481,7 +481,7 @@ bool node_pause_needs_entry(const struct node *n, const struct node_service *s);
 /* Whether the holder may extend its validity from now without asking. Notes that it does. */
 bool node_pause_extends(struct node *n, struct node_service *s);
 
-/* node-suspend.c */
+/* service/suspend.c */
 /* For a hold that begins to end at @demote_at; see struct node_hold. */
 struct instant node_suspend_until(const struct node_service *s, struct instant demote_at);
 /* When the holder must forget its epoch: at the end of its validity, or of its suspension. */
@@ -523,14 +523,14 @@ void node_space_look(struct node *n);
 /* If we lead, asks a member that answers and can write to lead instead. Limits its own rate. */
 void node_space_hand_over(struct node *n);
 
-/* node-drain.c */
+/* service/drain.c */
 void node_drain_begin(struct node *n, const struct node_event *event);
 void node_drain_look(struct node *n);
 struct instant node_drain_deadline(const struct node *n);
 /* If we lead, somebody else shall. */
 void node_drain_resign(struct node *n);
 
-/* node-hint.c */
+/* service/hint.c */
 void node_hint_take(struct node *n, node_id about, enum gossip_evidence evidence);
 /* @from lives: a message or a connection has come. */
 void node_hint_heard(struct node *n, node_id from);
@@ -609,7 +609,7 @@ void node_snapshot_installed(struct node *n, uint64_t index);
 void node_snapshot_members_changed(struct node *n);
 void node_snapshot_done(struct node *n);
 
-/* node-service.c */
+/* service/service.c */
 void node_service_members_changed(struct node *n);
 void node_service_start(struct node *n);
 void node_service_done(struct node *n);
@@ -628,20 +628,20 @@ void node_service_refresh(struct node *n, size_t service);
 /* Whether @node can be master of the service. */
 bool node_service_has(const struct failover_config *c, node_id node);
 
-/* node-history.c */
+/* service/history.c */
 
 void node_history_look(struct node *n);
 struct instant node_history_deadline(const struct node *n);
 void node_history_done(struct node *n);
 
-/* node-sync.c */
+/* service/sync.c */
 void node_sync_write(struct node *n, const struct node_service *s, struct sync_record record);
 /* Into the view; @key is all zero if the store has none. */
 void node_sync_read(struct node *n, size_t service, const struct store_view *key);
 /* Tells the database what the record says, until it has answered. */
 void node_sync_order(struct node *n, size_t service);
 
-/* node-order.c */
+/* service/order.c */
 
 void node_order_take(struct node *n, const struct node_event *event);
 /* Into the views: what is ordered, and whether the service is paused. */

@@ -426,7 +426,7 @@ struct node_service_view {
         enum failover_lease_state lease;
         node_id holder;
         bool paused;
-        bool is_kept; /* the lease does not expire: see node-pause.c */
+        bool is_kept; /* the lease does not expire: see service/pause.c */
         bool addresses; /* in place here, and reached by clients */
         char stays[FAILOVER_REASON_SIZE]; /* why the last drain has left it here, or empty */
         struct failover_order order;

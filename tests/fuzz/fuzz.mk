@@ -13,7 +13,7 @@ FUZZ_TLS := $(wildcard daemon/tls/*.c conf/*.c conf/*/*.c) daemon/base/sockaddr.
 FUZZ_SOURCES_snapshot      := election/snapshot.c $(wildcard election/store/*.c election/raft/*.c)
 FUZZ_SOURCES_members       := election/members.c daemon/engine/joining.c $(wildcard daemon/disk/wal*.c)
 FUZZ_SOURCES_raft-message  := $(wildcard election/raft/*.c)
-FUZZ_SOURCES_node-message  := $(wildcard election/*.c election/raft/*.c election/store/*.c election/failover/*.c)
+FUZZ_SOURCES_node-message  := $(wildcard election/*.c election/service/*.c election/raft/*.c election/store/*.c election/failover/*.c)
 FUZZ_SOURCES_link          := daemon/engine/hands.c $(FUZZ_LOG) $(wildcard conf/*.c conf/*/*.c election/failover/*.c)
 FUZZ_SOURCES_lines         := actions/agent/settings.c actions/postgres/own-settings.c \
                               actions/postgres/version.c
