@@ -3,7 +3,7 @@
  * of all versions read them, and so does whoever looks at the store: this is a format.
  *
  *      order/SERVICE           TYPE EPOCH TARGET               switchover or failover; a target of 0 is the best node
- *      result/SERVICE          EPOCH ok|failed TEXT            how the last order ended; see base/outcome.h
+ *      result/SERVICE          EPOCH ok|failed TEXT            how the last order ended; see base/status/outcome.h
  *      schedule/SERVICE        EPOCH TARGET WALL               a switchover from that mastership at that time
  *      restart/SERVICE         NODE STAGE TEXT                 asked, running, ok or failed: a restart ordered elsewhere
  *      paused/SERVICE          1|keep                          only while the service is paused

@@ -13,7 +13,7 @@
 
 #include "actions/agent/settings.h"
 #include "actions/agent/sync.h"
-#include "election/base/proofs.h"
+#include "election/base/status/proofs.h"
 #include "election/base/time.h"
 #include "system/process.h"
 

@@ -6,7 +6,7 @@
 
 #include "daemon/api/handlers.h"
 #include "election/base/memory.h"
-#include "election/base/outcome.h"
+#include "election/base/status/outcome.h"
 #include "election/base/units.h"
 #include "election/service-keys.h"
 #include "system/clock.h"

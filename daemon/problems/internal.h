@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "daemon/problems/problems.h"
-#include "election/base/proofs.h"
+#include "election/base/status/proofs.h"
 
 /* What is being judged. */
 struct subject {

@@ -10,7 +10,7 @@
 #include <jansson.h>
 #include <stdbool.h>
 
-#include "election/base/conditions.h"
+#include "election/base/status/conditions.h"
 
 /* The names are an interface, and each has a heading in docs/runbook.md. */
 enum problem_code {

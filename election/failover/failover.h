@@ -12,10 +12,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "election/base/conditions.h"
-#include "election/base/gate-state.h"
 #include "election/base/names.h"
-#include "election/base/proofs.h"
+#include "election/base/status/conditions.h"
+#include "election/base/status/gate-state.h"
+#include "election/base/status/proofs.h"
 #include "election/base/time.h"
 #include "election/failover/position.h"
 #include "election/failover/sync.h"

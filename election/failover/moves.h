@@ -1,7 +1,7 @@
 /* What the table of rules shares with the files that find its events. */
 #pragma once
 
-#include "election/base/outcome.h"
+#include "election/base/status/outcome.h"
 #include "election/failover/failover-internal.h"
 
 /* Whether this node may act as the master now. */

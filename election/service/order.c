@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "election/base/outcome.h"
+#include "election/base/status/outcome.h"
 #include "election/node-internal.h"
 #include "election/service-keys.h"
 

@@ -33,7 +33,7 @@ $(BUILD)/fuzz/obj/%.o: %.c
 	@mkdir -p $(@D)
 	$(Q)clang $(FUZZ_CFLAGS) $(INCLUDES) -MMD -MP -c -o $@ $<
 
-fuzz_objects = $(patsubst %.c,$(BUILD)/fuzz/obj/%.o,tests/fuzz/fuzz-$(1).c $(FUZZ_SOURCES_$(1)) $(wildcard election/base/*.c system/*.c))
+fuzz_objects = $(patsubst %.c,$(BUILD)/fuzz/obj/%.o,tests/fuzz/fuzz-$(1).c $(FUZZ_SOURCES_$(1)) $(wildcard election/base/*.c election/base/*/*.c system/*.c))
 
 $(BUILD)/fuzz/fuzz-%: $$(call fuzz_objects,$$*)
 	@echo "  LD   $@"

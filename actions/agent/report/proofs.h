@@ -1,5 +1,5 @@
 /*
- * The agent's proofs (election/base/proofs.h). Each database has its own probes, and tells their
+ * The agent's proofs (election/base/status/proofs.h). Each database has its own probes, and tells their
  * results here. They go into the status, and have no effect on health or on any step.
  */
 #pragma once

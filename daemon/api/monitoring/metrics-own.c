@@ -4,7 +4,7 @@
 #include "daemon/api/monitoring/metrics.h"
 #include "daemon/gossip/gossip.h"
 #include "daemon/problems/problems.h"
-#include "election/base/gate-state.h"
+#include "election/base/status/gate-state.h"
 #include "election/base/version.h"
 
 static const struct tally *tally_of(const struct series *s)

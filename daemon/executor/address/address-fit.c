@@ -9,7 +9,7 @@
 #include <stdio.h>
 
 #include "daemon/executor/internal.h"
-#include "election/base/conditions.h"
+#include "election/base/status/conditions.h"
 
 void slot_object(const struct address_slot *a, char ret[static REASON_SIZE], const char *format,
                  ...)

@@ -3,7 +3,7 @@
 
 #include "conf/conf.h"
 #include "daemon/executor/holding.h"
-#include "election/base/gate-state.h"
+#include "election/base/status/gate-state.h"
 #include "netlink/gate.h"
 
 enum { GATE_LISTENERS_MAX = 8 };

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "daemon/failoverctl/ctl.h"
-#include "election/base/gate-state.h"
+#include "election/base/status/gate-state.h"
 #include "netlink/gate.h"
 
 static void print_note(const json_t *service, enum gate_state state, const char *why)

@@ -6,7 +6,7 @@
 #include "daemon/failoverctl/ctl.h"
 #include "daemon/failoverctl/machine/manager.h"
 #include "daemon/problems/problems.h"
-#include "election/base/outcome.h"
+#include "election/base/status/outcome.h"
 
 #define MOVE_TIMEOUT (90 * USEC_PER_SEC) /* longer than the order itself lives */
 #define SETUP_TIMEOUT (24 * 3600 * USEC_PER_SEC)

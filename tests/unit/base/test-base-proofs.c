@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "election/base/proofs.h"
+#include "election/base/status/proofs.h"
 
 static void only_the_first_line_is_kept(void **state)
 {

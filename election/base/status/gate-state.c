@@ -1,5 +1,5 @@
 /* The names of the gate's states. */
-#include "election/base/gate-state.h"
+#include "election/base/status/gate-state.h"
 
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /* The names of outcomes. */
-#include "election/base/outcome.h"
+#include "election/base/status/outcome.h"
 
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /* The names of conditions, and the only place that reads them from a message. */
-#include "election/base/conditions.h"
+#include "election/base/status/conditions.h"
 
 #include <stdbool.h>
 #include <string.h>

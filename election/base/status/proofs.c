@@ -1,5 +1,5 @@
 /* The names of proofs, whom they apply to, and their texts. */
-#include "election/base/proofs.h"
+#include "election/base/status/proofs.h"
 
 #include <string.h>
 
