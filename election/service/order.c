@@ -26,21 +26,33 @@ static struct store_view system_key(const struct node *n, enum service_key key, 
         return store_node_view(node);
 }
 
-/* Writes a system key; nobody waits for the answer. */
-static void write_system(struct node *n, const struct node_service *s, enum service_key key,
-                         enum store_key_action action, const char *value, usec_t ttl)
+/* Completes @c, which has an action, a value and perhaps a condition and a TTL. @request 0: nobody waits. */
+static void request_change(struct node *n, const struct node_service *s, enum service_key key,
+                           struct store_key_command c, uint64_t request)
 {
         char path[SERVICE_KEY_PATH_SIZE];
 
         service_key_path(key, s->config.name, path);
-        node_request_write(n, 0,
-                           &(struct store_key_command){ .action = action,
-                                                        .path = path,
-                                                        .value = value,
-                                                        .n_value = strlen(value),
-                                                        .system = true,
-                                                        .has_ttl = ttl != 0,
-                                                        .ttl = ttl });
+        c.path = path;
+        c.n_value = strlen(c.value);
+        c.system = true;
+        c.has_ttl = c.ttl != 0;
+        node_request_write(n, request, &c);
+}
+
+/* Writes a system key; nobody waits for the answer. */
+static void write_system(struct node *n, const struct node_service *s, enum service_key key,
+                         enum store_key_action action, const char *value, usec_t ttl)
+{
+        request_change(n, s, key, (struct store_key_command){ .action = action, .value = value, .ttl = ttl }, 0);
+}
+
+/* Fails if the key exists, so that an order never replaces another one. */
+static void create_key(struct node *n, const struct node_event *event, enum service_key key, const char *value, usec_t ttl)
+{
+        const struct store_key_command c = { .action = STORE_SET, .value = value, .condition = STORE_MUST_NOT_EXIST, .ttl = ttl };
+
+        request_change(n, &n->services[event->service], key, c, event->request);
 }
 
 static void read_deferred(const struct node *n, struct node_service *s)
@@ -127,33 +139,18 @@ static void store_order(struct node *n, const struct node_event *event, enum fai
         const struct node_service *s = &n->services[event->service];
         const struct failover_order order = { .type = type, .epoch = s->view.epoch, .target = event->target };
         usec_t ttl = NODE_ORDER_TTL_SEC * USEC_PER_SEC + failover_hooks_limit(&s->config.failover);
-        char path[SERVICE_KEY_PATH_SIZE], value[SERVICE_KEY_VALUE_SIZE];
+        char value[SERVICE_KEY_VALUE_SIZE];
 
-        service_key_path(SERVICE_KEY_ORDER, s->config.name, path);
         service_order_print(&order, value);
-        node_request_write(n, event->request,
-                           &(struct store_key_command){ .action = STORE_SET,
-                                                        .path = path,
-                                                        .value = value,
-                                                        .n_value = strlen(value),
-                                                        .condition = STORE_MUST_NOT_EXIST,
-                                                        .system = true,
-                                                        .has_ttl = true,
-                                                        .ttl = ttl });
+        create_key(n, event, SERVICE_KEY_ORDER, value, ttl);
 }
 
 static void set_key(struct node *n, const struct node_event *event, enum service_key key, enum store_key_action action)
 {
         const char *value = event->order == NODE_ORDER_KEEP_MASTER ? SERVICE_PAUSE_KEEPS : "1";
-        char path[SERVICE_KEY_PATH_SIZE];
 
-        service_key_path(key, n->services[event->service].config.name, path);
-        node_request_write(n, event->request,
-                           &(struct store_key_command){ .action = action,
-                                                        .path = path,
-                                                        .value = value,
-                                                        .n_value = strlen(value),
-                                                        .system = true });
+        request_change(n, &n->services[event->service], key, (struct store_key_command){ .action = action, .value = value },
+                       event->request);
 }
 
 /* An order for the database of this very node; NULL if it may be begun, or why not. */
@@ -225,19 +222,10 @@ static void store_schedule(struct node *n, const struct node_event *event)
 {
         const struct node_service *s = &n->services[event->service];
         const struct service_schedule schedule = { .epoch = s->view.epoch, .target = event->target, .wall = event->due };
-        char path[SERVICE_KEY_PATH_SIZE], value[SERVICE_KEY_VALUE_SIZE];
+        char value[SERVICE_KEY_VALUE_SIZE];
 
-        service_key_path(SERVICE_KEY_SCHEDULE, s->config.name, path);
         service_schedule_print(&schedule, value);
-        node_request_write(n, event->request,
-                           &(struct store_key_command){ .action = STORE_SET,
-                                                        .path = path,
-                                                        .value = value,
-                                                        .n_value = strlen(value),
-                                                        .condition = STORE_MUST_NOT_EXIST,
-                                                        .system = true,
-                                                        .has_ttl = true,
-                                                        .ttl = event->due - n->wall + SCHEDULE_GRACE });
+        create_key(n, event, SERVICE_KEY_SCHEDULE, value, event->due - n->wall + SCHEDULE_GRACE);
 }
 
 /* It ends only the mastership that the operator saw, so it cannot happen twice. */
@@ -266,18 +254,12 @@ static void look_at_schedule(struct node *n, size_t service)
 
 static void write_restart(struct node *n, const struct node_service *s, const struct service_restart *restart, uint64_t request)
 {
-        char path[SERVICE_KEY_PATH_SIZE], value[SERVICE_KEY_VALUE_SIZE];
+        usec_t ttl = restart->stage == SERVICE_RESTART_ASKED ? RESTART_ASKED_TTL : RESTART_TTL;
+        char value[SERVICE_KEY_VALUE_SIZE];
 
-        service_key_path(SERVICE_KEY_RESTART, s->config.name, path);
         service_restart_print(restart, value);
-        node_request_write(n, request,
-                           &(struct store_key_command){ .action = STORE_SET,
-                                                        .path = path,
-                                                        .value = value,
-                                                        .n_value = strlen(value),
-                                                        .system = true,
-                                                        .has_ttl = true,
-                                                        .ttl = restart->stage == SERVICE_RESTART_ASKED ? RESTART_ASKED_TTL : RESTART_TTL });
+        request_change(n, s, SERVICE_KEY_RESTART, (struct store_key_command){ .action = STORE_SET, .value = value, .ttl = ttl },
+                       request);
 }
 
 static void look_at_restart(struct node *n, size_t service)
