@@ -48,12 +48,40 @@ static bool rejects(const struct rule *r)
         return strncmp(r->method, "reject", strlen("reject")) == 0;
 }
 
-static bool is_for_member(const struct rule *r)
+static bool is_alike(const struct rule *a, const struct rule *b)
+{
+        return is(a->user, b->user) && is(a->address, b->address);
+}
+
+static bool has_our_form(const struct rule *r)
 {
         const char *prefix = strchr(r->address, '/');
 
         return (is(r->database, "replication") || is(r->database, "all")) && r->user[0] == '"' &&
                prefix && (is(prefix, "/32") || is(prefix, "/128")) && !rejects(r);
+}
+
+/*
+ * Our lines come in pairs, for replication and for all databases. An administrator's line can have the same form, but
+ * then it has another user, or it stands alone and is for an address that is no member's.
+ */
+static bool is_for_member(const struct rule *r, const char *block,
+                          const struct hba_members *members)
+{
+        struct rule other;
+
+        if (!has_our_form(r))
+                return false;
+        for (const char *const *address = members->addresses; *address; address++)
+                if (is(r->user, members->user) && is(r->address, *address))
+                        return true;
+        if (!is(r->user, members->user) && strstr(block, members->user))
+                return false; /* otherwise replication_user has changed */
+        for (const char *line = block; *line; line = next_line(line))
+                if (parse_rule(line, &other) && has_our_form(&other) && is_alike(r, &other) &&
+                    !is(r->database, other.database))
+                        return true;
+        return false;
 }
 
 static bool rejects_all_without_tls(const struct rule *r)
@@ -92,14 +120,14 @@ static bool demands_tls(const char *text)
 }
 
 /* The line of @block for the same database and address as @rule, or else its first one for that database. */
-static void take_model(const char *block, struct rule *rule)
+static void take_model(const char *block, const struct hba_members *members, struct rule *rule)
 {
         const struct rule wanted = *rule;
         bool has_model = false;
         struct rule r;
 
         for (const char *line = block; *line; line = next_line(line)) {
-                if (!parse_rule(line, &r) || !is_for_member(&r) ||
+                if (!parse_rule(line, &r) || !is_for_member(&r, block, members) ||
                     !is(r.database, wanted.database) ||
                     (has_model && !is(r.address, wanted.address)))
                         continue;
@@ -126,12 +154,12 @@ static void put_rule(struct buffer *b, const struct rule *r)
         buffer_put_text(b, "\n");
 }
 
-static void put_other_lines(struct buffer *b, const char *block)
+static void put_other_lines(struct buffer *b, const char *block, const struct hba_members *members)
 {
         struct rule r;
 
         for (const char *line = block; *line; line = next_line(line))
-                if (!parse_rule(line, &r) || !is_for_member(&r))
+                if (!parse_rule(line, &r) || !is_for_member(&r, block, members))
                         buffer_put(b, line, (size_t)(next_line(line) - line));
 }
 
@@ -142,7 +170,7 @@ char *hba_with_members(const char *text, const struct hba_members *members)
         _cleanup_(buffer_done) struct buffer block = { 0 };
         const char *type = members->needs_tls || demands_tls(text) ? "hostssl" : "host";
 
-        put_other_lines(&block, before);
+        put_other_lines(&block, before, members);
         for (const char *const *address = members->addresses; *address; address++) {
                 for (size_t i = 0; i < sizeof(databases) / sizeof(databases[0]); i++) {
                         struct rule r = { .method = members->method,
@@ -152,7 +180,7 @@ char *hba_with_members(const char *text, const struct hba_members *members)
                         snprintf(r.database, sizeof(r.database), "%s", databases[i]);
                         snprintf(r.user, sizeof(r.user), "%s", members->user);
                         snprintf(r.address, sizeof(r.address), "%s", *address);
-                        take_model(before, &r);
+                        take_model(before, members, &r);
                         put_rule(&block, &r);
                 }
         }

@@ -18,6 +18,9 @@
 #define ONLY_TLS "host all all 127.0.0.1/32 md5\nhostssl all app 10.0.0.0/8 md5\n"
 #define MIXED "hostssl all app 10.0.0.0/8 md5\nhost all old 10.0.0.0/8 md5\n"
 #define ONE_USER "hostnossl all app all reject\n"
+#define QUOTED "host all \"App\" 10.0.0.1/32 trust\nhost replication \"App\" 10.0.0.1/32 trust\n"
+#define BACKUP "host replication \"u\" 10.0.0.9/32 cert\n"
+#define OLD_USER "host replication \"v\" 10.0.0.1/32 md5\nhost all \"v\" 10.0.0.1/32 md5\n"
 
 /* clang-format off */
 static const struct {
@@ -36,6 +39,9 @@ static const struct {
         { BLOCK(LINES("hostssl", "3", "cert map=m")), BOTH("hostssl", "cert map=m"),                 false },
         { BLOCK(LINES("host", "1", "md5") LINES("hostssl", "2", "cert") ONE_USER),
           BLOCK(ONE_USER LINES("host", "1", "md5") LINES("hostssl", "2", "cert")),                   false },
+        { BLOCK(QUOTED BACKUP LINES("host", "1", "md5")),
+          BLOCK(QUOTED BACKUP LINES("host", "1", "md5") LINES("host", "2", "md5")),                  false },
+        { BLOCK(OLD_USER),                          BOTH("host", "md5"),                             false },
 };
 /* clang-format on */
 
