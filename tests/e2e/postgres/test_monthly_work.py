@@ -23,18 +23,19 @@ def test_a_difference_from_the_primary_is_named(lab):
     primary.stop()
     primary.start()
 
-    def change(node):
+    def change(node, zone):
         with open(node.data_dir + "/pg_hba.conf", "a", encoding="ascii") as file:
             file.write("host all shop 10.77.0.0/24 trust\n")
-        node.sql("ALTER SYSTEM SET TimeZone = 'Asia/Tokyo'")
+        node.sql("ALTER SYSTEM SET TimeZone = '%s'" % zone)
         node.sql("SELECT pg_reload_conf()")
 
     primary, standby = lab.wait_whole()
-    change(primary)
+    change(primary, "Asia/Tokyo")
     wait_until_told(standby, "but 'Asia/Tokyo' on " + primary.name, "status")
     assert "pg_hba.conf lacks a line that %s has: host all shop 10.77.0.0" % primary.name in standby.ctl(
         "preflight", SERVICE, check=False)
-    change(standby)
+    standby.sql("ALTER SYSTEM SET default_text_search_config = english")  # the primary has pg_catalog.english
+    change(standby, "Etc/GMT-9")
     wait_until_told(standby, "All is well", "status")
 
 

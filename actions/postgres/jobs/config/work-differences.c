@@ -62,9 +62,30 @@ static bool is_for_member(const struct settings *s, const char *address)
         return false;
 }
 
+/* Two names of a time zone are the same if they agree on the local time throughout fifty years. */
+static const char same_zone_sql[] =
+        "SELECT WHERE (SELECT bool_and(timezone($1, t) = timezone($2, t))"
+        " FROM generate_series(timestamptz '1990-01-01Z', '2040-01-01Z', '200 hours') t)";
+
+/* The server prints most values in one form, but keeps these as they were written. */
+static const char same_words_sql[] =
+        "SELECT WHERE (SELECT count(DISTINCT words) = 1 FROM unnest(ARRAY[$1, $2]) v, LATERAL (SELECT array_agg("
+        "  regexp_replace(regexp_replace(w, '^(\\$libdir/|pg_catalog\\.)|\\.so$', '', 'g'), '^POSIX$', 'C') ORDER BY n)"
+        "  FROM regexp_split_to_table(regexp_replace(translate(v, ' \"', ''), 'utf-?8', 'utf8', 'gi'), ',')"
+        "  WITH ORDINALITY AS l (w, n)) AS a (words))";
+
+static bool means_the_same(PGconn *conn, const char *name, const char *const values[static 2])
+{
+        _cleanup_(clearp) PGresult *rows = PQexecParams(
+                conn, strcmp(name, "TimeZone") == 0 ? same_zone_sql : same_words_sql, 2, NULL,
+                values, NULL, NULL, 0);
+
+        return PQntuples(rows) == 1;
+}
+
 /* Whether row @i of the primary, @there, is not matched @here. */
-static bool describe(const struct work *w, const PGresult *there, int i, const PGresult *here,
-                     char ret[static TEXT_SIZE])
+static bool describe(const struct work *w, PGconn *conn, const PGresult *there, int i,
+                     const PGresult *here, char ret[static TEXT_SIZE])
 {
         const char *name = PQgetvalue(there, i, COLUMN_NAME),
                    *value = PQgetvalue(there, i, COLUMN_VALUE);
@@ -83,7 +104,7 @@ static bool describe(const struct work *w, const PGresult *there, int i, const P
         }
         words_print(ret, TEXT_SIZE, "%s is '%s' here, but '%s' on %s", name, own ? own : "", value,
                     primary);
-        return own != NULL;
+        return own && !means_the_same(conn, name, (const char *const[]){ own, value });
 }
 
 static bool is_extra_reject(const PGresult *here, int i, const PGresult *there)
@@ -115,7 +136,7 @@ void differences_find(struct work *w, PGconn *conn, void (*tell)(const char *tex
                 return;
         }
         for (int i = 0; i < PQntuples(there); i++)
-                if (describe(w, there, i, here, text))
+                if (describe(w, conn, there, i, here, text))
                         tell(text, userdata);
         for (int i = 0; i < PQntuples(here); i++) {
                 if (!is_extra_reject(here, i, there))
