@@ -165,6 +165,7 @@ struct conf_postgres {
         char *start_command; /* "": pg_ctl */
         char *stop_command; /* "": pg_ctl */
         char *clone_command; /* for /bin/sh -c; "": pg_basebackup */
+        bool service_settings;
         usec_t health_timeout;
         usec_t disk_timeout;
         unsigned rise;

@@ -235,6 +235,8 @@ const struct conf_option conf_options[] = {
           .meaning = "A command that stops the database. Without one, or if the shutdown has not begun after 2 s, the agent sends a signal." },
         { "postgres", "clone_command", &type_text, POSTGRES(clone_command), BY_RELOAD, .defaults = { "" },
           .meaning = "A shell command that restores a backup into the empty directory $PGDATA, for a clone. If that gives no working standby, pg_basebackup is used." },
+        { "postgres", "service_settings", &type_bool, POSTGRES(service_settings), BY_RELOAD, .defaults = { "true" },
+          .meaning = "Apply what \"failoverctl settings\" stores. Whoever may change that can run commands as the database's user." },
         { "postgres", "health_interval", &type_duration, POSTGRES(database.health_interval), BY_RELOAD, RANGE(MSEC(50), SEC(3600)),
           .defaults = { "500ms" },
           .meaning = "The interval between health checks of the database. A crash is detected immediately, regardless of this setting." },

@@ -33,6 +33,8 @@ suite.e2e-replication       = $(call e2e,postgres,replication)
 suite.e2e-replication-told  = $(call e2e,postgres,replication_status)
 suite.e2e-restart           = $(call e2e,postgres,restart_command monthly_work)
 suite.e2e-restore           = $(call e2e,postgres,restore) -s
+suite.e2e-service-settings  = $(call e2e,postgres,service_settings)
+suite.postgres-settings     = $(call e2e,postgres,settings)
 suite.e2e-unhealthy         = $(call e2e,postgres,unhealthy)
 
 suite.e2e-agent-mariadb     = $(MYSQL_AGENT) -m mariadb

@@ -193,6 +193,12 @@ static void take_sync(struct agent *a, const json_t *message)
         sync_look(a);
 }
 
+static void take_settings(struct agent *a, const json_t *message)
+{
+        if (a->database->take_settings)
+                a->database->take_settings(a, message);
+}
+
 static void take_retire(struct agent *a, const json_t *message)
 {
         (void)message;
@@ -207,6 +213,7 @@ static const struct {
         { "hello", take_hello, false },    { "hold", hold_take, true },
         { "release", hold_release, true }, { "run", take_run, true },
         { "retire", take_retire, false },  { "sync", take_sync, true },
+        { "settings", take_settings, true },
 };
 
 static void on_message(struct link *l, const char *type, json_t *message, void *userdata)

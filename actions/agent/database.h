@@ -49,6 +49,8 @@ struct database {
         void (*done)(struct agent *a); /* releases a->server, if it is there, and what is in it */
         void (*begin)(struct agent *a); /* this is the agent that acts from now on */
         void (*follow)(struct agent *a); /* settings or members are others now; or NULL */
+        /* takes a "settings" message, with what all databases of the service share; or NULL */
+        void (*take_settings)(struct agent *a, const json_t *message);
         /* the agent is to end: calls agent_exit(), now or soon; or NULL */
         void (*leave)(struct agent *a);
 

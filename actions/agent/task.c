@@ -28,6 +28,14 @@ struct task *task_of(struct agent *a, const struct task_kind *kind)
         return &a->tasks[i];
 }
 
+bool task_is_running(const struct agent *a, const struct task_kind *kind)
+{
+        for (size_t i = 0; i < TASKS_MAX; i++)
+                if (a->tasks[i].kind == kind)
+                        return a->tasks[i].worker != NULL;
+        return false;
+}
+
 static void on_done(struct agent *a, const struct work_result *result)
 {
         struct task *t = result->task;

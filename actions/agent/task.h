@@ -8,7 +8,7 @@
 
 #include "actions/agent/work.h"
 
-enum { TASKS_MAX = 16 };
+enum { TASKS_MAX = 20 };
 
 struct task {
         const struct task_kind *kind;
@@ -44,6 +44,7 @@ void tasks_yield_to_sync(struct agent *a);
 
 /* @kind must be in the database's table. */
 struct task *task_of(struct agent *a, const struct task_kind *kind);
+bool task_is_running(const struct agent *a, const struct task_kind *kind);
 /* Starts it if it is due, without waiting for the next tick. */
 void task_look(struct agent *a, const struct task_kind *kind);
 /* Starts it now, unless it is running. */

@@ -68,6 +68,7 @@ static int read_own(const json_t *config, struct settings *s, char *why)
                           why) < 0 ||
             take_version(config, s, own, why) < 0)
                 return -EINVAL;
+        own->takes_service_settings = !json_is_false(json_object_get(config, "service_settings"));
         if (s->bin_dir[0] == '\0')
                 postgres_find_bin_dir("/usr", own->facts->major, s->bin_dir, sizeof(s->bin_dir));
         if (own->socket_dir[0] == '\0')
@@ -79,6 +80,7 @@ static int read_own(const json_t *config, struct settings *s, char *why)
 static void follow_own(struct own_settings *own, const struct own_settings *next)
 {
         own->tls = next->tls;
+        own->takes_service_settings = next->takes_service_settings;
         memcpy(own->clone_command, next->clone_command, sizeof(own->clone_command));
 }
 

@@ -16,9 +16,13 @@ struct tls_settings {
         char rootcert[PATH_SIZE], cert[PATH_SIZE], key[PATH_SIZE];
 };
 
+struct service_files;
+
 struct own_settings {
         struct tls_settings tls;
         char clone_command[4 * PATH_SIZE]; /* for the shell; or empty */
+        bool takes_service_settings;
+        const struct service_files *service_files; /* that have passed their trial here; or NULL */
         const struct version_facts *facts;
         char config_file[PATH_SIZE]; /* empty: in the data directory */
         bool config_is_found; /* there, and not given: see outside.h */

@@ -30,6 +30,7 @@ static void done(struct agent *a)
                 return;
         unit_leave(a);
         guard_end(a);
+        service_done(a);
         view_done(a);
         free(s);
         a->server = NULL;
@@ -54,6 +55,7 @@ static void begin(struct agent *a)
 
 static void follow(struct agent *a)
 {
+        a->server->service.current.again = INSTANT_NEVER; /* a trial may end differently now */
         a->server->access.is_wanted = true;
 }
 
@@ -142,6 +144,7 @@ const struct database postgres = {
         .done = done,
         .begin = begin,
         .follow = follow,
+        .take_settings = service_take,
         .leave = guard_leave,
 
         .signs = &postgres_signs,
@@ -154,7 +157,7 @@ const struct database postgres = {
         .tend = round_keep,
         .tasks = { &access_task, &fitness_task, &logical_task, &archive_keep_task, &archive_task,
                    &crash_task, &unit_task, &log_task, &starters_task, &commit_probe, &server_probe,
-                   &credentials_probe, &standbys_probe },
+                   &credentials_probe, &standbys_probe, &service_trial_task, &service_apply_task },
         .more_proofs = 1U << PROOF_STANDBYS | 1U << PROOF_RECEIVER,
         .role = server_role,
         .position = server_position,

@@ -26,6 +26,7 @@
 #include "actions/postgres/tasks/proofs.h"
 #include "actions/postgres/tasks/recovery.h"
 #include "actions/postgres/tasks/round.h"
+#include "actions/postgres/tasks/service.h"
 #include "actions/postgres/tasks/slots.h"
 #include "actions/postgres/tasks/unit.h"
 #include "actions/postgres/view.h"
@@ -45,6 +46,7 @@ struct server {
         struct unit unit;
         struct access access;
         struct round round;
+        struct service service;
         char slots_warning[TEXT_SIZE]; /* what an operator should know of slots, or empty */
         char archive_warning[TEXT_SIZE]; /* likewise, of WAL that waits for the archive */
         char programs_warning[TEXT_SIZE]; /* likewise, of the programs that a rejoin runs */

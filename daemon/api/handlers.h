@@ -50,6 +50,9 @@ service_handler api_reply_why_not, api_result, api_progress;
 void api_order(struct api *a, struct http_request *r, enum node_order verb,
                const struct api_target *t, const struct form *form);
 
+/* settings.c */
+service_handler api_settings, api_settings_propose, api_settings_apply;
+
 /* backup.c, drain.c, tls.c */
 form_handler api_backup, api_drain;
 form_handler api_tls, api_tls_token, api_tls_certificate, api_tls_revoke;

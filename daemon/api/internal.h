@@ -182,6 +182,9 @@ void api_live_free(struct live *l);
 json_t *api_json_time(uint64_t wall);
 json_t *api_why_not(struct api *a, const struct api_target *t);
 
+/* Adds "settings" to what is said of node @id, if the service has any. settings.c */
+void api_put_settings(const struct api *a, const struct api_target *t, node_id id, json_t *node);
+
 /* Add "elastic_ip" to what is said of a node, and "elastic_ips" to a service. elastic.c */
 void api_put_elastic(json_t *node, const struct failover_report *r, const struct conf_service *s);
 void api_put_elastic_ips(json_t *service, const struct conf_service *s);

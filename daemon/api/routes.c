@@ -102,6 +102,10 @@ const struct route routes[] = {
         { SERVICE "/restart",       POST,        ASK(READ),    ORDER(OPERATE), .order = DO(RESTART) },
         { SERVICE "/clone",         POST,        ASK(READ),    ORDER(OPERATE), .order = DO(CLONE) },
         { SERVICE "/bootstrap",     POST,        ASK(READ),    ORDER(ADMIN),   .order = DO(BOOTSTRAP) },
+        /* Settings may hold passwords, and archive_command runs as the database's user. */
+        { SERVICE "/settings",      GET_HEAD,    ASK(ADMIN),   CLOSED,         .service = api_settings },
+        { SERVICE "/settings/propose", POST,     ASK(READ),    ORDER(ADMIN),   .service = api_settings_propose },
+        { SERVICE "/settings/apply", POST,       ASK(READ),    ORDER(ADMIN),   .service = api_settings_apply },
         { SERVICE "+",              ANY,         UNKNOWN,      UNKNOWN,        .form = not_found },
 
         { "/v1/gossip",             GET_HEAD,    ASK(READ),    CLOSED,         .gossip = api_gossip_state },

@@ -521,6 +521,7 @@ static void on_alive(evutil_socket_t fd, short what, void *userdata)
         engine_members_second(e);
         engine_vitals_second(e);
         engine_handlers_second(e);
+        engine_settings_second(e);
         e->calls->second(e->api);
 }
 
@@ -620,6 +621,8 @@ static void on_message(struct link *l, const char *type, json_t *message, void *
                 engine_checks_retrying(e, message);
         else if (strcmp(type, "lost") == 0)
                 lost_record(e, message);
+        else if (strcmp(type, "settings") == 0)
+                engine_settings_heard(e, message);
         else if (strcmp(type, "files") == 0)
                 engine_vitals_keep(&e->vitals.files, message, "files");
         else if (strcmp(type, "strays") == 0)
@@ -719,6 +722,7 @@ static void done(struct engine *e)
         tls_free(e->tls);
         engine_handlers_done(e);
         engine_vitals_done(e);
+        engine_settings_done(e);
         link_free(e->link);
         if (e->disk_event)
                 event_free(e->disk_event);

@@ -46,6 +46,13 @@ struct engine_prospect {
         unsigned n_seconds; /* for which it was seen */
 };
 
+/* What was passed on of a service's settings, in both directions. */
+struct engine_settings {
+        uint64_t told_current, told_proposed; /* revisions */
+        json_t *report; /* the agent's last one, or NULL */
+        bool is_writing;
+};
+
 struct engine {
         struct conf *conf; /* its member list follows that of the cluster */
         struct endpoint home; /* of this member, as the files had it at the start */
@@ -87,6 +94,7 @@ struct engine {
         bool is_standby_told[SERVICES_MAX]; /* since the start, or since it last served */
         struct engine_prospect prospects[SERVICES_MAX];
         struct engine_vitals vitals;
+        struct engine_settings settings[SERVICES_MAX];
 
         /* Of the start. */
         struct wal_recovered recovered;
@@ -165,6 +173,13 @@ void engine_hooks_configure(const struct conf_service *s, struct failover_config
 void engine_hooks_forget_failures(struct engine *e);
 /* A "hooked" message of the executor. */
 void engine_hook_ended(struct engine *e, const json_t *message);
+
+/* settings.c */
+
+void engine_settings_second(struct engine *e);
+/* A "settings" message of an agent. */
+void engine_settings_heard(struct engine *e, const json_t *message);
+void engine_settings_done(struct engine *e);
 
 /* tls.c: each second, and after a reload. */
 void engine_tls_refresh(struct engine *e);

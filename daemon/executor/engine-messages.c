@@ -115,6 +115,13 @@ static void on_sync(struct executor *x, struct service *s, json_t *message)
                 agent_pass_on(service_database(s), message);
 }
 
+static void on_settings(struct executor *x, struct service *s, json_t *message)
+{
+        (void)x;
+        if (conf_service_postgres(s->conf))
+                agent_tell_settings(service_database(s), message);
+}
+
 static void on_release(struct executor *x, struct service *s, json_t *message)
 {
         uint64_t epoch;
@@ -188,7 +195,7 @@ static const struct {
         { "ready", false, on_ready },     { "handler", false, on_handler },
         { "alive", false, on_alive },     { "reloaded", false, on_reloaded },
         { "members", false, on_members }, { "received", false, on_received },
-        { "check", true, on_check },
+        { "check", true, on_check },      { "settings", true, on_settings },
 };
 
 void engine_said(struct executor *x, const char *type, json_t *message)

@@ -95,6 +95,13 @@ static const struct ctl_command commands[] = {
           "Applies settings that need a restart. A checkpoint runs first, so a master is unavailable\n"
           "for only a fraction of a second. If the server's configuration has an error, nothing is stopped.\n"
           "Also restarts the database of a paused service, which stays paused, and starts a stopped one." },
+        { "settings", "SERVICE [COMMAND]", "show or change the PostgreSQL settings of all nodes",
+          1, CTL_ARGUMENTS_MAX, CTL_OPTION_YES, false, true, ctl_settings,
+          "edit                 opens $EDITOR on the lines for postgresql.conf and pg_hba.conf\n"
+          "set NAME=VALUE...    changes settings; unset NAME... removes them\n"
+          "load FILE            replaces all lines; check FILE only checks them\n"
+          "Prints the difference. Each node tries the change on a test server first. Exit status: 0 applied,\n"
+          "1 a running database has not applied it, 4 refused, nothing has changed, 5 timed out." },
         { "preflight", "SERVICE", "check that this node has what the service needs",
           1, 1, 0, false, true, ctl_preflight,
           "Checks the database's accounts, settings, programs, units, disk and ports, and logs in to every\n"

@@ -385,6 +385,7 @@ bool ctl_awaits_position(const json_t *service);
 bool ctl_may_be_first(const struct ctl *c, const json_t *service, const char *here);
 enum ctl_exit ctl_restart(struct ctl *c);
 enum ctl_exit ctl_restart_all(struct ctl *c);
+enum ctl_exit ctl_settings(struct ctl *c);
 enum ctl_exit ctl_preflight(struct ctl *c);
 enum ctl_exit ctl_grants(struct ctl *c);
 enum ctl_exit ctl_verify(struct ctl *c);

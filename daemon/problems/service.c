@@ -170,6 +170,22 @@ static bool has_fault_from(const json_t *list, size_t first)
         return false;
 }
 
+/* It does not explain why a service cannot fail over. */
+static void judge_settings(const struct subject *s, const json_t *service, const json_t *node)
+{
+        const json_t *settings = json_object_get(node, "settings");
+        const char *why = text_at(settings, "error");
+
+        if (!settings || is_word(settings, "state", "ok") ||
+            problems_node_is_silent(service, node) || !is_word(node, "database", "running"))
+                return;
+        if (is_word(settings, "state", "unknown"))
+                why = "its failoverd may be of an earlier version";
+        problem_add(s, PROBLEM_SETTINGS_NOT_APPLIED,
+                    "%s has not applied the settings of service %s%s%s", s->node, s->service,
+                    colon_before(why), why);
+}
+
 static void judge_nodes(const struct subject *s, const json_t *service, const struct subject *here)
 {
         const json_t *node, *own = NULL;
@@ -184,6 +200,7 @@ static void judge_nodes(const struct subject *s, const json_t *service, const st
                 if (strcmp(n.node, here->node) == 0)
                         own = node;
                 has_faulty_standby |= !n.is_master && has_fault_from(s->list, n_before);
+                judge_settings(&n, service, node);
         }
         judge_addresses_here(here, service, own);
         judge_failover(s, service, has_faulty_standby);

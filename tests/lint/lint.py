@@ -39,7 +39,7 @@ ROOMS = {
                                      "member-list.h", "ownership.h", "privileges.h"],
                  ["base", "system", "netlink", "conf", "ground"]),
     "checks": ("daemon/checks", ["checks.h"], ["base", "system", "failover", "conf", "ground"]),
-    "engine": ("daemon/engine", ["engine.h", "joining.h"],
+    "engine": ("daemon/engine", ["engine.h", "joining.h", "settings.h"],
                ["base", "system", "gossip", "node", "conf", "ground", "tls", "checks", "disk", "peers", "pool"]),
     "access": ("daemon/access", ["edit.h", "logins.h", "peer.h", "policy.h"], ["base", "system", "ground"]),
     "problems": ("daemon/problems", ["problems.h"], ["base"]),

@@ -46,6 +46,7 @@ struct details {
         bool to_target; /* a restored backup is started, and pauses at its recovery target */
         bool without_archive; /* a standby is started that asks no archive for WAL */
         struct idle_mark idle;
+        const struct service_files *on_trial;
 };
 
 struct findings {
@@ -61,6 +62,8 @@ struct findings {
         char doubt[TEXT_SIZE]; /* what speaks against a takeover by this server, or its rejoin */
         char pending_restart
                 [TEXT_SIZE]; /* settings that have changed, and count from the next start */
+        bool is_unreachable; /* the job could not log in */
+        bool is_reloaded; /* the server has read the service's settings */
         struct logical_findings logical;
         struct idle_mark idle;
         char unit[NAME_SIZE]; /* of Debian's service for it: VERSION-NAME, or empty */
@@ -119,6 +122,8 @@ work_job work_archive; /* archives it */
 work_job work_starters;
 work_job
         work_access; /* lets the members, and us, connect to the running server, if bootstrap has begun with that */
+work_job work_service_trial; /* whether a server would work with details->on_trial */
+work_job work_service_apply; /* puts own->service_files in force in the running server */
 work_job work_grants; /* prints the statements that make our roles */
 work_job work_preflight; /* tells what the server lacks, and changes nothing */
 work_job work_bootstrap;

@@ -483,11 +483,18 @@ int work_renew_includes(struct work *w)
 
 /* --- Who may connect */
 
-static char *with_members(const struct settings *s, const char *text)
+bool work_needs_tls(const struct settings *s)
+{
+        const char *mode = s->own->tls.mode;
+
+        return strcmp(mode, "require") == 0 || strncmp(mode, "verify-", strlen("verify-")) == 0;
+}
+
+char *work_hba_with_members(const struct settings *s, const char *text)
 {
         _cleanup_(freep)
         char *user = text_sql_identifier(s->replication_user);
-        const char *mode = s->own->tls.mode, *list[MEMBERS_MAX + 1] = { NULL };
+        const char *list[MEMBERS_MAX + 1] = { NULL };
         char addresses[MEMBERS_MAX][ADDRESS_SIZE + 4];
 
         for (size_t i = 0; i < s->n_members; i++) {
@@ -499,7 +506,7 @@ static char *with_members(const struct settings *s, const char *text)
                 .user = user,
                 .addresses = list,
                 .method = s->passfile[0] != '\0' ? "scram-sha-256" : "trust",
-                .needs_tls = strcmp(mode, "require") == 0 || strncmp(mode, "verify-", strlen("verify-")) == 0,
+                .needs_tls = work_needs_tls(s),
         });
 }
 
@@ -540,7 +547,7 @@ static int put_hba(struct work *w, const char *path, enum hba what)
                 return work_fail_errno(w, r, "cannot read %s", path);
         if (what == HBA_RENEW && !strstr(text, HBA_BEGIN))
                 return 0;
-        rest = with_members(w->settings, text);
+        rest = work_hba_with_members(w->settings, text);
         if (what == HBA_RETURN)
                 put_own_line(&changed, w, rest);
         buffer_put_text(&changed, rest);

@@ -80,6 +80,11 @@ int work_restore_includes(struct work *w, const char *dir);
 /* The same for a configuration that may have come from another data directory, with lines that name that one. */
 int work_renew_includes(struct work *w);
 
+/* Whether sslmode forbids plain connections between the members. */
+bool work_needs_tls(const struct settings *s);
+/* @text, a pg_hba.conf, with the lines that let the members connect; free() it. */
+char *work_hba_with_members(const struct settings *s, const char *text);
+
 /* Puts the lines that let the members connect into @path, a pg_hba.conf: see hba.h. */
 int work_write_hba(struct work *w, const char *path);
 /* The same where there are such lines already. Returns 1 if they were others, else 0 or a negative errno. */

@@ -12,6 +12,7 @@
 #include "actions/postgres/formats/pidfile.h"
 #include "actions/postgres/jobs/config/server-log.h"
 #include "actions/postgres/jobs/config/work-limits.h"
+#include "actions/postgres/jobs/config/work-service.h"
 #include "actions/postgres/jobs/wal/work-restore.h"
 #include "actions/postgres/jobs/wal/work-timeline.h"
 #include "actions/postgres/jobs/work-files.h"
@@ -360,6 +361,8 @@ int work_start(struct work *w)
         if (r == 0)
                 r = work_write_replication_conf(w, dir, w->order.has_primary ? &w->order.primary : NULL, archive);
         if (r == 0)
+                service_write_before_start(w);
+        if (r == 0)
                 r = work_raise_limits(w, dir);
         return r < 0 ? explain_room(w, r) : start(w);
 }
@@ -377,6 +380,8 @@ int work_restart(struct work *w)
         if (!controldata_was_primary(&w->found->control) && !work_is_guarded(w))
                 return work_fail(w, "the last server here was a standby; promote it instead");
         r = work_write_replication_conf(w, w->settings->data_dir, NULL, ARCHIVE_OFF);
+        if (r == 0)
+                service_write_before_start(w);
         if (r == 0)
                 r = work_review_limits(w, w->settings->data_dir);
         if (r == 0)

@@ -70,7 +70,8 @@ static bool is_due(const struct agent *a)
 {
         const struct session *refused = find_refused(a);
 
-        if (a->closing.active || a->watch.state != WATCH_ALIVE || a->watch.foreign)
+        if (a->closing.active || a->watch.state != WATCH_ALIVE || a->watch.foreign ||
+            task_is_running(a, &service_apply_task))
                 return false;
         return (refused && session_refusal(refused) != REFUSAL_OTHER &&
                 session_refusal(refused) != REFUSAL_FULL) ||

@@ -62,6 +62,7 @@ static json_t *node_json(const struct api *a, const struct api_target *t,
         if (!r->known)
                 return o;
         api_put_elastic(o, r, t->conf);
+        api_put_settings(a, t, id, o);
         (void)json_object_update_new(
                 o, json_pack("{s:o, s:s, s:b, s:o, s:o, s:o}", "age_ms",
                              api_json_msec(instant_until(now, r->heard)), "state",

@@ -335,7 +335,7 @@ static void on_suspended(struct agent *a, json_t *message)
         (void)message_get_u64(message, "demote_at", &a->frozen_for.usec); /* or it proves nothing */
 }
 
-static void on_lost(struct agent *a, json_t *message)
+static void on_news_for_engine(struct agent *a, json_t *message)
 {
         if (json_object_set_new(message, "service", json_string(service_name(a))) == 0)
                 executor_tell_engine(a->holding.service->executor, json_incref(message));
@@ -346,8 +346,8 @@ static const struct {
         void (*take)(struct agent *a, json_t *message);
 } messages[] = {
         { "hello", on_hello }, { "ack", on_ack }, { "status", on_status },
-        { "done", on_done },   { "log", on_log }, { "lost", on_lost },
-        { "suspended", on_suspended },
+        { "done", on_done },   { "log", on_log }, { "lost", on_news_for_engine },
+        { "suspended", on_suspended }, { "settings", on_news_for_engine },
 };
 
 static void on_message(void *userdata, const char *type, json_t *message)
@@ -469,6 +469,8 @@ void agent_start(struct agent *a)
         /* Before everything else: an older agent goes only when this one knows the deadline. */
         if (s->grip != GRIP_NONE)
                 tell_hold(a);
+        if (a->settings)
+                agent_pass_on(a, a->settings);
 }
 
 void agent_configure(struct agent *a)
@@ -479,6 +481,13 @@ void agent_configure(struct agent *a)
 void agent_pass_on(struct agent *a, json_t *message)
 {
         tell(a, json_incref(message));
+}
+
+void agent_tell_settings(struct agent *a, json_t *message)
+{
+        json_decref(a->settings);
+        a->settings = json_incref(message);
+        agent_pass_on(a, message);
 }
 
 static usec_t answer_limit(const struct agent *a)
@@ -547,5 +556,6 @@ void agent_free(struct agent *a)
         supervisor_done(&a->supervisor);
         child_abandon(&a->killer);
         json_decref(a->status);
+        json_decref(a->settings);
         free(a);
 }

@@ -1,5 +1,6 @@
 /*
- * restart --all: the standbys one after the other, then the master, so that clients pause once. Each order goes
+ * restart --all: the standbys one after the other, then the master, so that clients pause once. A standby cannot
+ * lower a limit such as max_connections before its master has, and is then restarted again. Each order goes
  * through the store, and so needs no credentials for other members.
  */
 #include <string.h>
@@ -97,6 +98,57 @@ static enum ctl_exit restart_one(struct ctl *c, const char *name)
         return tell(c, name, CTL_TIMED_OUT, "timed out; see \"failoverctl status\"");
 }
 
+/* The five limits of a standby all begin like this. */
+static bool awaits_limit(const json_t *node)
+{
+        return strstr(ctl_string(node, "pending_restart"), "max_") != NULL;
+}
+
+/* Whether that still holds by a probe of @name that is newer than @since, while it streams. */
+static bool still_awaits_limit(struct ctl *c, const char *name, usec_t since)
+{
+        usec_t deadline = ctl_now() + RETURN_TIMEOUT;
+        bool awaits = false, is_known = false;
+
+        while (!is_known && ctl_now() < deadline) {
+                usec_t passed = ctl_now() - since;
+                struct ctl_answer a;
+                const json_t *node = find_named(json_object_get(ask_service(c, &a), "nodes"),
+                                                "node", name);
+                const json_t *probe = json_object_get(json_object_get(node, "proofs"), "settings");
+
+                is_known = ctl_bool(node, "streaming") &&
+                           strcmp(ctl_string(probe, "state"), "pending") != 0 &&
+                           (usec_t)ctl_number(probe, "age_ms") * USEC_PER_MSEC < passed;
+                awaits = is_known && awaits_limit(node);
+                ctl_answer_done(&a);
+                if (!is_known)
+                        ctl_pause(POLL_INTERVAL);
+        }
+        return awaits;
+}
+
+static enum ctl_exit restart_master(struct ctl *c, const char *master)
+{
+        struct ctl_answer a;
+        const json_t *nodes = json_object_get(ask_service(c, &a), "nodes"), *node;
+        const json_t *before = find_named(nodes, "node", master);
+        bool may_lower = ctl_has(before, "settings") && awaits_limit(before);
+        enum ctl_exit exit_status = restart_one(c, master);
+        usec_t since = ctl_now();
+        size_t i;
+
+        json_array_foreach(nodes, i, node) {
+                const char *name = ctl_string(node, "node");
+
+                if (exit_status == CTL_YES && may_lower && node != before &&
+                    !ctl_has(node, "delay_ms") && still_awaits_limit(c, name, since))
+                        exit_status = restart_one(c, name);
+        }
+        ctl_answer_done(&a);
+        return exit_status;
+}
+
 static enum ctl_exit restart_each(struct ctl *c, const json_t *service)
 {
         const char *master = ctl_string(service, "holder");
@@ -120,7 +172,7 @@ static enum ctl_exit restart_each(struct ctl *c, const json_t *service)
                 if (exit_status != CTL_YES)
                         return exit_status;
         }
-        return restart_one(c, master);
+        return restart_master(c, master);
 }
 
 enum ctl_exit ctl_restart_all(struct ctl *c)

@@ -38,7 +38,9 @@ static const struct {
           WEB "/cancel " WEB "/pause " WEB "/pause/ " WEB "/resume " WEB "/restart " WEB "/clone" },
         { "ask read", "order admin",
           "/v1/backup /v1/gossip/join /v1/gossip/leave /v1/gossip/force-leave /v1/gossip/keys "
-          "/v1/members/1f/promote /v1/tls/token /v1/tls/revoke " WEB "/bootstrap" },
+          "/v1/members/1f/promote /v1/tls/token /v1/tls/revoke " WEB "/bootstrap "
+          WEB "/settings/propose " WEB "/settings/apply" },
+        { "ask admin", "closed", WEB "/settings" },
         { "ask admin", "order admin",
           "/v1/auth/tokens /v1/auth/tokens/a /v1/auth/certificates /v1/auth/certificates/a /v1/auth/other "
           "/v2/auth/users /v2/auth/users/a /v2/auth/roles /v2/auth/roles/keys:/a /v2/auth/other" },

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "actions/postgres/formats/text.h"
+#include "actions/postgres/jobs/config/work-service.h"
 #include "actions/postgres/jobs/work-files.h"
 #include "actions/postgres/jobs/work-local.h"
 #include "election/base/cleanup.h"
@@ -169,16 +170,16 @@ static bool keep_for_primary(struct work *w, size_t limit, const struct raised *
                              unsigned own, struct buffer *b)
 {
         const char *name = controldata_limits[limit].setting;
+        _cleanup_(freep) char *for_service = service_value(w, name);
 
-        (void)w;
         if (before->value == 0)
                 return false;
-        if (!is_overruled(before, own)) {
+        if (!for_service && !is_overruled(before, own)) {
                 put_limit(b, name, before->value, own);
                 return true;
         }
-        work_log("info", "%s is now %u, as set in the local configuration; it was %u", name, own,
-                 before->value);
+        work_log("info", "%s is now %u, as set %s; it was %u", name, own,
+                 for_service ? "for the service" : "in the local configuration", before->value);
         return false;
 }
 
@@ -274,4 +275,34 @@ int work_compare_limits(struct work *w, PGconn *conn, char ret[static TEXT_SIZE]
                                  value, needed);
         }
         return 0;
+}
+
+/* The server does not know that our file hides another value of the service. */
+static bool hides_service_value(const struct work *w, const char *conf, const char *name)
+{
+        _cleanup_(freep) char *wanted = service_value(w, name);
+        unsigned raised = find_raised(conf, name).value;
+
+        return wanted && raised != 0 && strtoul(wanted, NULL, 0) != raised;
+}
+
+int work_list_pending_restart(struct work *w, PGconn *conn)
+{
+        _cleanup_(buffer_done) struct buffer sql = { 0 };
+        _cleanup_(freep) char *conf = NULL;
+        char path[PATH_SIZE];
+
+        buffer_put_text(&sql, "SELECT string_agg(name, ', ' ORDER BY name) FROM pg_settings"
+                              " WHERE pending_restart AND name !~ '^recovery_target'");
+        work_path(w, WORK_REPLICATION_CONF, path);
+        (void)file_read(path, &conf); /* without the file, nothing is raised */
+        for (size_t i = 0; conf && i < CONTROL_LIMITS; i++) {
+                if (!hides_service_value(w, conf, controldata_limits[i].setting))
+                        continue;
+                buffer_put_text(&sql, " OR name = '");
+                buffer_put_text(&sql, controldata_limits[i].setting);
+                buffer_put_text(&sql, "'");
+        }
+        buffer_put_u8(&sql, '\0');
+        return work_ask(w, conn, (const char *)sql.bytes, w->found->pending_restart);
 }

@@ -28,3 +28,6 @@ int work_compare_limits(struct work *w, PGconn *conn, char ret[static TEXT_SIZE]
  */
 int work_find_hidden_limit(struct work *w, PGconn *conn, bool is_standby,
                            char ret[static TEXT_SIZE]);
+
+/* Lists in found->pending_restart all settings that a restart of the server at @conn is to change. */
+int work_list_pending_restart(struct work *w, PGconn *conn);

@@ -8,6 +8,7 @@
 #include "actions/postgres/formats/text.h"
 #include "actions/postgres/jobs/config/work-access.h"
 #include "actions/postgres/jobs/config/work-differences.h"
+#include "actions/postgres/jobs/config/work-limits.h"
 #include "actions/postgres/jobs/work-local.h"
 #include "actions/postgres/jobs/work-source.h"
 #include "election/base/cleanup.h"
@@ -64,10 +65,6 @@ static const char read_only_sql[] =
         "SELECT 1 FROM (SELECT setting FROM pg_file_settings"
         "  WHERE lower(name) = 'default_transaction_read_only' ORDER BY seqno DESC LIMIT 1) latest"
         " WHERE setting ~* '^(on|t|y|1)' AND pg_is_in_recovery()";
-
-static const char pending_sql[] =
-        "SELECT string_agg(name, ', ' ORDER BY name) FROM pg_settings WHERE pending_restart"
-        " AND name !~ '^recovery_target'";
 
 static const char streaming_sql[] =
         "SELECT application_name FROM pg_stat_replication WHERE state = 'streaming'";
@@ -195,7 +192,7 @@ int work_probe_server(struct work *w)
         if (r == 0) {
                 work_prove(w, PROOF_SETTINGS, check_settings(w, conn),
                            "the configuration files load, and their libraries exist");
-                r = work_ask(w, conn, pending_sql, w->found->pending_restart);
+                r = work_list_pending_restart(w, conn);
         }
         if (r == 0)
                 r = check_promotion(w, conn);

@@ -1,0 +1,195 @@
+/* Propose, wait for the members' trials, apply, and wait again. */
+#include "daemon/failoverctl/services/settings-change.h"
+
+#include <string.h>
+
+#define POLL_INTERVAL (200 * USEC_PER_MSEC)
+#define VERDICT_TIMEOUT (150 * USEC_PER_SEC)
+#define SIGN_TIMEOUT (10 * USEC_PER_SEC) /* a member of this version shows itself within a second */
+
+static enum ctl_exit request(struct ctl *c, const char *verb, const json_t *body, json_t **ret)
+{
+        _cleanup_(freep) char *text = body ? json_dumps(body, JSON_COMPACT) : NULL;
+        char url[CTL_URL_SIZE] = "/v1/services/";
+        enum ctl_exit exit_status = CTL_YES;
+        struct ctl_answer a;
+
+        ctl_url_append(url, c->options.arguments[0], false);
+        ctl_url_append(url, "/settings", true);
+        ctl_url_append(url, verb, true);
+        ctl_ask(c,
+                &(struct ctl_question){
+                        .method = body ? CTL_POST : CTL_GET, .path = url, .json = text },
+                &a);
+        if (ctl_is_good(&a))
+                *ret = json_incref(a.body);
+        else
+                exit_status = ctl_complain(c, &a);
+        ctl_answer_done(&a);
+        return exit_status;
+}
+
+enum ctl_exit settings_ask(struct ctl *c, json_t **ret)
+{
+        return request(c, "", NULL, ret);
+}
+
+static enum ctl_exit post(struct ctl *c, const char *verb, const json_t *body,
+                          int64_t *ret_revision)
+{
+        json_auto_t *answer = NULL;
+        enum ctl_exit exit_status = request(c, verb, body, &answer);
+
+        if (exit_status == CTL_YES)
+                *ret_revision = ctl_number(answer, "revision");
+        return exit_status;
+}
+
+/* @key is "current" or "proposed". */
+static bool is_in_state(const json_t *node, const char *key, const char *state)
+{
+        return strcmp(ctl_string(json_object_get(node, key), "state"), state) == 0;
+}
+
+/* If no database is running, a stopped one has to try a proposal: it may be the repair. */
+static bool awaits_verdict(const json_t *settings, const char *key, usec_t waited)
+{
+        bool has_verdict = strcmp(key, "current") == 0, has_pending = false, is_awaited = false;
+        const json_t *node;
+        size_t i;
+
+        json_array_foreach(json_object_get(settings, "nodes"), i, node) {
+                bool may_answer = is_in_state(node, key, "pending") ||
+                                  (is_in_state(node, key, "unknown") && waited < SIGN_TIMEOUT);
+
+                has_verdict |= is_in_state(node, key, "ok") || is_in_state(node, key, "failed");
+                has_pending |= may_answer;
+                is_awaited |= may_answer && ctl_bool(node, "running");
+        }
+        return is_awaited || (has_pending && !has_verdict);
+}
+
+/* @ret is the last answer. It has another revision under @key if somebody else has come in between. */
+static enum ctl_exit wait_for_verdicts(struct ctl *c, const char *key, int64_t revision,
+                                       json_t **ret)
+{
+        usec_t begun = ctl_now(), limit = c->options.timeout ? c->options.timeout : VERDICT_TIMEOUT;
+
+        for (;;) {
+                json_auto_t *settings = NULL;
+                enum ctl_exit exit_status = settings_ask(c, &settings);
+                usec_t waited = ctl_now() - begun;
+
+                if (exit_status != CTL_YES)
+                        return exit_status;
+                if (ctl_number(json_object_get(settings, key), "revision") != revision ||
+                    !awaits_verdict(settings, key, waited)) {
+                        *ret = TAKE_PTR(settings);
+                        return CTL_YES;
+                }
+                if (waited >= limit) {
+                        fprintf(stderr, "failoverctl: timed out; %s\n",
+                                strcmp(key, "current") == 0
+                                        ? "the settings are stored, and \"failoverctl status\" shows who lacks them"
+                                        : "not every member has checked the settings, and nothing was changed");
+                        return CTL_TIMED_OUT;
+                }
+                ctl_pause(POLL_INTERVAL);
+        }
+}
+
+static enum ctl_exit tell_trials(const struct ctl *c, const json_t *settings)
+{
+        bool has_passed = false, has_failed = false;
+        const json_t *node;
+        size_t i;
+
+        json_array_foreach(json_object_get(settings, "nodes"), i, node) {
+                has_passed |= is_in_state(node, "proposed", "ok");
+                has_failed |= is_in_state(node, "proposed", "failed");
+                if (is_in_state(node, "proposed", "failed"))
+                        fprintf(stderr, "failoverctl: %s refuses the settings: %s\n",
+                                ctl_string(node, "node"),
+                                ctl_string(json_object_get(node, "proposed"), "error"));
+        }
+        if (has_passed && !has_failed)
+                return CTL_YES;
+        if (c->options.json)
+                ctl_print_json(settings);
+        fprintf(stderr, "failoverctl: %snothing was changed\n",
+                has_failed
+                        ? ""
+                        : "no database node can check the settings; are they all of an earlier version? ");
+        return CTL_REFUSED;
+}
+
+enum ctl_exit settings_check(struct ctl *c, const json_t *wanted, int64_t *ret_revision)
+{
+        json_auto_t *settings = NULL;
+        enum ctl_exit exit_status = post(c, "/propose", wanted, ret_revision);
+
+        if (exit_status == CTL_YES)
+                exit_status = wait_for_verdicts(c, "proposed", *ret_revision, &settings);
+        if (exit_status != CTL_YES)
+                return exit_status;
+        if (ctl_number(json_object_get(settings, "proposed"), "revision") == *ret_revision)
+                return tell_trials(c, settings);
+        fputs("failoverctl: somebody else is changing the settings; nothing was changed, try again\n",
+              stderr);
+        return CTL_REFUSED;
+}
+
+enum ctl_exit settings_apply(struct ctl *c, int64_t proposal, int64_t replaces,
+                             int64_t *ret_revision)
+{
+        json_auto_t *body = json_pack("{s:I, s:I}", "revision", (json_int_t)proposal, "replaces",
+                                      (json_int_t)replaces);
+
+        return post(c, "/apply", body, ret_revision);
+}
+
+static void tell_node(const json_t *node)
+{
+        const char *pending = ctl_string(node, "pending_restart");
+
+        printf("# %s: ", ctl_string(node, "node"));
+        if (is_in_state(node, "current", "ok"))
+                printf("applied%s%s\n", *pending ? "; needs a restart for " : "", pending);
+        else if (is_in_state(node, "current", "failed"))
+                printf("not applied: %s\n", ctl_string(json_object_get(node, "current"), "error"));
+        else if (!ctl_bool(node, "running"))
+                fputs("gets the settings when its database runs again\n", stdout);
+        else if (is_in_state(node, "current", "unknown"))
+                fputs("not applied: upgrade failoverd there\n", stdout);
+        else
+                fputs("not applied yet\n", stdout);
+}
+
+enum ctl_exit settings_tell_nodes(const struct ctl *c, const json_t *settings)
+{
+        bool is_applied = true, needs_restart = false;
+        const json_t *node;
+        size_t i;
+
+        json_array_foreach(json_object_get(settings, "nodes"), i, node) {
+                if (!ctl_has(node, "current"))
+                        continue;
+                is_applied &= is_in_state(node, "current", "ok") || !ctl_bool(node, "running");
+                needs_restart |= ctl_string(node, "pending_restart")[0] != '\0';
+                if (!c->options.json)
+                        tell_node(node);
+        }
+        if (c->options.json)
+                ctl_print_json(settings);
+        else if (needs_restart)
+                printf("# To restart: failoverctl restart %s --all\n", c->options.arguments[0]);
+        return is_applied ? CTL_YES : CTL_NO;
+}
+
+enum ctl_exit settings_follow(struct ctl *c, int64_t revision)
+{
+        json_auto_t *settings = NULL;
+        enum ctl_exit exit_status = wait_for_verdicts(c, "current", revision, &settings);
+
+        return exit_status == CTL_YES ? settings_tell_nodes(c, settings) : exit_status;
+}

@@ -1,0 +1,144 @@
+/* What "failoverctl settings" shows and reads. Only the server judges the lines themselves. */
+#include "daemon/failoverctl/services/settings-text.h"
+
+#include <string.h>
+
+#include "daemon/failoverctl/ctl.h"
+
+#define BLANKS " \t\r"
+
+enum { SECTIONS = 2 };
+
+static const char *const sections[SECTIONS] = { "postgresql.conf", "pg_hba.conf" };
+
+static const char *next_line(const char *line)
+{
+        line += strcspn(line, "\n");
+        return line + (*line == '\n');
+}
+
+static char *take_text(struct buffer *b)
+{
+        buffer_put_u8(b, '\0');
+        return (char *)b->bytes;
+}
+
+/* Without blanks at its end, and always with a newline. */
+static void put_line(struct buffer *b, const char *line)
+{
+        size_t n = strcspn(line, "\n");
+
+        while (n > 0 && strchr(BLANKS, line[n - 1]))
+                n--;
+        buffer_put(b, line, n);
+        buffer_put_u8(b, '\n');
+}
+
+char *settings_text_print(const json_t *version)
+{
+        struct buffer b = { 0 };
+
+        for (size_t i = 0; i < SECTIONS; i++) {
+                buffer_put_text(&b, i == 0 ? "[" : "\n[");
+                buffer_put_text(&b, sections[i]);
+                buffer_put_text(&b, "]\n");
+                for (const char *line = ctl_string(version, sections[i]); *line;
+                     line = next_line(line))
+                        put_line(&b, line);
+        }
+        return take_text(&b);
+}
+
+/* SECTIONS if @line begins none. */
+static size_t section_of(const char *line)
+{
+        for (size_t i = 0; i < SECTIONS; i++) {
+                size_t n = strlen(sections[i]);
+
+                if (strncmp(line + 1, sections[i], n) == 0 && line[n + 1] == ']' &&
+                    strchr("\n", line[n + 2 + strspn(line + n + 2, BLANKS)]))
+                        return i;
+        }
+        return SECTIONS;
+}
+
+/* Without empty lines at its end. */
+static json_t *take_section(struct buffer *b)
+{
+        _cleanup_(freep) char *text = take_text(b);
+        size_t n = strlen(text);
+
+        while (n > 0 && (n == 1 || text[n - 2] == '\n'))
+                n--;
+        return json_stringn(text, n);
+}
+
+json_t *settings_text_parse(const char *text, unsigned *ret_line)
+{
+        struct buffer lines[SECTIONS] = { 0 };
+        size_t section = SECTIONS;
+        unsigned number = 0;
+        bool is_wrong = false;
+        json_t *version;
+
+        for (const char *line = text; *line && !is_wrong; line = next_line(line)) {
+                const char *word = line + strspn(line, BLANKS);
+
+                number++;
+                if (*word == '[') {
+                        section = section_of(word);
+                        is_wrong = section == SECTIONS;
+                } else if (section < SECTIONS) {
+                        put_line(&lines[section], line);
+                } else {
+                        is_wrong = !strchr("#\n", *word);
+                }
+        }
+        version = json_pack("{s:o, s:o}", sections[0], take_section(&lines[0]), sections[1],
+                            take_section(&lines[1]));
+        /* An empty text is more likely an accident than the wish to remove everything. */
+        if (version && section < SECTIONS && !is_wrong)
+                return version;
+        *ret_line = !version ? 0 : number > 0 ? number : 1;
+        json_decref(version);
+        return NULL;
+}
+
+static bool sets(const char *line, const char *name)
+{
+        line += strspn(line, BLANKS);
+        return strcspn(line, BLANKS "='\n") == strlen(name) &&
+               strncasecmp(line, name, strlen(name)) == 0;
+}
+
+static void put_setting(struct buffer *b, const char *name, const char *value)
+{
+        buffer_put_text(b, name);
+        buffer_put_text(b, " = '");
+        for (; *value; value++) {
+                if (*value == '\'' || *value == '\\')
+                        buffer_put_u8(b, (uint8_t)*value);
+                if (*value == '\n')
+                        buffer_put_text(b, "\\n");
+                else
+                        buffer_put_u8(b, (uint8_t)*value);
+        }
+        buffer_put_text(b, "'\n");
+}
+
+char *settings_text_set(const char *conf, const char *name, const char *value)
+{
+        struct buffer b = { 0 };
+
+        for (const char *line = conf; *line; line = next_line(line)) {
+                if (!sets(line, name)) {
+                        put_line(&b, line);
+                } else if (value) {
+                        put_setting(&b, name, value);
+                        value = NULL;
+                }
+        }
+        if (value)
+                put_setting(&b, name, value);
+        return take_text(&b);
+}

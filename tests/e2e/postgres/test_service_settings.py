@@ -1,0 +1,171 @@
+"""failoverctl settings: one change reaches every database, and a bad one reaches none."""
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from earlier import build_of
+from expect import run, wait_for
+from harness.labs import shared_lab
+from lab import SERVICE, Lab
+from synclab import wait_until_told
+
+pytestmark = pytest.mark.needs("postgresql-common")
+
+DONE, NOT_APPLIED, REFUSED = 0, 1, 4
+SHOP = "host all shop 10.77.0.0/24 trust\n"
+
+
+@shared_lab
+def lab(build):
+    with Lab(build=build) as lab:
+        yield lab.start_pair()
+
+
+def settings(node, *words, exits=DONE, text=None, editor=""):
+    done = subprocess.run(node.inside(node.build + "/failoverctl", "-c", node.conf, "settings", SERVICE, *words),
+                          input=text or "", text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=200,
+                          check=False, env={**os.environ, "VISUAL": editor})
+    assert done.returncode == exits, done.stdout
+    return done.stdout
+
+
+def load(lab, conf="", hba="", **options):
+    return settings(lab.witness, "load", "/dev/stdin", text="[postgresql.conf]\n%s\n[pg_hba.conf]\n%s" % (conf, hba),
+                    **options)
+
+
+def shown(lab, name):
+    return [node.sql("SHOW " + name, check=False) for node in lab.databases()]
+
+
+def admits_shop(node):
+    return node.sql("SELECT count(*) FROM pg_hba_file_rules WHERE user_name = '{shop}'", check=False) == "1"
+
+
+def files(lab):
+    return [Path(node.data_dir, name).read_text() for node in lab.databases()
+            for name in ("postgresql.conf", "failoverd.conf", "pg_hba.conf")]
+
+
+def test_one_change_reaches_all_databases_and_a_stale_one_none(lab):
+    stale = settings(lab.db2) + "local all nobody peer\n"
+    told = load(lab, "work_mem = 7MB\nmax_files_per_process = 998", SHOP)
+    assert "+work_mem = 7MB" in told and "db2: applied; needs a restart for max_files_per_process" in told, told
+    assert shown(lab, "work_mem") == ["7MB", "7MB"] and all(map(admits_shop, lab.databases()))
+    assert "work_mem = 7MB\n" in settings(lab.db1)
+
+    before = files(lab)
+    assert "have changed since" in settings(lab.db2, "load", "/dev/stdin", text=stale, exits=REFUSED)
+    assert 'invalid value for parameter "work_mem"' in settings(lab.db1, "set", "work_mem=lots", exits=REFUSED)
+    assert files(lab) == before
+
+
+def test_only_admins_see_or_change_the_settings(lab):
+    def stranger(path, *options):
+        return run("ip", "netns", "exec", lab.client, "curl", "-s", "--noproxy", "*", "-o", "/dev/null", "-w",
+                   "%{http_code}", *options, "http://%s:4001%s" % (lab.db1.address, path))
+
+    assert stranger("/v1/services/%s/settings" % SERVICE) == "403"
+    assert stranger("/v1/services/%s/settings/propose" % SERVICE, "-X", "POST") == "403"
+    assert stranger("/v2/keys/_failoverd/_access.settings/%s/current" % SERVICE) == "401"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("conf, hba, complaint", [
+    ("wrok_mem = 1MB", "", 'unrecognized configuration parameter "wrok_mem" in file "postgresql.conf" line 1'),
+    ("work_mem = 1MB\nTimeZone = 'UTC", "", 'syntax error in file "postgresql.conf" line 2'),
+    ("port = 5433", "", "port is set in failoverd's configuration"),
+    ("wal_level = minimal", "", "replication or rewinds would fail: wal_level is minimal"),
+    ("shared_buffers = 7TB", "", "more than the machine's"),
+    ("max_connections = 2", "", "must be less than max_connections"),
+    ("shared_preload_libraries = 'absent'", "", 'could not access file "absent"'),
+    ("session_preload_libraries = 'absent'", "", "failoverd could not log in"),
+    ("shared_preload_libraries = 'auto_explain'\nauto_explain.log_format = pdf", "", "auto_explain.log_format"),
+    ("ssl = on", "", "could not load server certificate file"),
+    ("", "host all all 10.0.0.0/8 turst", "in pg_hba.conf: host all all 10.0.0.0/8 turst"),
+    ("", "local all all reject", "failoverd could not log in as postgres"),
+    ("", "hostnossl all all all reject", "the members must replicate with TLS"),
+])
+def test_what_would_harm_a_server_never_reaches_it(lab, conf, hba, complaint):
+    before = files(lab)
+    assert complaint in load(lab, conf, hba, exits=REFUSED)
+    assert files(lab) == before
+
+
+@pytest.mark.long
+def test_no_line_locks_the_members_out(lab):
+    load(lab, hba="host replication all all reject\nhost all all all reject")
+    primary, standby = lab.wait_whole()
+    primary.ctl("switchover", SERVICE)
+    assert lab.wait_whole()[0] is standby
+    load(lab)
+    assert not any("service's lines" in text for text in files(lab))
+
+
+@pytest.mark.long
+def test_an_edit_does_not_overwrite_one_that_came_in_between(lab):
+    other = "%s/failoverctl -c %s settings %s set work_mem=3MB" % (lab.build, lab.db1.conf, SERVICE)
+    told = settings(lab.db1, "edit", "--yes", exits=REFUSED, editor=other + "; sed -i '2a temp_buffers = 9MB'")
+    assert "somebody else has changed the settings" in told
+    assert shown(lab, "work_mem") == ["3MB", "3MB"]
+    draft = Path(told.split()[-1])
+    assert "temp_buffers = 9MB" in draft.read_text()
+    draft.unlink()
+    settings(lab.db1, "edit", "--yes", editor="sed -i '2a temp_buffers = 9MB'")
+    assert shown(lab, "temp_buffers") + shown(lab, "work_mem") == ["9MB", "9MB", "3MB", "3MB"]
+
+
+@pytest.mark.long
+def test_a_member_that_was_away_or_is_cloned_gets_the_settings(lab):
+    primary, standby = lab.wait_whole()
+    standby.die()
+    wait_for("the loss to be noticed", lambda: not all(
+        node["running"] for node in primary.ctl_json("settings", SERVICE)["nodes"]), poll=0.5)
+    assert standby.name + ": gets the settings when" in load(lab, "work_mem = 5MB", SHOP)
+    standby.boot()
+    wait_for("the settings", lambda: shown(lab, "work_mem") == ["5MB", "5MB"] and admits_shop(standby), poll=0.5)
+    lab.wait_whole()
+    standby.ctl("clone", SERVICE)
+    assert standby.sql("SHOW work_mem") == "5MB" and admits_shop(standby)
+    wait_until_told(primary, "All is well", "status")
+
+
+@pytest.mark.long
+def test_alter_system_on_one_node_is_reported(lab):
+    lab.db2.sql("ALTER SYSTEM SET work_mem = '2MB'")
+    assert "db2: not applied: ALTER SYSTEM overrides work_mem" in load(lab, "work_mem = 6MB", exits=NOT_APPLIED)
+    wait_until_told(lab.witness, "db2 has not applied the settings", "status")
+    lab.db2.sql("ALTER SYSTEM RESET work_mem")
+    lab.db2.sql("SELECT pg_reload_conf()")
+    wait_until_told(lab.witness, "All is well", "status")
+
+
+@pytest.mark.long
+def test_restart_all_raises_and_lowers_limits(lab):
+    primary, standby = lab.wait_whole()
+    for value, order in [("120", [standby, primary]), ("60", [standby, primary, standby])]:
+        assert "needs a restart for max_connections" in load(lab, "max_connections = " + value)
+        told = lab.witness.ctl("restart", SERVICE, "--all", timeout=200)
+        assert [line.split(":")[0] for line in told.splitlines()] == [node.name for node in order], told
+        assert shown(lab, "max_connections") == [value, value]
+
+
+@pytest.mark.long
+@pytest.mark.own_lab
+def test_a_member_of_an_earlier_version_gets_the_settings_after_its_upgrade(lab):
+    def run_with(build):
+        standby.stop()
+        standby.install(build)
+        standby.start()
+        lab.wait_whole()
+
+    primary, standby = lab.wait_whole()
+    run_with(build_of("be3d06c"))
+    wait_until_told(primary, "All is well", "status")
+    assert standby.name + ": not applied: upgrade failoverd" in load(lab, "work_mem = 5MB", exits=NOT_APPLIED)
+    wait_until_told(primary, "may be of an earlier version", "status")
+    run_with(lab.build)
+    wait_for("the settings", lambda: shown(lab, "work_mem") == ["5MB", "5MB"], poll=0.5)
+    wait_until_told(primary, "All is well", "status")

@@ -1,0 +1,79 @@
+/* The text of "failoverctl settings" is read as it is printed, and edits touch one setting only. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "daemon/failoverctl/services/settings-text.h"
+
+static void expect(char *text, const char *wanted)
+{
+        assert_string_equal(text, wanted);
+        free(text);
+}
+
+static void expect_read_as(const char *text, const char *wanted)
+{
+        unsigned line;
+        json_t *version = settings_text_parse(text, &line);
+
+        assert_non_null(version);
+        expect(settings_text_print(version), wanted);
+        json_decref(version);
+}
+
+static void what_is_printed_reads_the_same(void **state)
+{
+        const char *text =
+                "[postgresql.conf]\n# why\n\na = 1\n\n[pg_hba.conf]\nlocal all all peer\n";
+
+        (void)state;
+        expect_read_as(text, text);
+        expect_read_as("# revision 7\n\n [pg_hba.conf] \r\nlocal all all peer \r\n\n"
+                       "[postgresql.conf]\n# why\n\na = 1",
+                       text);
+        expect_read_as("[pg_hba.conf]", "[postgresql.conf]\n\n[pg_hba.conf]\n");
+}
+
+static void expect_wrong(const char *text, unsigned wanted)
+{
+        unsigned line;
+
+        assert_null(settings_text_parse(text, &line));
+        assert_int_equal(line, wanted);
+}
+
+static void a_line_outside_of_the_sections_is_named(void **state)
+{
+        (void)state;
+        expect_wrong("", 1);
+        expect_wrong("# x\na = 1\n[postgresql.conf]\n", 2);
+        expect_wrong("[postgresql.conf]\n\n[pg_ident.conf]\n", 3);
+        expect_wrong("[postgresql.conf] a = 1\n", 1);
+        expect_wrong("[", 1);
+        expect_wrong("[postgresql.conf]\na = '\xff'\n", 0);
+}
+
+static void a_setting_is_replaced_in_its_place(void **state)
+{
+        (void)state;
+        expect(settings_text_set("a.b = 1\n A=2\n#a = 3\nab 4\na 5", "a", "x"),
+               "a.b = 1\na = 'x'\n#a = 3\nab 4\n");
+        expect(settings_text_set("b = 1", "a", "it's \\\nport=1"),
+               "b = 1\na = 'it''s \\\\\\nport=1'\n");
+        expect(settings_text_set("a = 1\nb = 2\n", "a", NULL), "b = 2\n");
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test(what_is_printed_reads_the_same),
+                cmocka_unit_test(a_line_outside_of_the_sections_is_named),
+                cmocka_unit_test(a_setting_is_replaced_in_its_place),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}
