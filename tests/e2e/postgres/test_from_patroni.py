@@ -1,4 +1,4 @@
-"""The commands of "Take over a running Patroni cluster" in docs/migrating.md, while a client writes."""
+"""The commands of "Take over a running Patroni cluster" in docs/patroni.md, while a client writes."""
 import json
 import os
 import re
@@ -17,8 +17,8 @@ AS_POSTGRES = ("setpriv", "--reuid", "postgres", "--regid", "postgres", "--clear
 
 
 def commands_of_the_page():
-    page = (Path(__file__).parents[3] / "docs/migrating.md").read_text()
-    return re.findall(r"^ {7}(\S.*)", page.split("### Take over a running")[1].split("\n## ")[0], re.M)
+    page = (Path(__file__).parents[3] / "docs/patroni.md").read_text()
+    return re.findall(r"^ {7}(\S.*)", page.split("## Take over a running")[1], re.M)
 
 
 def start_patroni(node):
@@ -39,7 +39,7 @@ def type_in(node, command):
 
 
 def test_failoverd_takes_over_without_a_restart(sandbox, build):
-    end_sync, pause, adopt, drop_slots = commands_of_the_page()
+    end_sync, pause, adopt, drop_slots, change_setting = commands_of_the_page()
     with Lab(build=build) as lab:
         lab.start()
         primary, standby = lab.databases()
@@ -68,6 +68,8 @@ def test_failoverd_takes_over_without_a_restart(sandbox, build):
             "SELECT slot_name FROM pg_replication_slots WHERE active") == "failoverd_db2", poll=0.2)
         for node in lab.databases():
             type_in(node, drop_slots)
+        type_in(primary, change_setting)
+        assert [node.sql("SHOW work_mem") for node in lab.databases()] == ["64MB", "64MB"]
 
         since = now()
         wait_for("writes", lambda: writer.last_ack() > since, poll=0.1)
