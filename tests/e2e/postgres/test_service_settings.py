@@ -44,8 +44,8 @@ def admits_shop(node):
     return node.sql("SELECT count(*) FROM pg_hba_file_rules WHERE user_name = '{shop}'", check=False) == "1"
 
 
-def files(lab):
-    return [Path(node.data_dir, name).read_text() for node in lab.databases()
+def files(*data_dirs):
+    return [Path(data_dir, name).read_text() for data_dir in data_dirs
             for name in ("postgresql.conf", "failoverd.conf", "pg_hba.conf")]
 
 
@@ -56,10 +56,10 @@ def test_one_change_reaches_all_databases_and_a_stale_one_none(lab):
     assert shown(lab, "work_mem") == ["7MB", "7MB"] and all(map(admits_shop, lab.databases()))
     assert "work_mem = 7MB\n" in settings(lab.db1)
 
-    before = files(lab)
+    before = files(lab.db1.data_dir, lab.db2.data_dir)
     assert "have changed since" in settings(lab.db2, "load", "/dev/stdin", text=stale, exits=REFUSED)
     assert 'invalid value for parameter "work_mem"' in settings(lab.db1, "set", "work_mem=lots", exits=REFUSED)
-    assert files(lab) == before
+    assert files(lab.db1.data_dir, lab.db2.data_dir) == before
 
 
 def test_only_admins_see_or_change_the_settings(lab):
@@ -72,8 +72,7 @@ def test_only_admins_see_or_change_the_settings(lab):
     assert stranger("/v2/keys/_failoverd/_access.settings/%s/current" % SERVICE) == "401"
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("conf, hba, complaint", [
+HARMFUL = [
     ("wrok_mem = 1MB", "", 'unrecognized configuration parameter "wrok_mem" in file "postgresql.conf" line 1'),
     ("work_mem = 1MB\nTimeZone = 'UTC", "", 'syntax error in file "postgresql.conf" line 2'),
     ("port = 5433", "", "port is set in failoverd's configuration"),
@@ -87,11 +86,24 @@ def test_only_admins_see_or_change_the_settings(lab):
     ("", "host all all 10.0.0.0/8 turst", "in pg_hba.conf: host all all 10.0.0.0/8 turst"),
     ("", "local all all reject", "failoverd could not log in as postgres"),
     ("", "hostnossl all all all reject", "the members must replicate with TLS"),
-])
-def test_what_would_harm_a_server_never_reaches_it(lab, conf, hba, complaint):
-    before = files(lab)
-    assert complaint in load(lab, conf, hba, exits=REFUSED)
-    assert files(lab) == before
+]
+
+
+@pytest.mark.long
+def test_what_would_harm_a_server_never_reaches_it(w):
+    """Even if the other members have let it become the current version."""
+    def verdict():
+        return next((m["current"] for m in agent.all("settings") if m.get("current", {}).get("revision") == n), None)
+
+    node, agent, _ = w.primary()
+    before, unexpected = files(node.data), []
+    for n, (conf, hba, complaint) in enumerate(HARMFUL, 1):
+        agent.send({"type": "settings", "current": {"revision": n, "postgresql.conf": conf, "pg_hba.conf": hba}})
+        error = wait_for("the verdict on " + conf + hba, verdict, 150, 0.1)["error"]
+        if complaint not in error:
+            unexpected.append((conf, hba, error))
+    assert not unexpected
+    assert files(node.data) == before and not os.path.exists(node.state + "/trial")
 
 
 @pytest.mark.long
@@ -101,7 +113,7 @@ def test_no_line_locks_the_members_out(lab):
     primary.ctl("switchover", SERVICE)
     assert lab.wait_whole()[0] is standby
     load(lab)
-    assert not any("service's lines" in text for text in files(lab))
+    assert not any("service's lines" in text for text in files(lab.db1.data_dir, lab.db2.data_dir))
 
 
 @pytest.mark.long
