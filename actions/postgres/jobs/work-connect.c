@@ -77,6 +77,17 @@ static const char *reason_of(const PGconn *conn, enum refusal refusal, const cha
         return answer && refusal != REFUSAL_NONE ? answer + strlen(" failed: ") : message;
 }
 
+/*
+ * A standby runs no serializable transaction, and our literals have plain backslashes. These are no options of the
+ * connection, because those would hide the server's values from work-differences.c.
+ */
+static void adjust_session(PGconn *conn)
+{
+        PQclear(PQexec(conn,
+                       "SET default_transaction_isolation = 'read committed';"
+                       " SET standard_conforming_strings = on")); /* or the next query fails */
+}
+
 int work_connect(struct work *w, const char *whom, const char *conninfo, const char *dbname,
                  enum refusal *ret_refusal, PGconn **ret)
 {
@@ -92,6 +103,8 @@ int work_connect(struct work *w, const char *whom, const char *conninfo, const c
         conn = connect_verbosely((const char *)whole.bytes);
         if (conn && PQstatus(conn) == CONNECTION_OK) {
                 PQsetNoticeProcessor(conn, ignore_notice, NULL);
+                if (strcmp(dbname, "replication") != 0)
+                        adjust_session(conn);
                 *ret = TAKE_PTR(conn);
                 return 0;
         }

@@ -32,7 +32,10 @@ const char differences_sql[] =
         " array_to_string(user_name, ','), address, netmask, auth_method), address FROM pg_hba_file_rules"
         " WHERE type LIKE 'host%' AND NOT (database = '{replication}' AND auth_method = 'reject') $f$;\n";
 
-static const char question[] = "SELECT name, value, address FROM " DIFFERENCES_FUNCTION;
+/* It first undoes what work_connect() has set. */
+static const char question[] = "SET LOCAL default_transaction_isolation TO DEFAULT;"
+                               " SET LOCAL standard_conforming_strings TO DEFAULT;"
+                               " SELECT name, value, address FROM " DIFFERENCES_FUNCTION;
 
 static void clearp(PGresult **r)
 {
