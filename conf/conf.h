@@ -166,6 +166,8 @@ struct conf_postgres {
         char *stop_command; /* "": pg_ctl */
         char *clone_command; /* for /bin/sh -c; "": pg_basebackup */
         bool service_settings;
+        char *upstream; /* of a standby cluster, for libpq; "": only the archive */
+        char *upstream_slot; /* "": none */
         usec_t health_timeout;
         usec_t disk_timeout;
         unsigned rise;

@@ -289,6 +289,29 @@ static int parse_label(const struct conf_option *o, const char *value, void *fie
         return text_set(value, field);
 }
 
+/* It is given to programs on their command line. */
+static int parse_conninfo(const struct conf_option *o, const char *value, void *field)
+{
+        bool names_host = strstr(value, "host") && strchr(value, '=') && !strstr(value, "://");
+
+        (void)o;
+        if (value[0] != '\0' && (!names_host || strstr(value, "password=") || strstr(value, "password =")))
+                return -EINVAL;
+        return text_set(value, field);
+}
+
+/* Agents drop slots with our prefix that belong to no member. */
+static int parse_slot(const struct conf_option *o, const char *value, void *field)
+{
+        size_t n = strlen(value);
+
+        (void)o;
+        if (n >= NAME_SIZE || strspn(value, "abcdefghijklmnopqrstuvwxyz0123456789_") != n ||
+            strstr(value, "failoverd_") == value)
+                return -EINVAL;
+        return text_set(value, field);
+}
+
 static int parse_address(const struct conf_option *o, const char *value, void *field)
 {
         (void)o;
@@ -416,6 +439,14 @@ const struct conf_type type_command = {
 const struct conf_type type_name = {
         .noun = "a name", .accepted = "1 to 63 letters, digits, \".\", \"_\" and \"-\", with a letter or digit first",
         .size = sizeof(char *), .parse = parse_name, .print = text_print, .release = text_release,
+};
+const struct conf_type type_conninfo = {
+        .noun = "a connection string", .accepted = "libpq's keywords with a host and without a password, for example \"host=10.1.0.100 port=5432\"",
+        .size = sizeof(char *), .parse = parse_conninfo, .print = text_print, .release = text_release,
+};
+const struct conf_type type_slot = {
+        .noun = "a slot name", .accepted = "at most 63 small letters, digits and underscores that do not begin with failoverd_",
+        .size = sizeof(char *), .parse = parse_slot, .print = text_print, .release = text_release,
 };
 const struct conf_type type_interface = {
         .noun = "an interface", .accepted = "the name of a network interface, for example \"eth0\"",

@@ -42,6 +42,8 @@ extern const struct conf_type type_version; /* unsigned; 0 or a major version of
 extern const struct conf_type type_port; /* uint16_t; 0 where that is the default */
 extern const struct conf_type type_bool; /* bool */
 extern const struct conf_type type_text; /* char *; may be empty */
+extern const struct conf_type type_conninfo; /* char *; may be empty */
+extern const struct conf_type type_slot; /* char *; may be empty */
 extern const struct conf_type type_command; /* the same */
 extern const struct conf_type type_path; /* char *; absolute; empty where that is the default */
 extern const struct conf_type type_name; /* char *; as name_is_valid() */

@@ -125,6 +125,7 @@ struct node_service {
         struct node_deferred deferred;
         bool has_campaigned; /* since the last grant to anybody */
         bool addresses;
+        char objection[FAILOVER_REASON_SIZE]; /* to the last order; its answer points here */
         /* how the last attempt failed to start the database, or to make it follow */
         char why_apart[FAILOVER_REASON_SIZE];
         struct failover_elastic elastic;
@@ -683,6 +684,8 @@ void node_service_reported(struct node *n, node_id from, size_t service,
 void node_service_configure(struct node *n, const struct node_service_config *services);
 struct instant node_service_deadline(const struct node *n);
 /* Brings the view of the service up to now. */
+/* The configuration by which this node judges the others. Outside of the service, it goes by what it has heard. */
+struct failover_config node_service_judge(const struct node *n, size_t service);
 void node_service_refresh(struct node *n, size_t service);
 /* Whether @node can be master of the service. */
 bool node_service_has(const struct failover_config *c, node_id node);
@@ -712,5 +715,6 @@ void node_order_restarted(struct node *n, struct node_service *s, const struct f
 void node_order_ended(struct node *n, const struct node_service *s,
                       const struct failover_effect *f);
 /* There is another master. */
+void node_order_follows(struct node *n, const struct node_service *s, bool follows);
 void node_order_history(struct node *n, const struct node_service *s,
                         const struct failover_effect *f);

@@ -172,6 +172,7 @@ enum node_order {
         NODE_ORDER_MASTER_IS_OFF, /* resume, without waiting for a kept master to confirm it */
         NODE_ORDER_BOOTSTRAP, /* here; @bootstrap */
         NODE_ORDER_CLONE, /* here */
+        NODE_ORDER_PROMOTE, /* the standby cluster */
         NODE_ORDER_RESTART, /* the database of @target, or the one here, whatever it is */
         /*
          * This node gives away all that it is master of and the leadership of the log, and takes nothing
@@ -268,6 +269,7 @@ struct node_run {
         struct instant deadline;
         enum failover_mode mode;
         enum failover_bootstrap bootstrap;
+        bool follows; /* the service is a standby cluster */
         bool for_restart;
         node_id peer;
 };
@@ -440,6 +442,7 @@ struct node_service_view {
         uint64_t epoch;
         enum failover_lease_state lease;
         node_id holder;
+        bool follows; /* the service is a standby cluster */
         bool paused;
         bool is_kept; /* the lease does not expire: see service/pause.c */
         bool addresses; /* in place here, and reached by clients */

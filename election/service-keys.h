@@ -7,6 +7,7 @@
  *      schedule/SERVICE        EPOCH TARGET WALL               a switchover from that mastership at that time
  *      restart/SERVICE         NODE STAGE TEXT                 asked, running, ok or failed: a restart ordered elsewhere
  *      paused/SERVICE          1|keep                          only while the service is paused
+ *      follows/SERVICE         1                               only while the service is a standby cluster
  *      kept/SERVICE            EPOCH INCARNATION               this master may go on without a quorum
  *      sync/SERVICE            EPOCH MASTER MEMBERS COPIES FLOOR STANDBYS NUMBER SINCE
  *                                                              struct sync_record; sets have a bit for each node
@@ -37,6 +38,7 @@ enum service_key {
         SERVICE_KEY_SCHEDULE,
         SERVICE_KEY_RESTART,
         SERVICE_KEY_PAUSED,
+        SERVICE_KEY_FOLLOWS,
         SERVICE_KEY_KEPT,
         SERVICE_KEY_SYNC,
         SERVICE_KEY_HISTORY, /* a directory */

@@ -21,6 +21,7 @@ struct member {
         char name[NAME_SIZE];
         char address[ADDRESS_SIZE]; /* numeric */
         uint16_t port;
+        bool is_upstream; /* no member, but what a standby cluster follows; it has only a name */
 };
 
 /* A command as a list of arguments; n is 0 for none. */

@@ -24,6 +24,7 @@ static const struct {
         [TYPE_START] = { .name = "start", .starts_server = true },
         [TYPE_PROMOTE] = { .name = "promote", .needs_hold = true, .starts_server = true },
         [TYPE_RESTART] = { .name = "restart", .needs_hold = true, .starts_server = true },
+        [TYPE_LEAD] = { .name = "lead", .needs_hold = true, .starts_server = true },
         [TYPE_DEMOTE] = { .name = "demote" },
         [TYPE_FOLLOW] = { .name = "follow", .needs_primary = true },
         [TYPE_REJOIN] = { .name = "rejoin", .needs_primary = true, .starts_server = true },

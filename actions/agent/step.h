@@ -24,6 +24,7 @@ enum step_type {
         TYPE_START,
         TYPE_PROMOTE,
         TYPE_RESTART,
+        TYPE_LEAD,
         TYPE_DEMOTE,
         TYPE_FOLLOW,
         TYPE_REJOIN,

@@ -19,6 +19,8 @@ static const char *upstream_name(const struct agent *a)
 {
         const struct settings *s = &a->settings;
 
+        if (a->server->view.leads)
+                return upstream_member.name;
         for (size_t i = 0; i < s->n_members; i++)
                 if (strcmp(s->members[i].address, a->server->view.upstream) == 0 &&
                     s->members[i].port == a->server->view.upstream_port)
@@ -77,6 +79,7 @@ static void describe_reason(const struct agent *a, struct status *s)
                 a->disk.reason,
                 access_trouble(a),
                 delay_trouble(&a->server->view),
+                upstream_trouble(a),
                 a->sync.found.delay,
                 a->server->fitness.text,
                 a->server->slots_warning,

@@ -66,6 +66,9 @@ static int read_own(const json_t *config, struct settings *s, char *why)
             settings_path(config, "sslkey", own->tls.key, why) < 0 ||
             settings_text(config, "clone_command", own->clone_command, sizeof(own->clone_command),
                           why) < 0 ||
+            settings_text(config, "upstream", own->upstream, sizeof(own->upstream), why) < 0 ||
+            settings_text(config, "upstream_slot", own->upstream_slot, sizeof(own->upstream_slot),
+                          why) < 0 ||
             take_version(config, s, own, why) < 0)
                 return -EINVAL;
         own->takes_service_settings = !json_is_false(json_object_get(config, "service_settings"));
@@ -81,6 +84,8 @@ static void follow_own(struct own_settings *own, const struct own_settings *next
 {
         own->tls = next->tls;
         own->takes_service_settings = next->takes_service_settings;
+        memcpy(own->upstream, next->upstream, sizeof(own->upstream));
+        memcpy(own->upstream_slot, next->upstream_slot, sizeof(own->upstream_slot));
         memcpy(own->clone_command, next->clone_command, sizeof(own->clone_command));
 }
 

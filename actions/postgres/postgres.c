@@ -56,6 +56,7 @@ static void begin(struct agent *a)
 static void follow(struct agent *a)
 {
         a->server->service.current.again = INSTANT_NEVER; /* a trial may end differently now */
+        a->server->upstream.may_have_changed = true;
         a->server->access.is_wanted = true;
 }
 
@@ -157,7 +158,8 @@ const struct database postgres = {
         .tend = round_keep,
         .tasks = { &access_task, &fitness_task, &logical_task, &archive_keep_task, &archive_task,
                    &crash_task, &unit_task, &log_task, &starters_task, &commit_probe, &server_probe,
-                   &credentials_probe, &standbys_probe, &service_trial_task, &service_apply_task },
+                   &credentials_probe, &standbys_probe, &service_trial_task, &service_apply_task,
+                   &upstream_task },
         .more_proofs = 1U << PROOF_STANDBYS | 1U << PROOF_RECEIVER,
         .role = server_role,
         .position = server_position,
@@ -192,6 +194,7 @@ const struct database postgres = {
                 [TYPE_START] = &step_start,
                 [TYPE_PROMOTE] = &step_promote,
                 [TYPE_RESTART] = &step_restart,
+                [TYPE_LEAD] = &step_lead,
                 [TYPE_DEMOTE] = &step_demote,
                 [TYPE_FOLLOW] = &step_follow,
                 [TYPE_REJOIN] = &step_rejoin,

@@ -29,6 +29,7 @@
 #include "actions/postgres/tasks/service.h"
 #include "actions/postgres/tasks/slots.h"
 #include "actions/postgres/tasks/unit.h"
+#include "actions/postgres/tasks/upstream.h"
 #include "actions/postgres/view.h"
 #include "election/base/buffer.h"
 
@@ -44,6 +45,7 @@ struct server {
         struct idle_mark idle;
         struct guard guard;
         struct unit unit;
+        struct upstream upstream;
         struct access access;
         struct round round;
         struct service service;
@@ -76,5 +78,7 @@ bool server_find_log(const char *data_dir, struct commit_log *ret);
 void step_background_ready(struct agent *a);
 /* Closes a standby and starts it again. */
 extern const struct step_kind step_renew;
+/* Makes it follow the upstream of its standby cluster. */
+extern const struct step_kind step_lead;
 
 extern const struct database postgres;

@@ -44,6 +44,7 @@ step_stage stage_open; /* asks a standby to become the primary */
 step_stage stage_opened; /* waits until it is */
 step_stage stage_guarded; /* waits for the guard of the primary that runs now */
 step_stage stage_inspect; /* looks at the data directory */
+step_stage stage_starters; /* keeps service managers from starting it */
 step_stage stage_leave_target; /* closes a server that recovers to a target; refuses any other */
 
 /* The steps, by file. */
@@ -54,6 +55,7 @@ extern const struct step_kind step_follow, step_freeze, step_unfreeze, step_posi
 extern const struct step_kind step_rejoin, step_clone, step_bootstrap,
         step_adopt_recovered; /* step-rejoin.c */
 extern const struct step_kind step_recover; /* step-recover.c */
+extern const struct step_kind step_adopt_backup; /* step-lead.c */
 
 /* Begins a checkpoint that nobody waits for. */
 void step_checkpoint_in_background(struct agent *a);

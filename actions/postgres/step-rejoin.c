@@ -266,9 +266,15 @@ static bool is_rewinding(const struct agent *a)
         return a->step->worker && stat(path, &st) == 0;
 }
 
+static enum progress rejoin_adopt(struct agent *a, struct step *s)
+{
+        return s->type == TYPE_BOOTSTRAP ? stage_starters(a, s) : STEP_NEXT;
+}
+
 static step_stage *const rejoin_stages[] = {
         rejoin_known, rejoin_follow,  rejoin_check,   count_lost,  rejoin_close, rejoin_work,
-        rejoin_start, rejoin_answers, rejoin_compare, rejoin_wait,  rejoin_tidy, NULL,
+        rejoin_start, rejoin_answers, rejoin_compare, rejoin_wait,  rejoin_tidy, rejoin_adopt,
+        NULL,
 };
 
 const struct step_kind step_rejoin = {
@@ -279,7 +285,7 @@ const struct step_kind step_rejoin = {
 
 /* --- clone */
 
-static enum progress set_up_starters(struct agent *a, struct step *s)
+enum progress stage_starters(struct agent *a, struct step *s)
 {
         return stage_work(a, s, work_starters);
 }
@@ -327,7 +333,7 @@ static enum progress clone_streams(struct agent *a, struct step *s)
 
 static step_stage *const clone_stages[] = {
         rejoin_known,  clone_check, count_lost,    rejoin_close, clone_work,      clone_start,
-        clone_answers, clone_wait,  clone_streams, rejoin_tidy, set_up_starters, NULL,
+        clone_answers, clone_wait,  clone_streams, rejoin_tidy, stage_starters, NULL,
 };
 
 const struct step_kind step_clone = {
@@ -348,7 +354,7 @@ static enum progress bootstrap_work(struct agent *a, struct step *s)
         progress = stage_work(a, s, work_bootstrap);
         if (progress == STEP_NEXT) {
                 watch_signal(a, SIGHUP);
-                return step_goto(s, set_up_starters);
+                return step_goto(s, stage_starters);
         }
         if (progress != STEP_FAILED || !s->found->needs_restart || !s->notes->details.may_restart)
                 return progress;
@@ -365,7 +371,7 @@ static enum progress bootstrap_close(struct agent *a, struct step *s)
 }
 
 static step_stage *const bootstrap_stages[] = {
-        bootstrap_work, bootstrap_close, bootstrap_work, set_up_starters, stage_inspect, NULL,
+        bootstrap_work, bootstrap_close, bootstrap_work, stage_starters, stage_inspect, NULL,
 };
 
 const struct step_kind step_bootstrap = {
@@ -379,7 +385,7 @@ static enum progress end_recovery(struct agent *a, struct step *s)
 }
 
 static step_stage *const recovered_stages[] = {
-        stage_leave_target, end_recovery, bootstrap_work, set_up_starters, stage_inspect, NULL,
+        stage_leave_target, end_recovery, bootstrap_work, stage_starters, stage_inspect, NULL,
 };
 
 const struct step_kind step_adopt_recovered = {

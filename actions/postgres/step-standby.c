@@ -31,6 +31,8 @@ static bool is_streaming_from(const struct agent *a, const struct step *s)
 
         if (!v->known || !v->in_recovery || !v->streaming)
                 return false;
+        if (s->order.primary.is_upstream)
+                return v->leads;
         return !s->order.has_primary || (strcmp(v->upstream, s->order.primary.address) == 0 &&
                                      v->upstream_port == s->order.primary.port);
 }

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "actions/postgres/formats/lsn.h"
+#include "actions/postgres/jobs/work-files.h"
 #include "actions/postgres/server.h"
 
 enum {
@@ -46,6 +47,7 @@ enum column {
         COLUMN_AWAITS_DELAY,
         COLUMN_SENDER_IS_SILENT,
         COLUMN_VERSION,
+        COLUMN_LEADS,
         COLUMN_COUNT,
 };
 
@@ -88,7 +90,8 @@ const char view_sql[] =
         /* After half of this timeout, a receiver asks its sender for a sign of life. */
         " now() - w.last_msg_receipt_time > interval '2 s' +"
         "  nullif(current_setting('wal_receiver_timeout'), '0')::interval / 2,"
-        " current_setting('server_version_num') FROM pg_stat_get_wal_receiver() w";
+        " current_setting('server_version_num'), current_setting('" WORK_LEADER_SETTING "', true) = 'on'"
+        " FROM pg_stat_get_wal_receiver() w";
 
 static const char *text_of(const PGresult *result, enum column column)
 {
@@ -154,7 +157,8 @@ static void take_standby(struct agent *a, const PGresult *result)
         v->receiver = *text_of(result, COLUMN_RECEIVER) != '\0';
         v->streaming = does_stream(v, result);
         v->has_archive = is_true(result, COLUMN_HAS_ARCHIVE);
-        v->is_set_by_others = is_true(result, COLUMN_IS_SET_BY_OTHERS);
+        v->leads = is_true(result, COLUMN_LEADS);
+        v->is_set_by_others = !v->leads && is_true(result, COLUMN_IS_SET_BY_OTHERS);
         v->has_target = is_true(result, COLUMN_HAS_TARGET);
         v->paused = is_true(result, COLUMN_PAUSED);
         v->delay = number_of(result, COLUMN_DELAY_MSEC) * USEC_PER_MSEC;
@@ -176,6 +180,7 @@ static void take_primary(struct agent *a, const PGresult *result)
         v->lsn = lsn_of(result, COLUMN_FLUSHED);
         v->replayed = v->lsn;
         v->receiver = v->streaming = v->frozen = v->paused = v->has_more = v->awaits_delay = v->has_target = false;
+        v->leads = false;
         v->delay = 0;
         v->upstream[0] = '\0';
         a->needs_rewind = false;

@@ -62,7 +62,8 @@ const struct route routes[] = {
         CHECK("/",                 HEALTH, .check = health_is_primary),
         CHECK("/primary",          HEALTH, .check = health_is_primary),
         CHECK("/read-write",       HEALTH, .check = health_is_primary),
-        CHECK("/leader",           HEALTH, .check = health_is_primary),
+        CHECK("/leader",           HEALTH, .check = health_is_leader),
+        CHECK("/standby-leader",   HEALTH, .check = health_is_standby_leader),
         CHECK("/master",           HEALTH, .check = health_is_primary),
         CHECK("/replica",          HEALTH, .check = health_is_replica),
         CHECK("/read-only",        HEALTH, .check = health_is_read_only),
@@ -101,6 +102,7 @@ const struct route routes[] = {
         { SERVICE "/resume",        POST,        ASK(READ),    ORDER(OPERATE), .order = DO(RESUME) },
         { SERVICE "/restart",       POST,        ASK(READ),    ORDER(OPERATE), .order = DO(RESTART) },
         { SERVICE "/clone",         POST,        ASK(READ),    ORDER(OPERATE), .order = DO(CLONE) },
+        { SERVICE "/promote",       POST,        ASK(READ),    ORDER(ADMIN),   .order = DO(PROMOTE) },
         { SERVICE "/bootstrap",     POST,        ASK(READ),    ORDER(ADMIN),   .order = DO(BOOTSTRAP) },
         /* Settings may hold passwords, and archive_command runs as the database's user. */
         { SERVICE "/settings",      GET_HEAD,    ASK(ADMIN),   CLOSED,         .service = api_settings },

@@ -28,11 +28,11 @@ static json_t *master_json(struct api *a, const struct api_target *t, const stru
         for (size_t i = 0; i < t->conf->n_vips; i++)
                 (void)json_array_append_new(vips, api_json_address(&t->conf->vips[i]->address));
         return json_pack(
-                "{s:s, s:s, s:o, s:o, s:s, s:o}", "service", t->conf->name, "master", m->name,
+                "{s:s, s:s, s:o, s:o, s:s, s:o, s:o*}", "service", t->conf->name, "master", m->name,
                 "address", api_json_address(&m->address), "epoch", api_json_u64(l->epoch), "state",
                 v.reports[l->holder].known ? failover_state_name(v.reports[l->holder].state)
                                            : "unknown",
-                "vips", vips);
+                "vips", vips, "standby_cluster", v.follows ? json_true() : NULL);
 }
 
 /*
@@ -218,7 +218,7 @@ static bool take_method(struct http_request *r, const struct api_target *t, cons
 {
         const char *method = form_value(form, "method");
         bool is_postgres = conf_service_postgres(t->conf) != NULL;
-        enum failover_bootstrap last = is_postgres ? FAILOVER_BOOTSTRAP_ADOPT_RECOVERED : FAILOVER_BOOTSTRAP_ADOPT_RESTART;
+        enum failover_bootstrap last = is_postgres ? FAILOVER_BOOTSTRAP_FOLLOW_ADOPT : FAILOVER_BOOTSTRAP_ADOPT_RESTART;
 
         if (order->order != NODE_ORDER_BOOTSTRAP)
                 return true;
@@ -230,7 +230,7 @@ static bool take_method(struct http_request *r, const struct api_target *t, cons
                                            : how;
                 return true;
         }
-        api_reply_error(r, HTTP_BADREQUEST, "add ?method=initdb, adopt or adopt-restart; only PostgreSQL can be restored");
+        api_reply_error(r, HTTP_BADREQUEST, "add ?method=initdb, adopt or adopt-restart; only PostgreSQL can be restored, or be a standby cluster");
         return false;
 }
 

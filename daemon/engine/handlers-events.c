@@ -68,9 +68,18 @@ static void leader_changed(struct engine *e, node_id leader)
         e->is_quorum_lost = false;
 }
 
+/* The leader of a standby cluster is no master, as far as handlers are concerned. */
+static bool follows(const struct engine *e, size_t service)
+{
+        struct node_service_view v;
+
+        node_service_view(e->node, service, clock_now(), &v);
+        return v.follows;
+}
+
 static void master_changed(struct engine *e, const struct node_note *note)
 {
-        if (note->epoch <= e->epochs_told[note->service])
+        if (note->epoch <= e->epochs_told[note->service] || follows(e, note->service))
                 return;
         e->epochs_told[note->service] = note->epoch;
         tell(e, "master-changed", note, note->member);
@@ -99,6 +108,8 @@ static void tell_standby(struct engine *e, const struct node_note *note)
 
 static void moved(struct engine *e, const struct node_note *note)
 {
+        if (follows(e, note->service))
+                return;
         if (note->state_from == FAILOVER_PROMOTING && note->state_to == FAILOVER_MASTER)
                 tell(e, "promoted", note, e->conf->self);
         else if (note->state_to == FAILOVER_RELEASING && note->state_from != FAILOVER_RELEASING)
@@ -136,6 +147,10 @@ void engine_handlers_noted(struct engine *e, const struct node_note *note)
                 break;
         case NODE_NOTE_CURRENT:
                 caught_up(e);
+                break;
+        case NODE_NOTE_FAILOVER:
+                if (note->ok) /* a standby cluster is promoted, and its leader is now a master */
+                        caught_up(e);
                 break;
         case NODE_NOTE_MOVED:
                 moved(e, note);

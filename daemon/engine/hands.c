@@ -81,8 +81,8 @@ static json_t *step_arguments(const struct conf *conf, const struct conf_service
         case FAILOVER_STEP_BOOTSTRAP:
                 return json_pack("{s:s}", "method", failover_bootstrap_name(run->bootstrap));
         case FAILOVER_STEP_REJOIN:
-                return json_pack("{s:o, s:s}", "primary", peer_object(conf, s, run->peer), "method",
-                                 "auto");
+                return json_pack("{s:o, s:s, s:o*}", "primary", peer_object(conf, s, run->peer), "method",
+                                 "auto", "standby_cluster", run->follows ? json_true() : NULL);
         case FAILOVER_STEP_CLONE:
                 return json_pack("{s:o}", "primary", peer_object(conf, s, run->peer));
         default:

@@ -31,6 +31,7 @@ static const struct step_kind kinds[] = {
         /* name             agent  hold   writes ends */
         { "promote",        true,  true,  true,  false },
         { "restart",        true,  true,  true,  false },
+        { "lead",           true,  true,  false, false },
         { "demote",         true,  false, false, true  },
         { "start",          true,  false, false, false },
         { "freeze",         true,  false, false, false },

@@ -75,13 +75,18 @@ static const struct ctl_command commands[] = {
         { "lost", "[SERVICE]", "show the transactions that failovers have lost",
           0, 1, 0, false, true, ctl_lost,
           "They are known once the old master is back. Run this as root on that node to list each transaction." },
-        { "bootstrap", "SERVICE --initdb|--adopt [--restart]", "make this node the first master",
+        { "bootstrap", "SERVICE --initdb|--adopt|--standby", "make this node the first master",
           1, 1, CTL_OPTION_BOOTSTRAP | CTL_OPTION_YES, false, true, ctl_bootstrap,
           "--initdb creates a new database, --adopt uses the one in the data directory. If new settings\n"
           "require a restart of its server, --restart allows that; without it, the command reports what is\n"
           "missing. If another node's database has seen more writes, it asks first; --yes skips the question.\n"
           "In a paused PostgreSQL service, --adopt replaces the service's database, as after pg_upgrade.\n"
-          "Waits until this node is the master, or prints what failed." },
+          "--standby makes the service a standby cluster, from a clone of its upstream or, with --adopt, from the\n"
+          "database that is here. Waits until this node is the master, or prints what failed." },
+        { "promote", "SERVICE", "make a standby cluster accept writes",
+          1, 1, CTL_OPTION_YES, false, true, ctl_promote,
+          "Is refused while the leader streams from its upstream. Asks for confirmation; --yes skips the question.\n"
+          "Exit status: 0 the service accepts writes, 4 refused, 5 timed out." },
         { "restore", "SERVICE [--open]", "recover a restored PostgreSQL backup to a point in time",
           1, 1, CTL_OPTION_OPEN | CTL_OPTION_YES, false, true, ctl_restore,
           "Pause the service, stop the master's database, and put the backup with its recovery settings in\n"

@@ -264,6 +264,7 @@ static const struct ctl_option_row rows[] = {
         { "yes",             0,   CTL_OPTION_YES,       FLAG(yes),           NULL,             "do not ask for confirmation" },
         { "initdb",          0,   CTL_OPTION_BOOTSTRAP, FLAG(initdb),        NULL,             "create a new database" },
         { "adopt",           0,   CTL_OPTION_BOOTSTRAP, FLAG(adopt),         NULL,             "use the existing database" },
+        { "standby",         0,   CTL_OPTION_BOOTSTRAP, FLAG(standby),       NULL,             "make the service a standby cluster" },
         { "restart",         0,   CTL_OPTION_BOOTSTRAP, FLAG(restart),       NULL,             "restart its server if settings need it" },
         { "open",            0,   CTL_OPTION_OPEN,      FLAG(open),          NULL,             "end the recovery, and open the database to clients" },
         { "warning",         0,   CTL_OPTION_PLUGIN,    TAKE(take_warning),  "RANGE",          "or -w: warn if the value is outside of RANGE" },

@@ -87,7 +87,7 @@ static void add_proofs(const struct subject *s, const json_t *service, const jso
                 bool is_missing = is_word(proof, "state", "denied") ||
                                   (proof_is_old(proof) && !is_word(proof, "state", "failed"));
 
-                if (!proof_applies(kind, s->is_master))
+                if (!proof_is_due(s, service, kind))
                         continue;
                 if (proof)
                         add(s,

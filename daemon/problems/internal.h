@@ -38,6 +38,8 @@ void problems_of_replication(const struct subject *s, const json_t *replication)
 void problems_excuse_planned_work(const struct subject *s, const json_t *service);
 
 /* NULL if the member or its agent knows nothing of it. */
+/* Whether the node of @s has to give that proof. */
+bool proof_is_due(const struct subject *s, const json_t *service, enum proof_kind kind);
 const json_t *proof_at(const json_t *node, enum proof_kind kind);
 const char *proof_why_absent(const json_t *service);
 /* For an entry of a node's "proofs". */

@@ -37,10 +37,19 @@ bool proof_is_old(const json_t *proof)
         return number_at(proof, "age_ms") > number_at(proof, "ttl_ms");
 }
 
-/* NULL if it does not apply, or if the member or its agent knows nothing of it. */
-static const json_t *proof_of(const struct subject *s, const json_t *node, enum proof_kind kind)
+/* The leader of a standby cluster is a standby, but has no master to rejoin. */
+bool proof_is_due(const struct subject *s, const json_t *service, enum proof_kind kind)
 {
-        return proof_applies(kind, s->is_master) ? proof_at(node, kind) : NULL;
+        if (s->is_master && is_true(service, "standby_cluster"))
+                return kind != PROOF_CREDENTIALS && proof_applies(kind, false);
+        return proof_applies(kind, s->is_master);
+}
+
+/* NULL if it does not apply, or if the member or its agent knows nothing of it. */
+static const json_t *proof_of(const struct subject *s, const json_t *service, const json_t *node,
+                              enum proof_kind kind)
+{
+        return proof_is_due(s, service, kind) ? proof_at(node, kind) : NULL;
 }
 
 static void add_waiting(const struct subject *s, const json_t *service, const json_t *node,
@@ -98,7 +107,7 @@ bool problems_of_failed_proofs(const struct subject *s, const json_t *service, c
         bool has_said_reason = false;
 
         for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++) {
-                const json_t *proof = proof_of(s, node, kind);
+                const json_t *proof = proof_of(s, service, node, kind);
                 const char *text = text_at(proof, "text");
 
                 if (!is_word(proof, "state", "failed"))
@@ -144,7 +153,7 @@ static bool has_better_standby(const json_t *service, const json_t *delayed)
 
 void problems_of_delay(const struct subject *s, const json_t *service, const json_t *node)
 {
-        const char *text = text_at(proof_of(s, node, PROOF_REPLAY), "text");
+        const char *text = text_at(proof_of(s, service, node, PROOF_REPLAY), "text");
 
         if (s->is_master || problems_node_has(node, CONDITION_NEVER_PROMOTED))
                 return;
@@ -177,7 +186,7 @@ void problems_of_unproved(const struct subject *s, const json_t *service, const 
         for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++) {
                 const json_t *proof = proof_at(node, kind);
 
-                if (!proof_applies(kind, s->is_master) ||
+                if (!proof_is_due(s, service, kind) ||
                     (proof && !is_word(proof, "state", "unproved")) ||
                     (kind == PROOF_STANDBYS && !has_streaming_standby(service)))
                         continue;
@@ -195,7 +204,7 @@ void problems_of_missing_proofs(const struct subject *s, const json_t *service, 
         const char *pending = NULL;
 
         for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++) {
-                const json_t *proof = proof_of(s, node, kind);
+                const json_t *proof = proof_of(s, service, node, kind);
 
                 if (is_word(proof, "state", "denied")) {
                         problem_advise(

@@ -6,6 +6,7 @@
 #include "election/failover/moves.h"
 
 #define BUSY "this node is busy with a change of master"
+#define STORE_RETRY (500 * USEC_PER_MSEC)
 
 static bool has_server(const struct failover_report *own)
 {
@@ -48,24 +49,42 @@ void bootstrap_begin(struct failover *f, const struct failover_view *v, enum fai
         (void)happen(f, v, MASTER_NOT_PRIMARY, "the operator is replacing the database");
 }
 
+static bool follows(enum failover_bootstrap how)
+{
+        return how == FAILOVER_BOOTSTRAP_FOLLOW_CLONE || how == FAILOVER_BOOTSTRAP_FOLLOW_ADOPT;
+}
+
+/* Only when the database is ready, so that a failed step leaves the service what it was. */
+static void store_kind(struct failover *f, const struct failover_view *v)
+{
+        if (!f->first.is_ready || !is_vacant(v) || v->follows == follows(f->first.how))
+                return;
+        if (instant_reached(instant_after(f->first.stored_at, STORE_RETRY), v->now)) {
+                failover_add(f, FAILOVER_FOLLOWS)->ok = follows(f->first.how);
+                f->first.stored_at = v->now;
+        }
+        f->wake = instant_earlier(f->wake, instant_after(f->first.stored_at, STORE_RETRY));
+}
+
 void bootstrap_look(struct failover *f, const struct failover_view *v)
 {
         enum failover_bootstrap how = f->first.how;
-        bool recovers = how == FAILOVER_BOOTSTRAP_RECOVER ||
-                        how == FAILOVER_BOOTSTRAP_ADOPT_RECOVERED;
+        bool is_long = how == FAILOVER_BOOTSTRAP_RECOVER ||
+                       how == FAILOVER_BOOTSTRAP_ADOPT_RECOVERED || follows(how);
 
         if (!is_current(f, v))
                 f->first.is_wanted = f->first.is_ready = false;
+        store_kind(f, v);
         if (!f->first.is_wanted || !is_vacant(v))
                 return;
         f->first.is_wanted = false;
         care_drop(f);
         care_run(f, v, FAILOVER_STEP_BOOTSTRAP,
-                 recovers ? FAILOVER_CLONE_LIMIT : FAILOVER_REJOIN_LIMIT, NODE_NOBODY);
+                 is_long ? FAILOVER_CLONE_LIMIT : FAILOVER_REJOIN_LIMIT, NODE_NOBODY);
         f->effects[f->n_effects - 1].bootstrap = how;
 }
 
 bool bootstrap_is_ready(const struct failover *f, const struct failover_view *v)
 {
-        return f->first.is_ready && is_current(f, v) && is_vacant(v);
+        return f->first.is_ready && is_current(f, v) && is_vacant(v) && v->follows == follows(f->first.how);
 }

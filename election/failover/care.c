@@ -147,7 +147,7 @@ bool care_master_serves(const struct failover *f, const struct failover_view *v)
         const struct failover_report *r = &v->reports[v->holder];
 
         return rank_is_fresh(&f->config, v, v->holder) && r->state == FAILOVER_MASTER &&
-               r->writable && r->epoch == v->epoch;
+               (v->follows ? r->database == FAILOVER_DATABASE_RUNNING : r->writable) && r->epoch == v->epoch;
 }
 
 /* The master has closed for a hand-over and waits to hear that we have everything. */
@@ -267,15 +267,15 @@ static bool must_pause(struct failover *f, const struct failover_view *v, bool e
 /*
  * A standby has nothing that its master did not have before. If that has less a while later, it is another one:
  * restored from a backup, or from a disk that has forgotten. PostgreSQL waits then, and seems to stream. Where
- * transactions have names, errant.c compares these.
+ * transactions have names, errant.c compares these. In a standby cluster any node may have got further than the leader.
  */
 static void look_whether_ahead(struct failover *f, const struct failover_view *v)
 {
         const struct failover_report *own = own_report(f, v);
         usec_t record_age = RECORD_AGE + RECORD_LOOKS * f->config.health_interval;
 
-        if (!v->has_recorded || own->role != FAILOVER_ROLE_STANDBY || position_counts_transactions(&own->position) ||
-            !position_is_on_line(&own->position, &v->recorded)) {
+        if (!v->has_recorded || v->follows || own->role != FAILOVER_ROLE_STANDBY ||
+            position_counts_transactions(&own->position) || !position_is_on_line(&own->position, &v->recorded)) {
                 f->marked_at = INSTANT_NEVER;
                 f->is_ahead = false;
                 return;

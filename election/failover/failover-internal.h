@@ -61,6 +61,7 @@ enum master_event {
         MASTER_DATABASE_READ_ONLY, /* others than us have started it */
         MASTER_DATABASE_RESTARTABLE, /* lost, and this node is the best place for it */
         MASTER_ORDERED, /* a switchover whose target is fit */
+        MASTER_PROMOTED, /* the standby cluster that it leads, by the operator */
         MASTER_DRAINED, /* another node can take over */
         MASTER_STOPPED, /* nobody can, and failoverd ends here */
         MASTER_RESTART_ORDERED, /* all is ready for it */
@@ -136,6 +137,7 @@ struct failover_first {
         uint64_t epoch; /* of the last mastership at that time; another one voids the order */
         bool is_wanted; /* the step waits until this node has released the lease */
         bool is_ready; /* the step has succeeded */
+        struct instant stored_at; /* FAILOVER_FOLLOWS was last asked for */
 };
 
 /* See sync.c. */
@@ -235,6 +237,7 @@ struct failover {
         uint64_t frozen_epoch; /* the end of this mastership finds us frozen; 0: none */
         uint64_t started_round; /* the free lease for which the database had to be started */
         struct failover_first first;
+        bool leads; /* its last mastership is that of a standby cluster, and opens nothing */
         struct instant waited_since; /* the free lease was seen */
         uint64_t waited_round;
         struct instant turn_since; /* our rank among the candidates is */

@@ -60,6 +60,7 @@ enum failover_step {
         FAILOVER_STEP_BOOTSTRAP, /* detail: FAILOVER_BOOTSTRAP_… */
         FAILOVER_STEP_CHECKPOINT,
         FAILOVER_STEP_POSITION, /* report the position now */
+        FAILOVER_STEP_LEAD, /* in a standby cluster, instead of a promotion: follow the upstream */
         FAILOVER_STEP_ADDRESS_ADD,
         FAILOVER_STEP_ADDRESS_REMOVE,
         FAILOVER_STEP_BEFORE_PROMOTE, /* the operator's hooks: all of that point */
@@ -88,6 +89,8 @@ enum failover_bootstrap {
         FAILOVER_BOOTSTRAP_ADOPT_STANDBY, /* it may be a standby that has lost its primary */
         FAILOVER_BOOTSTRAP_RECOVER, /* a restored backup, up to its target; this makes no master */
         FAILOVER_BOOTSTRAP_ADOPT_RECOVERED, /* its recovery ends at that target */
+        FAILOVER_BOOTSTRAP_FOLLOW_CLONE, /* a standby cluster, from a clone of the upstream */
+        FAILOVER_BOOTSTRAP_FOLLOW_ADOPT, /* the same, from the database that is here */
 };
 
 enum failover_database_state {
@@ -299,6 +302,7 @@ struct failover_view {
         struct sync_record sync;
         struct sync_answer sync_answer; /* of the database here */
         bool paused;
+        bool follows; /* the service is a standby cluster; see following.c */
         enum failover_drain drain; /* of this node */
         uint64_t drain_id; /* tells it from the one before */
         struct instant drain_until; /* all should be closed by then */
@@ -334,6 +338,7 @@ enum failover_effect_type {
         FAILOVER_REPORT, /* tell the others about us at once */
         /* @record replaces the version that it names; one without members removes it */
         FAILOVER_RECORD,
+        FAILOVER_FOLLOWS, /* @ok is to be stored as whether the service is a standby cluster */
         FAILOVER_END_ORDER, /* the operator's order has ended: @text begins with its outcome */
         /* the restart that was ordered here has ended: @ok, @took without the database, @text */
         FAILOVER_RESTARTED,
@@ -470,6 +475,9 @@ unsigned failover_planned(const struct failover *f, const struct failover_view *
 /* Why this node's database cannot become the service's now, or NULL. */
 const char *failover_bootstrap_objection(const struct failover *f, const struct failover_view *v,
                                          enum failover_bootstrap how);
+/* Whether this standby cluster cannot be promoted now, and why. @c->self may be nobody. */
+bool failover_objects_to_promotion(const struct failover_config *c, const struct failover_view *v,
+                                   char ret_why[static FAILOVER_REASON_SIZE]);
 /* Why the database of this node cannot be restarted now, or NULL. Valid until the next call. */
 const char *failover_restart_objection(const struct failover *f, const struct failover_view *view);
 /* Whether nothing of the service may be serving here. */

@@ -34,7 +34,7 @@ void hooks_promotion(struct failover *f, const struct failover_view *v)
 
 bool hooks_are_due(const struct failover *f, enum failover_step step)
 {
-        return f->config.hook_limits[step] > 0 &&
+        return f->config.hook_limits[step] > 0 && !f->leads &&
                (step != FAILOVER_STEP_BEFORE_PROMOTE || f->hooks.owes_before_promote);
 }
 

@@ -95,9 +95,16 @@ static void promote(struct failover *f, const struct failover_view *v)
         f->apart_since = INSTANT_NEVER;
         f->first = (struct failover_first){ 0 };
         f->frozen_epoch = 0;
+        f->leads = v->follows;
         if (f->began.usec == 0)
                 f->began = v->now;
         plan_promotion(f, v);
+}
+
+static void end_following(struct failover *f, const struct failover_view *v)
+{
+        set_cause(f, FAILOVER_CAUSE_FIRST, "the operator promoted the standby cluster");
+        promote(f, v);
 }
 
 /* Each order is answered once, though it stays in sight until its end is committed. */
@@ -300,6 +307,7 @@ static const struct master_rule rules[] = {
         { FAILOVER_PROMOTING,   MASTER_STEPS_DONE,     rule,           FAILOVER_MASTER,      "the promotion is complete" },
         { FAILOVER_PROMOTING,   MASTER_STEPS_FAILED,   demote,         FAILOVER_DEMOTING,    "the promotion failed" },
 
+        { FAILOVER_MASTER,      MASTER_PROMOTED,       end_following,  FAILOVER_PROMOTING,   "the operator has promoted the standby cluster" },
         { FAILOVER_MASTER,      MASTER_ORDERED,        hand_over,      FAILOVER_SWITCHING,   "the operator has requested a switchover" },
         { FAILOVER_MASTER,      MASTER_DRAINED,        hand_over,      FAILOVER_SWITCHING,   "this node is being drained, and another node can take over" },
         { FAILOVER_MASTER,      MASTER_STOPPED,        hand_over,      FAILOVER_SWITCHING,   "failoverd is stopping here, and no other node can take over" },

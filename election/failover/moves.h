@@ -44,3 +44,6 @@ void ask_for_addresses_again(struct failover *f, const struct failover_view *v);
 
 /* failback.c */
 bool look_at_failback(struct failover *f, const struct failover_view *v);
+
+/* following.c */
+bool look_at_following(struct failover *f, const struct failover_view *v);

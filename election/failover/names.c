@@ -69,6 +69,7 @@ const char *failover_step_name(enum failover_step s)
                 [FAILOVER_STEP_BOOTSTRAP] = "bootstrap",
                 [FAILOVER_STEP_CHECKPOINT] = "checkpoint",
                 [FAILOVER_STEP_POSITION] = "position",
+                [FAILOVER_STEP_LEAD] = "lead",
                 [FAILOVER_STEP_ADDRESS_ADD] = "address_add",
                 [FAILOVER_STEP_ADDRESS_REMOVE] = "address_remove",
                 [FAILOVER_STEP_BEFORE_PROMOTE] = "before_promote",
@@ -140,6 +141,8 @@ const char *failover_bootstrap_name(enum failover_bootstrap b)
                 [FAILOVER_BOOTSTRAP_ADOPT_STANDBY] = "adopt-standby",
                 [FAILOVER_BOOTSTRAP_RECOVER] = "recover",
                 [FAILOVER_BOOTSTRAP_ADOPT_RECOVERED] = "adopt-recovered",
+                [FAILOVER_BOOTSTRAP_FOLLOW_CLONE] = "follow-clone",
+                [FAILOVER_BOOTSTRAP_FOLLOW_ADOPT] = "follow-adopt",
         };
 
         return NAME_OF(names, b);

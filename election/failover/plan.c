@@ -3,6 +3,11 @@
 
 #include "election/failover/failover-internal.h"
 
+static bool opens(enum failover_step step)
+{
+        return step == FAILOVER_STEP_PROMOTE || step == FAILOVER_STEP_RESTART;
+}
+
 static bool is_needed(const struct failover *f, enum failover_step step)
 {
         if (step == FAILOVER_STEP_ADDRESS_ADD || step == FAILOVER_STEP_ADDRESS_REMOVE)
@@ -18,7 +23,7 @@ static usec_t limit_of(const struct failover *f, enum failover_step step)
                 return FAILOVER_HARD_STOP_LIMIT;
         if (step == FAILOVER_STEP_ADDRESS_ADD || step == FAILOVER_STEP_ADDRESS_REMOVE)
                 return FAILOVER_ADDRESS_LIMIT;
-        if (step == FAILOVER_STEP_PROMOTE || step == FAILOVER_STEP_RESTART)
+        if (opens(step) || step == FAILOVER_STEP_LEAD)
                 return FAILOVER_RECOVERY_LIMIT;
         return FAILOVER_STEP_LIMIT;
 }
@@ -51,7 +56,7 @@ void plan_start(struct failover *f, const struct failover_view *v, const enum fa
                 if (!is_needed(f, steps[i]))
                         continue;
                 assert(f->plan.n < FAILOVER_PLAN_MAX);
-                f->plan.steps[f->plan.n++] = steps[i];
+                f->plan.steps[f->plan.n++] = f->leads && opens(steps[i]) ? FAILOVER_STEP_LEAD : steps[i];
         }
         f->plan_done = f->plan.n == 0;
         if (!f->plan_done)

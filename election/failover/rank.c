@@ -78,7 +78,7 @@ static bool database_fit(const struct failover_view *v, const struct failover_re
                 return reject(ret, "its database is %s%s%s",
                               failover_database_state_name(r->database), r->reason[0] ? ": " : "",
                               r->reason);
-        if (r->role == FAILOVER_ROLE_PRIMARY && ret->node == v->holder && v->lease != FAILOVER_LEASE_FREE)
+        if ((r->role == FAILOVER_ROLE_PRIMARY || v->follows) && ret->node == v->holder && v->lease != FAILOVER_LEASE_FREE)
                 return reject(ret, "it is the master");
         if (r->role != FAILOVER_ROLE_STANDBY)
                 return reject(ret, "its database is a %s, not a standby",

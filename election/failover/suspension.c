@@ -8,7 +8,7 @@
 
 bool failover_may_suspend(const struct failover *f)
 {
-        return f->config.suspend_timeout > 0 &&
+        return f->config.suspend_timeout > 0 && !f->leads &&
                (f->state == FAILOVER_MASTER || f->state == FAILOVER_SUSPENDED);
 }
 

@@ -134,7 +134,7 @@ void sync_campaign(struct failover *f, const struct failover_view *v)
 
 static bool is_off(const struct failover *f, const struct failover_view *v)
 {
-        return !f->config.has_database ||
+        return !f->config.has_database || v->follows ||
                (!sync_exists(&v->sync) && f->config.sync.mode == SYNC_ASYNC);
 }
 
@@ -235,6 +235,9 @@ static bool is_serving(const struct failover *f, const struct failover_view *v)
 
 void sync_look(struct failover *f, const struct failover_view *v)
 {
+        /* It is left from the time before the service became a standby cluster. */
+        if (v->follows && f->state == FAILOVER_MASTER && sync_exists(&v->sync))
+                write_record(f, v, (struct sync_record){ 0 });
         if (is_off(f, v) || !is_serving(f, v)) {
                 f->sync.is_watching = false;
                 f->sync.doubted = 0;

@@ -134,7 +134,7 @@ static bool look_at_database(struct failover *f, const struct failover_view *v)
                 return false;
         if (own_report(f, v)->disk != FAILOVER_DISK_WELL)
                 return look_at_disk(f, v);
-        if (is_to_be_opened(own_report(f, v)))
+        if (!f->leads && is_to_be_opened(own_report(f, v)))
                 return happen(f, v, MASTER_DATABASE_READ_ONLY, "");
         if (v->paused)
                 return false;
@@ -246,7 +246,8 @@ static bool look_at_clock(struct failover *f, const struct failover_view *v)
 static void look(struct failover *f, const struct failover_view *v)
 {
         static bool (*const looks[])(struct failover *, const struct failover_view *) = {
-                look_at_lease,    look_at_steps, look_at_target,       look_at_drain,   look_at_database, look_at_observed,
+                look_at_lease,    look_at_steps, look_at_following,
+                look_at_target,   look_at_drain, look_at_database,     look_at_observed,
                 look_at_recovery, look_at_order, look_at_forced_order, look_at_addresses, look_at_health,
                 look_at_checks,   look_at_restart, look_at_upgrade,    look_at_failback, look_at_clock,
                 look_at_choice,

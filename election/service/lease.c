@@ -368,7 +368,8 @@ void node_lease_renewal(const struct node_service *s, struct store_renewal *ret)
         ret->epoch = s->holder.epoch;
         ret->sequence = 0;
         ret->n_position = 0;
-        if (s->status.role == FAILOVER_ROLE_PRIMARY && position_is_known(&s->status.position))
+        if (s->status.role == (s->view.follows ? FAILOVER_ROLE_STANDBY : FAILOVER_ROLE_PRIMARY) &&
+            position_is_known(&s->status.position))
                 put_position(&s->status.position, ret);
 }
 

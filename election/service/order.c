@@ -67,6 +67,26 @@ static void read_deferred(const struct node *n, struct node_service *s)
         d->restart_id = is_asked ? key.modified : 0;
 }
 
+static void read_follows(struct node *n, size_t service)
+{
+        struct node_service *s = &n->services[service];
+        bool followed = s->view.follows;
+        struct node_note *note;
+
+        s->view.follows = system_key(n, SERVICE_KEY_FOLLOWS, s).value != NULL;
+        if (!n->current || followed == s->view.follows)
+                return;
+        note = node_note(n, NODE_NOTE_FAILOVER);
+        note->service = service;
+        note->epoch = s->view.epoch;
+        (void)snprintf(note->text, sizeof(note->text), "the service is %s a standby cluster", followed ? "no longer" : "now");
+}
+
+void node_order_follows(struct node *n, const struct node_service *s, bool follows)
+{
+        write_system(n, s, SERVICE_KEY_FOLLOWS, follows ? STORE_SET : STORE_DELETE, "1", 0);
+}
+
 void node_order_read_all(struct node *n)
 {
         if (n->store_index_seen == store_index(n->store))
@@ -84,6 +104,7 @@ void node_order_read_all(struct node *n)
                 s->view.paused = pause.value != NULL;
                 node_pause_read(n, s, pause.value);
                 node_sync_read(n, i, &sync);
+                read_follows(n, i);
                 read_deferred(n, s);
                 s->looked_at = false;
         }
@@ -340,6 +361,20 @@ static void keep_master(struct node *n, const struct node_event *event)
                 set_key(n, event, SERVICE_KEY_PAUSED, STORE_SET);
 }
 
+static void promote(struct node *n, const struct node_event *event)
+{
+        struct node_service *s = &n->services[event->service];
+        struct failover_config judge = node_service_judge(n, event->service);
+
+        node_service_refresh(n, event->service);
+        if (!n->current)
+                node_answer(n, event->request, NODE_REFUSED, NULL, "this node has not caught up with the cluster yet");
+        else if (failover_objects_to_promotion(&judge, &s->view, s->objection))
+                node_answer(n, event->request, NODE_REFUSED, NULL, s->objection);
+        else
+                set_key(n, event, SERVICE_KEY_FOLLOWS, STORE_DELETE);
+}
+
 /* Rule K4. */
 static void forget_master(struct node *n, const struct node_event *event)
 {
@@ -378,6 +413,9 @@ void node_order_take(struct node *n, const struct node_event *event)
                 break;
         case NODE_ORDER_MASTER_IS_OFF:
                 forget_master(n, event);
+                break;
+        case NODE_ORDER_PROMOTE:
+                promote(n, event);
                 break;
         case NODE_ORDER_BOOTSTRAP:
         case NODE_ORDER_CLONE:

@@ -272,6 +272,7 @@ static void run_step(struct node *n, size_t service, const struct failover_effec
                                     .mode = f->mode,
                                     .bootstrap = f->bootstrap,
                                     .for_restart = f->for_restart,
+                                    .follows = s->view.follows,
                                     .peer = f->peer };
         s->step_started = n->now;
         s->step_started_id = f->id;
@@ -344,6 +345,9 @@ static bool carry_out(struct node *n, size_t service, const struct failover_effe
                 return true;
         case FAILOVER_RECORD:
                 node_sync_write(n, s, f->record);
+                return false;
+        case FAILOVER_FOLLOWS:
+                node_order_follows(n, s, f->ok);
                 return false;
         case FAILOVER_END_ORDER:
                 node_order_ended(n, s, f);
@@ -491,6 +495,10 @@ static void step_achieved(struct node_service *s, enum failover_step step)
                 d->writable = true;
                 d->streaming = false;
                 break;
+        case FAILOVER_STEP_LEAD:
+                d->state = FAILOVER_DATABASE_RUNNING;
+                d->role = FAILOVER_ROLE_STANDBY;
+                break;
         case FAILOVER_STEP_DEMOTE:
                 d->state = FAILOVER_DATABASE_DOWN;
                 d->role = FAILOVER_ROLE_NONE;
@@ -509,7 +517,7 @@ static void step_achieved(struct node_service *s, enum failover_step step)
 static bool brings_up(enum failover_step step)
 {
         return step == FAILOVER_STEP_REJOIN || step == FAILOVER_STEP_CLONE || step == FAILOVER_STEP_START ||
-               step == FAILOVER_STEP_RESTART || step == FAILOVER_STEP_PROMOTE;
+               step == FAILOVER_STEP_RESTART || step == FAILOVER_STEP_PROMOTE || step == FAILOVER_STEP_LEAD;
 }
 
 static void note_step_ended(struct node *n, const struct node_event *event)
@@ -767,6 +775,7 @@ void node_service_view(const struct node *n, size_t service, struct instant now,
                 .lease = node_lease_state(n, service),
                 .holder = s->view.holder,
                 .paused = s->view.paused,
+                .follows = s->view.follows,
                 .is_kept = s->view.lease != FAILOVER_LEASE_FREE && node_pause_spares(n, s->config.name, s->view.epoch),
                 .addresses = s->addresses,
                 .order = s->view.order,
@@ -781,8 +790,7 @@ void node_service_view(const struct node *n, size_t service, struct instant now,
                 ret->intruders[id] = s->intruders[id].certain;
 }
 
-/* A node outside of the service judges all by what it heard. */
-static struct failover_config judge_of(const struct node *n, size_t service)
+struct failover_config node_service_judge(const struct node *n, size_t service)
 {
         struct failover_config config = n->services[service].config.failover;
 
@@ -794,7 +802,7 @@ unsigned node_why_not(const struct node *n, size_t service, struct instant now,
                       struct failover_verdict *ret)
 {
         struct failover_view view = n->services[service].view;
-        struct failover_config config = judge_of(n, service);
+        struct failover_config config = node_service_judge(n, service);
 
         view.now = now;
         return failover_why_not(&config, &view, ret);
@@ -804,7 +812,7 @@ void node_foresee(const struct node *n, size_t service, struct instant now,
                   const struct failover_voters *voters, struct failover_prospect *ret)
 {
         struct failover_view view = n->services[service].view;
-        struct failover_config config = judge_of(n, service);
+        struct failover_config config = node_service_judge(n, service);
 
         view.now = now;
         failover_foresee(&config, &view, voters, ret);

@@ -41,6 +41,7 @@ struct details {
         bool adopt; /* bootstrap takes what is there */
         bool may_restart; /* and may restart the server for it */
         bool may_be_standby; /* and may take a standby */
+        bool in_standby_cluster; /* order.primary is its leader, and a standby itself */
         bool running; /* the server runs */
         bool promoting; /* and becomes the primary now */
         bool to_target; /* a restored backup is started, and pauses at its recovery target */
@@ -101,6 +102,9 @@ work_job work_recover; /* starts a restored backup that has a target */
 work_job work_tell_recovered; /* tells where its recovery has paused */
 work_job work_end_recovery; /* ends it there, without any client, and leaves a stopped primary */
 work_job work_follow; /* points a running standby to order.primary */
+work_job work_check_source; /* whether it could follow that one; makes its slot there */
+work_job work_lead; /* points it to the upstream of its standby cluster */
+work_job work_adopt_backup; /* prepares what is here to follow only the archive */
 work_job work_freeze; /* points it to nobody */
 work_job work_synchronize; /* sets whom commits wait for */
 work_job work_fitness; /* whether a running standby could take over */

@@ -108,26 +108,43 @@ char *work_conninfo(const struct work *w, const struct member *primary, const ch
 {
         const struct settings *s = w->settings;
         struct buffer b = { 0 };
-        char port[8];
+        char port[8], name[NAME_SIZE + 16];
 
         snprintf(port, sizeof(port), "%u", primary->port);
-        text_conninfo_put(&b, "host", primary->address);
-        text_conninfo_put(&b, "port", port);
+        if (!primary->is_upstream) {
+                text_conninfo_put(&b, "host", primary->address);
+                text_conninfo_put(&b, "port", port);
+        }
         text_conninfo_put(&b, "user", s->replication_user);
         if (dbname)
                 text_conninfo_put(&b, "dbname", dbname);
         if (s->passfile[0] != '\0')
                 text_conninfo_put(&b, "passfile", s->passfile);
         put_tls(&b, &s->own->tls);
-        text_conninfo_put(&b, "application_name", s->node);
+        /* The upstream may have a synchronous standby with this node's name. */
+        snprintf(name, sizeof(name), "%s%s", primary->is_upstream ? "standby cluster " : "", s->node);
+        text_conninfo_put(&b, "application_name", name);
         text_conninfo_put(&b, "connect_timeout", "3");
         /* A primary that vanished is given up after a few seconds, not after hours. */
         text_conninfo_put(&b, "keepalives_idle", "5");
         text_conninfo_put(&b, "keepalives_interval", "2");
         text_conninfo_put(&b, "keepalives_count", "3");
         text_conninfo_put(&b, "tcp_user_timeout", "10000");
+        if (primary->is_upstream) {
+                buffer_put_text(&b, " "); /* of two equal keywords, libpq takes the later one */
+                buffer_put_text(&b, s->own->upstream);
+        }
         buffer_put_u8(&b, '\0');
         return (char *)b.bytes;
+}
+
+bool work_slot_on(const struct work *w, const struct member *primary, char ret[static SLOT_NAME_SIZE])
+{
+        if (primary->is_upstream)
+                snprintf(ret, SLOT_NAME_SIZE, "%s", w->settings->own->upstream_slot);
+        else
+                text_slot_name(w->settings->node, ret);
+        return ret[0] != '\0';
 }
 
 static void put_place(struct buffer *b, const struct settings *s)
@@ -217,14 +234,17 @@ static void put_upstream(struct work *w, struct buffer *b, const char *dir, cons
         _cleanup_(freep)
         char *dbname = find_dbname(w, dir);
         char slot[SLOT_NAME_SIZE] = "", path[PATH_SIZE];
+        bool leads = primary && primary->is_upstream;
 
         text_setting_put(b, "recovery_target_timeline", "latest");
         text_setting_put(b, "hot_standby", "on");
-        /* With the default of 5 s one promotion in twenty waits that long. */
-        text_setting_put(b, "wal_retrieve_retry_interval", "100ms");
-        if (primary) {
+        /* With the default of 5 s one promotion in twenty waits that long. A leader may poll an archive for years. */
+        text_setting_put(b, "wal_retrieve_retry_interval", leads ? "1s" : "100ms");
+        if (leads)
+                text_setting_put(b, WORK_LEADER_SETTING, "on");
+        if (primary && (!leads || w->settings->own->upstream[0] != '\0')) {
                 put_primary_conninfo(w, b, primary, dbname);
-                text_slot_name(w->settings->node, slot);
+                (void)work_slot_on(w, primary, slot); /* or it streams without one */
         } else {
                 text_setting_put(b, "primary_conninfo", "");
         }
@@ -379,7 +399,7 @@ int work_write_replication_conf(struct work *w, const char *dir, const struct me
                 r = write_if_new(w, path, (const char *)b.bytes);
         if (r == 0)
                 r = clean_auto_conf(w, dir);
-        if (r == 0 && primary)
+        if (r == 0 && primary && !primary->is_upstream)
                 r = write_upstream(w, primary);
         return r;
 }

@@ -1,6 +1,7 @@
 /* Jobs' common acts on a data directory: looking, marking as a standby, our configuration files. */
 #pragma once
 
+#include "actions/postgres/formats/text.h"
 #include "actions/postgres/jobs/jobs.h"
 
 /* In each data directory that was bootstrapped or copied. */
@@ -8,6 +9,8 @@
 #define WORK_SHARED_CONF "failoverd.conf"
 /* In WORK_REPLICATION_CONF, from the start of a restore until its database is adopted. */
 #define WORK_RESTORE_NOTE "# A restore is in progress.\n"
+/* Likewise, while the server is to follow the upstream of a standby cluster. */
+#define WORK_LEADER_SETTING "failoverd.standby_leader"
 /* How configuration begins that belongs to one node alone. */
 #define WORK_FILE_HEAD "# Written by failoverd"
 /* In the state directory: a rewind of the data directory has begun and has not ended. */
@@ -100,3 +103,6 @@ int work_read_upstream(struct work *w, struct member *ret);
 
 /* A connection string to @primary as replication_user; @dbname is NULL for pg_basebackup. */
 char *work_conninfo(const struct work *w, const struct member *primary, const char *dbname);
+
+/* The name of this node's slot on @primary. Returns whether it uses one. */
+bool work_slot_on(const struct work *w, const struct member *primary, char ret[static SLOT_NAME_SIZE]);

@@ -2,13 +2,16 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "actions/postgres/formats/lsn.h"
 #include "actions/postgres/jobs/wal/work-restore.h"
 #include "actions/postgres/jobs/wal/work-timeline.h"
 #include "actions/postgres/jobs/work-files.h"
+#include "actions/postgres/jobs/work-local.h"
 #include "actions/postgres/jobs/work-source.h"
 #include "election/base/cleanup.h"
+#include "system/files.h"
 
 /* A standby that diverged would try for ever, or worse, so it is not even pointed there. */
 static int compare(struct work *w, const struct source *s)
@@ -20,6 +23,8 @@ static int compare(struct work *w, const struct source *s)
 
         if (!twin && (w->order.details->timeline == 0 || a == ANCESTRY_SAME || a == ANCESTRY_CHILD_FOLLOWS))
                 return 0;
+        if (!twin && source_may_catch_up(w, s, w->order.details->timeline, w->order.details->lsn))
+                return work_fail(w, "this server has more WAL than %s, and waits for it to catch up", w->order.primary.name);
         w->diverged = true;
         if (twin)
                 return work_fail(w, "both this server and %s have written timeline %" PRIu32,
@@ -44,14 +49,12 @@ static int check_wal(struct work *w, struct source *s)
                          w->order.primary.name, lsn);
 }
 
-int work_follow(struct work *w)
+int work_check_source(struct work *w)
 {
         _cleanup_(source_done)
         struct source s = { 0 };
         int r;
 
-        if (!w->order.has_primary && work_read_upstream(w, &w->order.primary) < 0)
-                return work_fail(w, "the previous primary of this server is unknown");
         r = work_look(w, w->settings->data_dir);
         if (r == 0)
                 r = restore_refuse_targeted(w);
@@ -62,8 +65,16 @@ int work_follow(struct work *w)
                 r = compare(w, &s);
         if (r == 0)
                 r = source_make_slot(w, &s);
-        if (r == 0)
-                r = check_wal(w, &s);
+        return r < 0 ? r : check_wal(w, &s);
+}
+
+int work_follow(struct work *w)
+{
+        int r;
+
+        if (!w->order.has_primary && work_read_upstream(w, &w->order.primary) < 0)
+                return work_fail(w, "the previous primary of this server is unknown");
+        r = work_check_source(w);
         if (r < 0)
                 return r;
         r = work_admit_members_once(w);
@@ -78,4 +89,42 @@ int work_follow(struct work *w)
 int work_freeze(struct work *w)
 {
         return work_write_replication_conf(w, w->settings->data_dir, NULL, ARCHIVE_AS_IT_WAS);
+}
+
+/* It does not ask the upstream, which may be gone. A copy of the upstream lets in that one's members, and not ours. */
+int work_lead(struct work *w)
+{
+        _cleanup_(freep) char *hba = NULL;
+        int r;
+
+        r = work_get_setting(w, NULL, "hba_file", &hba);
+        if (r == 0)
+                r = work_write_hba(w, hba);
+        if (r == 0)
+                r = work_include_conf(w, w->settings->data_dir);
+        return r < 0 ? r : work_write_replication_conf(w, w->settings->data_dir, &w->order.primary, ARCHIVE_AS_IT_WAS);
+}
+
+int work_adopt_backup(struct work *w)
+{
+        const char *dir = w->settings->data_dir;
+        _cleanup_(freep) char *command = NULL;
+        char label[PATH_SIZE];
+        int r;
+
+        r = work_look(w, dir);
+        if (r < 0)
+                return r;
+        work_path(w, "backup_label", label);
+        /* What has been a primary may have written WAL that the archive lacks. */
+        if (w->found->absent || (!file_exists(label) && (controldata_was_primary(&w->found->control) || work_is_guarded(w))))
+                return work_fail(w, "%.150s holds neither a standby nor a restored backup; restore one, or set upstream", dir);
+        r = work_renew_includes(w);
+        if (r == 0)
+                r = work_write_replication_conf(w, dir, &w->order.primary, ARCHIVE_ON);
+        if (r == 0)
+                r = work_get_setting(w, NULL, "restore_command", &command);
+        if (r == 0 && command[0] == '\0')
+                return work_fail(w, "there is nothing to follow: set upstream, or the database's restore_command");
+        return r;
 }

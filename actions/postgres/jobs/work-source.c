@@ -15,7 +15,7 @@
 #include "system/clock.h"
 #include "system/files.h"
 
-enum { CONNINFO_SIZE = 9 * PATH_SIZE }; /* four paths, in which every character is escaped */
+enum { CONNINFO_SIZE = 10 * PATH_SIZE }; /* four paths, in which every character is escaped, and an upstream */
 
 #define WAL_ANSWER (500 * USEC_PER_MSEC)
 
@@ -201,7 +201,8 @@ int source_make_slot(struct work *w, struct source *s)
 {
         char slot[SLOT_NAME_SIZE];
 
-        text_slot_name(w->settings->node, slot);
+        if (!work_slot_on(w, &w->order.primary, slot))
+                return 0;
         drop_lost_slot(w, slot);
         return make_slot(w, s, slot);
 }
@@ -210,7 +211,8 @@ int source_renew_slot(struct work *w, struct source *s)
 {
         char slot[SLOT_NAME_SIZE], sql[SLOT_NAME_SIZE + 64];
 
-        text_slot_name(w->settings->node, slot);
+        if (!work_slot_on(w, &w->order.primary, slot))
+                return 0;
         snprintf(sql, sizeof(sql), "DROP_REPLICATION_SLOT \"%s\"", slot);
         PQclear(PQexec(s->replication, sql)); /* there is none, or it is in use, and keeps little */
         return make_slot(w, s, slot);
@@ -311,6 +313,11 @@ static bool same_start(const struct source *s, const char *dir, uint32_t timelin
 bool source_is_behind(const struct source *s, uint32_t timeline, uint64_t lsn)
 {
         return timeline == s->timeline && lsn > s->flushed;
+}
+
+bool source_may_catch_up(const struct work *w, const struct source *s, uint32_t timeline, uint64_t lsn)
+{
+        return w->order.details->in_standby_cluster && (timeline > s->timeline || source_is_behind(s, timeline, lsn));
 }
 
 enum ancestry source_compare(const struct source *s, const char *dir, uint32_t timeline,

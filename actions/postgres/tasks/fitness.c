@@ -58,13 +58,15 @@ static void on_done(struct agent *a, struct task *t, const struct work_result *r
                           f->is_short ? "limits as high as its primary's"
                                       : "the limits in its own configuration");
                 step_begin_own(a, &step_renew,
-                               a->server->view.frozen ? NULL : find_member(a, f->upstream));
+                               a->server->view.leads    ? &upstream_member
+                               : a->server->view.frozen ? NULL
+                                                        : find_member(a, f->upstream));
         }
 }
 
 bool fitness_find_upstream(const struct agent *a, struct member *ret)
 {
-        for (size_t i = 0; a->server->view.streaming && i < a->settings.n_members; i++) {
+        for (size_t i = 0; a->server->view.streaming && !a->server->view.leads && i < a->settings.n_members; i++) {
                 const struct member *m = &a->settings.members[i];
 
                 if (strcmp(m->address, a->server->view.upstream) != 0 ||

@@ -82,7 +82,9 @@ const struct task_kind server_probe = {
 
 static void judge_receiver(struct agent *a, const struct view *v)
 {
-        if (!v->streaming)
+        if (v->leads && a->settings.own->upstream[0] == '\0')
+                proof_skip(a, PROOF_RECEIVER, "it follows only an archive, and cannot tell whether that is up to date");
+        else if (!v->streaming)
                 proof_forget(a, PROOF_RECEIVER);
         else if (!v->pings_sender)
                 proof_skip(a, PROOF_RECEIVER, "wal_receiver_timeout is 0");

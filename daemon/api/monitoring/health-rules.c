@@ -41,7 +41,7 @@ static bool say_who_leads(const struct health_question *q, char reason[static HE
         return false;
 }
 
-bool health_is_primary(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
+static bool is_reached_as_holder(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
 {
         if (!is_member(q, reason))
                 return false;
@@ -57,6 +57,15 @@ bool health_is_primary(const struct health_question *q, char reason[static HEALT
                                own_report(q)->reason[0] ? ": " : "", own_report(q)->reason);
                 return false;
         }
+        return true;
+}
+
+bool health_is_primary(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
+{
+        if (!is_reached_as_holder(q, reason))
+                return false;
+        if (q->view->follows)
+                return no(reason, "the service is a standby cluster");
         if (q->service->observer && own_report(q)->database != FAILOVER_DATABASE_UNKNOWN &&
             own_report(q)->role != FAILOVER_ROLE_PRIMARY)
                 return no(reason, "the database is not a primary of its cluster");
@@ -81,6 +90,18 @@ bool health_is_up(const struct health_question *q, char reason[static HEALTH_REA
         (void)snprintf(reason, HEALTH_REASON_SIZE, "the database is %s",
                        failover_database_state_name(own->database));
         return false;
+}
+
+bool health_is_standby_leader(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
+{
+        if (!q->view->follows)
+                return no(reason, "the service is not a standby cluster");
+        return is_reached_as_holder(q, reason) && health_is_up(q, reason);
+}
+
+bool health_is_leader(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
+{
+        return q->view->follows ? health_is_standby_leader(q, reason) : health_is_primary(q, reason);
 }
 
 static bool is_within_lag(const struct health_question *q, uint64_t max,
@@ -110,6 +131,8 @@ bool health_is_replica(const struct health_question *q, char reason[static HEALT
                 return false;
         if (own->role != FAILOVER_ROLE_STANDBY)
                 return no(reason, "the database is not a standby");
+        if (q->view->follows && q->view->holds)
+                return no(reason, "this node leads the standby cluster");
         if (!own->healthy) {
                 (void)snprintf(reason, HEALTH_REASON_SIZE, "the database is not healthy%s%s",
                                own->reason[0] ? ": " : "", own->reason);
@@ -125,7 +148,7 @@ bool health_is_replica(const struct health_question *q, char reason[static HEALT
 
 bool health_is_read_only(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
 {
-        return health_is_primary(q, reason) || health_is_replica(q, reason);
+        return health_is_leader(q, reason) || health_is_replica(q, reason);
 }
 
 bool health_is_by_quorum(const struct conf_service *s, const struct sync_record *r)
@@ -189,7 +212,7 @@ bool health_is_ready(const struct health_question *q, char reason[static HEALTH_
 
         if (!q->service->database || !conf_service_has_member(q->service, q->conf->self))
                 return q->is_current || no(reason, "has not caught up with the cluster yet");
-        if (health_is_primary(q, reason))
+        if (health_is_leader(q, reason))
                 return true;
         strict.wants_streaming = true;
         if (!q->limits_lag) {

@@ -19,6 +19,8 @@ static const char *role_of(const struct health_question *q)
                 return "none";
         if (health_is_primary(q, reason))
                 return "primary";
+        if (health_is_standby_leader(q, reason))
+                return "standby_leader";
         if (!q->service->database)
                 return "standby";
         return q->view->reports[q->conf->self].role == FAILOVER_ROLE_STANDBY ? "replica" : "none";

@@ -31,6 +31,8 @@ struct health_question {
 typedef bool health_answer(const struct health_question *q, char reason[static HEALTH_REASON_SIZE]);
 
 health_answer health_is_primary;
+health_answer health_is_standby_leader;
+health_answer health_is_leader; /* either of these two */
 health_answer health_is_replica;
 health_answer health_is_read_only;
 health_answer health_is_sync;

@@ -33,6 +33,12 @@ static void put_primary(const struct series *s)
         series_put(s, is_primary(s));
 }
 
+static void put_standby_leader(const struct series *s)
+{
+        series_put(s, series_read(s->service, "held_here") == 1 &&
+                              series_read(s->service, "standby_cluster") == 1);
+}
+
 static void put_replica(const struct series *s)
 {
         series_put(s, is_replica(s));
@@ -142,8 +148,8 @@ const struct metric metrics_patroni[] = {
           "1 if the service is paused." },
         { "patroni_dcs_last_seen", OF_POSTGRES, NULL, put_last_seen,
           "When this member last knew a leader of the cluster, in seconds since 1970." },
-        { "patroni_standby_leader", OF_POSTGRES, NULL, put_zero,
-          "Always 0: failoverd has no standby clusters." },
+        { "patroni_standby_leader", OF_POSTGRES, NULL, put_standby_leader,
+          "1 if this node leads a standby cluster." },
         { "patroni_failsafe_mode_is_active", OF_POSTGRES, NULL, put_zero,
           "Always 0: failoverd has no such mode." },
         { 0 },

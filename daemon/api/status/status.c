@@ -189,6 +189,8 @@ static json_t *service_json(struct api *a, const struct api_target *t, struct in
         if (!o)
                 return NULL;
         api_put_elastic_ips(o, t->conf);
+        if (v.follows)
+                (void)json_object_set_new(o, "standby_cluster", json_true());
         if (v.is_kept)
                 (void)json_object_set_new(o, "master_kept", json_true());
         if (t->conf->observer)
@@ -311,7 +313,7 @@ static json_t *cluster_member_json(const struct api *a, const struct api_target 
         if (!r->known)
                 state = "unknown";
         o = json_pack("{s:s, s:s, s:s, s:o, s:i, s:o}", "name", m->name, "role",
-                      leads ? "leader" : standby_role(t, v, id), "state", state, "host",
+                      !leads ? standby_role(t, v, id) : v->follows ? "standby_leader" : "leader", "state", state, "host",
                       api_json_address(&m->address), "port",
                       t->conf->database ? t->conf->database->port : 0, "timeline",
                       api_json_timeline(&r->position));

@@ -13,6 +13,8 @@
 #define START_MAX (10 * USEC_PER_SEC) /* until a member that was just started knows what the cluster has decided */
 #define POLL_INTERVAL (50 * USEC_PER_MSEC)
 #define KEEP_TIMEOUT (10 * USEC_PER_SEC)
+#define PROMOTION_PATIENCE (20 * USEC_PER_SEC)
+#define PROMOTION_RETRY USEC_PER_SEC /* each attempt is in the audit log */
 #define RESULT_GRACE (2 * USEC_PER_SEC)
 #define FIGURE_INTERVAL (10 * USEC_PER_SEC)
 #define UNHEALTHY_MAX (10 * USEC_PER_SEC) /* of a restarted standby that is no longer rejoining */
@@ -387,31 +389,114 @@ enum ctl_exit ctl_switchover(struct ctl *c)
         return move(c, "switchover");
 }
 
-static bool is_confirmed(const struct ctl *c)
+/* @question is for a terminal, and @risk for scripts. */
+static bool is_confirmed(const struct ctl *c, const char *question, const char *risk)
 {
         char line[16];
 
         if (c->options.yes)
                 return true;
         if (!isatty(STDIN_FILENO)) {
-                fputs("failoverctl: this can lose data that the new master does not have; repeat with --yes to "
-                      "confirm\n",
-                      stderr);
+                fprintf(stderr, "failoverctl: %s; repeat with --yes to confirm\n", risk);
                 return false;
         }
-        printf("Make %s the master of %s, and lose all data that it does not have? Type \"yes\": ",
-               c->options.to, c->options.arguments[0]);
+        printf("%s Type \"yes\": ", question);
         (void)fflush(stdout); /* as above */
         return fgets(line, sizeof(line), stdin) && strcmp(line, "yes\n") == 0;
 }
 
+#define LOSS "this can lose data that the new master does not have"
+
 enum ctl_exit ctl_failover(struct ctl *c)
 {
+        char question[256];
+
         if (!c->options.to) {
                 fputs("failoverctl: name the new master with --to NODE\n", stderr);
                 return CTL_USAGE;
         }
-        return is_confirmed(c) ? move(c, "failover") : CTL_REFUSED;
+        (void)snprintf(question, sizeof(question), "Make %s the master of %s, and lose all data that it does not have?",
+                       c->options.to, c->options.arguments[0]);
+        return is_confirmed(c, question, LOSS) ? move(c, "failover") : CTL_REFUSED;
+}
+
+/* After a disaster. */
+
+static bool is_standby_cluster(struct waiting *w)
+{
+        struct ctl_answer a;
+        bool is;
+
+        get_status(w, &a);
+        is = ctl_bool(service_of(a.body, w->service), "standby_cluster");
+        ctl_answer_done(&a);
+        return is;
+}
+
+/* A leader takes some seconds to notice that its upstream is gone, and a lost leader to be replaced. */
+static enum ctl_exit order_promotion(struct waiting *w)
+{
+        char url[CTL_URL_SIZE];
+
+        service_url(url, w->service, "promote");
+        for (bool is_first = true;; is_first = false) {
+                struct ctl_answer a;
+                enum ctl_exit exit_status = CTL_YES;
+                bool waits;
+
+                ask_here(w->c, CTL_POST, url, &a);
+                waits = ctl_bool(a.body, "refused") && elapsed(w) < PROMOTION_PATIENCE && !is_late(w) && is_standby_cluster(w);
+                if (waits && is_first && !w->c->options.json) {
+                        begin_line(w);
+                        printf("waiting: %s\n", ctl_string(a.body, "error"));
+                        (void)fflush(stdout); /* as above */
+                }
+                if (!waits && !was_accepted(&a))
+                        exit_status = ctl_complain(w->c, &a);
+                ctl_answer_done(&a);
+                if (!waits)
+                        return exit_status;
+                ctl_pause(PROMOTION_RETRY);
+        }
+}
+
+static enum ctl_exit await_writable(struct waiting *w)
+{
+        char text[256];
+
+        while (!is_late(w)) {
+                const json_t *service, *master;
+                struct ctl_answer a;
+                bool is_done;
+
+                get_status(w, &a);
+                service = service_of(a.body, w->service);
+                master = node_of(service, ctl_string(service, "holder"));
+                show_progress(w, service);
+                is_done = strcmp(ctl_string(master, "state"), "master") == 0 && ctl_bool(master, "may_write");
+                (void)snprintf(text, sizeof(text), "%s is the master of %s, on timeline %" PRId64, ctl_string(master, "node"),
+                               w->service, ctl_number(master, "timeline"));
+                ctl_answer_done(&a);
+                if (is_done)
+                        return print_end(w, CTL_YES, text);
+                ctl_pause(POLL_INTERVAL);
+        }
+        return end_late(w);
+}
+
+enum ctl_exit ctl_promote(struct ctl *c)
+{
+        struct waiting w = { .c = c, .service = c->options.arguments[0] };
+        enum ctl_exit exit_status;
+
+        if (!is_confirmed(c, "Commits that have not arrived here are given up. Is the old primary off, and will it stay off?",
+                          "this gives up all commits that have not arrived here, and the old primary must stay off"))
+                return CTL_REFUSED;
+        w.began = ctl_now();
+        w.timeout = c->options.timeout ? c->options.timeout : SETUP_TIMEOUT;
+        await_cluster(&w);
+        exit_status = order_promotion(&w);
+        return exit_status == CTL_YES ? await_writable(&w) : exit_status;
 }
 
 /* Setting up: the end of the step shows in the status of this node. */
@@ -428,7 +513,9 @@ static bool is_master_here(const json_t *status, const json_t *service, char tex
 {
         const char *here = ctl_string(status, "node");
 
-        (void)snprintf(text, 256, "%s is the master of %s", here, ctl_string(service, "name"));
+        (void)snprintf(text, 256, "%s is the %s %s", here,
+                       ctl_bool(service, "standby_cluster") ? "leader of the standby cluster" : "master of",
+                       ctl_string(service, "name"));
         return strcmp(ctl_string(service, "holder"), here) == 0 &&
                strcmp(ctl_string(node_of(service, here), "state"), "master") == 0;
 }
@@ -633,10 +720,12 @@ static enum ctl_exit point_to_preflight(const struct ctl *c, enum ctl_exit exit_
 
 enum ctl_exit ctl_bootstrap(struct ctl *c)
 {
-        if (c->options.initdb == c->options.adopt) {
-                fputs("failoverctl: give either --initdb or --adopt\n", stderr);
+        if (c->options.standby ? c->options.initdb || c->options.restart : c->options.initdb == c->options.adopt) {
+                fputs("failoverctl: give either --initdb or --adopt, or else --standby with or without --adopt\n", stderr);
                 return CTL_USAGE;
         }
+        if (c->options.standby)
+                return set_up(c, "bootstrap", c->options.adopt ? "follow-adopt" : "follow-clone", is_master_here);
         return point_to_preflight(c, set_up(c, "bootstrap",
                                             c->options.initdb    ? "initdb"
                                             : c->options.restart ? "adopt-restart"

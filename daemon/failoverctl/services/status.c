@@ -113,7 +113,8 @@ static void put_database(struct ctl_cell *row, const json_t *service, const json
                 ctl_cell(&row[6], CTL_PLAIN, "%s", print_lag(node, lag));
         if (ctl_bool(node, "streaming"))
                 ctl_cell(&row[7], CTL_PLAIN, "streams from %s%s",
-                         ctl_has(node, "upstream") ? ctl_string(node, "upstream") : "somewhere",
+                         ctl_has(node, "upstream") ? ctl_string(node, "upstream")
+                         : is_holder(service, node) ? "the upstream" : "somewhere",
                          problems_node_is_delayed(node) ? ", replay delayed" : "");
         else if (ctl_has(node, "commits_wait_for"))
                 ctl_cell(&row[7], CTL_RED, "commits wait");
@@ -142,6 +143,8 @@ static void put_node(struct ctl_table *t, const json_t *service, const json_t *n
                 ctl_cell(&row[1], CTL_RED, "silent, was %s", state);
         else if (strcmp(state, "master") == 0 && !is_holder(service, node))
                 ctl_cell(&row[1], CTL_YELLOW, "was master");
+        else if (strcmp(state, "master") == 0 && ctl_bool(service, "standby_cluster"))
+                ctl_cell(&row[1], CTL_GREEN, "leader");
         else
                 ctl_cell(&row[1], color_of_state(state), "%s", state);
         if (ctl_bool(service, "database"))
@@ -162,7 +165,7 @@ static void print_service_head(const struct ctl *c, const json_t *service, bool 
         printf("\nService ");
         ctl_print_colored(c, stdout, CTL_BOLD, "%s", ctl_string(service, "name"));
         if (ctl_has(service, "holder")) {
-                printf(": master ");
+                printf(ctl_bool(service, "standby_cluster") ? ": standby cluster, leader " : ": master ");
                 ctl_print_colored(c, stdout, CTL_GREEN, "%s", ctl_string(service, "holder"));
                 printf(", lease %s %s, epoch %" PRId64, ctl_string(service, "lease"),
                        ctl_print_msec(ctl_number(service, "lease_left_ms"), left),

@@ -35,6 +35,7 @@ static const char *const event_names[MASTER_EVENTS] = {
         [MASTER_RESTART_ORDERED] = "restart_ordered",
         [MASTER_OUTDATED] = "outdated",
         [MASTER_OUTRANKED] = "outranked",
+        [MASTER_PROMOTED] = "promoted",
         [MASTER_UNADDRESSED] = "unaddressed",
         [MASTER_UNHEALTHY] = "unhealthy",
         [MASTER_TARGET_LOST] = "target_lost",

@@ -224,6 +224,8 @@ static enum need need_of_standby(const struct work *w, const struct source *s)
                 timeline = c->recovery_end_timeline;
                 lsn = c->recovery_end;
         }
+        if (source_may_catch_up(w, s, timeline, lsn))
+                return NEED_NOTHING;
         if (source_is_behind(s, timeline, lsn)) {
                 work_log("warning", "%s lacks the latest WAL of this server; "
                                     "was it restored from a backup? This server must be cloned again",

@@ -1,0 +1,49 @@
+/* Steps of the leader of a standby cluster: it stays a standby, of the upstream or of the archive. */
+#include <signal.h>
+
+#include "actions/postgres/stages.h"
+
+#define LEAD_LIMIT (60 * USEC_PER_SEC)
+
+static enum progress lead_point(struct agent *a, struct step *s)
+{
+        enum progress progress;
+
+        if (s->fresh && !a->server->view.in_recovery)
+                return step_fail(
+                        s, "the server runs as a primary, but the service is a standby cluster");
+        progress = stage_work(a, s, work_lead);
+        if (progress == STEP_NEXT)
+                watch_signal(a, SIGHUP);
+        return progress;
+}
+
+static enum progress lead_wait(struct agent *a, struct step *s)
+{
+        if (a->watch.state != WATCH_ALIVE)
+                return step_fail(s, "the server exited");
+        return stage_look(a, s) == STEP_NEXT && a->server->view.leads ? STEP_NEXT : STEP_WAIT;
+}
+
+static step_stage *const lead_stages[] = { stage_start, stage_known, lead_point, lead_wait, NULL };
+
+const struct step_kind step_lead = {
+        .name = "change of the upstream",
+        .stages = lead_stages,
+        .limit = LEAD_LIMIT,
+        .is_patient = true,
+};
+
+static enum progress adopt_backup(struct agent *a, struct step *s)
+{
+        return stage_work(a, s, work_adopt_backup);
+}
+
+static step_stage *const adopt_stages[] = { adopt_backup, stage_start, stage_known, stage_starters,
+                                            NULL };
+
+const struct step_kind step_adopt_backup = {
+        .stages = adopt_stages,
+        .limit = LEAD_LIMIT,
+        .is_patient = true,
+};

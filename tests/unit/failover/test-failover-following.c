@@ -1,0 +1,140 @@
+/* A standby cluster opens no database until the store says that it is promoted. */
+#include <string.h>
+
+#include "tests/lib/failover-rig.h"
+
+enum { EPOCH = 10 };
+
+static const struct failover_config config = {
+        .self = 1,
+        .members = { 1, 2 },
+        .n_members = 2,
+        .names = { NULL, "db1", "db2" },
+        .has_database = true,
+        .is_replaceable = true,
+        .automatic = true,
+        .sync = { .mode = SYNC_STRICT, .number = 1 },
+        .hook_limits = { [FAILOVER_STEP_AFTER_PROMOTE] = USEC_PER_SEC },
+        .ttl = 3 * USEC_PER_SEC,
+        .report_interval = USEC_PER_SEC,
+};
+
+static const struct failover_effect *find_effect(const struct world *w,
+                                                 enum failover_effect_type type)
+{
+        for (size_t i = 0; i < w->effects.n; i++)
+                if (w->effects.list[i].type == type)
+                        return &w->effects.list[i];
+        return NULL;
+}
+
+static void lead(struct world *w)
+{
+        *w = (struct world){ .view = { .now = { USEC_PER_SEC },
+                                       .lease = FAILOVER_LEASE_OURS,
+                                       .holder = 1,
+                                       .epoch = EPOCH,
+                                       .follows = true,
+                                       .demote_at = INSTANT_FOREVER } };
+        w->view.reports[1] = standby(NODE_NOBODY, 500);
+        w->view.reports[2] = standby(1, 500);
+        w->f = failover_new(&config, w->view.now);
+        look(w);
+        end_step(w, FAILOVER_STEP_LEAD, true, 500);
+        assert_int_equal(failover_state(w->f), FAILOVER_MASTER);
+        assert_null(find_effect(w, FAILOVER_RUN));
+        w->view.reports[1].state = FAILOVER_MASTER;
+}
+
+static void the_kind_of_service_is_stored_before_the_first_lease(void **state)
+{
+        struct world w = { .view = { .now = { USEC_PER_SEC } } };
+
+        (void)state;
+        w.f = failover_new(&config, w.view.now);
+        failover_step(w.f,
+                      &(struct failover_event){ .type = FAILOVER_EVENT_BOOTSTRAP,
+                                                .bootstrap = FAILOVER_BOOTSTRAP_FOLLOW_CLONE },
+                      &w.view, &w.effects);
+        assert_null(find_effect(&w, FAILOVER_FOLLOWS));
+        end_step(&w, FAILOVER_STEP_BOOTSTRAP, true, 100);
+        assert_true(find_effect(&w, FAILOVER_FOLLOWS)->ok);
+        assert_int_equal(failover_state(w.f), FAILOVER_STANDBY);
+        w.view.follows = true;
+        look(&w);
+        assert_int_equal(failover_state(w.f), FAILOVER_CAMPAIGNING);
+        failover_free(w.f);
+}
+
+static void a_crashed_leader_is_started_as_a_standby(void **state)
+{
+        struct world w;
+
+        (void)state;
+        lead(&w);
+        w.view.reports[1].database = w.view.reports[2].database = FAILOVER_DATABASE_CRASHED;
+        look(&w);
+        assert_non_null(find_step(&w, FAILOVER_STEP_LEAD));
+        failover_free(w.f);
+}
+
+static void a_leader_that_was_promoted_by_hand_is_shut_down(void **state)
+{
+        struct world w;
+
+        (void)state;
+        lead(&w);
+        w.view.reports[1] = primary(EPOCH, 600);
+        look(&w);
+        assert_non_null(find_step(&w, FAILOVER_STEP_DEMOTE));
+        failover_free(w.f);
+}
+
+static void the_promotion_waits_for_the_record_of_synchronous_replication(void **state)
+{
+        struct world w;
+
+        (void)state;
+        lead(&w);
+        w.view.follows = false;
+        look(&w);
+        assert_null(find_effect(&w, FAILOVER_RUN));
+        w.view.sync = find_effect(&w, FAILOVER_RECORD)->record;
+        w.view.sync.order.id = 1;
+        assert_int_equal(w.view.sync.order.number, 1);
+        look(&w);
+        w.view.reports[1] = primary(EPOCH, 600);
+        end_step(&w, FAILOVER_STEP_PROMOTE, true, 600);
+        assert_non_null(find_step(&w, FAILOVER_STEP_AFTER_PROMOTE));
+        failover_free(w.f);
+}
+
+static void a_living_upstream_or_a_better_node_bars_the_promotion(void **state)
+{
+        char why[FAILOVER_REASON_SIZE];
+        struct world w;
+
+        (void)state;
+        lead(&w);
+        assert_false(failover_objects_to_promotion(&config, &w.view, why));
+        w.view.reports[2].position.lsn++;
+        assert_true(failover_objects_to_promotion(&config, &w.view, why));
+        assert_non_null(strstr(why, "db2 has more WAL"));
+        w.view.reports[1].streaming = true;
+        assert_true(failover_objects_to_promotion(&config, &w.view, why));
+        assert_non_null(strstr(why, "still streams"));
+        failover_free(w.f);
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test(the_kind_of_service_is_stored_before_the_first_lease),
+                cmocka_unit_test(a_crashed_leader_is_started_as_a_standby),
+                cmocka_unit_test(a_leader_that_was_promoted_by_hand_is_shut_down),
+                cmocka_unit_test(the_promotion_waits_for_the_record_of_synchronous_replication),
+                cmocka_unit_test(a_living_upstream_or_a_better_node_bars_the_promotion),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}
