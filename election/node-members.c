@@ -444,6 +444,28 @@ void node_members_change(struct node *n, uint64_t request, const struct node_cha
         node_request_change(n, request, b.bytes, b.n);
 }
 
+const char *node_members_secede(struct node *n)
+{
+        const struct member *self = members_by_id(&n->members, n->config.self);
+        struct members next = { .id_last = n->members.id_last };
+        struct raft_membership m;
+        struct buffer b = { 0 };
+
+        if (!self || !member_votes(self))
+                return "this node is not a voting member";
+        if (n->members.n == 1)
+                return NULL;
+        if (raft_leader(n->raft) != NODE_NOBODY)
+                return "the cluster has a quorum; use failoverctl failover and failoverctl member remove";
+        (void)members_add(&next, self); /* the list is empty */
+        members_encode(&next, &b);
+        m = (struct raft_membership){ .members = members_for_raft(&next), .context = b.bytes, .n_context = b.n };
+        n->told = (struct members){ 0 }; /* a newer list of the others is none of ours */
+        node_feed_raft(n, &(struct raft_event){ .type = RAFT_EVENT_SECEDE, .now = n->now, .membership = &m });
+        buffer_done(&b);
+        return NULL;
+}
+
 /* By itself. */
 
 /* The list with what is known by now; false if nothing is new. */

@@ -179,6 +179,7 @@ enum node_order {
          * over: @drain, for at most @length. node_drain_view() tells how it goes.
          */
         NODE_ORDER_DRAIN,
+        NODE_ORDER_SECEDE, /* all other members are lost: this node goes on as the only one */
 };
 
 struct node_event {

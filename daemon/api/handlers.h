@@ -54,7 +54,7 @@ void api_order(struct api *a, struct http_request *r, enum node_order verb,
 service_handler api_settings, api_settings_propose, api_settings_apply;
 
 /* backup.c, drain.c, tls.c */
-form_handler api_backup, api_drain;
+form_handler api_backup, api_drain, api_secede;
 form_handler api_tls, api_tls_token, api_tls_certificate, api_tls_revoke;
 
 /* gossip.c: calls @handler if gossip runs. */

@@ -87,6 +87,10 @@ static const struct ctl_command commands[] = {
           1, 1, CTL_OPTION_YES, false, true, ctl_promote,
           "Is refused while the leader streams from its upstream. Asks for confirmation; --yes skips the question.\n"
           "Exit status: 0 the service accepts writes, 4 refused, 5 timed out." },
+        { "secede", "SERVICE", "make the last surviving node the master, in a cluster of its own",
+          1, 1, CTL_OPTION_YES, false, true, ctl_secede,
+          "Removes all other members without a quorum, and ends a pause. If one of them still runs, there will\n"
+          "be two masters. Prints what is given up, and asks for confirmation; --yes skips the question." },
         { "restore", "SERVICE [--open]", "recover a restored PostgreSQL backup to a point in time",
           1, 1, CTL_OPTION_OPEN | CTL_OPTION_YES, false, true, ctl_restore,
           "Pause the service, stop the master's database, and put the backup with its recovery settings in\n"

@@ -380,6 +380,7 @@ enum ctl_exit ctl_resume_service(struct ctl *c);
 enum ctl_exit ctl_bootstrap(struct ctl *c);
 enum ctl_exit ctl_restore(struct ctl *c);
 enum ctl_exit ctl_promote(struct ctl *c);
+enum ctl_exit ctl_secede(struct ctl *c);
 enum ctl_exit ctl_clone(struct ctl *c);
 /* Whether an agent has yet to look at its database for the first time, so that its position is unknown. */
 bool ctl_awaits_position(const json_t *service);

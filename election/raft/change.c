@@ -96,6 +96,31 @@ void raft_on_change(struct raft *r, const struct raft_event *event)
         raft_broadcast(r);
 }
 
+/*
+ * No majority agrees to this, so Raft's guarantees end here for what this log lacks. The entry has a term of its own,
+ * and the election that follows commits it with all before it.
+ */
+void raft_on_secede(struct raft *r, const struct raft_event *event)
+{
+        const struct raft_membership *m = event->membership;
+        struct raft_entry entry = { .index = raft_log_last(&r->log) + 1,
+                                    .term = r->term + 1,
+                                    .type = RAFT_ENTRY_MEMBERS };
+        struct buffer b = { 0 };
+
+        assert(r->leader == NODE_NOBODY);
+        assert(m->members.n_voters == 1 && m->members.voters[0] == r->config.self);
+        raft_become_follower(r, entry.term, NODE_NOBODY);
+        raft_members_encode(&m->members, &b);
+        buffer_put(&b, m->context, m->n_context);
+        entry.bytes = b.bytes;
+        entry.n = b.n;
+        raft_persist_append(r, &entry);
+        buffer_done(&b);
+        raft_tell_appended(r, entry.index);
+        raft_campaign(r, false);
+}
+
 static bool is_removed(const struct raft *r)
 {
         return r->role == RAFT_LEADER && !raft_votes(r) && r->commit >= raft_membership(r)->index;

@@ -273,6 +273,7 @@ void raft_on_snapshot_sent(struct raft *r, const struct raft_event *event);
 
 /* change.c */
 void raft_on_change(struct raft *r, const struct raft_event *event);
+void raft_on_secede(struct raft *r, const struct raft_event *event);
 /*
  * A leader that a committed change has removed hands over and steps down: before the messages of
  * the step are through, and behind them.

@@ -274,6 +274,9 @@ static void dispatch(struct raft *r, const struct raft_event *event)
         case RAFT_EVENT_CHANGE:
                 raft_on_change(r, event);
                 return;
+        case RAFT_EVENT_SECEDE:
+                raft_on_secede(r, event);
+                return;
         case RAFT_EVENT_COMPACT:
                 raft_on_compact(r, event);
                 return;

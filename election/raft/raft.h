@@ -113,6 +113,8 @@ enum raft_event_type {
         RAFT_EVENT_CHANGE, /* append the configuration @membership (its index is not read), leader
                             * only; at most one voter may differ. RAFT_PROPOSED or RAFT_REFUSED
                             * follows, with @context */
+        RAFT_EVENT_SECEDE, /* the others are lost for good: @membership, in which we are the only
+                            * voter, counts at once. What only they have committed is lost */
         RAFT_EVENT_COMPACT, /* our snapshot of what is applied at @index is durable: the log forgets
                              * what it covers, but for @keep entries for members that lag */
         RAFT_EVENT_INSTALL, /* a snapshot that we received is durable: @index, @term of the last

@@ -393,6 +393,12 @@ void node_order_take(struct node *n, const struct node_event *event)
                 node_answer(n, event->request, NODE_OK, NULL, NULL);
                 return;
         }
+        if (event->order == NODE_ORDER_SECEDE) {
+                const char *objection = node_members_secede(n);
+
+                node_answer(n, event->request, objection ? NODE_REFUSED : NODE_OK, NULL, objection);
+                return;
+        }
         assert(event->service < n->config.n_services);
         switch (event->order) {
         case NODE_ORDER_SWITCHOVER:
@@ -429,6 +435,7 @@ void node_order_take(struct node *n, const struct node_event *event)
                                       &(struct service_restart){ .node = event->target, .text = "" }, event->request);
                 break;
         case NODE_ORDER_DRAIN: /* of no service */
+        case NODE_ORDER_SECEDE:
                 break;
         }
 }

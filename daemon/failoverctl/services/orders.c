@@ -420,85 +420,6 @@ enum ctl_exit ctl_failover(struct ctl *c)
         return is_confirmed(c, question, LOSS) ? move(c, "failover") : CTL_REFUSED;
 }
 
-/* After a disaster. */
-
-static bool is_standby_cluster(struct waiting *w)
-{
-        struct ctl_answer a;
-        bool is;
-
-        get_status(w, &a);
-        is = ctl_bool(service_of(a.body, w->service), "standby_cluster");
-        ctl_answer_done(&a);
-        return is;
-}
-
-/* A leader takes some seconds to notice that its upstream is gone, and a lost leader to be replaced. */
-static enum ctl_exit order_promotion(struct waiting *w)
-{
-        char url[CTL_URL_SIZE];
-
-        service_url(url, w->service, "promote");
-        for (bool is_first = true;; is_first = false) {
-                struct ctl_answer a;
-                enum ctl_exit exit_status = CTL_YES;
-                bool waits;
-
-                ask_here(w->c, CTL_POST, url, &a);
-                waits = ctl_bool(a.body, "refused") && elapsed(w) < PROMOTION_PATIENCE && !is_late(w) && is_standby_cluster(w);
-                if (waits && is_first && !w->c->options.json) {
-                        begin_line(w);
-                        printf("waiting: %s\n", ctl_string(a.body, "error"));
-                        (void)fflush(stdout); /* as above */
-                }
-                if (!waits && !was_accepted(&a))
-                        exit_status = ctl_complain(w->c, &a);
-                ctl_answer_done(&a);
-                if (!waits)
-                        return exit_status;
-                ctl_pause(PROMOTION_RETRY);
-        }
-}
-
-static enum ctl_exit await_writable(struct waiting *w)
-{
-        char text[256];
-
-        while (!is_late(w)) {
-                const json_t *service, *master;
-                struct ctl_answer a;
-                bool is_done;
-
-                get_status(w, &a);
-                service = service_of(a.body, w->service);
-                master = node_of(service, ctl_string(service, "holder"));
-                show_progress(w, service);
-                is_done = strcmp(ctl_string(master, "state"), "master") == 0 && ctl_bool(master, "may_write");
-                (void)snprintf(text, sizeof(text), "%s is the master of %s, on timeline %" PRId64, ctl_string(master, "node"),
-                               w->service, ctl_number(master, "timeline"));
-                ctl_answer_done(&a);
-                if (is_done)
-                        return print_end(w, CTL_YES, text);
-                ctl_pause(POLL_INTERVAL);
-        }
-        return end_late(w);
-}
-
-enum ctl_exit ctl_promote(struct ctl *c)
-{
-        struct waiting w = { .c = c, .service = c->options.arguments[0] };
-        enum ctl_exit exit_status;
-
-        if (!is_confirmed(c, "Commits that have not arrived here are given up. Is the old primary off, and will it stay off?",
-                          "this gives up all commits that have not arrived here, and the old primary must stay off"))
-                return CTL_REFUSED;
-        w.began = ctl_now();
-        w.timeout = c->options.timeout ? c->options.timeout : SETUP_TIMEOUT;
-        await_cluster(&w);
-        exit_status = order_promotion(&w);
-        return exit_status == CTL_YES ? await_writable(&w) : exit_status;
-}
-
 /* Setting up: the end of the step shows in the status of this node. */
 
 static int64_t step_number(const json_t *service)
@@ -764,4 +685,215 @@ enum ctl_exit ctl_clone(struct ctl *c)
 enum ctl_exit ctl_restart(struct ctl *c)
 {
         return c->options.all ? ctl_restart_all(c) : set_up(c, "restart", NULL, is_restarted_here);
+}
+
+/* After a disaster. */
+
+static bool is_standby_cluster(struct waiting *w)
+{
+        struct ctl_answer a;
+        bool is;
+
+        get_status(w, &a);
+        is = ctl_bool(service_of(a.body, w->service), "standby_cluster");
+        ctl_answer_done(&a);
+        return is;
+}
+
+/* A leader takes some seconds to notice that its upstream is gone, and a lost leader to be replaced. */
+static enum ctl_exit order_promotion(struct waiting *w)
+{
+        char url[CTL_URL_SIZE];
+
+        service_url(url, w->service, "promote");
+        for (bool is_first = true;; is_first = false) {
+                struct ctl_answer a;
+                enum ctl_exit exit_status = CTL_YES;
+                bool waits;
+
+                ask_here(w->c, CTL_POST, url, &a);
+                waits = ctl_bool(a.body, "refused") && elapsed(w) < PROMOTION_PATIENCE && !is_late(w) && is_standby_cluster(w);
+                if (waits && is_first && !w->c->options.json) {
+                        begin_line(w);
+                        printf("waiting: %s\n", ctl_string(a.body, "error"));
+                        (void)fflush(stdout); /* as above */
+                }
+                if (!waits && !was_accepted(&a))
+                        exit_status = ctl_complain(w->c, &a);
+                ctl_answer_done(&a);
+                if (!waits)
+                        return exit_status;
+                ctl_pause(PROMOTION_RETRY);
+        }
+}
+
+static enum ctl_exit await_writable(struct waiting *w)
+{
+        char text[256];
+
+        while (!is_late(w)) {
+                const json_t *service, *master;
+                struct ctl_answer a;
+                bool is_done;
+
+                get_status(w, &a);
+                service = service_of(a.body, w->service);
+                master = node_of(service, ctl_string(service, "holder"));
+                show_progress(w, service);
+                is_done = strcmp(ctl_string(master, "state"), "master") == 0 && ctl_bool(master, "may_write");
+                (void)snprintf(text, sizeof(text), "%s is the master of %s, on timeline %" PRId64, ctl_string(master, "node"),
+                               w->service, ctl_number(master, "timeline"));
+                ctl_answer_done(&a);
+                if (is_done)
+                        return print_end(w, CTL_YES, text);
+                ctl_pause(POLL_INTERVAL);
+        }
+        return end_late(w);
+}
+
+enum ctl_exit ctl_promote(struct ctl *c)
+{
+        struct waiting w = { .c = c, .service = c->options.arguments[0] };
+        enum ctl_exit exit_status;
+
+        if (!is_confirmed(c, "Commits that have not arrived here are given up. Is the old primary off, and will it stay off?",
+                          "this gives up all commits that have not arrived here, and the old primary must stay off"))
+                return CTL_REFUSED;
+        w.began = ctl_now();
+        w.timeout = c->options.timeout ? c->options.timeout : SETUP_TIMEOUT;
+        await_cluster(&w);
+        exit_status = order_promotion(&w);
+        return exit_status == CTL_YES ? await_writable(&w) : exit_status;
+}
+
+static void tell_given_up(const json_t *status, const json_t *service)
+{
+        const char *here = ctl_string(status, "node"), *master = ctl_string(service, "holder");
+        const json_t *own = node_of(service, here), *member;
+        size_t i;
+
+        printf("%s is to be the only member of the cluster, and the master of %s. This gives up:\n- the members", here,
+               ctl_string(service, "name"));
+        json_array_foreach(json_object_get(status, "members"), i, member)
+                if (strcmp(ctl_string(member, "name"), here) != 0)
+                        printf(" %s", ctl_string(member, "name"));
+        printf(", which must stay off until they are added again\n"
+               "- changes of keys and accounts that have not arrived here\n");
+        if (!ctl_bool(service, "database") || strcmp(master, here) == 0)
+                return;
+        printf("- all commits that have not arrived here");
+        if (ctl_has(own, "lsn"))
+                printf("; this database is at %s", ctl_string(own, "lsn"));
+        if (ctl_has(node_of(service, master), "lsn"))
+                printf(", and %s last reported %s", master, ctl_string(node_of(service, master), "lsn"));
+        putchar('\n');
+        if (strcmp(ctl_string(json_object_get(service, "replication"), "mode"), "strict") == 0)
+                puts("With replication = strict, commits wait until there is a standby again.");
+}
+
+static enum ctl_exit confirm_secession(struct waiting *w)
+{
+        enum ctl_exit exit_status = CTL_YES;
+        const json_t *service;
+        struct ctl_answer a;
+
+        get_status(w, &a);
+        service = service_of(a.body, w->service);
+        if (a.status != 200)
+                exit_status = ctl_complain(w->c, &a);
+        else if (!node_of(service, ctl_string(a.body, "node")))
+                exit_status = print_end(w, CTL_REFUSED, "this node is not a member of that service");
+        else if (strcmp(ctl_string(node_of(service, ctl_string(a.body, "node")), "database"), "absent") == 0)
+                exit_status = print_end(w, CTL_REFUSED, "this node has no database");
+        else if (!w->c->options.json && !ctl_has(json_object_get(a.body, "raft"), "leader"))
+                tell_given_up(a.body, service);
+        ctl_answer_done(&a);
+        (void)fflush(stdout); /* before the question */
+        if (exit_status == CTL_YES && !is_confirmed(w->c, "Are all other members off, and will they stay off?",
+                                                    "there will be two masters if another member still runs"))
+                return CTL_REFUSED;
+        return exit_status;
+}
+
+static enum ctl_exit post(struct waiting *w, const char *url)
+{
+        enum ctl_exit exit_status;
+        struct ctl_answer a;
+
+        ask_here(w->c, CTL_POST, url, &a);
+        exit_status = was_accepted(&a) ? CTL_YES : ctl_complain(w->c, &a);
+        ctl_answer_done(&a);
+        return exit_status;
+}
+
+/* Whether the service needs an order now to come to this node, which is the only member; @url is that order. */
+static bool needs_order(struct waiting *w, const json_t *status, char url[static CTL_URL_SIZE])
+{
+        const json_t *service = service_of(status, w->service), *raft = json_object_get(status, "raft");
+
+        if (!ctl_bool(raft, "current") || !ctl_has(raft, "leader"))
+                return false;
+        if (ctl_bool(service, "paused") || ctl_bool(service, "master_kept")) {
+                service_url(url, w->service, "resume");
+                ctl_url_add(url, "master", "off");
+                return true;
+        }
+        if (strcmp(ctl_string(service, "lease"), "unused") != 0 &&
+            (strcmp(ctl_string(service, "lease"), "free") != 0 || w->epoch == ctl_number(service, "epoch")))
+                return false;
+        w->epoch = ctl_number(service, "epoch");
+        service_url(url, w->service, "failover");
+        ctl_url_add(url, "to", ctl_string(status, "node"));
+        return true;
+}
+
+/* Whether this node serves as the master; @text says so. */
+static bool has_taken_over(const json_t *status, const json_t *service, char text[static 256])
+{
+        return ctl_has(json_object_get(status, "raft"), "leader") && is_master_here(status, service, text);
+}
+
+/* The node may take the free lease by itself before the order arrives, so only a lease that stays free is a failure. */
+static enum ctl_exit take_over_alone(struct waiting *w)
+{
+        char url[CTL_URL_SIZE], text[256];
+        enum ctl_exit exit_status = CTL_YES;
+
+        while (!is_late(w)) {
+                const json_t *service;
+                struct ctl_answer a;
+                bool is_done, orders, is_free;
+
+                get_status(w, &a);
+                service = service_of(a.body, w->service);
+                show_progress(w, service);
+                is_done = has_taken_over(a.body, service, text);
+                orders = needs_order(w, a.body, url);
+                is_free = strcmp(ctl_string(service, "lease"), "free") == 0;
+                ctl_answer_done(&a);
+                if (is_done && !orders)
+                        return print_end(w, CTL_YES, text);
+                if (orders)
+                        exit_status = post(w, url);
+                if (exit_status != CTL_YES || (is_free && look_for_result(w, &exit_status)))
+                        return exit_status;
+                ctl_pause(POLL_INTERVAL);
+        }
+        return end_late(w);
+}
+
+enum ctl_exit ctl_secede(struct ctl *c)
+{
+        struct waiting w = { .c = c, .service = c->options.arguments[0], .began = ctl_now() };
+        enum ctl_exit exit_status;
+
+        w.timeout = c->options.timeout ? c->options.timeout : SETUP_TIMEOUT;
+        await_cluster(&w);
+        exit_status = confirm_secession(&w);
+        if (exit_status != CTL_YES)
+                return exit_status;
+        w.began = ctl_now();
+        w.before = result_number(&w);
+        exit_status = post(&w, "/v1/secede");
+        return exit_status == CTL_YES ? take_over_alone(&w) : exit_status;
 }

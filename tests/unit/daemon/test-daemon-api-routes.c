@@ -23,7 +23,7 @@ static const struct {
         { "ask none", "order admin", "/v1/auth /v1/auth/" },
         { "ask health", "closed",
           "/ /primary /primary/ /read-write /leader /master /replica /read-only /health /liveness /readiness "
-          "/sync /synchronous /quorum /async /asynchronous /read-only-sync /read-only-quorum "
+          "/standby-leader " WEB "/standby-leader /sync /synchronous /quorum /async /asynchronous /read-only-sync /read-only-quorum "
           WEB " " WEB "/ " WEB "/primary " WEB "/read-write " WEB "/leader " WEB "/master " WEB "/replica "
           WEB "/read-only " WEB "/health " WEB "/liveness " WEB "/readiness " WEB "/sync " WEB "/synchronous "
           WEB "/quorum " WEB "/async " WEB "/asynchronous " WEB "/read-only-sync " WEB "/read-only-quorum" },
@@ -38,7 +38,7 @@ static const struct {
           WEB "/cancel " WEB "/pause " WEB "/pause/ " WEB "/resume " WEB "/restart " WEB "/clone" },
         { "ask read", "order admin",
           "/v1/backup /v1/gossip/join /v1/gossip/leave /v1/gossip/force-leave /v1/gossip/keys "
-          "/v1/members/1f/promote /v1/tls/token /v1/tls/revoke " WEB "/bootstrap "
+          "/v1/members/1f/promote /v1/tls/token /v1/tls/revoke /v1/secede " WEB "/bootstrap " WEB "/promote "
           WEB "/settings/propose " WEB "/settings/apply" },
         { "ask admin", "closed", WEB "/settings" },
         { "ask admin", "order admin",

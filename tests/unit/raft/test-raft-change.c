@@ -145,6 +145,24 @@ static void first_step_tells_the_configuration_of_the_start(void **state)
         raft_free(r);
 }
 
+static void survivor_secedes_and_commits_its_whole_log(void **state)
+{
+        const struct raft_membership alone = { .members = members(IDS(1), NONE) };
+        struct rig rig;
+
+        (void)state;
+        rig_start(&rig, &(struct rig_setup){ .n_voters = 3 });
+        rig_feed(&rig, (struct raft_event){ .type = RAFT_EVENT_SECEDE, .membership = &alone });
+        assert_non_null(rig_effect(&rig, RAFT_MEMBERS_CHANGED));
+        assert_int_equal(rig_n_sent(&rig), 0);
+        assert_int_equal(raft_role(rig.raft), RAFT_CANDIDATE); /* until the disk has it */
+        rig_persist(&rig);
+        rig_persist(&rig);
+        assert_int_equal(raft_role(rig.raft), RAFT_LEADER);
+        assert_int_equal(raft_index_committed(rig.raft), raft_index_last(rig.raft));
+        rig_done(&rig);
+}
+
 static void follower_does_not_change_the_members(void **state)
 {
         struct rig rig;
@@ -815,6 +833,7 @@ int main(void)
                 cmocka_unit_test(who_leads_has_the_vote_of_all_that_follow),
                 cmocka_unit_test(answers_from_before_an_id_came_back_do_not_count),
                 cmocka_unit_test(smaller_quorum_commits_what_it_has),
+                cmocka_unit_test(survivor_secedes_and_commits_its_whole_log),
                 cmocka_unit_test(handover_goes_to_voters_only),
         };
 
