@@ -256,6 +256,7 @@ struct node_space {
 struct node_drain {
         enum failover_drain drain;
         uint64_t id;
+        struct instant began;
         struct instant until; /* all should be closed by then */
         struct instant ends_at; /* nobody has stopped us: as if there had been none */
         unsigned n_handed_over; /* how often we tried to have somebody else lead, */

@@ -227,6 +227,7 @@ struct failover_report {
         uint64_t epoch; /* of the mastership that it acts for, or knows */
         struct failover_position position;
         uint64_t n_errant; /* transactions that its master never had */
+        uint64_t sync_id; /* of the order of synchronous replication that its database obeys */
         struct failover_elastic elastic;
         uint64_t vips_digest; /* of its configured virtual IPs; 0: not sent. Only for people */
         enum gate_state gate; /* only for people */
@@ -480,6 +481,8 @@ bool failover_objects_to_promotion(const struct failover_config *c, const struct
                                    char ret_why[static FAILOVER_REASON_SIZE]);
 /* Why the database of this node cannot be restarted now, or NULL. Valid until the next call. */
 const char *failover_restart_objection(const struct failover *f, const struct failover_view *view);
+/* Whether commits would stall if this standby went now, although its master is about to do without it. */
+bool failover_is_still_awaited(const struct failover *f, const struct failover_view *v);
 /* Whether nothing of the service may be serving here. */
 bool failover_is_closed(const struct failover *f);
 /* For which free lease (log index) this node has frozen, or 0: also one that froze before it was free. */

@@ -9,6 +9,8 @@ enum {
 };
 
 #define TAKEN_WITHIN (500 * USEC_PER_MSEC)
+/* for the master to stop waiting for this standby; one of an earlier version never does */
+#define RELIEVED_WITHIN (3 * USEC_PER_SEC)
 /* after all that time we are a member like any other again */
 #define NOT_STOPPED (5 * USEC_PER_SEC)
 
@@ -25,6 +27,7 @@ static void change(struct node *n, enum failover_drain drain)
 void node_drain_begin(struct node *n, const struct node_event *event)
 {
         n->drain.id++;
+        n->drain.began = n->now;
         n->drain.until = instant_after(n->now, event->length);
         n->drain.ends_at = instant_after(n->drain.until, NOT_STOPPED);
         n->drain.hand_over_at = INSTANT_FOREVER;
@@ -41,6 +44,13 @@ static bool is_being_taken(const struct node *n, const struct failover_view *v)
                !instant_reached(instant_after(v->freed_at, TAKEN_WITHIN), n->now);
 }
 
+static bool would_stall_commits(const struct node *n, const struct node_service *s)
+{
+        return n->drain.drain == FAILOVER_DRAIN_STOP && raft_leader(n->raft) != NODE_NOBODY &&
+               !instant_reached(instant_earlier(instant_after(n->drain.began, RELIEVED_WITHIN), n->drain.until), n->now) &&
+               failover_is_still_awaited(s->failover, &s->view);
+}
+
 /* Whether a service is away, or stays for a reason. Without a leader a lease cannot be given back. */
 static bool is_settled(const struct node *n, const struct node_service *s)
 {
@@ -50,6 +60,7 @@ static bool is_settled(const struct node *n, const struct node_service *s)
                 return true;
         switch (failover_state(s->failover)) {
         case FAILOVER_STANDBY:
+                return !would_stall_commits(n, s);
         case FAILOVER_CANDIDATE:
         case FAILOVER_FENCED:
                 return true;

@@ -23,6 +23,7 @@ enum extension {
         EXTENSION_GATE = 10,
         EXTENSION_VIPS_DIGEST = 11,
         EXTENSION_DELAY = 12,
+        EXTENSION_SYNC_ID = 13,
         EXTENSION_PENDING_RESTART = 15,
         EXTENSION_PROOF = 16, /* once for each */
         EXTENSION_SUSPENDED = 24, /* earlier versions see a master that is not writable */
@@ -176,6 +177,7 @@ static void put_extensions(struct buffer *b, const struct failover_report *r)
         put_number(b, EXTENSION_SUSPENDED, r->state == FAILOVER_SUSPENDED);
         put_number(b, EXTENSION_VIPS_DIGEST, r->vips_digest);
         put_number(b, EXTENSION_DELAY, r->delay);
+        put_number(b, EXTENSION_SYNC_ID, r->sync_id);
         put_text(b, EXTENSION_PENDING_RESTART, r->pending_restart);
 }
 
@@ -226,6 +228,9 @@ static void get_extension(struct reader *r, struct failover_report *ret)
                 break;
         case EXTENSION_PENDING_RESTART:
                 reader_get_string(r, ret->pending_restart, sizeof(ret->pending_restart));
+                break;
+        case EXTENSION_SYNC_ID:
+                ret->sync_id = get_number(r);
                 break;
         case EXTENSION_DELAY:
                 ret->delay = get_number(r);

@@ -55,6 +55,8 @@ static unsigned conditions_of(const struct node_service *s)
                 conditions |= CONDITION_REJOINING;
         if (s->status.delay > 0)
                 conditions |= CONDITION_NEVER_PROMOTED | CONDITION_NEVER_SYNCHRONOUS;
+        if (s->view.drain == FAILOVER_DRAIN_STOP)
+                conditions |= CONDITION_LEAVING;
         return conditions | s->config.failover.exclusions | failover_planned(s->failover, &s->view);
 }
 
@@ -100,6 +102,7 @@ static void own_report(struct node *n, struct node_service *s)
                 /* After a start the hands may hold a lease that the log here has not come to. */
                 .epoch = s->holder.epoch > s->view.epoch ? s->holder.epoch : s->view.epoch,
                 .position = d->position,
+                .sync_id = d->sync.id,
                 .elastic = s->elastic,
                 .gate = s->gate,
                 .vips_digest = s->config.failover.vips_digest,
@@ -459,7 +462,8 @@ static bool differs(const struct node_database_status *a, const struct node_data
                a->failover_slots != b->failover_slots ||
                a->frozen != b->frozen || a->clean != b->clean || a->outdated != b->outdated ||
                a->disk != b->disk || a->unsure != b->unsure || a->upstream != b->upstream ||
-               a->has_more != b->has_more || !position_is_on_line(&a->position, &b->position);
+               a->has_more != b->has_more || a->sync.id != b->sync.id ||
+               !position_is_on_line(&a->position, &b->position);
 }
 
 static bool proofs_differ(const struct node_database_status *a, const struct node_database_status *b)

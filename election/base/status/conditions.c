@@ -53,6 +53,8 @@ const char *condition_name(enum condition condition)
                 return "never_promoted";
         case CONDITION_NEVER_SYNCHRONOUS:
                 return "never_synchronous";
+        case CONDITION_LEAVING:
+                return "leaving";
         }
         return "unknown";
 }

@@ -254,12 +254,43 @@ static void commits_wait_for_no_excluded_standby_and_last_for_a_never_promoted_o
                 { { .mode = SYNC_SYNC, .number = 2, .any = true }, { NO_MASTER, 0 }, TWO | THREE },
                 { { .mode = SYNC_SYNC, .number = 1, .is_nameless = true }, { NO_SYNC, 0 }, THREE },
                 { { .mode = SYNC_STRICT, .number = 2 }, { NO_SYNC, 0 }, THREE },
+                { { .mode = SYNC_SYNC, .number = 1 }, { CONDITION_LEAVING, 0 }, THREE },
+                { { .mode = SYNC_SYNC, .number = 1 }, { CONDITION_LEAVING, NO_SYNC }, 0 },
+                { { .mode = SYNC_STRICT, .number = 1 }, { CONDITION_LEAVING, 0 }, THREE },
         };
 
         (void)state;
         for (size_t i = 0; i < sizeof(examples) / sizeof(examples[0]); i++)
                 assert_int_equal(chosen(examples[i].policy, examples[i].conditions),
                                  examples[i].wanted);
+}
+
+static void a_leaving_standby_stays_until_the_master_does_without_it(void **state)
+{
+        struct failover_config strict = config;
+        struct failover_view v = after_the_master();
+        struct failover *f = failover_new(&config, v.now);
+
+        (void)state;
+        v.lease = FAILOVER_LEASE_THEIRS;
+        v.reports[1] = standby(3, 500);
+        v.reports[3] = primary(v.epoch, 500);
+        v.reports[3].sync_id = v.sync.order.id;
+        assert_true(failover_is_still_awaited(f, &v));
+        v.reports[2] = standby(3, 500); /* any one of the two will do */
+        assert_false(failover_is_still_awaited(f, &v));
+
+        v.sync.order = (struct sync_order){ .id = 2, .standbys = TWO, .number = 1 };
+        assert_true(failover_is_still_awaited(f, &v));
+        v.reports[3].sync_id = 2;
+        assert_false(failover_is_still_awaited(f, &v));
+
+        v.sync.order.standbys = ONE;
+        v.reports[2].streaming = false;
+        strict.sync.mode = SYNC_STRICT;
+        failover_configure(f, &strict);
+        assert_false(failover_is_still_awaited(f, &v)); /* to wait would not help */
+        failover_free(f);
 }
 
 static void report(struct world *w, uint64_t master_lsn, uint64_t standby_lsn)
@@ -310,6 +341,7 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(what_was_never_acknowledged_is_no_loss),
+                cmocka_unit_test(a_leaving_standby_stays_until_the_master_does_without_it),
                 cmocka_unit_test(only_a_final_position_vouches),
                 cmocka_unit_test(a_never_promoted_standby_needs_an_operator_or_was_the_master),
                 cmocka_unit_test(
