@@ -244,11 +244,12 @@ static void follow_master(struct failover *f, const struct failover_view *v)
  */
 static void drop_outdated(struct failover *f, const struct failover_view *v, bool ends)
 {
-        if (f->care_step == 0)
+        /* In a pause, nothing would take the place of the operator's restart. */
+        if (f->care_step == 0 || (v->paused && f->restart != RESTART_NONE))
                 return;
         if ((f->care_kind == FAILOVER_STEP_REJOIN && (ends || f->care_peer != v->holder)) ||
             (f->care_kind == FAILOVER_STEP_FREEZE && !ends) ||
-            (f->care_kind == FAILOVER_STEP_CHECKPOINT && ends && !v->paused) ||
+            (f->care_kind == FAILOVER_STEP_CHECKPOINT && ends) ||
             (f->care_kind == FAILOVER_STEP_START && !ends && care_master_serves(f, v) &&
              own_report(f, v)->database == FAILOVER_DATABASE_STARTING))
                 care_drop(f);

@@ -98,12 +98,34 @@ static void a_standby_restarts_in_a_pause_without_a_master(void **state)
         failover_free(w.f);
 }
 
+static void a_doubt_about_the_master_ends_no_restart_in_a_pause(void **state)
+{
+        struct world w;
+
+        (void)state;
+        setup(&w);
+        w.view.lease = FAILOVER_LEASE_THEIRS;
+        w.view.holder = 2;
+        w.view.doubted = true;
+        w.view.reports[1] = standby(NODE_NOBODY, 9000);
+        w.view.reports[2] = primary(EPOCH, 9000);
+        failover_step(w.f, &(struct failover_event){ .type = FAILOVER_EVENT_RESTART }, &w.view,
+                      &w.effects);
+        end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 9000);
+        end_step(&w, FAILOVER_STEP_DEMOTE, true, 9000);
+        end_step(&w, FAILOVER_STEP_REJOIN, true, 9000);
+        assert_int_equal(w.effects.list[0].type, FAILOVER_RESTARTED);
+        assert_true(w.effects.list[0].ok);
+        failover_free(w.f);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(it_needs_a_pause_and_no_other_master),
                 cmocka_unit_test(a_recovery_makes_no_master_until_it_is_adopted),
                 cmocka_unit_test(another_master_in_between_voids_the_order),
+                cmocka_unit_test(a_doubt_about_the_master_ends_no_restart_in_a_pause),
                 cmocka_unit_test(a_standby_restarts_in_a_pause_without_a_master),
         };
 
