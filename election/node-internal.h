@@ -2,6 +2,7 @@
 #pragma once
 
 #include "election/base/buffer.h"
+#include "election/failover/readers.h"
 #include "election/node.h"
 #include "election/service-keys.h"
 #include "election/snapshot.h"
@@ -123,6 +124,10 @@ struct node_service {
         struct failover_findings findings;
         struct instant sync_order_at; /* the database is told again then, unless it has answered */
         struct node_deferred deferred;
+        struct {
+                struct readers lag;
+                struct failover_checks checks; /* FAILOVER_UNCHECKED in other services */
+        } readers;
         bool has_campaigned; /* since the last grant to anybody */
         bool addresses;
         char objection[FAILOVER_REASON_SIZE]; /* to the last order; its answer points here */
@@ -676,6 +681,8 @@ void node_snapshot_done(struct node *n);
 void node_service_members_changed(struct node *n);
 void node_service_start(struct node *n);
 void node_service_done(struct node *n);
+/* If @s is an address for readers, judges this node by the database's service. */
+void node_readers_look(struct node *n, struct node_service *s);
 void node_service_look(struct node *n);
 /* What was asked of the one before may never get into the log. */
 void node_service_leader_came(struct node *n);

@@ -27,12 +27,20 @@ enum {
         NODE_SNAPSHOT_PART_MAX = 256 * 1024, /* bytes of a snapshot in one message */
 };
 
+/* Of a service that is the address for the readers of another one. */
+struct node_reads {
+        size_t service;
+        usec_t max_lag; /* 0: it is no such service */
+        uint32_t priority; /* as configured */
+};
+
 struct node_service_config {
         char name[NAME_SIZE];
         usec_t ttl;
         usec_t renew;
         struct lease_chain chain;
         struct failover_config failover;
+        struct node_reads reads;
         /* Who may hold it, if not failover.members for good: all that may hold any, or these. */
         bool is_for_all;
         char holders[MEMBERS_MAX][NAME_SIZE];
@@ -112,6 +120,7 @@ struct node_database_status {
         enum failover_disk disk;
         struct failover_position position;
         node_id upstream;
+        uint64_t replayed; /* the lsn up to which a standby has applied that; 0: unknown */
         /* on its disk than the position says, perhaps: it has not read all since its start */
         bool has_more;
         struct sync_answer sync;

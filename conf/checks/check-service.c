@@ -135,6 +135,23 @@ static void warn_of_kernel_lifetime(const struct loading *l, const struct conf_s
                      duration(s->ttl).s);
 }
 
+static int check_reads_from(const struct loading *l, const struct conf_service *s)
+{
+        const struct conf_service *source = conf_service_by_name(l->conf, s->reads_from);
+
+        if (s->reads_from[0] == '\0')
+                return 0;
+        if (s->database || s->observer)
+                return REFUSE(l, s, "reads_from",
+                              "reads_from: service \"%s\" has a database itself; give the address for readers a service of its own",
+                              s->name);
+        if (!source || !source->database)
+                return REFUSE(l, s, "reads_from",
+                              "reads_from: \"%.63s\" is not a service with a postgres, mysql or agent block; write the name of one",
+                              s->reads_from);
+        return 0;
+}
+
 int check_service(const struct loading *l, const void *block)
 {
         const struct conf_service *s = block;
@@ -145,6 +162,8 @@ int check_service(const struct loading *l, const void *block)
                 r = check_chain(l, s);
         if (r == 0)
                 r = check_replication(l, s);
+        if (r == 0)
+                r = check_reads_from(l, s);
         if (r < 0)
                 return r;
         warn_of_kernel_lifetime(l, s);

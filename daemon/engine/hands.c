@@ -332,6 +332,7 @@ static void read_status(const struct conf *conf, const json_t *message,
         };
         (void)message_get_u64(message, "failover_slots", &ret->failover_slots); /* 0 if it is not told */
         (void)message_get_u64(message, "delay_usec", &ret->delay);
+        (void)message_get_u64(message, "replayed", &ret->replayed);
         words_print(ret->pending_restart, sizeof(ret->pending_restart), "%s", pending ? pending : "");
         read_position(message, &ret->position, gtid_error);
         read_sync(json_object_get(message, "sync"), ret);

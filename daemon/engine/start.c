@@ -126,7 +126,7 @@ static void configure_service(const struct conf *conf, const struct conf_service
                 .max_lost_transactions = s->max_lost_transactions,
                 .sync = sync_policy_of(s),
                 .priority = s->priority,
-                .failback = s->failback,
+                .failback = s->failback || s->reads_from[0] != '\0',
                 .failback_delay = s->failback_delay,
                 .last_resort = s->last_resort,
                 .exclusions = (s->may_be_promoted ? 0 : CONDITION_NEVER_PROMOTED) |
@@ -138,6 +138,9 @@ static void configure_service(const struct conf *conf, const struct conf_service
                 .suspend_timeout = s->suspend_timeout,
         };
         memcpy(f->members, s->members, sizeof(f->members));
+        for (size_t i = 0; i < conf->n_services; i++)
+                if (strcmp(conf->services[i]->name, s->reads_from) == 0)
+                        ret->reads = (struct node_reads){ i, s->max_lag, s->priority };
         engine_hooks_configure(s, f);
         for (size_t i = 0; i < s->n_elastic_ips; i++)
                 if (s->elastic_ips[i]->budget > f->elastic_budget)

@@ -79,6 +79,7 @@ static void read_follows(struct node *n, size_t service)
         note = node_note(n, NODE_NOTE_FAILOVER);
         note->service = service;
         note->epoch = s->view.epoch;
+        note->ok = followed;
         (void)snprintf(note->text, sizeof(note->text), "the service is %s a standby cluster", followed ? "no longer" : "now");
 }
 

@@ -111,6 +111,8 @@ static void own_report(struct node *n, struct node_service *s)
                 .priority = s->config.failover.priority
         };
         r->checks = failover_stands_by(r->state) ? s->findings.as_standby : s->findings.as_master;
+        if (s->readers.checks.color > r->checks.color)
+                r->checks = s->readers.checks;
         r->n_errant = failover_errant(s->failover, &errant);
         r->frozen = r->round != 0 && r->round == s->view.freed && !(d->has_more && sync_exists(&s->view.sync));
         memcpy(r->site, s->config.failover.site, sizeof(r->site));
@@ -421,6 +423,7 @@ void node_service_look(struct node *n)
                         s->looked_at = true;
                         continue;
                 }
+                node_readers_look(n, s);
                 if (n->current) {
                         node_sync_order(n, i);
                         node_order_look(n, i);
@@ -730,6 +733,7 @@ void node_service_configure(struct node *n, const struct node_service_config *se
                 c->max_loss = next->max_loss;
                 c->max_lost_transactions = next->max_lost_transactions;
                 c->priority = next->priority;
+                s->config.reads = services[i].reads;
                 c->exclusions = next->exclusions;
                 c->failback = next->failback;
                 c->failback_delay = next->failback_delay;

@@ -18,7 +18,7 @@ ROOMS = {
     "raft": ("election/raft", ["raft.h"], ["base"]),
     "store": ("election/store", ["store.h"], ["base"]),
     "gossip": ("election/gossip", ["gossip.h", "wire/msgpack.h"], ["base"]),
-    "failover": ("election/failover", ["failover.h"], ["base"]),
+    "failover": ("election/failover", ["failover.h", "readers.h"], ["base"]),
     "node": ("election", ["node.h", "describe.h", "history.h", "members.h", "service-keys.h", "snapshot.h", "tiebreak.h"], ["base", "raft", "store", "gossip", "failover"]),
     "system": ("system", None, ["base"]),
     "netlink": ("netlink", ["netlink.h", "gate.h"], ["base"]),

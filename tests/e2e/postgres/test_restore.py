@@ -121,7 +121,7 @@ def test_no_other_start_opens_a_backup_that_has_a_target(lab):
 
 @pytest.mark.long
 @pytest.mark.own_lab
-@pytest.mark.skipif(not shutil.which("pgbackrest"), reason="needs the package pgbackrest")
+@pytest.mark.needs("pgbackrest")
 def test_pgbackrest_makes_a_standby_and_restores_to_a_time(lab):
     repository = own_folder(lab.dir + "/repository")
     tool = "%s --config=%s/conf --stanza=orders" % (shutil.which("pgbackrest"), repository)

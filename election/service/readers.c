@@ -1,0 +1,66 @@
+/*
+ * A service with reads_from is an address with a lease of its own. What this node is to the database's service becomes a
+ * check and a priority of it, so the rules for failing checks and for failback move the address.
+ */
+#include <string.h>
+
+#include "election/node-internal.h"
+
+enum { STANDBY_PRIORITY = 2000000 }; /* above all that can be configured */
+
+static enum readers_fitness find_fitness(struct node *n, struct node_service *s,
+                                         char ret_why[static FAILOVER_REASON_SIZE])
+{
+        const struct node_reads *reads = &s->config.reads;
+        const struct node_service *database = &n->services[reads->service];
+        const struct node_database_status *d = &database->status;
+
+        if (database->failover)
+                node_service_refresh(n, reads->service);
+        return readers_look(
+                &s->readers.lag,
+                &(struct readers_question){ .config = &database->config.failover,
+                                            .view = &database->view,
+                                            .applied = d->replayed ? d->replayed : d->position.lsn,
+                                            .max_lag = reads->max_lag },
+                ret_why);
+}
+
+/* A holder whose failoverd was restarted has yet to measure its lag. */
+static bool is_too_early(const struct node *n, const struct node_service *s)
+{
+        enum failover_database_state state = n->services[s->config.reads.service].status.state;
+
+        return !failover_stands_by(failover_state(s->failover)) &&
+               (state == FAILOVER_DATABASE_UNKNOWN || state == FAILOVER_DATABASE_STARTING ||
+                state == FAILOVER_DATABASE_RUNNING) &&
+               s->readers.lag.current_at.usec == INSTANT_NEVER.usec &&
+               !instant_reached(instant_after(n->started, s->config.reads.max_lag), n->now);
+}
+
+void node_readers_look(struct node *n, struct node_service *s)
+{
+        struct failover_checks found = { .color = FAILOVER_GREEN };
+        enum readers_fitness fitness;
+        uint32_t priority;
+
+        if (s->config.reads.max_lag == 0)
+                return;
+        fitness = find_fitness(n, s, found.problem);
+        if (fitness == READERS_UNFIT)
+                found.color = FAILOVER_RED;
+        if (fitness == READERS_UNFIT && is_too_early(n, s))
+                found = (struct failover_checks){ .color = FAILOVER_UNDECIDED };
+        priority = s->config.reads.priority +
+                   (fitness == READERS_FALLBACK || found.color == FAILOVER_RED ? 0
+                                                                               : STANDBY_PRIORITY);
+        if (found.color == s->readers.checks.color &&
+            strcmp(found.problem, s->readers.checks.problem) == 0 &&
+            priority == s->config.failover.priority)
+                return;
+        s->readers.checks = found;
+        s->config.failover.priority = priority;
+        failover_configure(s->failover, &s->config.failover);
+        s->looked_at = false;
+        s->report_at = n->now;
+}
