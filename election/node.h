@@ -300,7 +300,7 @@ enum node_note_type {
         NODE_NOTE_STEP_STARTED, /* @step */
         NODE_NOTE_STEP_ENDED, /* @step, @ok, @took, @text */
         NODE_NOTE_MOVED, /* failover state @state_from to @state_to, @text */
-        NODE_NOTE_FAILOVER, /* @text */
+        NODE_NOTE_FAILOVER, /* @text; @ok if it tells of the promotion of a standby cluster */
         /* the restart that was ordered here is over: @ok, @took without the database, @text */
         NODE_NOTE_RESTARTED,
         /* @member writes without the lease of @service; @ok: no more, after @took */

@@ -22,7 +22,7 @@ class Site(Lab):
     options = ""
 
     def database(self, node):
-        return super().database(node).replace("postgres {", "postgres { " + self.options)
+        return super().database(node).replace("postgres {", "postgres { health_timeout = 20s  " + self.options)
 
     def configure(self, options):
         self.options = options

@@ -13,6 +13,9 @@ READERS = "10.77.0.101"
 
 
 class ReadersLab(Lab):
+    def database(self, node):
+        return super().database(node).replace("postgres {", "postgres { health_timeout = 20s")
+
     def configuration(self, node):
         return super().configuration(node) + """service "readers" {
   reads_from = "%s"  max_lag = 4s  failback_delay = 1s
