@@ -782,7 +782,7 @@ static void tell_given_up(const json_t *status, const json_t *service)
         if (!ctl_bool(service, "database") || strcmp(master, here) == 0)
                 return;
         printf("- all commits that have not arrived here");
-        if (ctl_has(own, "lsn"))
+        if (ctl_has(own, "lsn") && strcmp(ctl_string(own, "database"), "running") == 0)
                 printf("; this database is at %s", ctl_string(own, "lsn"));
         if (ctl_has(node_of(service, master), "lsn"))
                 printf(", and %s last reported %s", master, ctl_string(node_of(service, master), "lsn"));
@@ -830,6 +830,8 @@ static enum ctl_exit post(struct waiting *w, const char *url)
 static bool needs_order(struct waiting *w, const json_t *status, char url[static CTL_URL_SIZE])
 {
         const json_t *service = service_of(status, w->service), *raft = json_object_get(status, "raft");
+        const json_t *own = node_of(service, ctl_string(status, "node"));
+        bool is_ready;
 
         if (!ctl_bool(raft, "current") || !ctl_has(raft, "leader"))
                 return false;
@@ -838,8 +840,10 @@ static bool needs_order(struct waiting *w, const json_t *status, char url[static
                 ctl_url_add(url, "master", "off");
                 return true;
         }
-        if (strcmp(ctl_string(service, "lease"), "unused") != 0 &&
-            (strcmp(ctl_string(service, "lease"), "free") != 0 || w->epoch == ctl_number(service, "epoch")))
+        /* A database that recovers from a crash takes longer than the order would wait. */
+        is_ready = strcmp(ctl_string(service, "lease"), "free") == 0 && w->epoch != ctl_number(service, "epoch") &&
+                   (!ctl_bool(service, "database") || strcmp(ctl_string(own, "database"), "running") == 0);
+        if (!is_ready && strcmp(ctl_string(service, "lease"), "unused") != 0)
                 return false;
         w->epoch = ctl_number(service, "epoch");
         service_url(url, w->service, "failover");
