@@ -55,20 +55,18 @@ bool binlog_is_open(const char *data_dir, const char *index)
 }
 
 /* The server writes them into a file of its own, a line each. */
-int binlog_read_end(const char *index, struct gtid_set *ret)
+int binlog_read_end(const char *base, struct gtid_set *ret)
 {
         _cleanup_(freep) char *text = NULL;
         char path[PATH_MAX], why[GTID_ERROR_SIZE];
-        size_t n = strlen(index);
         int r;
 
-        if (n < strlen(".index") || n >= sizeof(path))
-                return -EINVAL;
-        snprintf(path, sizeof(path), "%.*s.state", (int)(n - strlen(".index")), index);
+        if (snprintf(path, sizeof(path), "%s.state", base) >= (int)sizeof(path))
+                return -ENAMETOOLONG;
         r = file_read(path, &text);
         if (r < 0)
                 return r;
-        for (n = strlen(text); n > 0 && text[n - 1] == '\n'; n--)
+        for (size_t n = strlen(text); n > 0 && text[n - 1] == '\n'; n--)
                 text[n - 1] = '\0';
         for (char *s = text; *s; s++)
                 if (*s == '\n')

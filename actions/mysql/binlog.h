@@ -11,5 +11,5 @@
  */
 bool binlog_is_open(const char *data_dir, const char *index);
 
-/* All transactions of a log that was closed. Returns 0 or a negative errno. */
-int binlog_read_end(const char *index, struct gtid_set *ret);
+/* All transactions of a log that was closed. @base is its path without a number. Returns 0 or a negative errno. */
+int binlog_read_end(const char *base, struct gtid_set *ret);

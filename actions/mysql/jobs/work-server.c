@@ -52,7 +52,7 @@ static bool read_end(const struct work *w, const struct options *o, struct gtid_
         const struct log_place log = { .data_dir = w->settings->data_dir, .index = o->log_index };
 
         return o->has_log && !binlog_is_open(log.data_dir, log.index) &&
-               (binlog_read_end(log.index, ret) == 0 || lost_read_log(&log, ret) == 0);
+               (binlog_read_end(o->log_base, ret) == 0 || lost_read_log(&log, ret) == 0);
 }
 
 int work_inspect(struct work *w)

@@ -70,7 +70,7 @@ static void closed_log_says_what_is_in_it(void **state)
         char path[TEMPDIR_PATH_SIZE], text[GTID_TEXT_SIZE];
         struct gtid_set set;
 
-        tempdir_path(t, "log.index", path);
+        tempdir_path(t, "log", path);
         assert_int_equal(binlog_read_end(path, &set), -ENOENT);
         tempdir_write_text(t, "log.state", "0-1-5\n0-2-7\n");
         assert_int_equal(binlog_read_end(path, &set), 0);
@@ -81,7 +81,6 @@ static void closed_log_says_what_is_in_it(void **state)
         assert_int_equal(gtid_count(&set), 0);
         tempdir_write_text(t, "log.state", "nonsense\n");
         assert_int_equal(binlog_read_end(path, &set), -EINVAL);
-        assert_int_equal(binlog_read_end("log", &set), -EINVAL);
 }
 
 int main(void)
