@@ -142,6 +142,9 @@ static void take_logs(const struct work *w, const char *output, struct options *
         locate(w, value, "", o->log_base);
         find_index(w, output, "log-bin", o->log_index);
         find_index(w, output, "relay-log", o->relay_index);
+        find_value(output, "log-error", value);
+        if (value[0] != '\0' && strcmp(value, "stderr") != 0)
+                locate(w, value, strchr(basename(value), '.') ? "" : ".err", o->error_log);
         find_value(output, "slave-parallel-mode", value);
         snprintf(o->parallel_mode, sizeof(o->parallel_mode), "%.30s", value);
 }

@@ -24,6 +24,7 @@ struct options {
         struct member admin; /* where a full server still lets somebody in; port 0: nowhere */
         char log_base[PATH_SIZE]; /* the path of the binary log, without a number */
         char log_index[PATH_SIZE], relay_index[PATH_SIZE]; /* list the files of a log; or empty */
+        char error_log[PATH_SIZE]; /* empty: standard error */
         char parallel_mode[NAME_SIZE]; /* of MariaDB's applier */
         const struct refused_option *refused; /* the first one that is set; or NULL */
         /* as arguments: what a data directory is made with, for good */

@@ -31,6 +31,7 @@
 
 enum {
         LOG_SIZE_MAX = 16 * 1024 * 1024, /* then it becomes server.log.old */
+        LOG_TAIL_SIZE = 1024 * 1024, /* that is read of a log that others rotate */
 };
 
 #define SERVER_LOG "server.log"
@@ -107,7 +108,7 @@ static bool tells_of_others(const char *words)
 }
 
 /* The last complaint of the server that was started last, in what stands behind @from in the log. */
-static void find_reason(struct work *w, const char *path, off_t from, char ret[static TEXT_SIZE])
+static void read_reason(struct work *w, const char *path, off_t from, char ret[static TEXT_SIZE])
 {
         _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);
         _cleanup_(buffer_done) struct buffer text = { 0 };
@@ -134,6 +135,20 @@ static void find_reason(struct work *w, const char *path, off_t from, char ret[s
                 w->found->is_not_the_data = w->found->is_not_the_data || tells_of_others(words);
                 snprintf(ret, TEXT_SIZE, "%.200s", words + strlen("[ERROR] "));
         }
+}
+
+/* With log_error, only the earliest complaints go to @log, where this start has begun at @from. */
+static void find_reason(struct work *w, const char *log, off_t from, char ret[static TEXT_SIZE])
+{
+        struct options o;
+        struct stat own, other;
+
+        if (options_read(w, &o) == 0 && stat(o.error_log, &other) == 0 && stat(log, &own) == 0 &&
+            other.st_mtime >= own.st_mtime)
+                read_reason(w, o.error_log,
+                            other.st_size > LOG_TAIL_SIZE ? other.st_size - LOG_TAIL_SIZE : 0, ret);
+        else
+                read_reason(w, log, from, ret);
 }
 
 static int open_log(struct work *w, char path[static PATH_SIZE])
