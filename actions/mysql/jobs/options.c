@@ -8,9 +8,11 @@
 #include "actions/mysql/dialect.h"
 #include "actions/mysql/own-settings.h"
 #include "election/base/cleanup.h"
+#include "system/files.h"
 
 enum {
         VALUE_SIZE = PATH_SIZE / 2,
+        TAGS_VERSION = 80300, /* of MySQL: its GTIDs can have tags */
 };
 
 /* The value of @name in lines of a name, blanks, and a value; empty without one. */
@@ -115,6 +117,13 @@ static void locate(const struct work *w, const char *name, const char *end,
                          name, end);
 }
 
+bool options_is_in_data(const struct work *w, const char *path)
+{
+        const char *dir = w->settings->data_dir;
+
+        return strncmp(path, dir, strlen(dir)) == 0 && path[strlen(dir)] == '/';
+}
+
 /* By default an index is beside its log. MySQL prints that default without the directory. */
 static void find_index(const struct work *w, const char *output, const char *option,
                        char ret[static PATH_SIZE])
@@ -149,11 +158,26 @@ static void take_logs(const struct work *w, const char *output, struct options *
         snprintf(o->parallel_mode, sizeof(o->parallel_mode), "%.30s", value);
 }
 
-static const struct refused_option *find_refused(const struct dialect *d, const char *output)
+static const struct refused_option *find_refused_by_mysql(const char *output, unsigned version)
 {
         static const struct refused_option small_packets = {
                 "max-allowed-packet", "is below the 2M that the clone plugin needs"
         };
+        static const struct refused_option binary = {
+                "character-set-server",
+                "is binary, with which MySQL cannot read its GTIDs at the next start"
+        };
+        char value[VALUE_SIZE];
+
+        find_value(output, small_packets.name, value);
+        if (value[0] != '\0' && strtoul(value, NULL, 10) < 2 << 20)
+                return &small_packets;
+        find_value(output, binary.name, value);
+        return version >= TAGS_VERSION && strcmp(value, "binary") == 0 ? &binary : NULL;
+}
+
+static const struct refused_option *find_refused(const struct options *o, const char *output)
+{
         /* clang-format off */
         static const struct refused_option options[] = {
                 { "skip-networking",       "keeps the other members from connecting" },
@@ -172,9 +196,7 @@ static const struct refused_option *find_refused(const struct dialect *d, const 
                     strcasecmp(value, "OFF") != 0)
                         return &options[i];
         }
-        find_value(output, small_packets.name, value);
-        return d->offer && value[0] != '\0' && strtoul(value, NULL, 10) < 2 << 20 ? &small_packets
-                                                                                  : NULL;
+        return o->dialect->offer ? find_refused_by_mysql(output, o->version) : NULL;
 }
 
 /* "mariadbd  Ver 10.11.19-MariaDB for debian-linux-gnu" is in the first line. */
@@ -202,6 +224,44 @@ static const char *find_elsewhere(const struct work *w, const char *output)
                         return names[i];
         }
         return NULL;
+}
+
+/* The option or the file that puts keys of encrypted tables, or the way to them, into the data directory. */
+static const char *find_keys(const struct work *w, const char *output)
+{
+        static const char *const names[] = { "file-key-management-filename", "keyring-file-data" };
+        static const char *const files[] = { "mysqld.my", "component_keyring_file.cnf",
+                                             "component_keyring_file" };
+        char value[VALUE_SIZE], path[PATH_SIZE];
+
+        for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+                find_value(output, names[i], value);
+                locate(w, value, "", path);
+                if (value[0] != '\0' && options_is_in_data(w, path))
+                        return names[i];
+        }
+        for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+                locate(w, files[i], "", path);
+                if (file_exists(path))
+                        return files[i];
+        }
+        return NULL;
+}
+
+static void take_unclonable(const struct work *w, const char *output, struct options *o)
+{
+        const char *elsewhere = find_elsewhere(w, output), *keys = find_keys(w, output);
+
+        if (elsewhere)
+                snprintf(
+                        o->unclonable, sizeof(o->unclonable),
+                        "a clone restores only the data directory: remove %s from the server's option files",
+                        elsewhere);
+        else if (keys)
+                snprintf(
+                        o->unclonable, sizeof(o->unclonable),
+                        "a clone replaces the data directory, and would lose the encryption keys: move %s out of it",
+                        keys);
 }
 
 static int run(struct work *w, const char *const *args, char **ret_output)
@@ -284,9 +344,9 @@ int options_read(struct work *w, struct options *ret)
         take_listen(output, ret);
         take_admin(w, output, ret);
         ret->missing = find_missing(ret->dialect, output);
-        ret->refused = find_refused(ret->dialect, output);
         ret->version = find_version(output);
-        ret->elsewhere = find_elsewhere(w, output);
+        ret->refused = find_refused(ret, output);
+        take_unclonable(w, output, ret);
         return 0;
 }
 

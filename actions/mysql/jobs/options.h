@@ -30,8 +30,7 @@ struct options {
         /* as arguments: what a data directory is made with, for good */
         char layout[LAYOUT_OPTIONS][PATH_SIZE];
         unsigned version; /* of the program: 101119 */
-        /* an option that puts data out of the data directory, where no copy gets; or NULL */
-        const char *elsewhere;
+        char unclonable[TEXT_SIZE]; /* why a clone would lack data or keys; or empty */
 };
 
 /* Returns 0, or fails the job with what the program complained about. */
@@ -48,6 +47,9 @@ int options_check(struct work *w);
  * the job.
  */
 int options_find_filter(struct work *w, const char **ret);
+
+/* Whether @path is below the data directory, so that a clone replaces it. */
+bool options_is_in_data(const struct work *w, const char *path);
 
 /* Fails the job if dialect.validate finds a mistake. It knows no plugin that a statement has installed. */
 int options_validate(struct work *w, const struct dialect *d);

@@ -41,6 +41,7 @@ class Node(agents.Node):
     def __init__(self, world, name):
         super().__init__(world, name)
         self.socket = os.path.join(world.dir, name + ".sock")
+        self.bin = None  # a folder of programs in the place of the world's
         self.copy_port = agents.free_port()
         self.options = os.path.join(world.dir, name + ".cnf")
         self.address = "127.0.0.%d" % int(name[-1])  # their server_id is made of it
@@ -56,8 +57,8 @@ class Node(agents.Node):
     def hello(self, **config):
         return {"type": "hello", "protocol": 1, "service": "test", "node": self.name, "state_dir": self.state,
                 "config": {"data_dir": self.data, "user": USER, "port": self.port, "socket": self.socket,
-                           "bin_dir": self.world.bin, "config_file": self.options, "replication_user": "replicator",
-                           "copy_port": self.copy_port,
+                           "bin_dir": self.bin or self.world.bin, "config_file": self.options,
+                           "replication_user": "replicator", "copy_port": self.copy_port,
                            "passfile": self.world.passfile, "health_interval_usec": 200000,
                            "health_timeout_usec": HEALTH_TIMEOUT_USEC, "rise": 1, "fall": 3, "rejoin": "clone",
                            "keep_diverged": True, **config},

@@ -4,9 +4,10 @@ import json
 import os
 import re
 import subprocess
+from pathlib import Path
 
 from expect import LIMIT, wait_for
-from mysql.servers import POLL, on_both, on_mysql
+from mysql.servers import POLL, on_both, on_mariadb, on_mysql
 from mysql.steps import ask, hardened, missing
 
 
@@ -98,6 +99,32 @@ def test_preflight_finds_filters(w):
     two.sql("STOP REPLICA SQL_THREAD; " + ("CHANGE REPLICATION FILTER replicate_ignore_db = (test)" if w.is_mysql else
                                            "STOP REPLICA; SET GLOBAL replicate_ignore_db = 'test'"))
     assert ["filter Replicate_Ignore_DB" in text for text in missing(two)] == [True], missing(two)
+
+
+@on_mariadb
+def test_preflight_names_an_untested_version_and_options_that_cannot_work(w):
+    """The program is the real one, but for the version that it prints."""
+    def untested():
+        return [line["text"] for line in ask(node, "preflight") if "untested" in line["text"]]
+
+    node = w.nodes[0]
+    assert not untested()
+    for option in ("slave_skip_errors = all", "innodb_log_group_home_dir = /srv/redo"):
+        node.configure(option)
+        assert option.split()[0].replace("_", "-") in " ".join(missing(node)), missing(node)
+    node.bin = w.dir
+    program = Path(w.dir, "mariadbd")
+    program.write_text('#!/bin/sh\n/usr/sbin/mariadbd "$@" | sed "s/ Ver [0-9.]*/ Ver 99.1.2/"\n')
+    program.chmod(0o755)
+    assert untested() == ["MariaDB 99.1 is untested: failoverd is tested up to 11.8"]
+
+
+@on_mysql
+def test_preflight_refuses_a_character_set_with_which_mysql_cannot_start_again(w):
+    node = w.nodes[0]
+    node.configure("character_set_server = binary")
+    has_tags = " Ver 8.0." not in subprocess.check_output([w.server_program, "--version"], text=True)
+    assert [text.split()[0] for text in missing(node)] == ["character-set-server"] * has_tags
 
 
 @on_mysql

@@ -41,18 +41,13 @@ int belongings_carry_over(struct work *w, const struct place *p)
         return 0;
 }
 
-static bool is_below(const char *path, const char *dir)
-{
-        return strncmp(path, dir, strlen(dir)) == 0 && path[strlen(dir)] == '/';
-}
-
 /* A log in the data directory has left with it. The index goes last, since it names the rest. */
 static int remove_log(struct work *w, const char *index)
 {
         _cleanup_(freep) char *text = NULL;
         int r;
 
-        if (index[0] == '\0' || is_below(index, w->settings->data_dir) || !file_exists(index))
+        if (index[0] == '\0' || options_is_in_data(w, index) || !file_exists(index))
                 return 0;
         r = file_read(index, &text);
         for (char *rest = text, *file; r == 0 && (file = strsep(&rest, "\n"));)

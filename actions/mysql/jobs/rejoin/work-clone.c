@@ -117,12 +117,7 @@ static int check_programs(struct work *w, MYSQL *there)
                                     theirs < o.dialect->clones_across_patches))
                 return work_fail(w, "%s has version %s: install the same patch release here",
                                  w->order.primary.name, mysql_get_server_info(there));
-        return !o.elsewhere
-                       ? 0
-                       : work_fail(
-                                 w,
-                                 "a clone restores only the data directory: remove %s from the server's option files",
-                                 o.elsewhere);
+        return o.unclonable[0] != '\0' ? work_fail(w, "%s", o.unclonable) : 0;
 }
 
 /* One that was cut off on its last way. */

@@ -135,11 +135,8 @@ static void look_at_options(struct work *w, const struct dialect *d, struct opti
         for (size_t i = 0; ret->advised[i]; i++)
                 advice_find(VERDICT_WARNING, command, "%s is not in the option files: %s",
                             ret->advised[i]->line, ret->advised[i]->why);
-        if (ret->elsewhere)
-                advice_find(
-                        VERDICT_MISSING, NULL,
-                        "a clone restores only the data directory: remove %s from the server's option files",
-                        ret->elsewhere);
+        if (ret->unclonable[0] != '\0')
+                advice_find(VERDICT_MISSING, NULL, "%s", ret->unclonable);
         if (ret->refused)
                 advice_find(VERDICT_MISSING, NULL,
                             "%s %s: remove it from the server's option files", ret->refused->name,
