@@ -9,6 +9,8 @@
 #include "actions/mysql/jobs/setup/accounts.h"
 #include "actions/mysql/jobs/setup/create.h"
 
+#define OWNED "if(@@global.read_only, '', concat(@@global.server_uuid, ' ', @@global.gtid_owned))"
+
 /* clang-format off */
 static const struct dialect dialects[] = {
         {
@@ -17,7 +19,7 @@ static const struct dialect dialects[] = {
                 .newest_tested = 110899,
                 .password_max = 96,
 
-                .state_sql = "SELECT @@global.read_only, @@global.gtid_binlog_state, @@global.log_bin_index, version()",
+                .state_sql = "SELECT @@global.read_only, '', @@global.gtid_binlog_state, @@global.log_bin_index, version()",
                 .written_sql = "SELECT @@global.gtid_binlog_state",
                 .goal_sql = "SELECT @@global.gtid_binlog_pos",
                 .origin_sql = "SELECT concat('0-', @@global.server_id, '-1')",
@@ -105,7 +107,8 @@ static const struct dialect dialects[] = {
                 .newest_tested = 90799,
                 .password_max = 32,
 
-                .state_sql = "SELECT @@global.read_only, @@global.gtid_executed, @@global.log_bin_index, version()",
+                .state_sql = "SELECT @@global.read_only, " OWNED ", @@global.gtid_executed, @@global.log_bin_index, version()",
+                .owned_sql = "SELECT " OWNED,
                 .written_sql = "SELECT @@global.gtid_executed",
                 .goal_sql = "SELECT @@global.gtid_executed",
                 .origin_sql = "SELECT concat(@@global.server_uuid, ':1')",

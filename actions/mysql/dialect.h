@@ -26,6 +26,7 @@
 /* The columns of state_sql. */
 enum state_column {
         STATE_IS_READ_ONLY,
+        STATE_OWNED, /* see owned_sql; it is read first, so that no transaction slips through */
         STATE_WRITTEN, /* all transactions of the binary log, as a set of GTIDs */
         STATE_LOG_INDEX, /* the file that lists the files of the binary log */
         STATE_VERSION,
@@ -60,6 +61,7 @@ struct dialect {
         /* Questions. */
         const char *state_sql;
         const char *written_sql;
+        const char *owned_sql; /* for rows_find_committing(); NULL if written_sql has those too */
         const char *goal_sql; /* the same in the form that wait takes */
         const char *origin_sql; /* the first GTID that the server could have made itself */
         const char *log_status_sql; /* waits for whoever writes the binary log, as a commit does */

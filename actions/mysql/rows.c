@@ -1,12 +1,14 @@
 /* Columns by name, and sets of GTIDs. */
 #include "actions/mysql/rows.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <string.h>
 
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 
+#define DIGITS "0123456789"
 #define IGNORED_IDS "Replicate_Ignore_Server_Ids"
 
 const char *rows_text(MYSQL_RES *result, MYSQL_ROW row, const char *name)
@@ -123,6 +125,26 @@ int rows_subtract_gtids(const char *a, const char *b, struct gtid_set *ret, uint
         *ret = all;
         *ret_n = n;
         return 0;
+}
+
+/* In gtid_owned each number is followed by its thread: "UUID:5#12:6#13". */
+char *rows_find_committing(const char *owned)
+{
+        size_t n = strcspn(owned, " ");
+        const char *at = n > 0 ? memmem(owned + n, strlen(owned + n), owned, n) : NULL;
+        char *text = must_alloc(1, strlen(owned) + 1), *end = text;
+
+        if (!at)
+                return text;
+        for (at += n; at[0] == ':' && isdigit((unsigned char)at[1]);) {
+                size_t length = 1 + strspn(at + 1, DIGITS);
+
+                if (end == text)
+                        end = mempcpy(end, owned, n);
+                end = mempcpy(end, at, length);
+                at += length + strspn(at + length, "#" DIGITS);
+        }
+        return text;
 }
 
 void rows_add_received(struct gtid_set *set, const char *written, const char *received)

@@ -33,5 +33,11 @@ void rows_add_gtids(struct gtid_set *set, const char *text);
  */
 int rows_subtract_gtids(const char *a, const char *b, struct gtid_set *ret, uint64_t *ret_n);
 
+/*
+ * A MySQL master sends a transaction before it counts it as executed, and may wait long in between. Returns those as a
+ * set like "UUID:5:6", which the caller frees. @owned is its UUID, a blank, and gtid_owned; or empty.
+ */
+char *rows_find_committing(const char *owned);
+
 /* Adds @received to @set, which was read from @written, so that no transaction counts twice. */
 void rows_add_received(struct gtid_set *set, const char *written, const char *received);

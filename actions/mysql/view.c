@@ -258,6 +258,7 @@ static void on_state(MYSQL_RES *result, int error, const char *why, void *userda
                                 : NULL;
         const char *read_only = row && row[STATE_IS_READ_ONLY] ? row[STATE_IS_READ_ONLY] : "";
         int r = rows_parse_read_only(read_only);
+        _cleanup_(freep) char *committing = NULL;
         const char *written;
         char text[TEXT_SIZE];
 
@@ -275,6 +276,8 @@ static void on_state(MYSQL_RES *result, int error, const char *why, void *userda
         free(a->server->pulse.written);
         a->server->pulse.written = must_copy(written, strlen(written));
         rows_add_gtids(&v->gtids, written);
+        committing = rows_find_committing(row[STATE_OWNED] ? row[STATE_OWNED] : "");
+        rows_add_received(&v->gtids, written, committing);
         snprintf(v->log_index, sizeof(v->log_index), "%s",
                  row[STATE_LOG_INDEX] ? row[STATE_LOG_INDEX] : "");
         v->version = dialect_version_number(row[STATE_VERSION] ? row[STATE_VERSION] : "");

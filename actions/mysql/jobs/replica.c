@@ -224,19 +224,35 @@ int replica_get_written(struct work *w, MYSQL *m, const char *whom, struct gtid_
                        : 0;
 }
 
+static int get_committing(struct work *w, MYSQL *m, struct gtid_set *ret)
+{
+        const char *sql = sql_dialect(m)->owned_sql;
+        _cleanup_(freep) char *owned = NULL;
+        _cleanup_(freep) char *text = NULL;
+        int r = sql ? sql_get_whole(w, m, &owned, "%s", sql) : 0;
+
+        text = rows_find_committing(owned ? owned : "");
+        rows_add_gtids(ret, text);
+        return r;
+}
+
 /* Ours first: what the primary writes meanwhile is no difference. */
 int replica_get_surplus(struct work *w, MYSQL *here, MYSQL *there, struct gtid_set *ret,
                         uint64_t *ret_n)
 {
         _cleanup_(freep) char *own = NULL;
         _cleanup_(freep) char *theirs = NULL;
+        struct gtid_set committing = { 0 };
         int r = sql_get_whole(w, here, &own, "%s", sql_dialect(here)->written_sql);
 
         if (r == 0)
+                r = get_committing(w, there, &committing);
+        if (r == 0)
                 r = sql_get_whole(w, there, &theirs, "%s", sql_dialect(there)->written_sql);
         if (r == 0 && rows_subtract_gtids(own, theirs, ret, ret_n) < 0)
-                return work_fail(w, "cannot compare the GTIDs with those of %s",
-                                 w->order.primary.name);
+                return work_fail(w, "cannot compare the GTIDs of the two servers");
+        if (r == 0 && committing.n > 0 && !ret->partial)
+                *ret_n = gtid_subtract(ret, &committing, ret);
         return r;
 }
 

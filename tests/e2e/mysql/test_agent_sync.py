@@ -5,11 +5,13 @@ import os
 import signal
 from pathlib import Path
 
+import pytest
+
 from agents import FOR_EVER, closed_at
 from expect import LIMIT, kill_pids, wait_for
 from harness.selection import databases
 from mysql.servers import POLL, has_told, on_both, on_mariadb, on_mysql
-from mysql.steps import kill, wait_reason
+from mysql.steps import kill, numbers_in, wait_reason
 
 STRICT = {"id": 1, "number": 1, "standbys": ["db-2"]}
 UNKNOWN = 2**53 - 1  # the id that an agent reports until it knows the order
@@ -62,6 +64,45 @@ def test_commits_wait_as_the_order_says(w):
     clients = jam(one, [5])
     order(a1, {"id": 2, "number": 0})
     assert acknowledged(clients)
+
+
+@on_mysql
+def test_commit_that_waits_is_no_errant_transaction_of_a_standby_that_has_it(w):
+    """MySQL's master counts it as executed only when it is acknowledged."""
+    one, a1, two, a2 = w.pair()
+    before = a1.run("position", 1)["lsn"]
+    order(a1, STRICT)
+    jam(one, [1])
+    a2.wait_status(replayed=before + 1)
+    a2.run("rejoin", 1, primary=one.member())
+    assert not has_told(a2, "new copy")
+    a1.wait_status(lsn=before + 1, gtid=a2.status()["gtid"])
+
+
+@on_mysql
+def test_older_plugins_keep_the_order_through_a_failover(w):
+    if not Path(w.bin, "../lib/plugin/semisync_master.so").exists():
+        pytest.skip("MySQL 9 no longer has them")
+    for node in w.nodes:
+        node.configure("plugin_load_add = semisync_master.so;semisync_slave.so")
+    one, a1, two, a2 = w.pair()
+    assert one.sql("SELECT @@rpl_semi_sync_master_enabled") == "0"
+    order(a1, STRICT)
+    clients = jam(one, [1])
+    order(a2, STRICT)
+    assert acknowledged(clients)
+
+    os.kill(one.server(), signal.SIGKILL)
+    a1.let_go()
+    a1.wait_status(state="crashed")
+    back = {"id": 2, "number": 1, "standbys": ["db1"]}
+    a2.hold(2)
+    a2.run("promote", 2, sync=back)
+    clients = jam(two, [2])
+    a1.run("rejoin", 2, primary=two.member(), sync=back)
+    assert acknowledged(clients)
+    w.caught_up(two, one)
+    assert numbers_in(one) == [1, 2]
 
 
 @on_mysql

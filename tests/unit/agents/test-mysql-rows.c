@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "actions/mysql/rows.h"
 
@@ -92,12 +93,39 @@ static void long_histories_are_counted_and_subtracted_exactly(void **state)
         assert_int_equal(rows_subtract_gtids("none", "", &surplus, &n), -EINVAL);
 }
 
+#define OWN "00000000-0000-0000-0000-000000000001"
+#define OTHER "00000000-0000-0000-0000-000000000002"
+
+static void only_a_servers_own_transactions_count_as_committing(void **state)
+{
+        static const struct {
+                const char *owned, *expected;
+        } cases[] = {
+                { "", "" },
+                { OWN " ", "" },
+                { OWN " " OTHER ":7#1", "" },
+                { OWN " " OWN ":tag:7#1", "" },
+                { OWN " " OWN ":6#12:5#13", OWN ":6:5" },
+                { OWN " " OTHER ":7#1," OWN ":5#12", OWN ":5" },
+                { OWN " " OWN ":5#12" OTHER ":7#1", OWN ":5" },
+        };
+
+        (void)state;
+        for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+                char *text = rows_find_committing(cases[i].owned);
+
+                assert_string_equal(text, cases[i].expected);
+                free(text);
+        }
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(read_only_is_understood_as_a_number_and_as_a_name),
                 cmocka_unit_test(unknown_answer_is_not_read_only),
                 cmocka_unit_test(long_histories_are_counted_and_subtracted_exactly),
+                cmocka_unit_test(only_a_servers_own_transactions_count_as_committing),
                 cmocka_unit_test(list_has_only_whole_words),
                 cmocka_unit_test(receiver_error_begins_with_its_cause),
         };
