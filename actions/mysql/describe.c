@@ -86,6 +86,7 @@ static void describe_reason(const struct agent *a, struct status *s)
                 a->health.reason,
                 a->disk.reason,
                 v->applier_error,
+                a->server->errant.text,
                 a->server->apply_error,
                 server_applier_trouble(a),
                 takes_over || is_stale ? "" : v->receiver_error,
@@ -103,6 +104,7 @@ static void describe_reason(const struct agent *a, struct status *s)
 void server_describe(const struct agent *a, struct status *ret)
 {
         const struct view *v = &a->server->view;
+        uint64_t n_errant;
 
         if (a->watch.state == WATCH_NONE) {
                 describe_stopped(a, ret);
@@ -115,13 +117,16 @@ void server_describe(const struct agent *a, struct status *ret)
         ret->healthy = ret->healthy && v->applier_error[0] == '\0' &&
                        a->server->apply_error[0] == '\0' && !v->has_discarded;
         /* so it is rejoined */
-        ret->streaming = v->is_read_only && v->receives && v->applier_error[0] == '\0';
+        ret->streaming = v->is_read_only && v->receives && v->applier_error[0] == '\0' &&
+                         a->server->errant.n == 0;
         ret->frozen = v->is_read_only && !v->is_receiver_on;
         ret->has_more = v->is_read_only && v->has_more;
         ret->delay = v->is_read_only ? v->delay : 0;
         ret->timeline = v->timeline;
-        ret->lsn = v->lsn;
-        ret->replayed = v->applied;
+        /* Partial sets are ranked by these numbers, so errant transactions must not count. */
+        n_errant = a->server->errant.n <= v->applied ? a->server->errant.n : 0;
+        ret->lsn = v->lsn - n_errant;
+        ret->replayed = v->applied - n_errant;
         ret->version = v->version;
         memcpy(ret->system_id, v->system_id, sizeof(ret->system_id));
         gtid_print(&v->gtids, ret->gtid, sizeof(ret->gtid));

@@ -8,6 +8,7 @@
 #include "actions/mysql/rows.h"
 #include "actions/mysql/session.h"
 #include "actions/mysql/tasks/admin-port.h"
+#include "actions/mysql/tasks/errant.h"
 #include "actions/mysql/tasks/filtered.h"
 #include "actions/mysql/tasks/jam.h"
 #include "actions/mysql/tasks/links.h"
@@ -41,6 +42,7 @@ struct server {
         struct jam jam;
         struct log_filter log_filter;
         struct filtered filtered;
+        struct errant errant;
         struct silence silence;
         uint32_t good_files; /* see struct findings */
         bool is_quiet; /* it has ended all writing in good order */

@@ -41,6 +41,7 @@ struct findings {
         bool stays_open;
         bool is_flushed; /* it writes no more, and loses nothing if it is killed */
         struct gtid_set gtids; /* of a clean or flushed one: all transactions of its binary log */
+        uint64_t n_transactions; /* see errant.c and veto.c */
         unsigned long max_connections; /* see jam.h */
         uint32_t good_files; /* the checksum of option files that were found to load, or 0 */
         struct acks_sample acks;

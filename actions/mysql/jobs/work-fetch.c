@@ -28,14 +28,25 @@ static bool has_written_some(const struct survey_answer *server, const struct gt
         return false;
 }
 
-/* How many transactions @donor adds: none if it has gone another way, or has errant ones. */
+static uint64_t count_more(const struct gtid_set *a, const struct gtid_set *b)
+{
+        return gtid_count(a) > gtid_count(b) ? gtid_count(a) - gtid_count(b) : 0;
+}
+
+/*
+ * How many transactions @donor adds: none if it has gone another way, or has errant ones. Partial sets
+ * do not show that, so await_donor() looks again.
+ */
 static uint64_t count_gain(const struct survey_answer *here, const struct survey_answer *donor)
 {
         struct gtid_set surplus;
         uint64_t n = gtid_subtract(offer_of(donor), &here->applied, &surplus);
 
-        if (!donor->is_standby || strcmp(donor->system_id, here->system_id) != 0 ||
-            !gtid_contains(offer_of(donor), &here->applied) || has_written_some(donor, &surplus))
+        if (!donor->is_standby || strcmp(donor->system_id, here->system_id) != 0)
+                return 0;
+        if (offer_of(donor)->partial || here->applied.partial)
+                return count_more(offer_of(donor), &here->applied);
+        if (!gtid_contains(offer_of(donor), &here->applied) || has_written_some(donor, &surplus))
                 return 0;
         return n;
 }
@@ -48,7 +59,7 @@ static int await_offer(struct work *w, MYSQL *m, const struct survey_answer *don
         int r;
 
         while ((r = survey_server(w, m, &here)) == 0) {
-                uint64_t missing = gtid_subtract(offer_of(donor), &here.received, NULL);
+                uint64_t missing = count_more(offer_of(donor), &here.received);
 
                 if (missing == 0)
                         break;
@@ -65,25 +76,28 @@ static int await_offer(struct work *w, MYSQL *m, const struct survey_answer *don
 }
 
 /* A source refuses whoever has more than it has applied. */
-static int await_donor(struct work *w, const struct survey_answer *here,
-                       const struct survey_answer *donor)
+static int await_donor(struct work *w, MYSQL *m, const struct survey_answer *donor)
 {
-        struct instant late = instant_after(clock_now(), PATIENCE);
-        struct gtid_set applied = donor->applied;
+        struct instant late = INSTANT_FOREVER;
         _cleanup_(sql_closep) MYSQL *there = NULL;
+        uint64_t n = 0, before = UINT64_MAX;
+        struct gtid_set surplus = { 0 };
         int r = sql_connect_member(w, donor->member, &there);
 
-        while (r == 0 && !gtid_contains(&applied, &here->applied)) {
-                uint64_t before = gtid_count(&applied);
-
+        if (r == 0)
+                r = replica_get_surplus(w, there, m, &surplus, &n);
+        if (r == 0 && has_written_some(donor, &surplus))
+                return work_fail(w, "continuing without the transactions of %s: some are errant",
+                                 donor->member->name);
+        while (r == 0 && (r = replica_get_surplus(w, m, there, &surplus, &n)) == 0 && n > 0) {
+                if (n < before)
+                        late = instant_after(clock_now(), PATIENCE);
+                before = n;
                 if (instant_reached(late, clock_now()) || !work_wait(w))
                         return work_fail(
                                 w,
                                 "continuing without the transactions that %s has received but not applied",
                                 donor->member->name);
-                r = replica_get_written(w, there, donor->member->name, &applied);
-                if (gtid_count(&applied) > before)
-                        late = instant_after(clock_now(), PATIENCE);
         }
         return r;
 }
@@ -96,7 +110,7 @@ static int fetch(struct work *w, MYSQL *m, const struct survey_answer *here,
         work_log("info", "fetching %" PRIu64 " transactions from %s, which has received more",
                  count_gain(here, donor), donor->member->name);
         w->found->has_fetched = true;
-        r = await_donor(w, here, donor);
+        r = await_donor(w, m, donor);
         if (r == 0)
                 r = replica_stop(w, m);
         if (r == 0)

@@ -4,6 +4,11 @@
 #include "actions/mysql/jobs/survey.h"
 #include "actions/mysql/server.h"
 
+static uint64_t larger(uint64_t a, uint64_t b)
+{
+        return a > b ? a : b;
+}
+
 static void add_all(struct gtid_set *set, const struct gtid_set *more)
 {
         for (struct gtid_cursor c = gtid_begin(more); gtid_next(&c);)
@@ -19,11 +24,29 @@ static int ask_standbys(struct work *w)
         for (size_t i = 0; i < n; i++) {
                 const struct gtid_set *received = &others[i].received;
 
+                if (!others[i].is_standby)
+                        continue;
                 for (struct gtid_cursor c = gtid_begin(received); gtid_next(&c);)
-                        if (others[i].is_standby && !survey_is_origin(&others[i], &c.range))
+                        if (!survey_is_origin(&others[i], &c.range))
                                 gtid_add(&w->found->gtids, received->kind, &c.range);
+                w->found->gtids.partial |= received->partial;
+                w->found->n_transactions = larger(w->found->n_transactions, gtid_count(received));
         }
         return 0;
+}
+
+/* Returns whether the standbys have something new. Partial sets may leave out just that. */
+static bool learn(struct veto *v, const struct view *own, const struct findings *standbys)
+{
+        uint64_t n_before = larger(v->n_known, own->lsn);
+
+        v->n_known = larger(n_before, standbys->n_transactions);
+        if (own->gtids.partial || standbys->gtids.partial)
+                return v->n_known > n_before;
+        add_all(&v->known, &own->gtids);
+        n_before = gtid_count(&v->known);
+        add_all(&v->known, &standbys->gtids);
+        return gtid_count(&v->known) > n_before;
 }
 
 /* It lasts until the next answer is due. */
@@ -31,13 +54,9 @@ static void on_answer(struct agent *a, struct task *t, const struct work_result 
 {
         const struct settings *s = &a->settings;
         struct veto *v = &a->server->veto;
-        uint64_t before;
 
         (void)t;
-        add_all(&v->known, &a->server->view.gtids);
-        before = gtid_count(&v->known);
-        add_all(&v->known, &result->found->gtids);
-        if (gtid_count(&v->known) > before)
+        if (learn(v, &a->server->view, result->found))
                 v->until = instant_after(clock_now(), s->health_timeout + 2 * s->health_interval);
 }
 

@@ -8,6 +8,7 @@
 
 struct veto {
         struct gtid_set known; /* the master had these when a standby was last heard */
+        uint64_t n_known; /* the same as a number, for sets that are partial */
         struct instant until;
 };
 

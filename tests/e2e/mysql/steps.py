@@ -4,6 +4,7 @@ import json
 import os
 import signal
 import subprocess
+import uuid
 
 from agents import STEP_SECONDS
 from expect import LIMIT, wait_for
@@ -20,6 +21,11 @@ def numbers_in(node):
     return [int(n) for n in node.sql("SELECT id FROM test.t ORDER BY id").split()]
 
 
+def add_history(master):
+    """300 UUIDs with higher numbers than the members' own, which a partial set therefore leaves out."""
+    master.sql("".join("SET gtid_next = '%s:1000'; BEGIN; COMMIT;" % uuid.UUID(int=n << 118) for n in range(1, 301)))
+
+
 def keep_writing(node):
     """Returns the number of the connection that does."""
     node.sql("DELIMITER //\nCREATE PROCEDURE test.writer() LOOP %s; DO sleep(0.05); END LOOP" % WRITE, user="root")
@@ -33,18 +39,18 @@ def kill(node):
     os.kill(node.server(), signal.SIGKILL)
 
 
-def fail_over(one, a1, two, a2, *lost):
-    """db-2 becomes the master under epoch 2, without the numbers that db1 has written last."""
+def fail_over(one, a1, two, a2, *lost, epoch=2):
+    """@two becomes the master under @epoch, without the numbers that @one has written last."""
     if lost:
-        a2.run("freeze", 1)
+        a2.run("freeze", epoch - 1)
         insert(one, *lost)
     else:
         one.world.caught_up(one, two)
     os.kill(one.server(), signal.SIGKILL)
     a1.let_go()
     a1.wait_status(state="crashed")
-    a2.hold(2)
-    a2.run("promote", 2)
+    a2.hold(epoch)
+    a2.run("promote", epoch)
     insert(two, 100)
 
 

@@ -1,19 +1,40 @@
 """A standby has its master's data, or is known not to."""
 
+import json
 import os
+import shutil
 import signal
-import uuid
+import subprocess
+from pathlib import Path
 
 from expect import wait_for
 from harness.selection import databases
-from mysql.servers import POLL, has_told, on_mariadb, on_mysql
-from mysql.steps import ask, evidence_of, fail_over, insert, missing, numbers_in, switch_over, wait_reason
+from mysql.servers import POLL, has_told, on_both, on_mariadb, on_mysql
+from mysql.steps import (add_history, ask, evidence_of, fail_over, insert, kill, missing, numbers_in, switch_over,
+                         wait_reason)
 
 on_mariadb_long = databases(long=["mariadb"])
 
 
 def warnings(node):
     return " ".join(line["text"] for line in ask(node, "preflight") if line["verdict"] == "warn")
+
+
+def give_keyrings(w):
+    """Each server gets its own. MySQL finds the component by a file beside its program, so that is copied."""
+    base = Path(w.bin).parent
+    for node in w.nodes:
+        home = Path(w.dir, node.name + "-mysql")
+        (home / "bin").mkdir(parents=True)
+        (home / "lib").symlink_to(base / "lib")
+        shutil.copy(base / "bin/mysqld", home / "bin")
+        subprocess.run(["cp", "-rs", base / "lib/plugin", home], check=True)
+        (home / "bin/mysqld.my").write_text(json.dumps({"components": "file://component_keyring_file"}))
+        (home / "plugin/component_keyring_file.cnf").write_text(
+            json.dumps({"path": str(home / "keyring"), "read_only": False}))
+        shutil.chown(home, node.user)
+        node.bin = str(home / "bin")
+        node.configure("basedir = %s\nplugin_dir = %s/plugin" % (base, home))
 
 
 @on_mysql
@@ -82,10 +103,64 @@ def test_clone_keeps_settings_and_keys(w):
 
 
 @on_mysql
+def test_encrypted_tables_are_cloned_between_servers_with_their_own_keyrings(w):
+    give_keyrings(w)
+    for node in w.nodes:
+        node.configure("default_table_encryption = ON\nbinlog_encryption = ON\ninnodb_redo_log_encrypt = ON")
+    one, a1, two, a2 = w.pair(copied=True)
+    insert(one, 1)
+    switch_over(one, two, 2)
+    assert not has_told(a1, "new copy")
+    fail_over(two, a2, one, a1, 2, epoch=3)
+    a2.run("rejoin", 3, primary=one.member())
+    w.caught_up(one, two)
+    assert has_told(a2, "new copy") and numbers_in(two) == [1, 100]
+    assert "ENCRYPTION='Y'" in two.sql("SHOW CREATE TABLE test.t")
+
+
+@on_both
+def test_keys_in_the_data_directory_are_refused(w):
+    one, _, _ = w.primary()
+    two = w.nodes[1]
+    two.sow()
+    if w.is_mysql:
+        Path(two.data, "mysqld.my").touch()
+    else:
+        two.configure("plugin_load_add = file_key_management\nfile_key_management_filename = %s/keys" % two.data)
+    assert ["would lose the encryption keys" in text for text in missing(two)] == [True], missing(two)
+    one.agent.run("slots", 1)
+    assert "would lose the encryption keys" in two.start_agent().run(
+        "clone", 1, ok=False, primary=one.member())["error"]
+
+
+@on_mysql
+def test_hundreds_of_uuids_hide_neither_errant_nor_missing_transactions(w):
+    one, two, three = w.trio()
+    add_history(one)
+    w.caught_up(one, three)
+    whole = one.agent.run("position", 1)["lsn"]
+    three.write_by_hand("SET sql_log_bin = ON; INSERT INTO test.t VALUES (9)")
+    wait_reason(three.agent, "has 1 transaction that the master does not have", healthy=True)
+    three.agent.wait_status(streaming=False, lsn=whole)
+    three.agent.run("rejoin", 1, primary=one.member())
+    three.agent.wait_status(streaming=True, lsn=whole)
+
+    w.caught_up(one, two)
+    two.agent.run("freeze", 1)
+    insert(one, 1)
+    w.caught_up(one, three)
+    kill(one)
+    three.agent.run("freeze", 2)
+    two.agent.hold(2)
+    two.agent.run("promote", 2)
+    assert has_told(two.agent, "fetching 1 transactions from db3") and numbers_in(two) == [1]
+
+
+@on_mysql
 def test_hundreds_of_uuids_are_counted_and_compared(w):
     one, a1, two, a2 = w.pair()
     before = a1.run("position", 1)["lsn"]
-    one.sql("".join("SET gtid_next = '%s:1000'; BEGIN; COMMIT;" % uuid.UUID(int=n << 118) for n in range(1, 301)))
+    add_history(one)
     assert a1.run("position", 1)["lsn"] == before + 300
     a2.wait_status(lsn=before + 300, replayed=before + 300)
     switch_over(one, two, 2)

@@ -5,8 +5,8 @@ import signal
 
 from agents import free_port
 from expect import LIMIT, wait_for
-from mysql.servers import POLL, has_told, on_both, on_mariadb
-from mysql.steps import ask, keep_writing, missing, wait_reason
+from mysql.servers import POLL, has_told, on_both, on_mariadb, on_mysql
+from mysql.steps import add_history, ask, keep_writing, missing, wait_reason
 
 QUICK = {"disk_timeout_usec": 2000000, "health_timeout_usec": 2000000}
 LOOKS = 25  # outlast the deadline of a write
@@ -74,10 +74,9 @@ def test_full_server_is_alive_and_asked_at_its_admin_port(w):
     stays_healthy(agent)
 
 
-@on_both
-def test_what_standbys_receive_vetoes(w):
+def vetoes_while_it_writes(one):
     """The agent's questions hang. Heartbeats alone are no veto."""
-    one, agent, _, _ = w.pair()
+    agent = one.agent
     agent.send(one.hello(health_timeout_usec=1000000))
     writer = keep_writing(one)
     one.lock("LOCK TABLES failoverd.service WRITE")
@@ -85,6 +84,19 @@ def test_what_standbys_receive_vetoes(w):
     stays_healthy(agent)
     one.sql("KILL " + writer)
     agent.wait_status(state="hung")
+
+
+@on_both
+def test_what_standbys_receive_vetoes(w):
+    vetoes_while_it_writes(w.pair()[0])
+
+
+@on_mysql
+def test_what_standbys_receive_vetoes_among_hundreds_of_uuids(w):
+    one, _, two, _ = w.pair()
+    add_history(one)
+    w.caught_up(one, two)
+    vetoes_while_it_writes(one)
 
 
 @on_both
