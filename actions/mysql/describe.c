@@ -60,6 +60,8 @@ const char *server_applier_trouble(const struct agent *a)
 {
         const struct view *v = &a->server->view;
 
+        if (v->is_held)
+                return VIEW_HELD;
         if (!v->is_read_only || v->lsn == v->applied)
                 return "";
         if (v->has_discarded)

@@ -20,6 +20,8 @@ enum progress stage_follow(struct agent *a, struct step *s)
 {
         enum progress progress;
 
+        if (s->fresh && a->server->view.is_held)
+                return step_fail(s, VIEW_HELD);
         if (!s->order.has_primary)
                 return stage_work(a, s, work_unfreeze);
         progress = stage_work(a, s, work_follow);

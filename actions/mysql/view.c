@@ -89,6 +89,22 @@ static void look_for_discarded(const struct agent *a, struct view *v)
         v->lsn = before->lsn;
 }
 
+/*
+ * An operator stops a delayed standby to keep a mistake from it, and may then remove the delay and run it up to that
+ * point. It stays theirs, and counts as delayed, until they start it without an end.
+ */
+static void look_for_hold(const struct agent *a, struct view *v)
+{
+        const struct view *before = &a->server->view;
+
+        if (!v->is_read_only || v->upstream[0] == '\0' || (v->applies && !v->has_until))
+                return;
+        v->is_held = before->is_held || (before->delay > 0 && before->applies && !a->step &&
+                                         v->applier_error[0] == '\0');
+        if (v->is_held && v->delay == 0)
+                v->delay = before->delay;
+}
+
 static void finish(struct agent *a, int error, const char *why)
 {
         struct pulse *p = &a->server->pulse;
@@ -100,6 +116,7 @@ static void finish(struct agent *a, int error, const char *why)
         if (error == 0) {
                 v->known = true;
                 look_for_discarded(a, v);
+                look_for_hold(a, v);
                 a->server->view = *v;
                 promotion_heard(a, v->is_read_only);
                 if (!v->is_read_only)
@@ -208,6 +225,7 @@ static void take_source(struct view *v, const struct dialect *d, MYSQL_RES *resu
         v->is_receiver_on = strcmp(receiver, "No") != 0;
         v->applies = strcmp(rows_text(result, row, d->applier), "Yes") == 0;
         v->delay = strtoul(rows_text(result, row, "SQL_Delay"), NULL, 10) * USEC_PER_SEC;
+        v->has_until = strcmp(rows_text(result, row, "Until_Condition"), "None") != 0;
         snprintf(v->receiver_error, sizeof(v->receiver_error), "%s",
                  rows_receiver_cause(rows_text(result, row, d->receiver_error)));
         v->has_more = d->keep_received && !v->is_receiver_on &&

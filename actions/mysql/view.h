@@ -8,6 +8,8 @@
 #include "election/base/gtid.h"
 
 #define VIEW_DISCARDED "it has discarded its relay log, with commits that it may have acknowledged"
+#define VIEW_HELD                                                                                  \
+        "it is a delayed standby that was stopped by hand: run START REPLICA on it to go on"
 
 struct view {
         bool known;
@@ -16,6 +18,8 @@ struct view {
         bool is_receiver_on; /* the same, or tries to */
         bool applies;
         usec_t delay; /* on purpose */
+        bool has_until; /* its applier was started with UNTIL */
+        bool is_held; /* see look_for_hold() */
         bool has_more; /* in its relay log than it has told since its start, perhaps */
         /* the source has not kept what this server needs next, or has never had it */
         bool is_purged;

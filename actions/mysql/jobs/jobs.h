@@ -18,6 +18,7 @@ struct details {
         bool copy; /* a copy is asked for, needed or not */
         bool may_clone; /* a server that has diverged may be replaced by one */
         bool is_for_promotion;
+        bool is_held; /* see struct view */
         bool is_settled; /* work_settle() has succeeded on this master */
         unsigned long watching_id; /* the connection of the health check, or 0 */
         unsigned long max_connections; /* see jam.h */

@@ -44,7 +44,7 @@ int work_freeze(struct work *w)
                 return work_fail(w, "it cannot apply what it has received: %s", here.error);
         if (r == 0 && here.receives)
                 r = replica_run(w, m, "STOP REPLICA IO_THREAD");
-        if (r != 0 || here.applies || !here.has_source)
+        if (r != 0 || here.applies || !here.has_source || w->order.details->is_held)
                 return r;
         /* What it has acknowledged before a restart shows only when it is applied. */
         return w->sync->id != 0 ? start_applier(w, m, &here) : replica_keep_received(w, m, &here);
