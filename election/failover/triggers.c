@@ -1,5 +1,6 @@
 /* Finds the events for the table in master.c: in the view, and at the end of each step. */
 #include <assert.h>
+#include <string.h>
 
 #include "election/failover/master.h"
 #include "election/failover/moves.h"
@@ -304,6 +305,14 @@ static bool may_veto(const struct failover *f, const struct failover_view *v)
         return health_is_good(f, v) && !is_stopping(f, v) && !order_forces(v, f->target);
 }
 
+/* Why the agent refuses the target of a hand-over, by the error of its checkpoint; or NULL. */
+static const char *refusal_in(const char *error)
+{
+        static const char label[] = "refused: ";
+
+        return error && strncmp(error, label, strlen(label)) == 0 ? error + strlen(label) : NULL;
+}
+
 static void step_ended(struct failover *f, const struct failover_event *event,
                        const struct failover_view *v)
 {
@@ -327,6 +336,11 @@ static void step_ended(struct failover *f, const struct failover_event *event,
         if (!ok && step == FAILOVER_STEP_BEFORE_DEMOTE && may_veto(f, v)) {
                 f->plan_step = 0;
                 (void)happen(f, v, MASTER_VETOED, event->text ? event->text : "");
+                return;
+        }
+        if (!ok && step == FAILOVER_STEP_CHECKPOINT && refusal_in(event->text) && may_veto(f, v)) {
+                f->plan_step = 0;
+                (void)happen(f, v, MASTER_TARGET_LOST, refusal_in(event->text));
                 return;
         }
         if (!ok && step == FAILOVER_STEP_BEFORE_PROMOTE)

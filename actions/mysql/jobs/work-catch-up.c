@@ -1,7 +1,11 @@
 /*
  * Before a switchover, while clients are still served: the target applies what it is behind with,
  * since it cannot be opened before that. And writes end that could not be stopped quickly.
+ * An error that begins with REFUSED cancels the switchover; any other lets it go on.
  */
+#include <inttypes.h>
+#include <string.h>
+
 #include "actions/mysql/jobs/data/hazards.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/jobs/replica.h"
@@ -9,6 +13,7 @@
 #include "election/base/cleanup.h"
 #include "system/clock.h"
 
+#define REFUSED "refused: "
 #define LAG_SHORT (100 * USEC_PER_MSEC) /* clients may wait for that */
 #define LAG_TOLD USEC_PER_SEC
 /* InnoDB refreshes its list only after 100 ms in which nobody has read it. */
@@ -44,7 +49,8 @@ static int await_present(struct work *w, MYSQL *here, MYSQL *there)
 
 /*
  * A statement that is killed holds up read_only until it is rolled back. Between its statements a
- * transaction does not, unless the server needs a clean shutdown.
+ * transaction does not, unless the server needs a clean shutdown. InnoDB does not count the rows of
+ * an ALTER TABLE.
  */
 static int await_large_writes(struct work *w, MYSQL *here)
 {
@@ -57,7 +63,9 @@ static int await_large_writes(struct work *w, MYSQL *here)
                 int r = sql_get_whole(
                         w, here, &session,
                         "SELECT trx_mysql_thread_id FROM information_schema.innodb_trx"
-                        " WHERE trx_mysql_thread_id > 0 AND trx_rows_modified > %d AND (trx_tables_in_use > 0 OR %d)",
+                        " WHERE trx_mysql_thread_id > 0 AND trx_rows_modified > %d AND (trx_tables_in_use > 0 OR %d)"
+                        " UNION ALL SELECT id FROM information_schema.processlist"
+                        " WHERE state IN ('copy to tmp table', 'altering table', 'Enabling keys')",
                         LARGE_ROWS, needs_shutdown);
 
                 if (r < 0 || session[0] == '\0')
@@ -75,6 +83,37 @@ static int await_large_writes(struct work *w, MYSQL *here)
         }
 }
 
+/* This server is to replicate from there afterwards, with the same login. */
+static int connect_target(struct work *w, MYSQL **ret)
+{
+        const struct member *target = &w->order.details->target;
+        int r = sql_connect_member(w, target, ret);
+
+        if (r == 0 || !strstr(w->error, "Access denied"))
+                return r;
+        return work_fail(
+                w,
+                REFUSED
+                "%s does not accept the password of %s, so this node could not follow it; see: failoverctl status",
+                target->name, w->settings->replication_user);
+}
+
+/* The daemon takes some seconds to find them, and after a switchover they would be the truth. */
+static int refuse_errant(struct work *w, MYSQL *here, MYSQL *there)
+{
+        char gtids[TEXT_SIZE / 2];
+        struct gtid_set surplus;
+        uint64_t n = 0;
+        int r = replica_get_surplus(w, there, here, &surplus, &n);
+
+        if (r < 0 || n == 0)
+                return r;
+        gtid_print(&surplus, gtids, sizeof(gtids));
+        return work_fail(
+                w, REFUSED "%s has %" PRIu64 " transaction%s that the master does not have: %s",
+                w->order.details->target.name, n, n == 1 ? "" : "s", gtids);
+}
+
 /* Each round is for what was written during the last one, as long as that gains something. */
 int work_catch_up(struct work *w)
 {
@@ -87,7 +126,7 @@ int work_catch_up(struct work *w)
         if (r == 0)
                 r = await_large_writes(w, here);
         if (r == 0)
-                r = sql_connect_member(w, &w->order.details->target, &there);
+                r = connect_target(w, &there);
         while (r == 0) {
                 struct instant begun = clock_now();
                 usec_t lag;
@@ -98,5 +137,5 @@ int work_catch_up(struct work *w)
                         break;
                 before = lag;
         }
-        return r;
+        return r < 0 ? r : refuse_errant(w, here, there);
 }

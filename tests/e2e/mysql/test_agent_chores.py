@@ -6,7 +6,7 @@ import signal
 from expect import wait_for
 from harness.selection import databases
 from mysql.servers import POLL, has_told
-from mysql.steps import insert, missing, numbers_in, switch_over
+from mysql.steps import insert, missing, numbers_in, switch_over, wait_reason
 
 on_both_long = databases(long=["mariadb", "mysql"])
 TEN = "(SELECT 0 n" + "".join(" UNION SELECT %d" % n for n in range(1, 10)) + ")"
@@ -65,6 +65,59 @@ def test_switchover_waits_for_a_large_statement_while_clients_are_served(w):
     assert a1.all("done")[-1]["id"] < number
     one.sql("KILL " + session)
     assert a1.done(number)["ok"]
+
+
+@on_both_long
+def test_switchover_waits_for_alter_table(w):
+    one, a1, two, _ = w.pair()
+    insert(one, *range(10000, 20000))
+    one.client("ALTER TABLE test.t ADD slow text AS (sha2(repeat(id, 3000000), 256)) STORED, ALGORITHM = COPY")
+    question = "SELECT id FROM information_schema.processlist WHERE state = 'copy to tmp table'"
+    session = wait_for("the copy", lambda: one.sql(question), poll=POLL)
+    number = a1.begin("checkpoint", 1, target=two.name)
+    wait_for("the reason", lambda: has_told(a1, "waiting for the large transaction of connection " + session))
+    one.sql("KILL " + session)
+    assert a1.done(number)["ok"]
+
+
+@on_both_long
+def test_switchover_refuses_a_target_with_errant_transactions_or_another_password(w):
+    one, a1, two, _ = w.pair()
+    two.write_by_hand("SET sql_log_bin = ON; INSERT INTO test.t VALUES (1)")
+    error = a1.run("checkpoint", 1, ok=False, target=two.name)["error"]
+    assert error.startswith("refused: db-2 has 1 transaction that the master does not have"), error
+    two.write_by_hand("ALTER USER replicator@'127.0.0.1' IDENTIFIED BY 'another'")
+    error = a1.run("checkpoint", 1, ok=False, target=two.name)["error"]
+    assert error.startswith("refused: db-2 does not accept the password"), error
+
+
+@on_both_long
+def test_delayed_standby_that_was_stopped_by_hand_stays_stopped(w):
+    def rejoin_is_refused():
+        wait_reason(a2, "stopped by hand", healthy=True)
+        assert "stopped by hand" in a2.run("rejoin", 1, ok=False, primary=one.member())["error"]
+
+    one, _, two, a2 = w.pair()
+    delay = "CHANGE REPLICATION SOURCE TO source_delay" if w.is_mysql else "CHANGE MASTER TO master_delay"
+    two.sql("STOP REPLICA; %s = 3600; START REPLICA" % delay)
+    a2.wait_status(delay_usec=3600 * 10 ** 6, streaming=True)
+    insert(one, 1)
+    good = one.written()
+    one.sql("DROP TABLE test.t")
+    two.sql("STOP REPLICA")
+    rejoin_is_refused()
+    a2.run("freeze", 1, sync={"id": 1, "number": 1, "standbys": []})
+    assert "Yes" not in two.sql("SHOW REPLICA STATUS").split("\t")[10:12]
+
+    until = "sql_after_gtids" if w.is_mysql else "master_gtid_pos"
+    two.sql("%s = 0; START REPLICA UNTIL %s = '%s'" % (delay, until, good))
+    wait_for("the row", lambda: numbers_in(two) == [1], poll=POLL)
+    a2.run("position", 1)
+    rejoin_is_refused()
+    assert a2.status()["delay_usec"] and numbers_in(two) == [1]
+    two.sql("STOP REPLICA; START REPLICA")
+    w.caught_up(one, two)
+    wait_for("the end of the delay", lambda: "delay_usec" not in a2.status())
 
 
 @on_both_long
