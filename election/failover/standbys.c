@@ -4,7 +4,7 @@
 #include "election/failover/failover-internal.h"
 
 #define RECONNECT_GRACE (500 * USEC_PER_MSEC) /* for one that says itself that it does not stream */
-#define NEAR_TRANSACTIONS 100 /* a standby that acknowledges syncs each event of them */
+#define NEAR_TRANSACTIONS 100 /* for one that commits wait for already */
 #define LOOKS_MISSED_MAX 3 /* at its database, without progress */
 
 node_set standbys_all(const struct failover *f)
@@ -83,16 +83,20 @@ static void begin_watching(struct failover *f, const struct failover_view *v)
         f->sync.is_watching = true;
 }
 
-/* Commits would stand still until one that is far behind has caught up: it has to be near, or where we just were. */
+/*
+ * Commits would stand still until one that is far behind has caught up: it has to be near, or where we just were.
+ * A few transactions can be of any size, so their number brings no standby in.
+ */
 static bool is_near(const struct failover *f, const struct failover_view *v, node_id node)
 {
         const struct failover_position *own = &own_report(f, v)->position,
                                        *theirs = &v->reports[node].position;
         uint64_t goal = f->sync.standbys[node].goal;
+        uint64_t n_near = node_set_has(v->sync.order.standbys, node) ? NEAR_TRANSACTIONS : 0;
 
         return (goal != 0 && theirs->lsn >= goal) ||
                position_missing(theirs, own) <=
-                       (position_counts_transactions(own) ? NEAR_TRANSACTIONS : FAILOVER_LAG_MAX);
+                       (position_counts_transactions(own) ? n_near : FAILOVER_LAG_MAX);
 }
 
 static void watch(struct failover *f, const struct failover_view *v, node_id node)

@@ -322,6 +322,8 @@ static void a_returning_standby_is_not_waited_for_until_it_has_caught_up(void **
         assert_int_equal(w.view.sync.order.number, 0);
         report(&w, 9700, 9000);
         assert_int_equal(w.view.sync.order.number, 0);
+        report(&w, 9700, 9696); /* four transactions may be gigabytes */
+        assert_int_equal(w.view.sync.order.number, 0);
         report(&w, 9900, 9700);
         assert_int_equal(w.view.sync.order.standbys, TWO);
         assert_int_equal(w.view.sync.order.number, 1);
