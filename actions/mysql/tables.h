@@ -7,5 +7,7 @@
 #define TABLE_MASTERSHIPS SCHEMA ".masterships" /* one row for each: epoch, node, since */
 /* One row for each scheduled event that is on at the master: db, name. One without names: its scheduler is on. */
 #define TABLE_EVENTS SCHEMA ".events"
+/* One row for each standby that verify has found to differ: standby, master. See differences.h. */
+#define TABLE_DIFFERENCES SCHEMA ".differences"
 
 extern const char *const tables_sql[]; /* makes those that are missing; NULL at the end */

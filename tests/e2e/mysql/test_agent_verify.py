@@ -5,7 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 from expect import wait_for
 from harness.selection import databases
 from mysql.servers import POLL
-from mysql.steps import keep_writing, verify
+from mysql.steps import keep_writing, verify, wait_reason
 
 READERS = "SELECT count(*) FROM mysql.user WHERE user = 'failoverd_verify'"
 DIGITS = "(SELECT 0 n UNION SELECT 1 UNION SELECT 2 UNION SELECT 3 UNION SELECT 4)"
@@ -40,6 +40,30 @@ def test_differences_are_found_while_clients_write(w):
     assert verify(two, master=one) == ["run this on the master, db1"]
     two.sql("STOP REPLICA SQL_THREAD")
     assert verify(one) == ["warn db-2 was not compared: it is not replicating"]
+
+
+@databases(long=["mariadb", "mysql"])
+def test_status_warns_of_a_difference_until_verify_finds_none(w):
+    """The difference is in a digit that a FLOAT does not print."""
+    one, a1, two, _ = w.pair()
+    one.sql("CREATE TABLE test.f (x float); INSERT INTO test.f VALUES (1234567)")
+    w.caught_up(one, two)
+    two.write_by_hand("UPDATE test.f SET x = 1234568")
+    assert verify(one)[0] == "differs `test`.`f` has different rows on db-2 than on db1"
+    wait_reason(a1, "verify has found that db-2 has other data than db1", healthy=True)
+    two.write_by_hand("UPDATE test.f SET x = 1234567")
+    assert verify(one) == ["ok 7 of 7 tables are the same on db-2 as on db1"]
+    wait_for("the end of the warning", lambda: "verify" not in a1.status()["reason"])
+
+
+@databases(long=["mariadb"])
+def test_history_of_a_versioned_table_is_compared(w):
+    one, _, two, _ = w.pair()
+    one.sql("CREATE TABLE test.v (id int PRIMARY KEY, n int) WITH SYSTEM VERSIONING;"
+            "INSERT INTO test.v VALUES (1, 1); UPDATE test.v SET n = 2")
+    assert verify(one) == ["ok 6 of 6 tables are the same on db-2 as on db1"]
+    two.write_by_hand("DELETE HISTORY FROM test.v")
+    assert verify(one)[0] == "differs `test`.`v` has different rows on db-2 than on db1"
 
 
 @databases(long=["mariadb"])

@@ -70,12 +70,13 @@ int compare_await(const struct pair *p, unsigned seconds)
 
 /* --- Columns and key */
 
+/* A FLOAT prints only six digits, and a DOUBLE all of them. */
 static int get_columns(const struct scan *s, MYSQL *m, char **columns)
 {
         return sql_get_whole(
                 s->pair->work, m, columns,
                 "SELECT group_concat('ifnull(crc32(cast(', " QUOTED(
-                        "column_name") ", ' AS BINARY)), -1)'"
+                        "column_name") ", if(data_type = 'float', ' + 0e0', ''), ' AS BINARY)), -1)'"
                                        " ORDER BY ordinal_position) FROM information_schema.columns WHERE %s",
                 s->table->condition);
 }
@@ -161,8 +162,8 @@ static int get_checksum(const struct scan *s, MYSQL *m, const char *lock, char *
 {
         return sql_get_whole(
                 s->pair->work, m, checksum,
-                "SELECT concat_ws(' ', count(*), sum(crc32(concat_ws(',', %s)))) FROM %s WHERE %s AND NOT %s%s",
-                s->columns, s->table->name, s->after, s->beyond, lock);
+                "SELECT concat_ws(' ', count(*), sum(crc32(concat_ws(',', %s)))) FROM %s%s WHERE %s AND NOT %s%s",
+                s->columns, s->table->name, s->table->history, s->after, s->beyond, lock);
 }
 
 static int compare_once(const struct scan *s, bool is_locked, bool *ret_same)

@@ -15,6 +15,7 @@ struct table {
         const char *name; /* with its database, quoted */
         const char *condition; /* selects it in information_schema */
         bool has_row_locks;
+        const char *history; /* the clause that adds past rows, or empty */
 };
 
 /* Waits until the standby has applied what the master has now. Returns 0, or fails the job. */

@@ -139,6 +139,24 @@ int hazards_describe_accounts(struct work *w, MYSQL *m, char ret[static TEXT_SIZ
         return r;
 }
 
+int hazards_describe_memory(struct work *w, MYSQL *m, char ret[static TEXT_SIZE])
+{
+        char tables[HAZARDS_LIST_SIZE];
+        int r = list_answer(
+                w, m,
+                "SELECT concat(table_schema, '.', table_name) FROM information_schema.tables"
+                " WHERE engine = 'MEMORY' AND table_type = 'BASE TABLE'",
+                tables);
+
+        ret[0] = '\0';
+        if (tables[0] != '\0')
+                snprintf(
+                        ret, TEXT_SIZE,
+                        "a restart empties MEMORY tables, and a standby is then cloned: %s; " CONVERT,
+                        tables);
+        return r;
+}
+
 /* An account from before it needed REFERENCES sees no tables. The data here are the next best witness. */
 int hazards_check_donor(struct work *w, MYSQL *there)
 {

@@ -16,6 +16,8 @@ bool hazards_find_tables(const char *data_dir, char ret[static HAZARDS_LIST_SIZE
 void hazards_describe_tables(const struct work *w, const struct dialect *d,
                              char ret[static TEXT_SIZE]);
 int hazards_describe_accounts(struct work *w, MYSQL *m, char ret[static TEXT_SIZE]);
+/* MEMORY tables have no files, so the server looks at every table: not for periodic use. */
+int hazards_describe_memory(struct work *w, MYSQL *m, char ret[static TEXT_SIZE]);
 
 /* Fails the job if the primary @there has tables that MySQL's clone plugin would leave empty. */
 int hazards_check_donor(struct work *w, MYSQL *there);

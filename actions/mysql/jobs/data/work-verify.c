@@ -8,6 +8,7 @@
 
 #include "actions/agent/jobs/advice.h"
 #include "actions/mysql/jobs/data/compare.h"
+#include "actions/mysql/jobs/data/differences.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/jobs/replica.h"
 #include "actions/mysql/jobs/setup/accounts.h"
@@ -16,13 +17,16 @@
 #define READ_RIGHTS "SELECT, LOCK TABLES ON *.*"
 
 /* The other engines keep no rows of their own. */
-#define TABLES                                                                                                                              \
-        "SELECT concat(" QUOTED("table_schema") ", '.', " QUOTED(                                                                           \
-                "table_name") "),"                                                                                                          \
-                              " concat('table_schema = ', quote(table_schema), ' AND table_name = ', quote(table_name)), engine = 'InnoDB'" \
-                              " FROM information_schema.tables WHERE table_type IN ('BASE TABLE', 'SYSTEM VERSIONED')"                      \
-                              " AND table_schema NOT IN ('mysql', 'sys', 'performance_schema', 'information_schema')"                       \
-                              " AND upper(ifnull(engine, '')) NOT IN ('BLACKHOLE', 'FEDERATED', 'MRG_MYISAM') ORDER BY table_schema, table_name"
+/* clang-format off */
+#define TABLES \
+        "SELECT concat(" QUOTED("table_schema") ", '.', " QUOTED("table_name") ")," \
+        " concat('table_schema = ', quote(table_schema), ' AND table_name = ', quote(table_name))," \
+        " engine = 'InnoDB', if(table_type = 'BASE TABLE', '', ' FOR SYSTEM_TIME ALL')" \
+        " FROM information_schema.tables WHERE table_type IN ('BASE TABLE', 'SYSTEM VERSIONED')" \
+        " AND table_schema NOT IN ('mysql', 'sys', 'performance_schema', 'information_schema')" \
+        " AND upper(ifnull(engine, '')) NOT IN ('BLACKHOLE', 'FEDERATED', 'MRG_MYISAM')" \
+        " ORDER BY table_schema, table_name"
+/* clang-format on */
 
 enum { LAG_SECONDS = 30 };
 
@@ -104,7 +108,7 @@ static int find_reader(struct verify *v)
 
 struct tally {
         const struct member *standby;
-        unsigned n_tables, n_same;
+        unsigned n_tables, n_same, n_different;
 };
 
 static bool is_lost(MYSQL *m)
@@ -115,7 +119,7 @@ static bool is_lost(MYSQL *m)
 /* A table that cannot be compared keeps no other one from it, unless the cause is the standby. */
 static int verify_table(const struct pair *p, MYSQL_ROW row, struct tally *t)
 {
-        const struct table table = { row[0], row[1], row[2] && strcmp(row[2], "1") == 0 };
+        const struct table table = { row[0], row[1], row[2] && strcmp(row[2], "1") == 0, row[3] };
         struct work *w = p->work;
         const char *difference = NULL;
         char command[TEXT_SIZE];
@@ -133,8 +137,7 @@ static int verify_table(const struct pair *p, MYSQL_ROW row, struct tally *t)
         if (difference)
                 advice_find(VERDICT_DIFFERENT, command, "%s has different %s on %s than on %s",
                             table.name, difference, t->standby->name, w->order.primary.name);
-        else
-                t->n_same++;
+        *(difference ? &t->n_different : &t->n_same) += 1;
         return 0;
 }
 
@@ -159,6 +162,15 @@ static int verify_tables(const struct pair *p, struct tally *t)
         return r;
 }
 
+static void note_result(struct work *w, const struct tally *t)
+{
+        struct work own = *w; /* keeps the error of the comparison */
+
+        if (differences_note(&own, t->standby, t->n_different > 0) < 0)
+                advice_find(VERDICT_WARNING, NULL, "status will not show the result for %s: %s",
+                            t->standby->name, own.error);
+}
+
 static int verify_standby(const struct verify *v, const struct member *standby, MYSQL *there)
 {
         _cleanup_(sql_closep) MYSQL *on_master = NULL;
@@ -178,6 +190,8 @@ static int verify_standby(const struct verify *v, const struct member *standby, 
                 advice_find(t.n_same == t.n_tables ? VERDICT_OK : VERDICT_WARNING, NULL,
                             "%u of %u tables are the same on %s as on %s", t.n_same, t.n_tables,
                             standby->name, w->order.primary.name);
+        if (t.n_different > 0 || (r == 0 && t.n_same == t.n_tables))
+                note_result(w, &t);
         return r;
 }
 

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <sys/random.h>
 
+#include "actions/mysql/jobs/data/differences.h"
 #include "actions/mysql/jobs/data/hazards.h"
 #include "actions/mysql/jobs/events.h"
 #include "actions/mysql/jobs/jobs.h"
@@ -44,6 +45,9 @@ static int look_for_hazards(struct work *w, MYSQL *m)
         char *text = w->found->hazard, accounts[TEXT_SIZE];
         int r;
 
+        r = differences_describe(w, m, text);
+        if (r < 0 || text[0] != '\0')
+                return r;
         hazards_describe_tables(w, sql_dialect(m), text);
         if (text[0] != '\0')
                 return 0;

@@ -190,11 +190,12 @@ static void look_at_tables(const struct work *w, const struct dialect *d)
                             text);
 }
 
-static void look_at_accounts(struct work *w, MYSQL *m)
+static void look_at_hazard(struct work *w, MYSQL *m,
+                           int (*describe)(struct work *, MYSQL *, char[static TEXT_SIZE]))
 {
         char text[TEXT_SIZE];
 
-        if (hazards_describe_accounts(w, m, text) < 0)
+        if (describe(w, m, text) < 0)
                 advice_find_failure(w, VERDICT_WARNING, NULL);
         else if (text[0] != '\0')
                 advice_find(VERDICT_WARNING, NULL, "%s", text);
@@ -212,7 +213,8 @@ static void look_at_running(struct work *w, MYSQL *m, bool runs_events)
                             "run failoverctl bootstrap --adopt --restart");
         look_at_log_age(w, m);
         look_at_channel(w, m);
-        look_at_accounts(w, m);
+        look_at_hazard(w, m, hazards_describe_accounts);
+        look_at_hazard(w, m, hazards_describe_memory);
         preflight_rights(w, m, runs_events);
 }
 
