@@ -1,17 +1,28 @@
 """Settings that people change in their option files, and combinations that cover every pair of them.
 
-A setting is a tuple of alternatives to the default. {dir} is a directory of the server's own, outside of its data."""
+A setting is a tuple of alternatives to the default. {dir} is a directory of the server's own, outside of its data.
+
+Most options were seen in these public configurations. The values are ours, chosen to be awkward in a short test.
+
+- vendors: MariaDB's enable_encryption.preset, Debian's 50-server.cnf, GreatSQL's my.cnf-example, Nextcloud's manual
+- operators: Wikimedia's production.my.cnf.erb, Vitess's config/mycnf, jdaaaaaavid/mysql_best_configuration
+- playbooks: geerlingguy/ansible-role-mysql, dev-sec's mysql_hardening, OpenStack's kolla-ansible
+- what customers may change in the managed MySQL of Akamai and Yandex Cloud
+
+The others, such as completion_type, were added because they change how a session or a log behaves."""
 
 import itertools
 import random
 
 Setting = tuple[str, ...]
+DRAWS_MAX = 2000  # for one column; then the table gets another row
 
+CHARSETS = ("character_set_server = utf8mb3\ncollation_server = utf8mb3_unicode_ci", "character_set_server = latin1")
 BOTH: list[Setting] = [
     ("autocommit = 0",),
     ("completion_type = CHAIN",),
     ("sql_mode = ANSI,NO_BACKSLASH_ESCAPES", "sql_mode = TRADITIONAL,ONLY_FULL_GROUP_BY,PAD_CHAR_TO_FULL_LENGTH"),
-    ("character_set_server = utf8mb3\ncollation_server = utf8mb3_unicode_ci", "character_set_server = latin1"),
+    ("loose_skip_character_set_client_handshake",),
     ("init_connect = 'SET NAMES latin1'",),
     ("transaction_isolation = READ-COMMITTED", "transaction_isolation = SERIALIZABLE"),
     ("wait_timeout = 10\ninteractive_timeout = 10",),
@@ -23,6 +34,7 @@ BOTH: list[Setting] = [
     ("default_storage_engine = MyISAM",),
     ("default_password_lifetime = 90",),
     ("skip_name_resolve",),
+    ("skip_show_database\nsafe_user_create\nautomatic_sp_privileges = 0",),
     ("max_allowed_packet = 2M",),
     ("max_connections = 40\nmax_user_connections = 30",),
     ("event_scheduler = ON",),
@@ -34,6 +46,7 @@ BOTH: list[Setting] = [
     ("relay_log = {dir}/relay",),
     ("relay_log_recovery = ON",),
     ("relay_log_purge = OFF",),
+    ("slave_net_timeout = 8",),
     ("max_binlog_size = 4096",),
     ("binlog_expire_logs_seconds = 3600",),
     ("binlog_format = MIXED",),
@@ -48,9 +61,10 @@ BOTH: list[Setting] = [
     ("innodb_autoinc_lock_mode = 1",),
 ]
 MARIADB: list[Setting] = [
+    (*CHARSETS, "character_set_server = binary\ncharacter_set_filesystem = binary"),
     ("slave_parallel_threads = 4",),
     ("plugin_load_add = file_key_management\nfile_key_management_filename = {dir}/keys\n"
-     "innodb_encrypt_tables = ON\ninnodb_encrypt_log = ON",),
+     "innodb_encrypt_tables = ON\ninnodb_encrypt_log = ON\nencrypt_binlog = ON\nencrypt_tmp_files = ON",),
     ("plugin_load_add = simple_password_check",),
     ("rpl_semi_sync_master_enabled = ON\nrpl_semi_sync_slave_enabled = ON\nrpl_semi_sync_master_timeout = 1000",),
     ("max_statement_time = 10",),
@@ -63,8 +77,11 @@ MARIADB: list[Setting] = [
     ("performance_schema = ON",),
 ]
 MYSQL: list[Setting] = [
+    (*CHARSETS, "character_set_server = gbk"),  # preflight refuses binary
     ("replica_parallel_workers = 8", "replica_parallel_workers = 1"),
-    ("plugin_load_add = validate_password.so",),
+    ("plugin_load_add = validate_password.so\nloose_validate_password_policy = STRONG",),
+    ("loose_default_authentication_plugin = mysql_native_password",),
+    ("performance_schema = OFF",),
     ("password_history = 3\npassword_reuse_interval = 30",),
     ("plugin_load_add = semisync_master.so;semisync_slave.so\nloose_rpl_semi_sync_master_enabled = ON\n"
      "loose_rpl_semi_sync_slave_enabled = ON\nloose_rpl_semi_sync_master_timeout = 3600000",
@@ -80,21 +97,23 @@ MYSQL: list[Setting] = [
 HARDENED = "# minimal privileges"
 
 
-def combinations(settings: list[Setting], seed: int) -> list[list[str]]:
-    """Any two settings meet in each pair of their values, defaults included. The first one changes them all."""
-    values = [(*setting, "") for setting in settings]
-    unmet = {(a, b) for i, k in itertools.combinations(range(len(values)), 2)
-             for a in itertools.product([i], values[i]) for b in itertools.product([k], values[k])}
+def draw_column(values: Setting, n_rows: int, others: list[Setting], chance: random.Random) -> Setting | None:
+    """One of @values for each row, such that each of them meets each value of the other columns."""
+    first, *rest = itertools.islice(itertools.cycle(values), n_rows)
+    for _ in range(DRAWS_MAX):
+        column = (first, *chance.sample(rest, len(rest)))
+        if all(len(set(zip(column, other))) == len(values) * len(set(other)) for other in others):
+            return column
+    return None
+
+
+def combinations(settings: list[Setting], seed: int, n_rows: int = 13) -> list[list[str]]:
+    """Any two settings meet in each pair of their values, defaults included. The first row changes them all."""
     chance = random.Random(seed)
-    rows = []
-    row = {i: alternatives[0] for i, alternatives in enumerate(values)}
-    while True:
-        rows.append([row[i] for i in sorted(row) if row[i]])
-        unmet -= set(itertools.combinations(sorted(row.items()), 2))
-        if not unmet:
-            return rows
-        row = dict(min(unmet))
-        for i in chance.sample(range(len(values)), len(values)):
-            gains = {value: sum((min(other, (i, value)), max(other, (i, value))) in unmet for other in row.items())
-                     for value in chance.sample(values[i], len(values[i]))}
-            row.setdefault(i, max(gains, key=gains.__getitem__))
+    columns: list[Setting] = []
+    for setting in sorted(settings, key=len, reverse=True):
+        column = draw_column((*setting, ""), n_rows, columns, chance)
+        if not column:
+            return combinations(settings, seed, n_rows + 1)
+        columns.append(column)
+    return [[value for value in row if value] for row in zip(*columns)]

@@ -9,9 +9,10 @@ import pytest
 from expect import wait_for
 from mysql import settings
 from mysql.servers import POLL, has_told
-from mysql.steps import ask, hardened, missing, switch_over, verify
+from mysql.steps import ask, evidence_of, hardened, missing, switch_over, verify
 
 SEED = int(os.environ.get("SEED") or 1)
+CLONE_SECONDS = 900  # a clone of MySQL initializes and starts a second server
 
 
 def cases(database, own, *needs):
@@ -72,7 +73,7 @@ def test_life_of_a_pair(w, lines):
     a1.run("promote", 1)
     a1.run("slots", 1)
     write(one, 1)
-    a2.run("clone", 1, primary=one.member())
+    a2.run("clone", 1, seconds=CLONE_SECONDS, primary=one.member())
     write(one, 2)
 
     switch_over(one, two, 2)
@@ -94,8 +95,10 @@ def test_life_of_a_pair(w, lines):
     a1.hold(3)
     a1.run("promote", 3)
     write(one, 5)
-    a2.run("rejoin", 3, primary=one.member())
+    a2.run("rejoin", 3, seconds=CLONE_SECONDS, primary=one.member())
     write(one, 6)
+    if has_told(a2, "new copy"):
+        assert evidence_of(two) or has_told(a2, "the binary log is encrypted")
 
     assert verify(one) == ["ok 5 of 5 tables are the same on db-2 as on db1"]
     assert administer(two, "SELECT id FROM test.t ORDER BY id").split() == ["1", "2", "3", "5", "6"]
