@@ -122,15 +122,16 @@ static void extend(struct node *n, size_t service, struct instant stamped)
         struct node_service *s = &n->services[service];
         struct lease_chain chain = node_lease_chain(&s->config, ttl_held(n, s));
         struct node_holder *h = &s->holder;
-        struct instant valid_until = instant_after(stamped, chain.holder_valid);
+        struct instant demote_at = instant_after(stamped, chain.demote);
         struct node_effect *e;
 
         assert(h->epoch != 0 && !h->over); /* rule L7 */
         assert(instant_reached(stamped, n->now)); /* rule L1 */
-        if (instant_reached(valid_until, h->valid_until))
+        /* An adopted hold with a longer TTL may end later, and yet begin its release sooner. */
+        if (instant_reached(demote_at, h->demote_at))
                 return;
-        h->valid_until = valid_until;
-        h->demote_at = instant_after(stamped, chain.demote);
+        h->valid_until = instant_after(stamped, chain.holder_valid);
+        h->demote_at = demote_at;
         h->close_by = instant_after(stamped, chain.end);
         h->suspend_until = node_suspend_until(s, h->demote_at);
         s->looked_at = false;

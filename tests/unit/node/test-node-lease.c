@@ -577,6 +577,24 @@ static void ttl_that_was_lowered_in_the_file_costs_no_lease(void **state)
         bench_done(&b);
 }
 
+/* The adopted hold outlasts such a lease even when its own release begins. */
+static void much_shorter_ttl_is_held_before_the_adopted_hold_runs_out(void **state)
+{
+        struct instant demote_at;
+        struct bench b;
+
+        (void)state;
+        start(&b);
+        bench_lead(&b, 3);
+        restart_with_ttl(&b, BENCH_TTL / 6);
+        demote_at = b.machines[1].holds[0].demote_at;
+        bench_wait(&b, instant_until(demote_at, b.now) - USEC_PER_MSEC);
+        assert_true(b.machines[1].holds[0].demote_at.usec > demote_at.usec + BENCH_TTL / 12);
+        bench_wait(&b, BENCH_TTL);
+        assert_int_equal(bench_view(&b, 1).state, FAILOVER_MASTER);
+        bench_done(&b);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -600,6 +618,7 @@ int main(void)
                 cmocka_unit_test(lease_without_room_for_a_demotion_does_not_hang_the_node),
                 cmocka_unit_test(ttl_that_was_raised_in_the_file_counts_from_the_next_grant_on),
                 cmocka_unit_test(ttl_that_was_lowered_in_the_file_costs_no_lease),
+                cmocka_unit_test(much_shorter_ttl_is_held_before_the_adopted_hold_runs_out),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
