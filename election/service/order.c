@@ -235,6 +235,10 @@ static const char *move_objection(const struct node *n, const struct node_event 
         if (event->order == NODE_ORDER_SWITCHOVER && s->view.lease == FAILOVER_LEASE_FREE)
                 return "the service has no master to switch over from; "
                        "see failoverctl why-not and failoverctl failover";
+        if (event->due == 0 && s->view.lease == FAILOVER_LEASE_THEIRS && instant_reached(s->over_at, n->now) &&
+            node_pause_spares(n, s->config.name, s->view.epoch))
+                return "the master does not answer, but may still be serving under pause --keep-master; "
+                       "if its machine is off, run failoverctl resume --master-is-off";
         return NULL;
 }
 

@@ -362,6 +362,8 @@ static void kept_master_is_replaced_when_it_is_said_to_be_off(void **state)
 
         (void)state;
         keep_master_and_cut_it_off(&b);
+        assert_non_null(strstr(bench_answer(&b, bench_order(&b, 3, NODE_ORDER_FAILOVER, 2))->text,
+                               "--master-is-off"));
         (void)bench_order(&b, 3, NODE_ORDER_MASTER_IS_OFF, NODE_NOBODY);
         bench_wait(&b, 2 * BENCH_TTL);
         assert_int_equal(bench_lease(&b, 3)->holder, 2);
