@@ -121,6 +121,34 @@ static void judge_files(const struct subject *s, const json_t *files)
                                text_at(difference, "command"));
 }
 
+/* An election needs the disks of a majority. */
+static bool only_disks_fail(const json_t *status)
+{
+        bool hangs = is_word(json_object_get(status, "disk"), "state", "hangs");
+        const json_t *member;
+        size_t i;
+
+        json_array_foreach(json_object_get(status, "members"), i, member) {
+                if (!is_true(member, "connected"))
+                        return false;
+                hangs = hangs || is_word(member, "disk", "hangs");
+        }
+        return hangs;
+}
+
+static void add_no_quorum(const struct subject *s, const json_t *status)
+{
+        if (only_disks_fail(status))
+                problem_advise(
+                        problem_add(
+                                s, PROBLEM_NO_QUORUM,
+                                "no quorum: hung disks keep the members from electing a leader"),
+                        "repair the storage of failoverd's data directories");
+        else
+                problem_add(s, PROBLEM_NO_QUORUM,
+                            "no quorum: %s cannot reach a majority of the members", s->node);
+}
+
 void problems_of_cluster(json_t *list, const json_t *status)
 {
         const struct subject s = { .list = list, .node = text_at(status, "node") };
@@ -137,8 +165,7 @@ void problems_of_cluster(json_t *list, const json_t *status)
         judge_files(&s, json_object_get(status, "files"));
         judge_etcd(&s, status);
         if (!has_text(raft, "leader"))
-                problem_add(&s, PROBLEM_NO_QUORUM,
-                            "no quorum: %s cannot reach a majority of the members", s.node);
+                add_no_quorum(&s, status);
         json_array_foreach(json_object_get(status, "members"), i, member)
                 judge_member(list, s.node, member);
         if (is_word(disk, "state", "hangs"))

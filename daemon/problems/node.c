@@ -30,14 +30,23 @@ bool problems_node_is_silent(const json_t *service, const json_t *node)
         return !is_true(node, "known") || number_at(node, "age_ms") > number_at(service, "ttl_ms");
 }
 
-static void add_silence(const struct subject *s, const json_t *node)
+static void add_silence(const struct subject *s, const json_t *service, const json_t *node)
 {
-        if (is_true(node, "known"))
-                problem_add(s, PROBLEM_NODE_SILENT, "%s has not reported on service %s for %.1f s",
-                            s->node, s->service, (double)number_at(node, "age_ms") / 1000);
-        else
+        double seconds = (double)number_at(node, "age_ms") / 1000;
+
+        if (!is_true(node, "known"))
                 problem_add(s, PROBLEM_NODE_SILENT, "%s has never reported on service %s", s->node,
                             s->service);
+        else if (s->is_master || !is_true(service, "database") || !is_true(node, "may_write"))
+                problem_add(s, PROBLEM_NODE_SILENT, "%s has not reported on service %s for %.1f s",
+                            s->node, s->service, seconds);
+        else
+                problem_advise(
+                        problem_add(
+                                s, PROBLEM_NODE_SILENT,
+                                "%s has not reported on service %s for %.1f s, and its database may still accept writes",
+                                s->node, s->service, seconds),
+                        "if that machine is up, restart failoverd there; if you cannot, stop its database");
 }
 
 /* The node passes its test, so preflight would find nothing. */
@@ -167,7 +176,7 @@ static void add_suspension(const struct subject *s)
                         s, PROBLEM_MASTER_NOT_SERVING,
                         "%s is suspended: it cannot renew the lease of service %s, so clients wait",
                         s->node, s->service),
-                "restore its contact with the other members; it continues unless another node takes over");
+                "it needs a majority of the members with working disks, and then continues unless another node has taken over");
 }
 
 static bool holds_without_serving(const struct subject *s, const json_t *node)
@@ -267,7 +276,7 @@ void problems_of_node(const struct subject *s, const json_t *service, const json
         const char *reason = text_at(node, "reason");
 
         if (problems_node_is_silent(service, node)) {
-                add_silence(s, node);
+                add_silence(s, service, node);
                 return;
         }
         if (is_word(node, "state", "suspended")) {

@@ -373,6 +373,38 @@ static void evidence_tells_what_is_shown_and_what_is_not(void **state)
                         "commit@a unproved");
 }
 
+static bool first_problem_says(const struct example *e, const char *key, const char *words)
+{
+        json_t *problems = problems_in(e);
+        const char *text = json_string_value(json_object_get(json_array_get(problems, 0), key));
+        bool says = text && strstr(text, words);
+
+        json_decref(problems);
+        return says;
+}
+
+static void the_network_is_not_blamed_for_hung_disks(void **state)
+{
+        struct example e = { .status = "'raft': {'leader': null}", .witness = "'disk': 'hangs'" };
+
+        (void)state;
+        assert_true(first_problem_says(&e, "advice", "storage"));
+        e.witness = "'disk': 'hangs', 'connected': false";
+        assert_true(first_problem_says(&e, "advice", "network"));
+        e.witness = NULL;
+        assert_true(first_problem_says(&e, "advice", "network"));
+}
+
+static void a_replaced_master_that_is_silent_may_still_write(void **state)
+{
+        struct example e = { .standby = "'age_ms': 3001, 'state': 'master', 'may_write': true" };
+
+        (void)state;
+        assert_true(first_problem_says(&e, "text", "may still accept writes"));
+        e.standby = "'age_ms': 3001";
+        assert_false(first_problem_says(&e, "text", "may still accept writes"));
+}
+
 static void an_empty_status_is_not_well(void **state)
 {
         json_t *problems = problems_find(NULL);
@@ -550,6 +582,8 @@ int main(void)
                 cmocka_unit_test(each_code_has_an_example),
                 cmocka_unit_test(texts_name_their_service_once_if_there_are_several),
                 cmocka_unit_test(evidence_tells_what_is_shown_and_what_is_not),
+                cmocka_unit_test(the_network_is_not_blamed_for_hung_disks),
+                cmocka_unit_test(a_replaced_master_that_is_silent_may_still_write),
                 cmocka_unit_test(an_empty_status_is_not_well),
                 cmocka_unit_test(each_code_has_a_heading_in_the_runbook),
                 cmocka_unit_test(alerts_name_only_codes_that_exist),
