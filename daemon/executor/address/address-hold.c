@@ -63,6 +63,16 @@ static void suspend(struct holding *h)
         addresses_look(s);
 }
 
+void addresses_restore_behind_gate(struct service *s)
+{
+        for (size_t i = 0; s->addresses.wanted && i < s->addresses.n; i++) {
+                struct address_slot *a = s->addresses.list[i];
+
+                if (a->is_ours && !a->is_foreign)
+                        (void)slot_put(a); /* without it, clients wait instead */
+        }
+}
+
 void addresses_resume(struct service *s)
 {
         char error[REASON_SIZE];

@@ -48,6 +48,12 @@ int addresses_remove(struct service *s, char *ret_error, size_t size);
 /* Whether @address was added to this host outside failoverd. */
 bool addresses_is_foreign(const struct service *s, const struct address *address);
 
+/*
+ * Puts back those that have expired while failoverd hung, because the kernel sends no reset from an IPv4 address that is
+ * gone. The gate must be closed. Nothing is announced.
+ */
+void addresses_restore_behind_gate(struct service *s);
+
 /* After a suspension: they are put in place and announced again. */
 void addresses_resume(struct service *s);
 

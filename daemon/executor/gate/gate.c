@@ -105,6 +105,8 @@ static int keep_closed(struct service *s, const struct netlink_gate *rules)
         log_event(&(struct log_fields){ .service = s->conf->name, .epoch = s->hold.epoch },
                   "the gate is closed: clients are cut off until the release is verified");
         g->owes_reset = true; /* so that they do not wait */
+        if (rules->n_ports > 0)
+                addresses_restore_behind_gate(s);
         return pay_reset(s);
 }
 

@@ -8,8 +8,8 @@ import subprocess
 import pytest
 
 from agents import clock
-from executor.host import catch_up, heard, hold, let_run_out, ready_agent, run, status
-from executor.machine import VIP, ip
+from executor.host import catch_up, heard, hold, let_run_out, pass_instant, ready_agent, run, status
+from executor.machine import VIP, has_address, ip
 from expect import LIMIT, check, equal, wait_for
 
 pytestmark = pytest.mark.needs("nftables")
@@ -136,6 +136,22 @@ def test_a_release_resets_the_clients_whose_answers_are_on_their_way(host, serve
     engine.hear("closed", ok=True)
     with pytest.raises(ConnectionResetError):
         client.recv(100)
+
+
+def test_a_waiting_client_is_reset_even_if_its_virtual_ip_has_expired(host, server):
+    engine, agent = begin(host)
+    promote(engine, agent)
+    run(engine, "address_add", number=2)
+    engine.hear("done", id=2, ok=True)
+    client = socket.create_connection((VIP, PORT), timeout=LIMIT, source_address=(OWN, 0))
+    pass_instant(run_out_without_executor(host, engine) + 100_000)  # the end of that hold
+    subprocess.run(["ip", "addr", "del", f"{VIP}/32", "dev", "v0"], capture_output=True)  # unless it has expired
+    check(not has_address(), "the address is still there")
+    os.kill(host.process.pid, signal.SIGCONT)
+    with pytest.raises(ConnectionResetError):
+        client.recv(100)
+    catch_up(engine)
+    check(not has_address(), "the address has stayed")
 
 
 def test_it_guards_what_the_server_listens_on_and_spares_a_neighbor(host, server):
