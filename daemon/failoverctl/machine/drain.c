@@ -1,4 +1,6 @@
 /* drain: this machine gives away what it holds, for people and for the service manager. */
+#include "daemon/failoverctl/machine/drain.h"
+
 #include <errno.h>
 #include <inttypes.h>
 #include <signal.h>
@@ -15,12 +17,16 @@
 #define FOLLOW_MAX (10 * USEC_PER_SEC) /* until the database here is a standby of the new master */
 #define POLL_INTERVAL (20 * USEC_PER_MSEC)
 
+/* On a busy machine, a restart of failoverd takes longer than a shorter lease allows. */
+enum { RESTART_TTL_MIN_MSEC = 1000 };
+
 struct draining {
         struct ctl *c;
         usec_t began;
         usec_t timeout; /* of all */
         int64_t number; /* of this drain */
         json_t *held; /* names of the services that were here, as an array */
+        bool is_stop; /* what cannot move is shut down */
         bool is_shutdown; /* nobody needs a standby here */
 };
 
@@ -193,7 +199,7 @@ static enum ctl_exit drain(struct draining *d)
         /* The core is through with it a little earlier than we, who want to say how it ended. */
         (void)snprintf(url, sizeof(url), "/v1/drain?within_ms=%" PRIu64 "%s",
                        (d->timeout - d->timeout / 10) / USEC_PER_MSEC,
-                       d->c->options.for_stop ? "&stop=true" : "");
+                       d->is_stop ? "&stop=true" : "");
         ask_here(d, CTL_POST, url, &a);
         if (a.status == 202) {
                 d->number = ctl_number(a.body, "number");
@@ -226,9 +232,50 @@ static usec_t timeout_of(const struct ctl *c, const struct manager_intent *inten
         return timeout < DRAIN_TIMEOUT_MAX ? timeout : DRAIN_TIMEOUT_MAX;
 }
 
+bool ctl_restart_needs_drain(const json_t *status)
+{
+        const json_t *service;
+        bool needs = false;
+        size_t i;
+
+        json_array_foreach(json_object_get(status, "services"), i, service) {
+                if (strcmp(ctl_string(service, "holder"), ctl_string(status, "node")) != 0 ||
+                    ctl_bool(service, "paused"))
+                        continue;
+                if (strcmp(ctl_string(service, "mode"), "automatic") != 0)
+                        return false;
+                needs = needs || ctl_number(service, "ttl_ms") < RESTART_TTL_MIN_MSEC;
+        }
+        return needs;
+}
+
+/* Says what a restart does with the services, and returns whether they are to move. */
+static bool plan_restart(struct draining *d)
+{
+        struct ctl_answer a;
+        bool moves;
+
+        if (d->c->is_config_refused) {
+                puts("failoverd would refuse to start with this configuration, so its services "
+                     "are switched over first");
+                return true;
+        }
+        /* A member that does not answer renews nothing, so the restart must not wait for it. */
+        ctl_ask_one(d->c, 0,
+                    &(struct ctl_question){
+                            .method = CTL_GET, .path = "/v1/status", .timeout = ABSENCE_MAX },
+                    &a);
+        moves = ctl_restart_needs_drain(a.body);
+        ctl_answer_done(&a);
+        d->is_stop = false;
+        puts(moves ? "a lease is too short for a restart, so the services are switched over first"
+                   : "failoverd is only restarting: services stay here");
+        return moves;
+}
+
 enum ctl_exit ctl_drain(struct ctl *c)
 {
-        struct draining d = { .c = c, .began = ctl_now() };
+        struct draining d = { .c = c, .began = ctl_now(), .is_stop = c->options.for_stop };
         struct manager_intent intent = { 0 };
         enum ctl_exit exit_status;
         int r = c->options.for_stop ? manager_ask(&intent) : 0;
@@ -240,13 +287,8 @@ enum ctl_exit ctl_drain(struct ctl *c)
                         strerror(-r));
                 return CTL_UNKNOWN;
         }
-        if (intent.is_restart && !c->is_config_refused) {
-                puts("failoverd is only restarting: services stay here");
+        if (intent.is_restart && !plan_restart(&d))
                 return CTL_YES;
-        }
-        if (intent.is_restart)
-                puts("failoverd would refuse to start with this configuration, so its services "
-                     "are switched over first");
         d.timeout = timeout_of(c, &intent);
         d.is_shutdown = intent.is_shutdown;
         d.held = json_array();

@@ -1,0 +1,55 @@
+/* Whether a restart of failoverd begins with a switchover. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "daemon/failoverctl/machine/drain.h"
+
+static json_t *service(const char *holder, int ttl_ms, const char *mode, bool is_paused)
+{
+        return json_pack("{s:s, s:i, s:s, s:b}", "holder", holder, "ttl_ms", ttl_ms, "mode", mode,
+                         "paused", (int)is_paused);
+}
+
+static bool needs_drain(json_t *first, json_t *second)
+{
+        json_t *status = json_pack("{s:s, s:[o, o*]}", "node", "a", "services", first, second);
+        bool needs;
+
+        assert_non_null(status);
+        needs = ctl_restart_needs_drain(status);
+        json_decref(status);
+        return needs;
+}
+
+static void only_the_master_of_a_short_lease_switches_over(void **state)
+{
+        (void)state;
+        assert_true(needs_drain(service("a", 999, "automatic", false), NULL));
+        assert_false(needs_drain(service("a", 1000, "automatic", false), NULL));
+        assert_false(needs_drain(service("b", 500, "automatic", false), NULL));
+        assert_false(ctl_restart_needs_drain(NULL));
+}
+
+static void a_restart_moves_nothing_against_the_operator(void **state)
+{
+        (void)state;
+        assert_false(needs_drain(service("a", 500, "automatic", true), NULL));
+        assert_false(needs_drain(service("a", 500, "automatic", false),
+                                 service("a", 3000, "manual", false)));
+        assert_true(needs_drain(service("a", 500, "automatic", false),
+                                service("b", 3000, "manual", false)));
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test(only_the_master_of_a_short_lease_switches_over),
+                cmocka_unit_test(a_restart_moves_nothing_against_the_operator),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}
