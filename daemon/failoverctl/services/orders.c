@@ -245,6 +245,22 @@ static enum ctl_exit await_kept(struct waiting *w)
         return print_end(w, CTL_TIMED_OUT, "paused, but the master has not confirmed: it still needs a quorum");
 }
 
+static void warn_of_waiting_commits(struct waiting *w)
+{
+        struct ctl_answer a;
+        const char *mode;
+
+        get_status(w, &a);
+        mode = ctl_string(json_object_get(service_of(a.body, w->service), "replication"), "mode");
+        if (strcmp(mode, "sync") == 0)
+                fputs("failoverctl: warning: without a quorum, commits keep waiting for a synchronous standby; stop the "
+                      "standbys first, and the other members when \"failoverctl status\" reports \"unprotected\"\n",
+                      stderr);
+        else if (strcmp(mode, "strict") == 0)
+                fputs("failoverctl: warning: with \"replication = strict\", no commit completes without a standby\n", stderr);
+        ctl_answer_done(&a);
+}
+
 enum ctl_exit ctl_pause_service(struct ctl *c)
 {
         struct waiting w = { .c = c, .service = c->options.arguments[0], .began = ctl_now(),
@@ -260,6 +276,8 @@ enum ctl_exit ctl_pause_service(struct ctl *c)
         ask_here(c, CTL_POST, url, &a);
         exit_status = was_accepted(&a) ? await_kept(&w) : ctl_complain(c, &a);
         ctl_answer_done(&a);
+        if (exit_status == CTL_YES)
+                warn_of_waiting_commits(&w);
         return exit_status;
 }
 
