@@ -111,6 +111,10 @@ static void put_database(struct ctl_cell *row, const json_t *service, const json
         if (ctl_has(node, "lag") && !is_holder(service, node) &&
             strcmp(ctl_string(node, "database"), "running") == 0)
                 ctl_cell(&row[6], CTL_PLAIN, "%s", print_lag(node, lag));
+        if (problems_node_is_silent(service, node)) {
+                ctl_cell(&row[2], CTL_RED, "unknown");
+                return;
+        }
         if (ctl_bool(node, "streaming"))
                 ctl_cell(&row[7], CTL_PLAIN, "streams from %s%s",
                          ctl_has(node, "upstream") ? ctl_string(node, "upstream")
