@@ -25,7 +25,17 @@ static enum progress lead_wait(struct agent *a, struct step *s)
         return stage_look(a, s) == STEP_NEXT && a->server->view.leads ? STEP_NEXT : STEP_WAIT;
 }
 
-static step_stage *const lead_stages[] = { stage_start, stage_known, lead_point, lead_wait, NULL };
+/* pg_rewind before 16 reads its source's timeline from the last restartpoint. */
+static enum progress lead_checkpoint(struct agent *a, struct step *s)
+{
+        (void)s;
+        step_checkpoint_in_background(a);
+        return STEP_NEXT;
+}
+
+static step_stage *const lead_stages[] = {
+        stage_start, stage_known, lead_point, lead_wait, lead_checkpoint, NULL,
+};
 
 const struct step_kind step_lead = {
         .name = "change of the upstream",
