@@ -387,22 +387,10 @@ struct conf_tls {
         char **domains; /* of the members' full host names; none: those of our own certificate */
 };
 
-/* The tiebreaker of two voters. All texts but the prefix may be "". */
-struct conf_etcd {
-        char **endpoints; /* none: there is no tiebreaker */
-        char *prefix;
-        char *ca_file;
-        char *cert_file;
-        char *key_file;
-        char *user;
-        char *password_file;
-};
-
 struct conf {
         struct conf_node node;
         struct conf_cluster cluster;
         struct conf_tls tls;
-        struct conf_etcd etcd;
         struct conf_gossip gossip; /* complete also when no block was written */
         /*
          * Above, a hash of the cluster's name; in the lower half, of the members' names in order.
@@ -458,8 +446,6 @@ struct conf_path conf_tls_path(const struct conf *conf, enum conf_tls_file file)
 /* Whether TLS is on, with certificates that failoverd makes. */
 bool conf_tls_uses_cluster_ca(const struct conf *conf);
 bool conf_tls_is_required_of_clients(const struct conf *conf);
-
-bool conf_has_etcd(const struct conf *conf);
 
 /* Something that is another in one configuration than in the one before. */
 struct conf_change {

@@ -14,7 +14,6 @@
 #define CLUSTER(field) offsetof(struct conf_cluster, field)
 #define MEMBER(field) offsetof(struct conf_member, field)
 #define TLS(field) offsetof(struct conf_tls, field)
-#define ETCD(field) offsetof(struct conf_etcd, field)
 #define SERVICE(field) offsetof(struct conf_service, field)
 #define POSTGRES(field) offsetof(struct conf_postgres, field)
 #define MYSQL(field) offsetof(struct conf_mysql, field)
@@ -57,8 +56,6 @@ const struct conf_section conf_sections[] = {
           .meaning = "One member of the cluster. Its title must match the title of the node block on that host." },
         { "tls", INSIDE(conf, tls), .complete = complete_tls, .check = check_tls,
           .meaning = "Encryption and certificates for members and clients; see [security.md](security.md)." },
-        { "etcd", INSIDE(conf, etcd), .check = check_etcd,
-          .meaning = "An etcd that takes the place of a witness in a cluster of two voters; see [etcd.md](etcd.md)." },
         { "service", .is_titled = true, LIST(conf, services, conf_service, "services"),
           .complete = complete_service, .check = check_service,
           .meaning = "A service has one master at a time. It consists of a database, virtual IPs, or both." },
@@ -150,21 +147,6 @@ const struct conf_option conf_options[] = {
           .meaning = "The revocation lists of your CAs, if there are any." },
         { "tls", "domains", &type_domains, TLS(domains), BY_RELOAD, .defaults = { "" }, .computed = "those in this member's certificate",
           .meaning = "With your own CA: a certificate for NAME.DOMAIN belongs to the member NAME if DOMAIN is one of these." },
-
-        { "etcd", "endpoints", &type_etcd_urls, ETCD(endpoints), BY_ALL, .defaults = { "" },
-          .meaning = "The client URLs of etcd's members. Without them, etcd is not used." },
-        { "etcd", "prefix", &type_text, ETCD(prefix), BY_ALL, .defaults = { "/failoverd/" },
-          .meaning = "The beginning of the key. The cluster's name and a slash follow it." },
-        { "etcd", "ca_file", &type_path, ETCD(ca_file), BY_RESTART, .defaults = { "" },
-          .meaning = "The CA of etcd's certificates. Without it, the system's CAs are trusted." },
-        { "etcd", "cert_file", &type_path, ETCD(cert_file), BY_RESTART, .defaults = { "" },
-          .meaning = "A client certificate for etcd. If etcd has authentication enabled, it must have no common name." },
-        { "etcd", "key_file", &type_path, ETCD(key_file), BY_RESTART, .defaults = { "" },
-          .meaning = "The key of that certificate. The engine's user must be able to read it." },
-        { "etcd", "user", &type_text, ETCD(user), BY_RESTART, .defaults = { "" },
-          .meaning = "The user in etcd." },
-        { "etcd", "password_file", &type_path, ETCD(password_file), BY_RESTART, .defaults = { "" },
-          .meaning = "A file with that user's password. The engine's user must be able to read it." },
 
         { "service", "ttl", &type_duration, SERVICE(ttl), BY_ALL, RANGE(MSEC(250), SEC(3600)),
           .defaults = { "1s", "3s", "10s", "500ms" },

@@ -81,12 +81,6 @@ static void say_raft(struct text *t, const struct node_note *note,
         case RAFT_NOTE_PEER_LOST_LOG:
                 say(t, "acknowledged entries are missing from the log of ");
                 break;
-        case RAFT_NOTE_ALONE:
-                say(t, "has etcd's vote, and decides without ");
-                break;
-        case RAFT_NOTE_TOGETHER:
-                say(t, "no longer uses etcd's vote");
-                return;
         }
         say_member(t, names, note->member);
 }

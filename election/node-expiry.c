@@ -227,7 +227,7 @@ static void propose_agreed(struct node *n)
         struct store_command c = { .type = STORE_EXPIRE, .expiries = agreed };
 
         for (size_t i = 0; i < q->n; i++) {
-                if (q->proposed[i] || (q->agreed[i] < node_quorum(n) && !node_tiebreak_attests(n, &q->expiries[i])))
+                if (q->proposed[i] || q->agreed[i] < node_quorum(n))
                         continue;
                 /* Rules D3 and D8: we may have confirmed a renewal since we asked. */
                 if (node_promise_stamp(n, &q->expiries[i]) != q->stamps[i] ||

@@ -284,45 +284,6 @@ struct node_contact {
         struct instant grace_until; /* masters have until then to answer */
 };
 
-/* What each of two voters with a tiebreaker tells the other one. */
-struct node_tiebreak_word {
-        uint64_t term_applied;
-        uint64_t version_lost; /* of a record that it has seen and that is gone; else 0 */
-        bool is_ready;
-};
-
-/* See node-tiebreak.c. */
-struct node_tiebreak {
-        usec_t ttl_shortest, ttl_longest; /* of the configured services */
-        uint64_t pair; /* see struct tiebreak_request; 0: we are not one of two voters */
-        node_id other;
-        struct instant together_at; /* one of us was last known to follow the other */
-        struct instant wanted_until; /* for a change of the voters */
-        struct node_tiebreak_word said, told;
-        struct instant tell_at, told_at;
-
-        struct tiebreak_request request; /* the last one */
-        struct tiebreak_record sent; /* in it */
-        struct instant asked_at;
-        uint64_t version; /* the highest that we have tried to write */
-        bool is_asking;
-        bool has_failed; /* that request, */
-        bool has_missed; /* or it has written nothing */
-        bool refuses_writes;
-
-        bool has_read;
-        struct instant answered_at;
-        struct tiebreak_value found; /* in the store */
-        struct instant found_at; /* for the first time */
-        struct tiebreak_record known; /* what we go by: the same, unless it is lost */
-        bool is_lost;
-
-        bool is_in_run; /* nobody else has written between our writes */
-        struct instant run_since; /* when the first of them was answered */
-        struct instant written_at; /* when the last of them was sent */
-        uint64_t index_alone; /* we may have committed entries up to here alone */
-};
-
 struct node {
         struct node_config config;
         struct members members;
@@ -381,7 +342,6 @@ struct node {
         struct node_presence presences[MEMBERS_MAX + 1]; /* by id */
         struct instant presence_at; /* ours is sent again then */
         struct node_writes writes;
-        struct node_tiebreak tiebreak;
 
         struct buffer proposals_bytes;
         struct node_proposal *proposals;
@@ -445,7 +405,6 @@ enum node_extension {
         NODE_EXTENSION_RENEW = 2,
         NODE_EXTENSION_CONFIRM = 3,
         NODE_EXTENSION_RELAY = 4,
-        NODE_EXTENSION_TIEBREAK = 16,
 };
 /* Like node_send(). */
 struct buffer *node_send_extension(struct node *n, node_id to, enum node_extension extension);
@@ -558,24 +517,6 @@ bool node_expiry_is_pending(const struct node *n, uint64_t epoch, uint64_t index
 void node_expiry_done(struct node *n);
 void node_receipt_add(struct node *n, uint64_t index, uint64_t term);
 struct instant node_receipt_of(const struct node *n, uint64_t index, uint64_t term);
-
-/* node-tiebreak.c */
-void node_tiebreak_start(struct node *n);
-void node_tiebreak_look(struct node *n);
-struct instant node_tiebreak_deadline(const struct node *n);
-void node_tiebreak_answered(struct node *n, const struct tiebreak_answer *answer);
-void node_tiebreak_told(struct node *n, node_id from, struct reader *r);
-void node_tiebreak_greeted(struct node *n, node_id id);
-/* Whether a lease that is granted now could be used. */
-bool node_tiebreak_allows_grant(const struct node *n);
-/* Rules T5 and T6: whether the entry that is being applied extends @h, and from which @stamp. */
-bool node_tiebreak_limit(const struct node *n, const struct node_holder *h, struct instant *stamp);
-/* Rule T5: whether the record stands in for the other voter's agreement. */
-bool node_tiebreak_attests(const struct node *n, const struct store_expiry *e);
-/* Rule T7. If the answer is no, the record is asked for, so ask again. */
-bool node_tiebreak_allows_change(struct node *n, const struct raft_members *next);
-/* Rule T8. */
-bool node_tiebreak_withholds_vote(const struct node *n, const struct raft_message *m);
 
 /* node-space.c */
 void node_space_changed(struct node *n, bool is_full);

@@ -163,7 +163,6 @@ void node_members_seen(struct node *n, node_id id, uint64_t incarnation)
                 return;
         node_members_tell(n, id);
         node_presence_tell(n, id);
-        node_tiebreak_greeted(n, id);
         node_snapshot_seen(n, id);
         node_hint_heard(n, id);
         if (node_is_member(n, id) || n->members.n == 0)
@@ -206,8 +205,6 @@ static struct decision propose_list(struct node *n, const struct members *next)
         struct raft_membership m = { .members = members_for_raft(next) };
 
         if (node_expiry_is_pending(n, 0, 0)) /* rule D6 */
-                return (struct decision){ .verdict = VERDICT_AGAIN };
-        if (!node_tiebreak_allows_change(n, &m.members))
                 return (struct decision){ .verdict = VERDICT_AGAIN };
         members_encode(next, &b);
         m.context = b.bytes;

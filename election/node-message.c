@@ -12,8 +12,6 @@ static void got_raft(struct node *n, node_id from, struct reader *r)
                 r->failed = true;
                 return;
         }
-        if (node_tiebreak_withholds_vote(n, &m))
-                return;
         node_space_get(n, &m, r);
         if (m.type == RAFT_APPEND)
                 m.n_entries = node_expiry_filter(n, &m);
@@ -128,9 +126,6 @@ static void got_extension(struct node *n, node_id from, struct reader *r)
                 break;
         case NODE_EXTENSION_RELAY:
                 node_promise_relayed(n, from, r);
-                break;
-        case NODE_EXTENSION_TIEBREAK:
-                node_tiebreak_told(n, from, r);
                 break;
         default:
                 break; /* of a later version */

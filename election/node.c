@@ -447,9 +447,6 @@ static void take_event(struct node *n, const struct node_event *event)
         case NODE_CONFIGURED:
                 configure(n, event->config);
                 break;
-        case NODE_TIEBREAK_ANSWERED:
-                node_tiebreak_answered(n, event->tiebreak);
-                break;
         case NODE_HANDS_STATUS:
         case NODE_HANDS_ACK:
         case NODE_CHECKED:
@@ -535,7 +532,6 @@ void node_step(struct node *n, const struct node_event *event, struct node_effec
                 apply_some(n);
         if (raft_leader(n->raft) != NODE_NOBODY)
                 n->leader_known = n->now;
-        node_tiebreak_look(n);
         node_suspend_look(n);
         look_at_catch_up(n);
         node_space_look(n);
@@ -567,7 +563,6 @@ struct instant node_deadline(const struct node *n)
         deadline = instant_earlier(deadline, node_lease_deadline(n));
         deadline = instant_earlier(deadline, node_promise_deadline(n));
         deadline = instant_earlier(deadline, n->presence_at);
-        deadline = instant_earlier(deadline, node_tiebreak_deadline(n));
         deadline = instant_earlier(deadline, node_expiry_deadline(n));
         deadline = instant_earlier(deadline, node_request_deadline(n));
         deadline = instant_earlier(deadline, node_history_deadline(n));
@@ -645,7 +640,6 @@ struct node *node_new(const struct node_config *config, const struct raft_durabl
         node_members_start(n);
         node_disk_start(n);
         node_service_start(n);
-        node_tiebreak_start(n);
         adopt(n, adopted, n_adopted);
         return n;
 }

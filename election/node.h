@@ -19,7 +19,6 @@
 #include "election/members.h"
 #include "election/raft/raft.h"
 #include "election/store/store.h"
-#include "election/tiebreak.h"
 
 enum {
         NODE_MESSAGE_BYTES_MAX = RAFT_ENTRY_BYTES_MAX + 64 * 1024,
@@ -62,7 +61,6 @@ struct node_config {
         uint64_t snapshot_bytes; /* of the log that call for a snapshot; 0: none are taken */
         usec_t snapshot_age; /* after which there is one for fewer */
         bool pre_vote;
-        bool has_tiebreaker; /* somebody carries out NODE_TIEBREAK */
         const struct node_service_config *services; /* the same names on each member, copied */
         size_t n_services;
 };
@@ -168,7 +166,6 @@ enum node_event_type {
          * be */
         NODE_HANDS_ADDRESSES,
         NODE_HANDS_GATE, /* the kernel's gate for @service is in the state @gate */
-        NODE_TIEBREAK_ANSWERED, /* @tiebreak; exactly once for each NODE_TIEBREAK */
 };
 
 enum node_order {
@@ -225,7 +222,6 @@ struct node_event {
         /* NODE_HANDS_ADDRESSES: it is about these instead */
         const struct failover_elastic *elastic;
         enum gate_state gate; /* NODE_HANDS_GATE */
-        const struct tiebreak_answer *tiebreak;
 };
 
 enum node_outcome {
@@ -259,7 +255,6 @@ enum node_effect_type {
          */
         NODE_SNAPSHOT_WRITE,
         NODE_NOTE, /* something worth a line in the journal; describe.h words it */
-        NODE_TIEBREAK, /* send @tiebreak to the tiebreaker's store; one at a time */
 };
 
 struct node_hold {
@@ -352,7 +347,6 @@ struct node_effect {
         const uint64_t *watchers;
         size_t n_watchers;
         struct node_note note;
-        const struct tiebreak_request *tiebreak; /* valid until the next step */
 };
 
 struct node_effects {
@@ -432,15 +426,6 @@ struct node_faults {
 void node_set_faults(struct node *n, const struct node_faults *faults);
 /* By the last word of the member @id. Earlier versions tell of none. */
 const struct node_faults *node_faults_of(const struct node *n, node_id id);
-
-/* The tiebreaker as this node sees it. It informs people; no decision uses it. */
-struct node_tiebreak_view {
-        bool is_in_use; /* there are two voters, and this node is one of them */
-        enum tiebreak_state state;
-        node_id owner;
-        bool is_ready[MEMBERS_MAX + 1]; /* by id: it could go on without the other voter */
-};
-struct node_tiebreak_view node_tiebreak_view(const struct node *n);
 
 /* One service as this node sees it. */
 struct node_service_view {

@@ -21,10 +21,6 @@ suite.e2e-redis             = $(call e2e,failover,redis) $(FAULT_TESTS) -m redis
 suite.commits               = $(call e2e,failover,commits) -s -m $(or $(DATABASE),postgres)
 env.commits                 = FAULTS=$(or $(FAULTS),100) SEED=$(or $(SEED),1)
 
-suite.e2e-etcd              = $(call e2e,tiebreak,*)
-suite.etcd-faults           = $(call e2e,failover,faults) -m $(or $(DATABASE),postgres)
-env.etcd-faults             = WITNESS=etcd
-
 suite.e2e-page              = $(call e2e,page,page top)
 suite.page-crowd            = $(call e2e,page,crowd) -s
 

@@ -78,12 +78,11 @@ static int check_pair(const struct loading *l)
                 const struct conf_service *s = l->conf->services[i];
 
                 if (s->mode == CONF_AUTOMATIC)
-                        return REFUSE(
-                                l, s, "mode",
-                                "service \"%s\": two members cannot decide a failover, "
-                                "because the quorum is lost when either fails; add a third "
-                                "member with role = witness or an etcd block, or write mode = manual",
-                                s->name);
+                        return REFUSE(l, s, "mode",
+                                      "service \"%s\": two members cannot decide a failover, "
+                                      "because the quorum is lost when either fails; add a third "
+                                      "member with role = witness, or write mode = manual",
+                                      s->name);
         }
         return 0;
 }
@@ -94,12 +93,6 @@ static int check_voters(const struct loading *l)
         size_t n = cluster->n_members - count_role(cluster, CONF_OBSERVER);
         int r = 0;
 
-        if (n == 2 && conf_has_etcd(l->conf))
-                return 0;
-        if (conf_has_etcd(l->conf))
-                WARN(l, &l->conf->etcd, NULL,
-                     "etcd is used only while there are two voters, and cluster \"%s\" has %zu",
-                     cluster->name, n);
         if (n == 2 && count_role(cluster, CONF_WITNESS) == 0)
                 r = check_pair(l);
         if (n == 1)

@@ -197,9 +197,6 @@ static void carry_out(struct engine *e, const struct node_effect *effect)
                 e->is_list_new = true;
                 engine_come_later(e);
                 break;
-        case NODE_TIEBREAK:
-                engine_etcd_ask(e, effect->tiebreak);
-                break;
         case NODE_SNAPSHOT_TAKE:
                 engine_snapshot_take(e, effect);
                 break;
@@ -700,8 +697,6 @@ static int start(struct engine *e)
                 return -ENOMEM;
         (void)signal(SIGPIPE, SIG_IGN); /* cannot fail for this signal */
         r = name_things(e);
-        if (r == 0)
-                r = engine_etcd_start(e);
         if (r < 0)
                 return r;
         r = engine_log_open(e);
@@ -746,7 +741,6 @@ static void done(struct engine *e)
         if (e->alive)
                 event_free(e->alive);
         snapshots_free(e->snapshots);
-        engine_etcd_done(e);
         node_free(e->node);
         snapshot_reader_free(e->loaded);
         wal_recovered_done(&e->recovered);

@@ -86,8 +86,6 @@ struct instant engine_found_serving(const struct engine *e, size_t service);
 const json_t *engine_files(const struct engine *e);
 /* Whether this member is a witness, and has a virtual IP of @service all the same. */
 bool engine_has_stray_vip(const struct engine *e, size_t service);
-/* What is wrong with etcd, each as { text, advice }. Only for a configuration that has etcd. */
-json_t *engine_etcd_faults(const struct engine *e);
 bool engine_is_disk_full(const struct engine *e);
 /* By how much the loop was late, at most, in the last minute. */
 usec_t engine_longest_stall(const struct engine *e);

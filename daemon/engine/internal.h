@@ -13,7 +13,6 @@
 #include "election/snapshot.h"
 
 struct event;
-struct engine_etcd;
 struct gossip_effect;
 struct gossip_rpc;
 struct handlers;
@@ -85,7 +84,6 @@ struct engine {
         struct gossiper *gossip; /* NULL: it is off */
         struct gossip_rpc *gossip_rpc; /* NULL: it is off */
         struct node *node;
-        struct engine_etcd *etcd; /* NULL: there is no etcd block */
         struct checks *checks[SERVICES_MAX];
         struct handlers *handlers;
         struct event *leaderless; /* comes when no leader was known for too long: */
@@ -168,12 +166,6 @@ void engine_checks_noted(struct engine *e, const struct node_note *note);
 void engine_checks_answered(struct engine *e, const json_t *message);
 void engine_checks_retrying(struct engine *e, const json_t *message);
 void engine_checks_done(struct engine *e);
-
-/* etcd.c */
-
-int engine_etcd_start(struct engine *e);
-void engine_etcd_ask(struct engine *e, const struct tiebreak_request *request);
-void engine_etcd_done(struct engine *e);
 
 /* hooks.c */
 

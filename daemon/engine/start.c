@@ -216,7 +216,6 @@ int engine_node_start(struct engine *e, const struct node_adopted *adopted, size
                                       .snapshot_bytes = conf->node.snapshot_size,
                                       .snapshot_age = conf->node.snapshot_age,
                                       .pre_vote = true,
-                                      .has_tiebreaker = conf_has_etcd(conf),
                                       .services = services,
                                       .n_services = conf->n_services };
         struct store *store;

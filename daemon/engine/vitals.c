@@ -40,18 +40,6 @@ static const char *why_uninformed(const struct engine *e)
         return NULL;
 }
 
-static bool survivor_has_etcd(const struct engine *e, size_t service)
-{
-        const struct store_lease *l = store_lease(node_store(e->node),
-                                                  e->conf->services[service]->name);
-        struct node_tiebreak_view v = node_tiebreak_view(e->node);
-
-        for (node_id id = 1; l && id <= MEMBERS_MAX; id++)
-                if (v.is_ready[id] && id != l->holder)
-                        return true;
-        return false;
-}
-
 bool engine_foresee(const struct engine *e, size_t service, struct failover_prospect *ret)
 {
         const struct raft_members *members = raft_members(node_raft(e->node));
@@ -65,8 +53,6 @@ bool engine_foresee(const struct engine *e, size_t service, struct failover_pros
         }
         for (unsigned i = 0; i < members->n_voters; i++)
                 voters.is_up[members->voters[i]] = engine_is_up(e, members->voters[i]);
-        if (survivor_has_etcd(e, service))
-                voters.quorum = 1;
         node_foresee(e->node, service, clock_now(), &voters, ret);
         return true;
 }

@@ -73,33 +73,6 @@ static void judge_certificates(const struct subject *s, const json_t *status)
         }
 }
 
-static void judge_etcd(const struct subject *here, const json_t *status)
-{
-        const json_t *etcd = json_object_get(status, "etcd"), *o;
-        const json_t *faults = json_object_get(etcd, "faults");
-        size_t i;
-
-        json_array_foreach(faults, i, o)
-                problem_advise(problem_add(here, PROBLEM_ETCD, "etcd: %s", text_at(o, "text")),
-                               "%s", text_at(o, "advice"));
-        if (json_array_size(faults) > 0)
-                return;
-        json_array_foreach(json_object_get(status, "members"), i, o) {
-                const struct subject s = { .list = here->list, .node = text_at(o, "name") };
-
-                if (!is_true(o, "up") || !is_false(json_object_get(etcd, "ready"), s.node))
-                        continue;
-                if (is_word(etcd, "state", "taken") && !is_word(etcd, "owner", s.node))
-                        problem_advise(problem_add(&s, PROBLEM_ETCD,
-                                                   "%s cannot get etcd's vote, because %s has it",
-                                                   s.node, text_at(etcd, "owner")),
-                                       "%s gives it back when both members are in contact",
-                                       text_at(etcd, "owner"));
-                else
-                        problem_add(&s, PROBLEM_ETCD, "%s cannot get etcd's vote", s.node);
-        }
-}
-
 void problems_add_invalid_config(json_t *list, const char *node, const char *place)
 {
         problem_add(&(struct subject){ .list = list, .node = node }, PROBLEM_CONFIG_INVALID,
@@ -163,7 +136,6 @@ void problems_of_cluster(json_t *list, const json_t *status)
         }
         judge_certificates(&s, status);
         judge_files(&s, json_object_get(status, "files"));
-        judge_etcd(&s, status);
         if (!has_text(raft, "leader"))
                 add_no_quorum(&s, status);
         json_array_foreach(json_object_get(status, "members"), i, member)

@@ -28,7 +28,6 @@ static const struct {
         [PROBLEM_LOG_DISK]            = { "log_disk",            CRITICAL, "free some space in failoverd's data directory" },
         [PROBLEM_DISK_LOW]            = { "disk_low",            WARNING,  "free some space, or enlarge the file system" },
         [PROBLEM_CLOCK_OFFSET]        = { "clock_offset",        WARNING,  "check the time synchronization on both machines" },
-        [PROBLEM_ETCD]                = { "etcd",                WARNING,  "if this lasts, run \"failoverctl preflight\" there, and check that both members use the same etcd and prefix" },
 
         [PROBLEM_TWO_MASTERS]         = { "two_masters",         CRITICAL, "if failoverd does not shut that database down, stop it yourself" },
         [PROBLEM_FENCED]              = { "fenced",              CRITICAL, "disconnect that machine from its clients, or power it off" },

@@ -26,7 +26,6 @@ enum problem_code {
         PROBLEM_LOG_DISK,
         PROBLEM_DISK_LOW,
         PROBLEM_CLOCK_OFFSET,
-        PROBLEM_ETCD,
 
         PROBLEM_TWO_MASTERS,
         PROBLEM_FENCED,

@@ -45,7 +45,7 @@ static struct instant round_sent(const struct raft *r, uint64_t round)
 /* Check-quorum counts from the send times of what was answered, or from when it became a voter of ours. */
 static void update_quorum_until(struct raft *r)
 {
-        const struct raft_members *members = raft_deciders(r);
+        const struct raft_members *members = raft_members(r);
         uint64_t values[MEMBERS_MAX];
 
         for (unsigned i = 0; i < members->n_voters; i++) {
@@ -243,7 +243,7 @@ void raft_heartbeat(struct raft *r)
  */
 void raft_advance_commit(struct raft *r)
 {
-        const struct raft_members *members = raft_deciders(r);
+        const struct raft_members *members = raft_members(r);
         uint64_t values[MEMBERS_MAX];
         uint64_t index, term;
 

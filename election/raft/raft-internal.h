@@ -147,7 +147,6 @@ struct raft {
         node_id leader;
         uint64_t commit;
         uint64_t commit_told; /* by RAFT_COMMITTED */
-        struct raft_members alone; /* ourselves while RAFT_EVENT_ALONE says so; else no voter */
 
         /* Not a leader. */
         struct instant election_deadline;
@@ -280,13 +279,6 @@ void raft_on_secede(struct raft *r, const struct raft_event *event);
  */
 void raft_leave(struct raft *r);
 void raft_leave_at_last(struct raft *r);
-
-/* alone.c */
-void raft_on_alone(struct raft *r, bool is_alone);
-/* The voters of which a majority is a quorum. */
-const struct raft_members *raft_deciders(const struct raft *r);
-/* The term in which to stand for election. */
-uint64_t raft_next_term(const struct raft *r);
 
 /* read.c */
 void raft_on_read(struct raft *r, uint64_t context);

@@ -188,8 +188,6 @@ static void on_received(struct raft *r, const struct raft_message *m)
         if (m->to != r->config.self || m->from == r->config.self ||
             (is_answer(m) && !is_asked(r, m->from)))
                 return;
-        if (raft_is_alone(r) && !is_answer(m))
-                return;
         if (term_is_to_be_adopted(r, m))
                 raft_become_follower(r, m->term, NODE_NOBODY);
 
@@ -285,9 +283,6 @@ static void dispatch(struct raft *r, const struct raft_event *event)
                 return;
         case RAFT_EVENT_SNAPSHOT_SENT:
                 raft_on_snapshot_sent(r, event);
-                return;
-        case RAFT_EVENT_ALONE:
-                raft_on_alone(r, event->ok);
                 return;
         }
 }

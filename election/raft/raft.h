@@ -122,9 +122,6 @@ enum raft_event_type {
                              * RAFT_INSTALLED or RAFT_REFUSED follows */
         RAFT_EVENT_SNAPSHOT_SENT, /* @target has installed a snapshot, or not: @ok. Once for each
                                    * RAFT_SNAPSHOT_WANTED */
-        RAFT_EVENT_ALONE, /* if @ok, this one of two voters is a quorum by itself, and follows
-                           * nobody. The caller vouches that the other one is not, and will not be
-                           * before it has all that is committed meanwhile */
 };
 
 /* Something that happened to a raft member. The caller owns what pointers point to. */
@@ -191,8 +188,6 @@ enum raft_note {
         RAFT_NOTE_TRANSFER_FAILED,
         RAFT_NOTE_PEER_PROBED, /* @peer rejected an append and is probed */
         RAFT_NOTE_PEER_LOST_LOG, /* @peer has no longer what it has acknowledged */
-        RAFT_NOTE_ALONE, /* this member decides without @peer */
-        RAFT_NOTE_TOGETHER, /* it needs @peer again */
 };
 
 struct raft_persist {
@@ -282,8 +277,6 @@ uint64_t raft_index_committed(const struct raft *r);
 uint64_t raft_index_last(const struct raft *r);
 /* A leader that has committed an entry of its own term: it may serve reads. */
 bool raft_is_ready(const struct raft *r);
-/* See RAFT_EVENT_ALONE. */
-bool raft_is_alone(const struct raft *r);
 /* Everything up to here is in the newest snapshot; 0: there is none. */
 uint64_t raft_index_snapshot(const struct raft *r);
 

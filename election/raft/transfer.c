@@ -48,7 +48,7 @@ void raft_on_transfer(struct raft *r, const struct raft_event *event)
         }
         if (target == NODE_NOBODY)
                 target = raft_best_target(r);
-        if (target == r->config.self || !raft_is_voter(raft_deciders(r), target)) {
+        if (target == r->config.self || !raft_is_voter(raft_members(r), target)) {
                 raft_refuse(r, event->type, RAFT_BAD_TARGET, event->context);
                 return;
         }

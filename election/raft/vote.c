@@ -40,7 +40,7 @@ void raft_start_pre_vote(struct raft *r)
         set_ask_deadline(r);
         raft_reset_election_timer(r);
         raft_note_peer(r, RAFT_NOTE_PRE_VOTE_STARTED, NODE_NOBODY);
-        if (raft_is_quorum(raft_deciders(r), r->granted))
+        if (raft_is_quorum(raft_members(r), r->granted))
                 raft_campaign(r, false);
 }
 
@@ -48,7 +48,7 @@ void raft_campaign(struct raft *r, bool by_order)
 {
         assert(r->role != RAFT_LEADER && raft_may_campaign(r));
         r->role = RAFT_CANDIDATE;
-        raft_set_term(r, raft_next_term(r));
+        raft_set_term(r, r->term + 1);
         r->vote = r->config.self;
         r->granted = 0; /* our own vote counts when it is on disk */
         r->pre_votes_due = false;
@@ -86,7 +86,7 @@ void raft_count_own_vote(struct raft *r)
         if (r->role != RAFT_CANDIDATE || !raft_persist_has_vote(r))
                 return;
         r->granted |= bit_of(r->config.self);
-        if (raft_is_quorum(raft_deciders(r), r->granted))
+        if (raft_is_quorum(raft_members(r), r->granted))
                 raft_become_leader(r);
 }
 
@@ -155,7 +155,7 @@ void raft_on_pre_vote_reply(struct raft *r, const struct raft_message *m)
         if (r->role != RAFT_PRE_CANDIDATE || !m->granted || m->term != r->term + 1)
                 return;
         r->granted |= bit_of(m->from);
-        if (raft_is_quorum(raft_deciders(r), r->granted))
+        if (raft_is_quorum(raft_members(r), r->granted))
                 raft_campaign(r, false);
 }
 
@@ -198,7 +198,7 @@ void raft_on_vote_reply(struct raft *r, const struct raft_message *m)
         if (r->role != RAFT_CANDIDATE || !m->granted || m->term != r->term)
                 return;
         r->granted |= bit_of(m->from);
-        if (raft_is_quorum(raft_deciders(r), r->granted))
+        if (raft_is_quorum(raft_members(r), r->granted))
                 raft_become_leader(r);
 }
 

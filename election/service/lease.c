@@ -149,13 +149,6 @@ static void extend(struct node *n, size_t service, struct instant stamped)
                                       .resumes = h->resumes };
 }
 
-/* By the entry that is being applied. */
-static void extend_logged(struct node *n, size_t service, struct instant stamped)
-{
-        if (node_tiebreak_limit(n, &n->services[service].holder, &stamped))
-                extend(n, service, stamped);
-}
-
 static struct node_note *note_lease(struct node *n, enum node_note_type type, size_t service,
                                     uint64_t epoch, node_id member)
 {
@@ -203,7 +196,7 @@ static void granted(struct node *n, size_t service, const struct store_result *r
                           n->now);
         h->renew_at = n->now;
         if (!h->over)
-                extend_logged(n, service, stamped->at);
+                extend(n, service, stamped->at);
 }
 
 /* Notes once that a lease ended by the clock, and forgets it. */
@@ -262,7 +255,7 @@ static void renewed(struct node *n, const struct store_result *r, const struct s
         if (!stamped)
                 return;
         h->old_incarnation = 0;
-        extend_logged(n, service, stamped->at);
+        extend(n, service, stamped->at);
 }
 
 /* Rule L10: a process that has adopted a lease must first put its own name into the log. */
@@ -410,7 +403,7 @@ static bool needs_entry(const struct node *n, const struct node_service *s,
         bool has_new_status = instant_reached(s->holder.logged_at, s->status_at);
 
         return !node_presence_of_all(n) || is_unconfirmed(n, s) || log_is_idle(n) ||
-               node_pause_needs_entry(n, s) || raft_is_alone(n->raft) ||
+               node_pause_needs_entry(n, s) ||
                (has_new_status && !position_is_logged(n, renewal));
 }
 
@@ -485,8 +478,6 @@ void node_lease_campaign(struct node *n, size_t service)
                                                ++n->sequence },
                                    .ttl = s->config.ttl };
 
-        if (!node_tiebreak_allows_grant(n))
-                return;
         memcpy(c.service, s->config.name, sizeof(c.service));
         stamp(n, &s->holder, c.origin.sequence);
         node_propose(n, &c);

@@ -65,12 +65,12 @@ void node_suspend_look(struct node *n)
         c->is_lost = is_lost;
 }
 
-/* S6. A master without a gate has shut down by now. Whoever is alone has waited for a TTL already. */
+/* S6. A master without a gate has shut down by now. */
 bool node_suspend_awaits(const struct node *n, size_t service)
 {
         const struct failover_view *v = &n->services[service].view;
 
-        return !instant_reached(n->contact.grace_until, n->now) && !raft_is_alone(n->raft) &&
+        return !instant_reached(n->contact.grace_until, n->now) &&
                v->reports[v->holder].gate == GATE_ON;
 }
 

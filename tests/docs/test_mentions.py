@@ -20,9 +20,8 @@ PAGES = ["README.md", "docs/**/*.md"]
 PLAIN = ["conf/failoverd.conf", "docs/examples/*.conf", "packaging/failoverd.catalog"]
 TROFF = ["packaging/manual/*.[158].in"]
 
-# Options of other programs: systemctl, useradd, the simulator, the command in an example of "lock", and etcd.
-FOREIGN = {"--now", "--system", "--seconds", "--full", "--prefix", "--auto-compaction-retention",
-           "--quota-backend-bytes"}
+# Options of other programs: systemctl, useradd, the simulator, and the command in an example of "lock".
+FOREIGN = {"--now", "--system", "--seconds", "--full"}
 
 # Where nothing marks code, as in a message, these may follow "failoverctl" without being meant as a command.
 PROSE = {"itself", "on", "shows"}

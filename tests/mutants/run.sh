@@ -33,7 +33,6 @@ try()
                 return 1
         fi
         case $name in
-        *-etcd-*) set -- --etcd ;;
         *-sync-*) set -- --sync ;;
         *) set -- ;;
         esac

@@ -197,7 +197,6 @@ static void carry_out(struct world *w, struct machine *m, const struct node_effe
                 return;
         case NODE_WOKEN:
         case NODE_MEMBERS:
-        case NODE_TIEBREAK:
         case NODE_SNAPSHOT_TAKE:
         case NODE_SNAPSHOT_READ:
         case NODE_SNAPSHOT_WRITE:

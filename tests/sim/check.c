@@ -315,7 +315,6 @@ void check_room(struct sim *s, struct machine *m, const struct raft_persist *per
         const struct raft *r = node_raft(m->engine.node);
 
         if (raft_role(r) != RAFT_LEADER || persist->first == 0 ||
-            (raft_is_alone(r) && m->engine.full_since == 0) ||
             s->now <= m->engine.led_since + FULL_KNOWN_AFTER * s->plan.election_timeout ||
             raft_members(r)->n_voters - n_full(s, m) >= raft_quorum(raft_members(r)))
                 return;
@@ -376,12 +375,8 @@ static void accepting_begins(struct sim *s, struct machine *m, size_t service)
         s->accepting_since[service] = s->now;
 }
 
-/* This holds even if the logs have forked. */
 static void check_alone(struct sim *s, struct machine *m, size_t service)
 {
-        bool may_have_forked = s->etcd.may_have_forked;
-
-        s->etcd.may_have_forked = false;
         for (unsigned i = 1; i <= s->plan.n_candidates; i++) {
                 struct machine *other = sim_machine(s, (node_id)i);
 
@@ -401,7 +396,6 @@ static void check_alone(struct sim *s, struct machine *m, size_t service)
                                  s->services[service].name, sim_node_name(s, m->id),
                                  sim_node_name(s, other->id));
         }
-        s->etcd.may_have_forked = may_have_forked;
 }
 
 void check_resources(struct sim *s, struct machine *m, size_t service)

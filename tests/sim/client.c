@@ -237,9 +237,6 @@ static void check_no_quorum(struct sim *s, const struct machine *m, const struct
         if (s->calm_since == 0 || r->sent < s->calm_since || m->id > s->plan.n_nodes ||
             s->dead >> m->id & 1 || check_clock_lies(s))
                 return;
-        /* The survivor of two may still lead, but commits nothing until it has etcd's vote. */
-        if (s->plan.has_etcd && s->lost_at != 0)
-                return;
         /* A stall may outlast the faults. The leader sends no more entries than a few beyond those on the disk. */
         if (m->disk.stalled_until > r->sent)
                 return;

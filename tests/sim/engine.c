@@ -100,7 +100,6 @@ static struct node *node_of(struct sim *s, struct machine *m, struct snapshot_re
                 .snapshot_bytes = s->plan.snapshot_bytes,
                 .snapshot_age = s->plan.snapshot_age,
                 .pre_vote = s->plan.pre_vote,
-                .has_tiebreaker = s->plan.has_etcd,
                 .services = services,
                 .n_services = s->plan.n_services,
         };
@@ -229,7 +228,6 @@ static void note_taken(struct sim *s, struct machine *m, const struct node_note 
 {
         switch (note->type) {
         case NODE_NOTE_RAFT:
-                s->tally.etcd_votes += note->raft == RAFT_NOTE_ALONE;
                 if (note->raft == RAFT_NOTE_VOTED)
                         fault_aim(s, m, AIM_VOTED);
                 return;
@@ -332,9 +330,6 @@ static void carry_out_one(struct sim *s, struct machine *m, const struct node_ef
         case NODE_MEMBERS:
                 member_list_changed(s, m);
                 return;
-        case NODE_TIEBREAK:
-                etcd_ask(s, m, e->tiebreak);
-                return;
         case NODE_SNAPSHOT_TAKE:
                 snapshot_take(s, m, e);
                 return;
@@ -356,8 +351,7 @@ static void tell_effect(struct sim *s, struct machine *m, const struct node_effe
                 return;
         if (e->type == NODE_NOTE)
                 story_note(s, m, &e->note);
-        else if (e->type != NODE_SEND && e->type != NODE_PERSIST && e->type != NODE_WOKEN &&
-                 e->type != NODE_TIEBREAK)
+        else if (e->type != NODE_SEND && e->type != NODE_PERSIST && e->type != NODE_WOKEN)
                 story_effect(s, m, e);
 }
 
@@ -384,7 +378,7 @@ static void watch_for_circles(struct sim *s, struct machine *m)
 static bool worth_telling(const struct node_event *event)
 {
         return event->type != NODE_TIMEOUT && event->type != NODE_RECEIVED &&
-               event->type != NODE_PERSISTED && event->type != NODE_TIEBREAK_ANSWERED;
+               event->type != NODE_PERSISTED;
 }
 
 /* Now and then, as the real engine tells its executor. */

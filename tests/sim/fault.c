@@ -591,7 +591,6 @@ void fault_start(struct sim *s)
         s->heal_at = s->now + s->plan.length;
         STORY(s, NULL, "the faults begin");
         (void)sim_plan_at(s, s->heal_at, stop, NULL);
-        etcd_start_faults(s);
         if (s->plan.only_blips)
                 blips_start(s);
         else if (s->plan.fault_every != 0)

@@ -772,7 +772,6 @@ static void executor_hears(struct sim *s, struct occurrence *o)
         case NODE_ANSWERED:
         case NODE_WOKEN:
         case NODE_MEMBERS:
-        case NODE_TIEBREAK:
         case NODE_SNAPSHOT_TAKE:
         case NODE_SNAPSHOT_READ:
         case NODE_SNAPSHOT_WRITE:

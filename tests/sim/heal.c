@@ -112,8 +112,6 @@ static bool is_at_rest(struct sim *s)
         for (size_t i = 0; i < s->plan.n_services; i++)
                 if (!service_is_whole(s, i))
                         return false;
-        if (s->plan.has_etcd && !etcd_is_ready(s))
-                return wait_for(s, "a member could not take over with etcd's vote");
         return stores_are_equal(s);
 }
 
@@ -189,7 +187,7 @@ static unsigned count_dead(const struct sim *s)
 
 bool heal_can_spare(const struct sim *s, const struct machine *m)
 {
-        if (!is_alive(s, m->id) || count_dead(s) >= (s->plan.n_nodes + s->plan.has_etcd - 1) / 2)
+        if (!is_alive(s, m->id) || count_dead(s) >= (s->plan.n_nodes - 1) / 2)
                 return false;
         for (size_t k = 0; m->id <= s->plan.n_candidates && k < s->plan.n_services; k++) {
                 bool other = false;
@@ -235,7 +233,6 @@ static void replace_clocks(struct sim *s)
 void heal_start(struct sim *s)
 {
         STORY(s, NULL, "the faults stop");
-        s->over = s->over || s->etcd.may_have_forked;
         s->faults_stopped = true;
         s->healed_at = s->now;
         s->wrote_since = 0;

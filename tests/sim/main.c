@@ -48,7 +48,6 @@ struct arguments {
         uint64_t changes; /* of the members that must be carried out; 0: as the seeds draw */
         bool one;
         bool sync;
-        bool etcd;
         bool verbose;
         bool keep_going;
         bool self_test;
@@ -81,7 +80,7 @@ static void work(struct shared *sh, unsigned worker, const struct arguments *a)
                (seed = atomic_fetch_add(&sh->seed_next, 1)) <= a->seed_last) {
                 struct sim_options options = { .seed = seed,
                                                .length = a->length,
-                                               .members = a->changes > 0, .sync = a->sync, .etcd = a->etcd };
+                                               .members = a->changes > 0, .sync = a->sync };
                 struct sim *s;
 
                 sh->workers[worker].seed = seed;
@@ -265,11 +264,6 @@ static const struct {
         { "changes told to watchers",             offsetof(struct tally, watched),             true },
         { "watchers who came too late",           offsetof(struct tally, watches_cleared),     false },
         { "writes of the databases",              offsetof(struct tally, database_writes),     true },
-        { "members that had etcd's vote",         offsetof(struct tally, etcd_votes),          false },
-        { "outages of etcd",                      offsetof(struct tally, etcd_outages),        false },
-        { "deletions in etcd",                    offsetof(struct tally, etcd_deletions),      false },
-        { "restores of etcd",                     offsetof(struct tally, etcd_restores),       false },
-        { "taken records that etcd lost",         offsetof(struct tally, etcd_taken_lost),     false },
         { "commits that waited for standbys",     offsetof(struct tally, commits_protected),   false },
         { "commits of a master that was alone",   offsetof(struct tally, commits_alone),       false },
         { "openings that had to have them all",   offsetof(struct tally, openings_checked),    false },
@@ -284,24 +278,15 @@ static uint64_t count_of(const struct tally *t, size_t i)
         return ret;
 }
 
-static bool must_happen(const struct arguments *a, size_t i)
-{
-        size_t offset = counts[i].offset;
-
-        if (offset >= offsetof(struct tally, commits_protected))
-                return a->sync;
-        if (offset >= offsetof(struct tally, etcd_votes) || offset == offsetof(struct tally, successors))
-                return a->etcd || (!a->sync && counts[i].must_happen);
-        return !a->sync && !a->etcd && counts[i].must_happen;
-}
-
 /* A simulator that never sees a failover proves nothing. Returns whether all happened. */
 static bool report(const struct arguments *a, const struct tally *t, double took)
 {
         bool ok = true;
 
         for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
-                bool missing = must_happen(a, i) && count_of(t, i) == 0 && t->seeds >= SEEDS_THAT_SHOW_ALL;
+                bool must_happen = a->sync ? counts[i].offset >= offsetof(struct tally, commits_protected)
+                                           : counts[i].must_happen;
+                bool missing = must_happen && count_of(t, i) == 0 && t->seeds >= SEEDS_THAT_SHOW_ALL;
 
                 printf("%12" PRIu64 "  %s%s\n", count_of(t, i), counts[i].what,
                        missing ? "  <- must happen, or this proves nothing" : "");
@@ -320,7 +305,7 @@ static bool report(const struct arguments *a, const struct tally *t, double took
 static void show_failure(uint64_t seed, const struct arguments *a)
 {
         struct sim_options options = {
-                .seed = seed, .length = a->length, .members = a->changes > 0, .sync = a->sync, .etcd = a->etcd, .print = true
+                .seed = seed, .length = a->length, .members = a->changes > 0, .sync = a->sync, .print = true
         };
         pid_t pid;
 
@@ -367,9 +352,9 @@ static int run_many(const struct arguments *a)
         for (size_t i = 0; i < n && i < FAILURES_MAX; i++)
                 printf("seed %" PRIu64 ": %s\n", sh->failures[i].seed, sh->failures[i].text);
         if (n > 0)
-                printf("replay: sim --seed %" PRIu64 " --seconds %" PRIu64 "%s%s --verbose\n",
+                printf("replay: sim --seed %" PRIu64 " --seconds %" PRIu64 "%s --verbose\n",
                        sh->failures[0].seed, a->length / USEC_PER_SEC,
-                       a->changes > 0 ? " --changes 1" : a->sync ? " --sync" : "", a->etcd ? " --etcd" : "");
+                       a->changes > 0 ? " --changes 1" : a->sync ? " --sync" : "");
         (void)munmap(sh, sizeof(*sh));
         return n > 0 || !ok;
 }
@@ -379,7 +364,7 @@ static int run_one(const struct arguments *a)
         struct sim_options options = {
                 .seed = a->seed_first,
                 .length = a->length,
-                .members = a->changes > 0, .sync = a->sync, .etcd = a->etcd,
+                .members = a->changes > 0, .sync = a->sync,
                 .record = true,
                 .print = a->verbose,
         };
@@ -425,8 +410,7 @@ static void usage(void)
         fputs("usage: sim [--seeds FIRST-LAST] [--seconds N] [--jobs N] [--keep-going] [--quiet]\n"
               "           [--changes N]   members come and go in each seed, N times in all\n"
               "           [--sync]        replication is synchronous in each seed\n"
-              "           [--etcd]        two members and etcd in each seed\n"
-              "       sim --seed N [--seconds N] [--changes 1] [--sync] [--etcd] [--verbose]\n"
+              "       sim --seed N [--seconds N] [--changes 1] [--sync] [--verbose]\n"
               "       sim --self-test [--seeds FIRST-LAST]\n",
               stderr);
 }
@@ -451,7 +435,6 @@ static bool parse(int argc, char **argv, struct arguments *a)
                 { "changes", required_argument, NULL, 'c' },
                 { "verbose", no_argument, NULL, 'v' },
                 { "sync", no_argument, NULL, 'y' },
-                { "etcd", no_argument, NULL, 'e' },
                 { "keep-going", no_argument, NULL, 'k' },
                 { "self-test", no_argument, NULL, 'x' },
                 { "quiet", no_argument, NULL, 'q' },
@@ -484,9 +467,6 @@ static bool parse(int argc, char **argv, struct arguments *a)
                         break;
                 case 'v':
                         a->verbose = true;
-                        break;
-                case 'e':
-                        a->etcd = true;
                         break;
                 case 'k':
                         a->keep_going = true;

@@ -37,7 +37,7 @@ void sim_fail(struct sim *s, const char *format, ...)
 {
         va_list args;
 
-        if (s->failed || s->etcd.may_have_forked)
+        if (s->failed)
                 return;
         va_start(args, format);
         (void)vsnprintf(s->failure, sizeof(s->failure), format, args);
@@ -96,8 +96,6 @@ static struct sim *sim_new(const struct sim_options *options)
         if (options->sync)
                 sim_plan_draw_sync(&s->plan);
         blips_plan(&s->plan);
-        if (options->etcd)
-                etcd_plan(&s->plan);
         s->history = history_new();
         s->random.state = options->seed ^ 0x6a09e667f3bcc908u;
         s->story.recording = options->record || options->print;

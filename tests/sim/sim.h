@@ -21,7 +21,6 @@ enum {
         SIM_SERVICES_MAX = 2,
         SIM_FILES_KEPT = 4, /* snapshots that a disk keeps, with those that the log has passed */
         SIM_FILES_MAX = 32,
-        SIM_ETCD_KEYS_MAX = 64,
         SIM_WATCHERS = 3, /* clients that wait for changes */
         SIM_STEPS_MAX = 16, /* steps that hands carry out at a time, for one service */
         SIM_PPM_MAX = 1000, /* of the clocks' error, as the formulas of the lease assume */
@@ -156,8 +155,6 @@ struct sim_plan {
         usec_t hint_delay; /* mean, from a death until another member hears of it */
         usec_t lie_every; /* mean */
         int ppm[MEMBERS_MAX + 1];
-        bool has_etcd;
-        bool is_etcd_hostile; /* see etcd.c */
 };
 
 struct disk_entry {
@@ -372,24 +369,6 @@ struct handover {
         uint64_t lsn;
 };
 
-struct etcd_key {
-        uint64_t pair;
-        struct tiebreak_value value;
-};
-
-struct etcd_keys {
-        struct etcd_key list[SIM_ETCD_KEYS_MAX];
-        size_t n;
-};
-
-struct etcd {
-        struct etcd_keys keys, snapshot;
-        usec_t snapshot_at; /* 0: there is none */
-        usec_t down_until;
-        usec_t cut_until[MEMBERS_MAX + 1]; /* by machine */
-        bool may_have_forked; /* the members' logs */
-};
-
 struct tally {
         uint64_t seeds;
         uint64_t events;
@@ -463,11 +442,6 @@ struct tally {
         uint64_t watches_cleared;
         uint64_t committed;
         uint64_t database_writes;
-        uint64_t etcd_votes; /* a member began to decide alone */
-        uint64_t etcd_outages;
-        uint64_t etcd_deletions;
-        uint64_t etcd_restores;
-        uint64_t etcd_taken_lost;
         uint64_t commits_protected;
         uint64_t commits_alone;
         uint64_t openings_checked;
@@ -490,7 +464,6 @@ struct sim {
         struct machine machines[MEMBERS_MAX + 1];
         struct link_state links[MEMBERS_MAX + 1][MEMBERS_MAX + 1];
         struct node_service_config services[SIM_SERVICES_MAX];
-        struct etcd etcd;
         bool faults_stopped;
         bool has_stalled; /* all disks, after the faults had stopped */
         /* all was at rest, and nothing but the loss of a master has happened since; 0: not so */
@@ -552,7 +525,6 @@ struct sim_options {
         usec_t length;
         bool members; /* come and go in each seed */
         bool sync; /* replication is synchronous in each seed */
-        bool etcd; /* there are two members and etcd in each seed */
         bool record; /* keep the last lines of the story */
         bool print; /* the whole story to standard output */
 };
@@ -796,13 +768,6 @@ void renewals_check_expired(struct sim *s, const struct node_note *note);
 void renewals_check_appended(struct sim *s, struct machine *m, const struct raft_persist *persist);
 /* At rest, all disks may stall, and the master must go on. Returns for how long, or 0. */
 usec_t renewals_stall_disks(struct sim *s);
-
-/* etcd.c: the tiebreaker of two members. */
-void etcd_plan(struct sim_plan *p);
-void etcd_start_faults(struct sim *s);
-void etcd_ask(struct sim *s, struct machine *m, const struct tiebreak_request *request);
-/* Whether each member could take over from the other one, and both know that. */
-bool etcd_is_ready(const struct sim *s);
 
 /* hint.c: what members hear of one another's health, true or not. */
 void hint_start(struct sim *s);

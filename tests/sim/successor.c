@@ -93,7 +93,6 @@ static void look(struct sim *s, struct occurrence *o)
 
 static void cut_off(struct sim *s, const struct machine *m)
 {
-        s->etcd.cut_until[m->id] = USEC_INFINITY;
         for (unsigned i = 1; i <= s->plan.n_machines; i++) {
                 if (i == m->id)
                         continue;
@@ -122,8 +121,7 @@ static void lose(struct sim *s, struct occurrence *o)
         size_t service = o->service;
         bool disturbed = o->epoch;
 
-        if (!m || !heal_can_spare(s, m) || !commits_are_protected(s, service) ||
-            (s->plan.has_etcd && !etcd_is_ready(s))) {
+        if (!m || !heal_can_spare(s, m) || !commits_are_protected(s, service)) {
                 s->over = true;
                 return;
         }
@@ -171,8 +169,7 @@ void successor_start(struct sim *s)
         struct occurrence *o = sim_plan_at(s, at, lose, NULL);
 
         o->service = service;
-        /* A master that has decided alone just before its end is not replaced. */
-        o->epoch = sim_chance(s, 500) && !s->plan.has_etcd;
+        o->epoch = sim_chance(s, 500);
         s->calm_since = o->epoch ? 0 : s->now;
         if (o->epoch) {
                 /* Whoever is behind, and has not seen the master at work since its own start, may wait for it longer. */

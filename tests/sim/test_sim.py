@@ -25,11 +25,6 @@ def test_synchronous_replication(build, seeds):
     simulate(build + "/sim", "--sync", "--seeds", seeds, "--seconds", "60")
 
 
-@pytest.mark.parametrize("options", [["--seeds", "1-100"], ["--sync", "--seeds", "1-100"]], ids=["async", "sync"])
-def test_two_members_and_etcd(build, options):
-    simulate(build + "/sim", "--etcd", *options, "--seconds", "60")
-
-
 def test_members_come_and_go(build):
     simulate(build + "/sim", "--seeds", "100001-100100", "--seconds", "60", "--changes", "500")
 

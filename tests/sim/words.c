@@ -75,7 +75,6 @@ static const char *event_name(enum node_event_type type)
                 [NODE_HANDS_CLOSED] = "the executor has released the service",
                 [NODE_HANDS_ADDRESSES] = "addresses changed",
                 [NODE_HANDS_GATE] = "state of the gate",
-                [NODE_TIEBREAK_ANSWERED] = "answer of etcd",
         };
 
         return names[type];
@@ -142,7 +141,6 @@ void describe_event(const struct node_event *event, const struct describe_names 
         case NODE_FORGET:
         case NODE_ORDER:
         case NODE_RESIGN:
-        case NODE_TIEBREAK_ANSWERED:
         case NODE_CONFIGURED:
                 break;
         }
@@ -203,9 +201,6 @@ void describe_effect(const struct node_effect *effect, const struct describe_nam
                 break;
         case NODE_MEMBERS:
                 append(ret, size, "announce the member list");
-                break;
-        case NODE_TIEBREAK:
-                append(ret, size, "ask etcd");
                 break;
         case NODE_SNAPSHOT_TAKE:
                 append(ret, size, "take a snapshot of entry %" PRIu64, effect->snapshot.index);

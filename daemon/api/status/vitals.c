@@ -204,32 +204,6 @@ static void add_to_service(struct api *a, size_t index, json_t *status, struct i
         }
 }
 
-/* Whether etcd would give its vote to any voter that is up. */
-static bool has_etcd_vote(const struct api *a, const struct raft_members *members)
-{
-        struct node_tiebreak_view v = node_tiebreak_view(engine_node(a->engine));
-
-        for (unsigned i = 0; i < members->n_voters; i++)
-                if (engine_is_up(a->engine, members->voters[i]) && !v.is_ready[members->voters[i]])
-                        return false;
-        return v.is_in_use;
-}
-
-static json_t *etcd_json(const struct api *a)
-{
-        const struct raft_members *members = raft_members(node_raft(engine_node(a->engine)));
-        struct node_tiebreak_view v = node_tiebreak_view(engine_node(a->engine));
-        json_t *ready = json_object();
-
-        for (unsigned i = 0; v.is_in_use && i < members->n_voters; i++)
-                set(ready, api_member_name(a, members->voters[i]),
-                    json_boolean(v.is_ready[members->voters[i]]));
-        return json_pack("{s:b, s:s, s:s?, s:o, s:o}", "in_use", v.is_in_use, "state",
-                         tiebreak_state_name(v.state), "owner",
-                         v.owner != NODE_NOBODY ? api_member_name(a, v.owner) : NULL, "ready",
-                         ready, "faults", engine_etcd_faults(a->engine));
-}
-
 static void add_to_raft(const struct api *a, json_t *o)
 {
         const struct raft *raft = node_raft(engine_node(a->engine));
@@ -238,7 +212,6 @@ static void add_to_raft(const struct api *a, json_t *o)
 
         for (unsigned i = 0; i < members->n_voters; i++)
                 margin += engine_is_up(a->engine, members->voters[i]);
-        margin += has_etcd_vote(a, members);
         set(o, "removed", json_boolean(engine_is_removed(a->engine)));
         if (raft_leader(raft) == NODE_NOBODY)
                 set(o, "leaderless_since_ms",
@@ -293,8 +266,6 @@ void api_add_vitals(struct api *a, json_t *status, struct instant now)
         set(status, "longest_stall_ms", api_json_msec(engine_longest_stall(a->engine)));
         set(status, "disk", disk_json(a));
         set(status, "files", json_deep_copy(engine_files(a->engine)));
-        if (conf_has_etcd(a->conf))
-                set(status, "etcd", etcd_json(a));
         add_to_raft(a, json_object_get(status, "raft"));
         json_array_foreach(json_object_get(status, "members"), i, o) {
                 node_id id = a->conf->cluster.members[i]->id;

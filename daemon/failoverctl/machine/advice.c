@@ -17,7 +17,6 @@
 #include "daemon/executor/member-list.h"
 #include "daemon/executor/privileges.h"
 #include "daemon/failoverctl/ctl.h"
-#include "daemon/failoverctl/machine/machine.h"
 #include "system/fork.h"
 
 #define ADVICE_TIMEOUT (180 * USEC_PER_SEC) /* members that do not answer take some seconds each */
@@ -348,19 +347,6 @@ static void check_gate(const struct question *q)
         find(q, works ? "ok" : "warn", text);
 }
 
-static void check_etcd(const struct question *q)
-{
-        static const char *const verdicts[] = {
-                [MACHINE_GOOD] = "ok", [MACHINE_WRONG] = "missing", [MACHINE_UNKNOWN] = "warn"
-        };
-        struct machine m = { .conf = q->c->conf };
-
-        machine_look_at_etcd(&m);
-        for (size_t i = 0; i < m.n; i++)
-                find(q, verdicts[m.list[i].verdict], m.list[i].text);
-        machine_done(&m);
-}
-
 enum ctl_exit ctl_preflight(struct ctl *c)
 {
         enum ctl_exit exit_status;
@@ -391,7 +377,6 @@ enum ctl_exit ctl_preflight(struct ctl *c)
         }
         if (is_here(&q) && conf_service_can_be_gated(q.service))
                 check_gate(&q);
-        check_etcd(&q);
         if (exit_status == CTL_YES)
                 exit_status = print_findings(&q, true);
         json_decref(q.lines);

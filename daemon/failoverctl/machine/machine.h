@@ -40,8 +40,5 @@ void machine_look_at_ports(struct machine *m);
 void machine_look_at_tls(struct machine *m);
 void machine_look_at_database(struct machine *m, const struct conf_service *s);
 
-/* For preflight only: a start or reload must not depend on etcd. machine-etcd.c */
-void machine_look_at_etcd(struct machine *m);
-
 /* The file system of @dir, or of the folder in which it would be made, must have @wanted bytes free. */
 void machine_look_at_room(struct machine *m, const char *dir, uint64_t wanted);

@@ -5,19 +5,15 @@ import os
 import pytest
 
 from databases import LABS, need_mysql
-from etcdlab import with_etcd
 from failover.redislab import RedisLab
 from harness.labs import shared_lab
-
-LABS_WITH_WITNESS = {**LABS, "redis": RedisLab}
-LABS_WITH_ETCD = {name: with_etcd(lab_class, 3) for name, lab_class in LABS_WITH_WITNESS.items()}
 
 
 @pytest.fixture
 def lab_class(database, bench):
     if database == "mysql":
         need_mysql(bench)
-    return (LABS_WITH_ETCD if os.environ.get("WITNESS") == "etcd" else LABS_WITH_WITNESS)[database]
+    return {**LABS, "redis": RedisLab}[database]
 
 
 @pytest.fixture
@@ -28,6 +24,6 @@ def lease(request):
 
 @shared_lab
 def lab(build, lab_class, lease):
-    """A primary, a standby and a witness. With WITNESS=etcd, an etcd of three members takes its place."""
+    """A primary, a standby and a witness."""
     with lab_class(build=build, profile=os.environ.get("PROFILE", "lan"), extra=lease) as lab:
         yield lab.start_pair()

@@ -73,13 +73,6 @@ static const struct bad bad[] = {
           "process: \"/usr/sbin/haproxy\" is a path; write the name alone, for example \"haproxy\"" },
         { NODE CLUSTER "tls {\n domains = { \".example.com\" } }", 2,
           "domains: \".example.com\" is not a domain; write for example \"example.com\"" },
-        { NODE CLUSTER "etcd {\n endpoints = { \"etcd1:2379\" } }", 2,
-          "endpoints: \"etcd1:2379\" is not a URL; write one without user or path, for example "
-          "\"https://etcd1.example.com:2379\"" },
-        { NODE CLUSTER "etcd { endpoints = \"http://e:2379\"\n user = u }", 2,
-          "password_file is missing in this etcd block; write both user and password_file, or neither" },
-        { NODE CLUSTER "etcd { ca_file = /ca\n endpoints = \"http://e:2379\" }", 2,
-          "endpoints: http://e:2379 would not use the certificates of this etcd block; write https://" },
         { "ttl = 3s", 1, "unknown option \"ttl\"; it belongs in a service block" },
         { HEAD "service \"a\" { } service \"b\" { }\n \"service=a|vip\" { address = ::9 interface = lo }", 3,
           "vip: this block must be inside a service block" },
@@ -226,7 +219,7 @@ static const struct bad bad[] = {
           "members: \"w\" is a witness, which cannot hold a service; choose from \"db1\", \"db2\", \"db3\"" },
         { NODE PAIR "\nservice \"orders\" { " POSTGRES "}", 2,
           "service \"orders\": two members cannot decide a failover, because the quorum is lost when either "
-          "fails; add a third member with role = witness or an etcd block, or write mode = manual" },
+          "fails; add a third member with role = witness, or write mode = manual" },
 
         /* Times */
         { NODE "cluster \"prod\" { " MEMBERS "\n heartbeat = 60ms }", 2,

@@ -71,10 +71,6 @@ static const struct example {
         { "disk_low@a!",             .service = "'disk_here': {'size': 1000, 'free': 49}" },
         { "",                        .witness = "'clock_offset_ms': 1000" },
         { "clock_offset@w",          .witness = "'clock_offset_ms': -1001" },
-        { "etcd@a",                  .status = "'etcd': {'faults': [{'text': 'x', 'advice': 'y'}], 'ready': {'w': false}}" },
-        { "etcd@w",                  .status = "'etcd': {'state': 'free', 'ready': {'a': true, 'w': false}}", .witness = "'up': true" },
-        { "etcd@w",                  .status = "'etcd': {'state': 'taken', 'owner': 'a', 'ready': {'w': false}}", .witness = "'up': true" },
-        { "",                        .status = "'etcd': {'state': 'free', 'ready': {'a': true, 'w': true}}", .witness = "'up': true" },
 
         { "two_masters@b!",          .service = "'writable_without_lease': ['b']" },
         { "no_master!",              .service = "'holder': null, 'addresses_here': false, " NO_STANDBY, .master = "'streaming': true" },

@@ -52,7 +52,7 @@ static void every_note_of_raft_has_words_of_its_own(void **state)
         struct texts t = { .n = 0 };
 
         (void)state;
-        for (unsigned i = RAFT_NOTE_PRE_VOTE_STARTED; i <= RAFT_NOTE_TOGETHER; i++) {
+        for (unsigned i = RAFT_NOTE_PRE_VOTE_STARTED; i <= RAFT_NOTE_PEER_LOST_LOG; i++) {
                 struct node_note note = { .type = NODE_NOTE_RAFT, .raft = i, .member = 2 };
 
                 describe_note(&note, &names, t.list[t.n], TEXT_SIZE);
@@ -67,7 +67,7 @@ static void every_event_has_words_of_its_own(void **state)
         struct texts t = { .n = 0 };
 
         (void)state;
-        for (unsigned i = NODE_TIMEOUT; i <= NODE_TIEBREAK_ANSWERED; i++) {
+        for (unsigned i = NODE_TIMEOUT; i <= NODE_HANDS_GATE; i++) {
                 struct node_event event = {
                         .type = i, .status = &status, .change = &change, .from = 2
                 };
@@ -95,7 +95,7 @@ static void every_effect_has_words_of_its_own(void **state)
         struct texts t = { .n = 0 };
 
         (void)state;
-        for (unsigned i = NODE_PERSIST; i <= NODE_TIEBREAK; i++) {
+        for (unsigned i = NODE_PERSIST; i <= NODE_NOTE; i++) {
                 struct node_effect effect = { .type = i,
                                               .to = 2,
                                               .run.step = FAILOVER_STEP_PROMOTE };
