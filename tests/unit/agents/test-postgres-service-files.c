@@ -3,8 +3,8 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include <cmocka.h>
 
@@ -45,8 +45,8 @@ static bool trespasses(const char *conf, const char *hba)
 {
         char texts[2][128], why[128];
 
-        strcpy(texts[0], conf);
-        strcpy(texts[1], hba);
+        (void)snprintf(texts[0], sizeof(texts[0]), "%s", conf);
+        (void)snprintf(texts[1], sizeof(texts[1]), "%s", hba);
         return service_files_trespass(&(struct service_files){ texts[0], texts[1] }, why,
                                       sizeof(why));
 }

@@ -38,7 +38,6 @@ enum {
 /* The files' own values are still checked where these replace them. */
 static const char *const isolation[] = {
         "listen_addresses=",
-        "unix_socket_directories=" SOCKET_DIR,
         "external_pid_file=external.pid",
         "archive_mode=off",
         "max_worker_processes=0",
@@ -276,6 +275,7 @@ static int make_database(struct trial *t)
         snprintf(t->own.dbname, sizeof(t->own.dbname), "postgres");
         snprintf(port, sizeof(port), "%u", t->settings.port);
         override(t, "port", port);
+        override(t, "unix_socket_directories", SOCKET_DIR);
         override(t, "data_directory", data);
         override(t, "config_file", t->own.config_file);
         if (t->own.facts->major < 15) /* it would delete the real server's statistics */
