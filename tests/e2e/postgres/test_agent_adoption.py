@@ -202,3 +202,17 @@ def test_empty_cluster_of_the_distribution_is_replaced(w):
     os.chmod(two.data, 0o701)  # as a rejoin leaves it that the order for a copy has cut off
     a2.run("clone", 1, primary=one.member())
     a2.wait_status(state="running", role="standby", streaming=True, upstream="db1")
+
+
+def test_programs_are_found_where_the_rpm_packages_put_them(w):
+    """The agent sees a /usr that has pgsql-VERSION, and no programs in Debian's place."""
+    node, rpm = w.nodes[0], "/pgsql-%d" % VERSION
+    os.makedirs(w.dir + "/usr" + rpm)
+    mounts = ('mount -t overlay -o "lowerdir=$0/usr:/usr" none /usr; mount --bind {bin}/.. /usr{rpm};'
+              'for bin in /usr/lib/postgresql/*/bin; do mount -t tmpfs none "$bin"; done; exec "$@"')
+    as_user = node.inside
+    node.inside = lambda *command: ["unshare", "-m", "sh", "-euc", mounts.format(bin=BIN, rpm=rpm), w.dir,
+                                    *as_user(*command)]
+    _, agent, _ = w.primary(bin_dir=None, version=None)
+    assert os.readlink("/proc/%d/exe" % node.postmaster()) == "/usr%s/bin/postgres" % rpm
+    agent.run("demote", 1, mode="fast")
