@@ -1,4 +1,4 @@
-"""Settings that people change in their option files, and combinations that cover every pair of them.
+"""Settings that people change in their option files.
 
 A setting is a tuple of alternatives to the default. {dir} is a directory of the server's own, outside of its data.
 
@@ -11,11 +11,7 @@ Most options were seen in these public configurations. The values are ours, chos
 
 The others, such as completion_type, were added because they change how a session or a log behaves."""
 
-import itertools
-import random
-
-Setting = tuple[str, ...]
-DRAWS_MAX = 2000  # for one column; then the table gets another row
+from pairwise import Setting
 
 CHARSETS = ("character_set_server = utf8mb3\ncollation_server = utf8mb3_unicode_ci", "character_set_server = latin1")
 BOTH: list[Setting] = [
@@ -95,25 +91,3 @@ MYSQL: list[Setting] = [
 ]
 # No option: the administrator runs what "failoverctl grants" prints, and gives no more.
 HARDENED = "# minimal privileges"
-
-
-def draw_column(values: Setting, n_rows: int, others: list[Setting], chance: random.Random) -> Setting | None:
-    """One of @values for each row, such that each of them meets each value of the other columns."""
-    first, *rest = itertools.islice(itertools.cycle(values), n_rows)
-    for _ in range(DRAWS_MAX):
-        column = (first, *chance.sample(rest, len(rest)))
-        if all(len(set(zip(column, other))) == len(values) * len(set(other)) for other in others):
-            return column
-    return None
-
-
-def combinations(settings: list[Setting], seed: int, n_rows: int = 13) -> list[list[str]]:
-    """Any two settings meet in each pair of their values, defaults included. The first row changes them all."""
-    chance = random.Random(seed)
-    columns: list[Setting] = []
-    for setting in sorted(settings, key=len, reverse=True):
-        column = draw_column((*setting, ""), n_rows, columns, chance)
-        if not column:
-            return combinations(settings, seed, n_rows + 1)
-        columns.append(column)
-    return [[value for value in row if value] for row in zip(*columns)]

@@ -10,13 +10,14 @@ from expect import wait_for
 from mysql import settings
 from mysql.servers import POLL, has_told
 from mysql.steps import ask, evidence_of, hardened, missing, switch_over, verify
+from pairwise import combinations
 
 SEED = int(os.environ.get("SEED") or 1)
 CLONE_SECONDS = 900  # a clone of MySQL initializes and starts a second server
 
 
 def cases(database, own, *needs):
-    for n, lines in enumerate(settings.combinations([*settings.BOTH, *own, (settings.HARDENED,)], SEED)):
+    for n, lines in enumerate(combinations([*settings.BOTH, *own, (settings.HARDENED,)], SEED)):
         tier = [] if (database, n) == ("mariadb", 0) else [pytest.mark.long]
         yield pytest.param(database, lines, id="%s-%d" % (database, n),
                            marks=[getattr(pytest.mark, database), pytest.mark.needs(*needs), *tier])

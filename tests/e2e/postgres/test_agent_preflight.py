@@ -1,21 +1,9 @@
 """What preflight says of a PostgreSQL server, and roles made by nothing but what "failoverctl grants" prints."""
-import json
 import subprocess
 
 from agents import BIN, USER
-from expect import LIMIT, wait_for
-
-
-def ask(node, word, **hello):
-    """What the agent's program says to a person, line by line."""
-    r = subprocess.run(node.inside(node.world.program, word), input=json.dumps({**node.hello(), **hello}),
-                       capture_output=True, text=True, cwd="/", timeout=LIMIT)
-    assert r.returncode == 0, r
-    return [json.loads(line) for line in r.stdout.splitlines()]
-
-
-def missing(node, **hello):
-    return [line["text"] for line in ask(node, "preflight", **hello) if line["verdict"] == "missing"]
+from expect import wait_for
+from postgres.situations import ask, missing
 
 
 def test_printed_rights_are_enough(w):

@@ -103,6 +103,16 @@ static bool is_true(PGconn *conn, const char *sql)
                strcmp(PQgetvalue(result, 0, 0), "t") == 0;
 }
 
+/* The primary writes the manifest of a base backup to a temporary file, with about 150 bytes for each file. */
+static void look_at_temp_file_limit(PGconn *conn)
+{
+        if (is_true(conn, "SELECT setting::int BETWEEN 0 AND 1023 FROM pg_settings"
+                          " WHERE name = 'temp_file_limit'"))
+                advice_find(
+                        VERDICT_MISSING, NULL,
+                        "temp_file_limit is below 1MB, which is too little for a clone; raise it");
+}
+
 static void tell_difference(const char *text, void *userdata)
 {
         (void)userdata;
@@ -171,6 +181,7 @@ static bool look_at_server(struct work *w)
         }
         look_at_rights(w, conn);
         look_at_settings(w, conn);
+        look_at_temp_file_limit(conn);
         if (is_true(conn, "SELECT pg_is_in_recovery()"))
                 look_at_standby(w, conn);
         return true;
