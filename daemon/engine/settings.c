@@ -81,7 +81,8 @@ static void publish(struct engine *e, const char *service, struct engine_setting
         if (s->is_writing || json_equal(stored, wanted))
                 return;
         path_of_report(service, e->conf->node.name, path);
-        command.value = text = json_dumps(wanted, JSON_COMPACT);
+        text = json_dumps(wanted, JSON_COMPACT);
+        command.value = text;
         s->is_writing = true;
         if (engine_write(e, &command, on_written, s) == 0)
                 s->is_writing = false;

@@ -7,16 +7,37 @@
 #define VERDICT_TIMEOUT (150 * USEC_PER_SEC)
 #define SIGN_TIMEOUT (10 * USEC_PER_SEC) /* a member of this version shows itself within a second */
 
+static void settings_url(const struct ctl *c, const char *verb, char ret[static CTL_URL_SIZE])
+{
+        ret[0] = '\0';
+        ctl_url_append(ret, "/v1/services/", true);
+        ctl_url_append(ret, c->options.arguments[0], false);
+        ctl_url_append(ret, "/settings", true);
+        ctl_url_append(ret, verb, true);
+}
+
+/* NULL during an election. It stays with one member: the others may not know us, and would refuse. */
+static json_t *poll_settings(struct ctl *c)
+{
+        char url[CTL_URL_SIZE];
+        struct ctl_answer a;
+        json_t *settings;
+
+        settings_url(c, "", url);
+        ctl_ask_one(c, c->preferred, &(struct ctl_question){ .path = url }, &a);
+        settings = ctl_is_good(&a) ? json_incref(a.body) : NULL;
+        ctl_answer_done(&a);
+        return settings;
+}
+
 static enum ctl_exit request(struct ctl *c, const char *verb, const json_t *body, json_t **ret)
 {
         _cleanup_(freep) char *text = body ? json_dumps(body, JSON_COMPACT) : NULL;
-        char url[CTL_URL_SIZE] = "/v1/services/";
+        char url[CTL_URL_SIZE];
         enum ctl_exit exit_status = CTL_YES;
         struct ctl_answer a;
 
-        ctl_url_append(url, c->options.arguments[0], false);
-        ctl_url_append(url, "/settings", true);
-        ctl_url_append(url, verb, true);
+        settings_url(c, verb, url);
         ctl_ask(c,
                 &(struct ctl_question){
                         .method = body ? CTL_POST : CTL_GET, .path = url, .json = text },
@@ -76,14 +97,12 @@ static enum ctl_exit wait_for_verdicts(struct ctl *c, const char *key, int64_t r
         usec_t begun = ctl_now(), limit = c->options.timeout ? c->options.timeout : VERDICT_TIMEOUT;
 
         for (;;) {
-                json_auto_t *settings = NULL;
-                enum ctl_exit exit_status = settings_ask(c, &settings);
+                json_auto_t *settings = poll_settings(c);
                 usec_t waited = ctl_now() - begun;
 
-                if (exit_status != CTL_YES)
-                        return exit_status;
-                if (ctl_number(json_object_get(settings, key), "revision") != revision ||
-                    !awaits_verdict(settings, key, waited)) {
+                if (settings &&
+                    (ctl_number(json_object_get(settings, key), "revision") != revision ||
+                     !awaits_verdict(settings, key, waited))) {
                         *ret = TAKE_PTR(settings);
                         return CTL_YES;
                 }

@@ -118,8 +118,10 @@ def test_no_line_locks_the_members_out(lab):
 
 @pytest.mark.long
 def test_an_edit_does_not_overwrite_one_that_came_in_between(lab):
-    other = "%s/failoverctl -c %s settings %s set work_mem=3MB" % (lab.build, lab.db1.conf, SERVICE)
-    told = settings(lab.db1, "edit", "--yes", exits=REFUSED, editor=other + "; sed -i '2a temp_buffers = 9MB'")
+    script = Path(lab.dir, "editor")
+    script.write_text("%s/failoverctl -c %s settings %s set work_mem=3MB && sed -i '2a temp_buffers = 9MB' $1"
+                      % (lab.build, lab.db1.conf, SERVICE))
+    told = settings(lab.db1, "edit", "--yes", exits=REFUSED, editor="sh %s" % script)
     assert "somebody else has changed the settings" in told
     assert shown(lab, "work_mem") == ["3MB", "3MB"]
     draft = Path(told.split()[-1])
