@@ -904,6 +904,32 @@ static enum ctl_exit take_over_alone(struct waiting *w)
         return end_late(w);
 }
 
+/* With a quorum that is as it should be, and the daemon refuses. */
+static bool streams_without_quorum(struct waiting *w)
+{
+        const json_t *own;
+        struct ctl_answer a;
+        bool streams;
+
+        get_status(w, &a);
+        own = node_of(service_of(a.body, w->service), ctl_string(a.body, "node"));
+        streams = ctl_bool(own, "streaming") && ctl_has(own, "upstream") &&
+                  !ctl_has(json_object_get(a.body, "raft"), "leader");
+        ctl_answer_done(&a);
+        return streams;
+}
+
+/* A master that still feeds this database is not off. A dead connection takes some seconds to end. */
+static bool is_master_gone(struct waiting *w)
+{
+        while (streams_without_quorum(w)) {
+                if (elapsed(w) >= PROMOTION_PATIENCE || is_late(w))
+                        return false;
+                ctl_pause(POLL_INTERVAL);
+        }
+        return true;
+}
+
 enum ctl_exit ctl_secede(struct ctl *c)
 {
         struct waiting w = { .c = c, .service = c->options.arguments[0], .began = ctl_now() };
@@ -915,6 +941,9 @@ enum ctl_exit ctl_secede(struct ctl *c)
         if (exit_status != CTL_YES)
                 return exit_status;
         w.began = ctl_now();
+        if (!is_master_gone(&w))
+                return print_end(&w, CTL_REFUSED,
+                                 "this database still replicates from the master; power that off, and try again");
         w.before = result_number(&w);
         exit_status = post(&w, "/v1/secede");
         return exit_status == CTL_YES ? take_over_alone(&w) : exit_status;
