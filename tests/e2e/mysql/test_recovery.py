@@ -41,8 +41,9 @@ def test_standby_that_somebody_has_written_to_does_not_take_over(lab):
     primary, standby = lab.wait_whole()
     reconfigure(standby, lab.configuration(standby).replace("mysql {", "mysql { rejoin = manual"))
     standby.sql("INSERT INTO test.ledger (n) VALUES (-1)")
-    said = primary.ctl("switchover", SERVICE, check=False)  # as a rule, before the daemon has found it
-    check("transaction" in said and primary.is_primary(), said)
+    # As a rule the agent refuses. If the daemon is first, the reason may be "rejoining".
+    said = primary.ctl("switchover", SERVICE, check=False)
+    check(re.search("transaction|cannot take over|not streaming|unhealthy", said) and primary.is_primary(), said)
     primary.sql("INSERT INTO test.ledger (n) VALUES (-2)")
 
     def verdict():
