@@ -7,8 +7,9 @@ from pathlib import Path
 import pytest
 
 from expect import now, run, wait_for
-from lab import SERVICE, Lab
+from lab import SERVICE
 from patronis import CONFIGURATION, LOOP, RETRY, SCOPE, TTL
+from postgres.settingslab import SettingsLab
 from synclab import wait_until_told
 
 pytestmark = [pytest.mark.long, pytest.mark.needs("postgresql-common", "patroni")]
@@ -40,7 +41,7 @@ def type_in(node, command):
 
 def test_failoverd_takes_over_without_a_restart(sandbox, build):
     end_sync, pause, adopt, drop_slots, change_setting = commands_of_the_page()
-    with Lab(build=build) as lab:
+    with SettingsLab(build=build) as lab:
         lab.start()
         primary, standby = lab.databases()
         patronis = [start_patroni(primary)]

@@ -8,7 +8,8 @@ import pytest
 from earlier import build_of
 from expect import run, wait_for
 from harness.labs import shared_lab
-from lab import SERVICE, Lab
+from lab import SERVICE
+from postgres.settingslab import OPTION, SettingsLab
 from synclab import wait_until_told
 
 pytestmark = pytest.mark.needs("postgresql-common")
@@ -19,7 +20,7 @@ SHOP = "host all shop 10.77.0.0/24 trust\n"
 
 @shared_lab
 def lab(build):
-    with Lab(build=build) as lab:
+    with SettingsLab(build=build) as lab:
         yield lab.start_pair()
 
 
@@ -60,6 +61,16 @@ def test_one_change_reaches_all_databases_and_a_stale_one_none(lab):
     assert "have changed since" in settings(lab.db2, "load", "/dev/stdin", text=stale, exits=REFUSED)
     assert 'invalid value for parameter "work_mem"' in settings(lab.db1, "set", "work_mem=lots", exits=REFUSED)
     assert files(lab.db1.data_dir, lab.db2.data_dir) == before
+
+
+@pytest.mark.long
+@pytest.mark.own_lab
+def test_a_node_takes_no_settings_by_default(lab):
+    conf = Path(lab.db2.conf)
+    conf.write_text(conf.read_text().replace(OPTION, ""))
+    lab.db2.ctl("reload")
+    assert "set service_settings = true" in load(lab, "work_mem = 9MB", exits=REFUSED)
+    assert "9MB" not in shown(lab, "work_mem")
 
 
 def test_only_admins_see_or_change_the_settings(lab):
@@ -169,17 +180,19 @@ def test_restart_all_raises_and_lowers_limits(lab):
 @pytest.mark.long
 @pytest.mark.own_lab
 def test_a_member_of_an_earlier_version_gets_the_settings_after_its_upgrade(lab):
-    def run_with(build):
+    def run_with(build, configuration):
         standby.stop()
+        Path(standby.conf).write_text(configuration)
         standby.install(build)
         standby.start()
         lab.wait_whole()
 
     primary, standby = lab.wait_whole()
-    run_with(build_of("be3d06c"))
+    today = Path(standby.conf).read_text()
+    run_with(build_of("be3d06c"), today.replace(OPTION, ""))
     wait_until_told(primary, "All is well", "status")
     assert standby.name + ": not applied: upgrade failoverd" in load(lab, "work_mem = 5MB", exits=NOT_APPLIED)
     wait_until_told(primary, "may be of an earlier version", "status")
-    run_with(lab.build)
+    run_with(lab.build, today)
     wait_for("the settings", lambda: shown(lab, "work_mem") == ["5MB", "5MB"], poll=0.5)
     wait_until_told(primary, "All is well", "status")

@@ -76,7 +76,7 @@ static void the_agent_of_postgres_is_told_all_of_its_block(void **state)
                                   "start_command words \"/bin/a b\"\n"
                                   "stop_command words \"\"\n"
                                   "clone_command \"\"\n"
-                                  "service_settings truth 1\n"
+                                  "service_settings truth 0\n"
                                   "upstream \"\"\n"
                                   "upstream_slot \"\"\n"
                                   "health_interval_usec 500000\n"
