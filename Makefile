@@ -17,9 +17,10 @@ LIBS_agent       := jansson libevent_core
 LIBS_postgres    := libpq
 LIBS_mysql       := libmariadb
 LIBS_cloud       := libcurl jansson libevent_core libevent_extra libcrypto expat
+LIBS_fence       := expat
 LIBS_failoverctl := libcurl jansson libconfuse libsystemd libssl libcrypto ncursesw
 PKG_CONFIG_LIBS  := $(sort $(LIBS_daemon) $(LIBS_netlink) $(LIBS_conf) $(LIBS_gossip) $(LIBS_failoverctl) $(LIBS_agent) \
-                           $(LIBS_cloud) $(foreach database,$(DATABASES),$(LIBS_$(database))))
+                           $(LIBS_cloud) $(LIBS_fence) $(foreach database,$(DATABASES),$(LIBS_$(database))))
 
 WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wstrict-prototypes -Wmissing-prototypes \
             -Wvla
@@ -44,6 +45,7 @@ ROOM_netlink     := netlink
 ROOM_conf        := conf
 ROOM_agent       := actions/agent
 ROOM_cloud       := actions/cloud
+ROOM_fence       := actions/fence
 ROOM_ground      := daemon/base
 ROOM_tls         := daemon/tls
 ROOM_disk        := daemon/disk
@@ -61,7 +63,7 @@ ROOM_failoverctl := daemon/failoverctl
 ROOM_manual      := packaging/manual
 ROOM_sim         := tests/sim
 ROOM_testlib     := tests/lib
-ROOMS := base raft store gossip failover node system netlink conf agent $(DATABASES) cloud ground tls disk http peers pool \
+ROOMS := base raft store gossip failover node system netlink conf agent $(DATABASES) cloud fence ground tls disk http peers pool \
          executor checks engine access problems api daemon failoverctl manual sim testlib
 
 NEEDS_base        := base
@@ -74,6 +76,7 @@ NEEDS_system      := system base
 NEEDS_netlink     := netlink base
 NEEDS_conf        := conf system base
 NEEDS_cloud       := cloud system base
+NEEDS_fence       := fence system base
 NEEDS_agent       := agent system base
 NEEDS_problems    := problems base
 NEEDS_daemon      := daemon api problems access engine checks executor peers pool http disk tls ground conf netlink system gossip \
@@ -85,7 +88,7 @@ NEEDS_sim         := sim $(NEEDS_node)
 archive = $(BUILD)/lib$(1).a
 archives = $(foreach room,$(1),$(call archive,$(room)))
 
-AGENTS := $(DATABASES:%=failoverd-%) failoverd-cloud
+AGENTS := $(DATABASES:%=failoverd-%) failoverd-cloud failoverd-fence
 PROGRAMS := failoverd failoverctl $(AGENTS)
 MAIN_failoverd   := daemon
 MAIN_failoverctl := failoverctl
@@ -93,6 +96,8 @@ LINK_failoverd   := $(LIBS_daemon) $(LIBS_netlink) $(LIBS_conf) $(LIBS_gossip)
 LINK_failoverctl := $(LIBS_failoverctl) $(LIBS_netlink)
 MAIN_failoverd-cloud := cloud
 LINK_failoverd-cloud := $(LIBS_cloud)
+MAIN_failoverd-fence := fence
+LINK_failoverd-fence := $(LIBS_fence)
 
 define database_variables
 ROOM_$(1) := actions/$(1)

@@ -396,6 +396,10 @@ int conf_compare(const struct conf *now, const struct conf *next, struct conf_ch
         p.b = &next->tls;
         p.where = "tls";
         compare_options(&p, "tls");
+        p.a = now;
+        p.b = next;
+        p.where = "the cluster";
+        compare_titled(&p, "fence");
         compare_services(now, next, ret);
         p.a = &now->gossip;
         p.b = &next->gossip;
@@ -572,6 +576,8 @@ void conf_take(struct conf *now, struct conf *next)
         take_options("gossip", &now->gossip, &next->gossip);
         swap(now->gossip.handlers, next->gossip.handlers, sizeof(now->gossip.handlers));
         swap(&now->gossip.n_handlers, &next->gossip.n_handlers, sizeof(now->gossip.n_handlers));
+        swap(now->fences, next->fences, sizeof(now->fences));
+        swap(&now->n_fences, &next->n_fences, sizeof(now->n_fences));
         for (size_t i = 0; i < now->n_services; i++) {
                 for (size_t k = 0; k < next->n_services; k++) {
                         if (strcmp(now->services[i]->name, next->services[k]->name) == 0)

@@ -74,6 +74,17 @@ enum conf_gate {
         CONF_GATE_OFF,
 };
 
+enum conf_fencing {
+        CONF_FENCING_UNVERIFIED,
+        CONF_FENCING_ALWAYS,
+        CONF_FENCING_OFF,
+};
+
+enum conf_fence_failure {
+        CONF_FENCE_PROMOTE,
+        CONF_FENCE_WAIT,
+};
+
 enum conf_on_crash {
         CONF_CRASH_FAILOVER, /* a crashed database gives the service away */
         CONF_CRASH_RESTART, /* it is started again where it was, as long as the lease lasts */
@@ -317,6 +328,8 @@ struct conf_service {
         enum conf_mode on_upgrade;
         enum conf_gate gate;
         usec_t suspend_timeout; /* 0: a master is never suspended */
+        enum conf_fencing fencing;
+        enum conf_fence_failure on_fence_failure;
         node_id members[MEMBERS_MAX]; /* ascending; who may hold the service */
         size_t n_members;
         bool has_member_list; /* they were named; otherwise all that may hold a service */
@@ -387,6 +400,16 @@ struct conf_tls {
         char **domains; /* of the members' full host names; none: those of our own certificate */
 };
 
+struct conf_fence {
+        char *name; /* of the member that it powers off */
+        char *agent; /* a name in /usr/sbin, or a path */
+        char **options; /* "NAME=VALUE"; none is a secret */
+        char *secrets_file; /* more such lines; "": none */
+        char *user;
+        usec_t timeout;
+        usec_t interval;
+};
+
 struct conf {
         struct conf_node node;
         struct conf_cluster cluster;
@@ -400,6 +423,8 @@ struct conf {
         node_id self; /* this node's id */
         struct conf_service *services[SERVICES_MAX]; /* sorted by name: the same on each node */
         size_t n_services;
+        struct conf_fence *fences[MEMBERS_MAX];
+        size_t n_fences;
         struct conf_complaint *warnings;
         size_t n_warnings;
 };

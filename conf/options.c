@@ -25,6 +25,7 @@
 #define HANDLER(field) offsetof(struct conf_handler, field)
 #define CHECK(field) offsetof(struct conf_check, field)
 #define HOOK(field) offsetof(struct conf_hook, field)
+#define FENCE(field) offsetof(struct conf_fence, field)
 #define RANGE(from, to) .min = (from), .max = (to)
 
 /* Where the blocks of a kind are: as a part of the structure around them, in a list there, or as the database. */
@@ -80,6 +81,8 @@ const struct conf_section conf_sections[] = {
         { "hook", .parent = "service", .is_titled = true, LIST(conf_service, hooks, conf_hook, "hooks in a service"),
           .complete = complete_hook, .check = check_hook,
           .meaning = "A command that runs as a step of each change of master; see [hooks.md](hooks.md). Hooks at the same point run in the order in which they are written." },
+        { "fence", .is_titled = true, LIST(conf, fences, conf_fence, "fence blocks"), .check = check_fence,
+          .meaning = "The device that powers off the member in the title; see [fencing.md](fencing.md). Write the same blocks on every node." },
         { "gossip", INSIDE(conf, gossip), .complete = complete_gossip, .check = check_gossip,
           .meaning = "Gossip detects failed nodes, and carries events and queries. Agents of HashiCorp's serf can join the same pool." },
         { "handler", .parent = "gossip", .is_titled = true, LIST(conf_gossip, handlers, conf_handler, "handlers"),
@@ -201,6 +204,10 @@ const struct conf_option conf_options[] = {
         { "service", "suspend_timeout", &type_duration, SERVICE(suspend_timeout), BY_RELOAD, RANGE(0, SEC(300)),
           .defaults = { "30s" },
           .meaning = "How long a master that cannot renew its lease keeps its server and its connections, behind the closed gate, before it shuts down. With 0, it shuts down at once." },
+        { "service", "fencing", &type_fencing, SERVICE(fencing), BY_RELOAD, .defaults = { "unverified" },
+          .meaning = "When this node, before its promotion, powers off an old master that has a fence block: if the old master's release is unverified, in every failover (always), or never (off)." },
+        { "service", "on_fence_failure", &type_fence_failure, SERVICE(on_fence_failure), BY_RELOAD, .defaults = { "promote" },
+          .meaning = "What this node does if the fence device fails: promote anyway, or wait and try again." },
         { "service", "members", &type_members, 0, BY_ALL, .computed = "all members with role = member",
           .meaning = "The members that can hold the service. \"*\" in the list stands for all members with role = member, including those that join later." },
 
@@ -421,6 +428,19 @@ const struct conf_option conf_options[] = {
           .meaning = "How long the command may run before it is killed and counts as failed." },
         { "hook", "must_succeed", &type_bool, HOOK(must_succeed), BY_RELOAD, .defaults = { "false" },
           .meaning = "If true, a failed before_demote hook cancels the switchover, unless the node is failing or stopping. A failed before_promote hook cancels the promotion. A failed after_demote or after_promote hook is retried." },
+
+        { "fence", "agent", &type_text, FENCE(agent), BY_RELOAD,
+          .meaning = "The fence agent: a name in /usr/sbin, such as fence_ipmilan, or an absolute path." },
+        { "fence", "options", &type_fence_options, FENCE(options), BY_RELOAD, .defaults = { "" },
+          .meaning = "The agent's options, each as NAME=VALUE. Passwords and tokens belong in secrets_file." },
+        { "fence", "secrets_file", &type_path, FENCE(secrets_file), BY_RELOAD, .defaults = { "" },
+          .meaning = "A file of root with more options, one NAME=VALUE on each line. It is read at the start and at each reload." },
+        { "fence", "user", &type_name, FENCE(user), BY_RELOAD, .defaults = { "failoverd-fence" },
+          .meaning = "The system user that runs the agent." },
+        { "fence", "timeout", &type_duration, FENCE(timeout), BY_RELOAD, RANGE(SEC(1), SEC(600)), .defaults = { "30s" },
+          .meaning = "How long the agent may run before it is killed and the device counts as failed." },
+        { "fence", "interval", &type_duration, FENCE(interval), BY_RELOAD, RANGE(SEC(1), SEC(86400)), .defaults = { "5min" },
+          .meaning = "How often the device is asked for the power state, as a test." },
 
         { "gossip", "enabled", &type_bool, GOSSIP(enabled), BY_RESTART, .defaults = { "true" },
           .meaning = "Whether this node takes part in gossip. Without gossip, a failover still works, but takes longer." },

@@ -53,7 +53,7 @@ struct conf_section {
 extern const struct conf_section conf_sections[];
 extern const size_t conf_n_sections;
 
-enum { CONF_SECTIONS_MAX = 16 };
+enum { CONF_SECTIONS_MAX = 24 };
 
 struct conf_option {
         const char *section; /* the name of the block in which it stands */

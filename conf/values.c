@@ -389,6 +389,8 @@ static const char *const roles[] = { "member", "witness", "observer", NULL };
 static const char *const whens[] = { "always", "master", "standby", NULL };
 const char *const conf_hook_points[] = { "before_promote", "after_promote", "before_demote", "after_demote", NULL };
 static const char *const gates[] = { "on", "off", NULL };
+static const char *const fencings[] = { "unverified", "always", "off", NULL };
+static const char *const fence_failures[] = { "promote", "wait", NULL };
 static const char *const modes[] = { "automatic", "manual", NULL };
 static const char *const replications[] = { "async", "sync", "strict", NULL };
 static const char *const sslmodes[] = { "disable", "prefer", "require", "verify-ca", "verify-full", NULL };
@@ -498,6 +500,14 @@ const struct conf_type type_mode = {
 const struct conf_type type_gate = {
         .noun = "a setting of the gate", .accepted = "on or off",
         .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = gates, .is_bare = true,
+};
+const struct conf_type type_fencing = {
+        .noun = "a fencing policy", .accepted = "unverified, always or off",
+        .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = fencings, .is_bare = true,
+};
+const struct conf_type type_fence_failure = {
+        .noun = "an answer to a failed fence device", .accepted = "promote or wait",
+        .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = fence_failures, .is_bare = true,
 };
 const struct conf_type type_replication = {
         .noun = "a replication mode", .accepted = "async, sync or strict",

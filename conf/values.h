@@ -69,6 +69,7 @@ extern const struct conf_type type_need;
 extern const struct conf_type type_mode;
 extern const struct conf_type type_on_crash;
 extern const struct conf_type type_gate;
+extern const struct conf_type type_fencing, type_fence_failure;
 extern const struct conf_type type_replication;
 extern const struct conf_type type_sync_site;
 extern const struct conf_type type_sslmode;
@@ -78,6 +79,7 @@ extern const struct conf_type type_gossip_profile;
 
 extern const struct conf_type type_contacts; /* lists of texts: "ADDRESS" or "ADDRESS:PORT" */
 extern const struct conf_type type_tags; /* "KEY=VALUE" */
+extern const struct conf_type type_fence_options; /* "NAME=VALUE" */
 extern const struct conf_type type_events; /* what a handler can be run for */
 extern const struct conf_type type_key; /* char *; base64 of an AES key; may be empty */
 extern const struct conf_type type_pool_label; /* char *; may be empty */

@@ -654,6 +654,17 @@ void node_sync_read(struct node *n, size_t service, const struct store_view *key
 /* Tells the database what the record says, until it has answered. */
 void node_sync_order(struct node *n, size_t service);
 
+/* service/fencing.c */
+void node_fencing_write(struct node *n, const struct node_service *s,
+                        const struct fencing_record *record);
+/* Into the view; @key is all zero if the store has none. */
+void node_fencing_read(struct node_service *s, const struct store_view *key);
+/* Rule F5: whether another node has announced to power this one off, before it did so for @own. */
+bool node_fencing_comes_second(const struct node *n, const struct node_service *own);
+void node_fencing_follow_members(const struct node *n, struct node_service_config *c);
+void node_fencing_ended(struct node *n, const struct node_service *s,
+                        const struct failover_effect *f);
+
 /* service/order.c */
 
 void node_order_take(struct node *n, const struct node_event *event);

@@ -13,6 +13,7 @@ enum {
         PRESENCE_CONFIG_INVALID = 1 << 1,
         PRESENCE_MEMBERS_DIFFER = 1 << 2,
         PRESENCE_STRAY_VIPS = 1 << 3, /* the number of such services follows, then their names */
+        PRESENCE_DEVICES = 1 << 4, /* the number of tested fence devices follows, then each test */
 };
 
 void node_presence_write_begun(struct node *n, uint64_t generation)
@@ -79,6 +80,50 @@ void node_presence_restarted(struct node *n, node_id id)
         n->presences[id] = (struct node_presence){ .started = n->now };
 }
 
+bool node_ran_through(const struct node *n, node_id id, struct instant from, struct instant until)
+{
+        return instant_reached(n->presences[id].started, from) &&
+               instant_reached(until, n->contact.heard[id]);
+}
+
+static uint8_t count_devices(const struct node_faults *faults)
+{
+        uint8_t count = 0;
+
+        for (unsigned id = 1; id <= MEMBERS_MAX; id++)
+                if (faults->devices[id].state != NODE_DEVICE_NONE)
+                        count++;
+        return count;
+}
+
+static void put_devices(struct buffer *b, const struct node_faults *faults)
+{
+        buffer_put_u8(b, count_devices(faults));
+        for (unsigned id = 1; id <= MEMBERS_MAX; id++) {
+                const struct node_device *d = &faults->devices[id];
+
+                if (d->state == NODE_DEVICE_NONE)
+                        continue;
+                buffer_put_u8(b, (uint8_t)id);
+                buffer_put_u8(b, (uint8_t)d->state);
+                buffer_put_u64(b, d->age);
+                buffer_put_string(b, d->text);
+        }
+}
+
+/* A later version may have more states. */
+static void get_devices(struct reader *r, struct node_faults *faults)
+{
+        for (unsigned left = reader_get_u8(r); left > 0 && !r->failed; left--) {
+                uint8_t id = reader_get_u8(r), state = reader_get_u8(r);
+                struct node_device d = { .state = state, .age = reader_get_u64(r) };
+
+                reader_get_string(r, d.text, sizeof(d.text));
+                if (id <= MEMBERS_MAX && state < NODE_DEVICE_STATES)
+                        faults->devices[id] = d;
+        }
+}
+
 void node_presence_tell(struct node *n, node_id to)
 {
         const struct node_faults *faults = node_faults_of(n, n->config.self);
@@ -91,12 +136,15 @@ void node_presence_tell(struct node *n, node_id to)
         buffer_put_u8(b, (uint8_t)((node_disk_hangs(n, n->config.self) ? PRESENCE_DISK_HANGS : 0) |
                                    (faults->is_config_invalid ? PRESENCE_CONFIG_INVALID : 0) |
                                    (faults->do_members_differ ? PRESENCE_MEMBERS_DIFFER : 0) |
-                                   (n_strays > 0 ? PRESENCE_STRAY_VIPS : 0)));
+                                   (n_strays > 0 ? PRESENCE_STRAY_VIPS : 0) |
+                                   (count_devices(faults) > 0 ? PRESENCE_DEVICES : 0)));
         if (n_strays > 0)
                 buffer_put_u8(b, n_strays);
         for (size_t i = 0; i < n->config.n_services; i++)
                 if (faults->has_stray_vips[i])
                         buffer_put_string(b, n->services[i].config.name);
+        if (count_devices(faults) > 0)
+                put_devices(b, faults);
         node_send_end(n);
 }
 
@@ -123,6 +171,8 @@ void node_presence_told(struct node *n, node_id from, struct reader *r)
 
         if (flags & PRESENCE_STRAY_VIPS)
                 get_strays(n, r, &faults);
+        if (flags & PRESENCE_DEVICES)
+                get_devices(r, &faults);
         if (r->failed)
                 return;
         n->presences[from].is_told = true;

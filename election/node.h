@@ -44,6 +44,8 @@ struct node_service_config {
         bool is_for_all;
         char holders[MEMBERS_MAX][NAME_SIZE];
         unsigned n_holders;
+        char fenceable[MEMBERS_MAX][NAME_SIZE]; /* failover.fencing.devices follows from these */
+        unsigned n_fenceable;
 };
 
 struct node_config {
@@ -415,11 +417,33 @@ bool node_renews_directly(const struct node *n);
 /* Whether a write to the log has been waiting for seconds on the member @id, by its last word. */
 bool node_disk_hangs(const struct node *n, node_id id);
 
+/* Whether one process of the member @id was there before @from, and was heard after @until. */
+bool node_ran_through(const struct node *n, node_id id, struct instant from, struct instant until);
+
+/* The result of a test of a fence device, from good to bad. The numbers are a format. */
+enum node_device_state {
+        NODE_DEVICE_NONE,
+        NODE_DEVICE_ON,
+        NODE_DEVICE_OFF,
+        NODE_DEVICE_PENDING,
+        NODE_DEVICE_MISSING, /* the result is overdue */
+        NODE_DEVICE_FAILED,
+        NODE_DEVICE_WRONG, /* it says "off" of a machine that runs */
+        NODE_DEVICE_STATES,
+};
+
+struct node_device {
+        enum node_device_state state;
+        usec_t age;
+        char text[FAILOVER_REASON_SIZE]; /* why it has failed */
+};
+
 /* What only a member itself can find out. It is passed on for monitoring, and decides nothing. */
 struct node_faults {
         bool is_config_invalid;
         bool do_members_differ;
         bool has_stray_vips[SERVICES_MAX];
+        struct node_device devices[MEMBERS_MAX + 1]; /* by the member that each powers off */
 };
 
 /* The other members hear of ours within a second. */
@@ -445,6 +469,7 @@ struct node_service_view {
         struct failover_order order;
         usec_t hooks_limit; /* by so much an order lives longer */
         struct sync_record sync;
+        struct fencing_record fencing;
         struct failover_report reports[MEMBERS_MAX + 1];
         bool intruders[MEMBERS_MAX + 1]; /* whose databases accept writes without the lease */
 };

@@ -20,6 +20,7 @@ void service_key_path(enum service_key key, const char *service,
                 [SERVICE_KEY_FOLLOWS] = "follows",
                 [SERVICE_KEY_KEPT] = "kept",
                 [SERVICE_KEY_SYNC] = "sync",
+                [SERVICE_KEY_FENCING] = "fencing",
                 [SERVICE_KEY_HISTORY] = "history",
         };
         /* clang-format on */
@@ -215,6 +216,29 @@ bool service_sync_parse(const char *value, struct sync_record *ret)
                    &r.order.number, &r.since) != 8 ||
             r.master > MEMBERS_MAX || !node_set_has(r.members, r.master))
                 return false;
+        *ret = r;
+        return true;
+}
+
+void service_fencing_print(const struct fencing_record *record,
+                           char ret[static SERVICE_KEY_VALUE_SIZE])
+{
+        (void)snprintf(ret, SERVICE_KEY_VALUE_SIZE, "%" PRIu64 " %u %u %" PRIu64 " %" PRIu64 " %u",
+                       record->epoch, record->node, record->end, record->successor_epoch,
+                       record->turn, record->n_failures);
+}
+
+bool service_fencing_parse(const char *value, struct fencing_record *ret)
+{
+        struct fencing_record r = { 0 };
+        unsigned end;
+
+        if (!value ||
+            sscanf(value, "%" SCNu64 " %" SCNu8 " %u %" SCNu64 " %" SCNu64 " %u", &r.epoch, &r.node,
+                   &end, &r.successor_epoch, &r.turn, &r.n_failures) != 6 ||
+            r.node > MEMBERS_MAX || end >= FENCING_ENDS)
+                return false;
+        r.end = end;
         *ret = r;
         return true;
 }

@@ -11,6 +11,8 @@
  *      kept/SERVICE            EPOCH INCARNATION               this master may go on without a quorum
  *      sync/SERVICE            EPOCH MASTER MEMBERS COPIES FLOOR STANDBYS NUMBER SINCE
  *                                                              struct sync_record; sets have a bit for each node
+ *      fencing/SERVICE         EPOCH NODE END SUCCESSOR_EPOCH TURN FAILURES
+ *                                                              struct fencing_record
  *      history/SERVICE/NUMBER  EPOCH NODE WALL TOOK TEXT       a change of master; times in microseconds
  *
  * The TEXT of a change begins with "[CAUSE] ", unless it is one of the sentences that imply their cause. Earlier
@@ -41,6 +43,7 @@ enum service_key {
         SERVICE_KEY_FOLLOWS,
         SERVICE_KEY_KEPT,
         SERVICE_KEY_SYNC,
+        SERVICE_KEY_FENCING,
         SERVICE_KEY_HISTORY, /* a directory */
 };
 
@@ -97,6 +100,8 @@ void service_schedule_print(const struct service_schedule *schedule,
 void service_restart_print(const struct service_restart *restart,
                            char ret[static SERVICE_KEY_VALUE_SIZE]);
 void service_sync_print(const struct sync_record *record, char ret[static SERVICE_KEY_VALUE_SIZE]);
+void service_fencing_print(const struct fencing_record *record,
+                           char ret[static SERVICE_KEY_VALUE_SIZE]);
 
 /* False if @value, which may be NULL, is none. An order's id is not part of it. */
 bool service_order_parse(const char *value, struct failover_order *ret);
@@ -105,3 +110,4 @@ bool service_change_parse(const char *value, struct service_change *ret);
 bool service_schedule_parse(const char *value, struct service_schedule *ret);
 bool service_restart_parse(const char *value, struct service_restart *ret);
 bool service_sync_parse(const char *value, struct sync_record *ret);
+bool service_fencing_parse(const char *value, struct fencing_record *ret);

@@ -112,7 +112,7 @@ suite.package               = tests/package
 suite.extending             = tests/docs/test_extending.py
 
 SUITES := $(patsubst suite.%,%,$(filter suite.%,$(.VARIABLES)))
-OTHER_SUITES := e2e-agent-versions e2e-agent-mysql-versions e2e-mariadb-11 e2e-mysql-debian e2e-openstack
+OTHER_SUITES := e2e-agent-versions e2e-agent-mysql-versions e2e-mariadb-11 e2e-mysql-debian e2e-openstack e2e-fence
 
 .PHONY: $(SUITES) $(OTHER_SUITES) machines-shell fixture
 $(SUITES) $(OTHER_SUITES): all $(E2E_TOOLS)
@@ -146,6 +146,12 @@ e2e-openstack:
 	$(Q)tests/cloud/unpack-openstack.sh /var/cache/failoverd-tests/openstack
 	$(Q)$(RUN_SUITE) tests/cloud/test_agent.py -m long
 	$(Q)$(env.cloud-schedules) PROVIDERS=openstack JOBS=2 $(RUN_SUITE) $(suite.cloud-schedules)
+
+SUSHY = /var/cache/failoverd-tests/sushy
+e2e-fence:
+	$(Q)tests/lib/deps.sh check fence-agents ipmitool openipmi python3-venv
+	$(Q)test -x $(SUSHY)/bin/sushy-emulator || { $(PYTHON) -m venv $(SUSHY) && $(SUSHY)/bin/pip install -q sushy-tools==2.2.0; }
+	$(Q)$(RUN_SUITE) tests/e2e/fence
 
 # Pictures of the status page in $(BUILD)/screenshots, and the one in the README.
 .PHONY: screenshots

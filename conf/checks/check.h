@@ -21,6 +21,7 @@ int check_gossip(const struct loading *l, const void *block); /* check-gossip.c 
 int check_handler(const struct loading *l, const void *block);
 int check_check(const struct loading *l, const void *block); /* check-scripts.c */
 int check_hook(const struct loading *l, const void *block);
+int check_fence(const struct loading *l, const void *block); /* check-fence.c */
 
 /* Whether machines can have these addresses. check-address.c */
 int check_member_address(const struct loading *l, const struct conf_member *m);

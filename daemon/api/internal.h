@@ -188,3 +188,8 @@ void api_put_settings(const struct api *a, const struct api_target *t, node_id i
 /* Add "elastic_ip" to what is said of a node, and "elastic_ips" to a service. elastic.c */
 void api_put_elastic(json_t *node, const struct failover_report *r, const struct conf_service *s);
 void api_put_elastic_ips(json_t *service, const struct conf_service *s);
+
+/* status/fence.c. Both add nothing to a cluster without fence blocks. */
+void api_put_fence_device(const struct api *a, const struct conf_member *m, json_t *member);
+void api_put_fencing(const struct api *a, const struct conf_service *conf,
+                     const struct node_service_view *v, json_t *service);

@@ -74,6 +74,7 @@ static json_t *step_arguments(const struct conf *conf, const struct conf_service
                                  name_of(conf, run->peer));
         case FAILOVER_STEP_BEFORE_DEMOTE:
         case FAILOVER_STEP_AFTER_DEMOTE:
+        case FAILOVER_STEP_POWER_OFF:
                 return json_pack("{s:s*}", "target", name_of(conf, run->peer));
         case FAILOVER_STEP_CHECKPOINT:
                 return run->for_restart ? json_pack("{s:b}", "restart", 1)

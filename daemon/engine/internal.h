@@ -31,7 +31,7 @@ enum { ENGINE_STALL_SECONDS = 60 };
 /* Kept for monitoring only. */
 struct engine_vitals {
         json_t *statuses[SERVICES_MAX];
-        json_t *files, *strays; /* from the last messages of these types, or NULL */
+        json_t *files, *strays, *fences; /* from the last messages of these types, or NULL */
         struct instant timer_due;
         usec_t stalls[ENGINE_STALL_SECONDS]; /* the longest of each second: a ring */
         size_t second;
@@ -166,6 +166,13 @@ void engine_checks_noted(struct engine *e, const struct node_note *note);
 void engine_checks_answered(struct engine *e, const json_t *message);
 void engine_checks_retrying(struct engine *e, const json_t *message);
 void engine_checks_done(struct engine *e);
+
+/* fence.c */
+
+void engine_fence_configure(const struct conf *conf, const struct conf_service *s,
+                            struct node_service_config *ret);
+/* Fills in the devices of @ret, which are zero. */
+void engine_fence_tests(const struct engine *e, struct node_faults *ret);
 
 /* hooks.c */
 

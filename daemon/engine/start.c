@@ -142,6 +142,7 @@ static void configure_service(const struct conf *conf, const struct conf_service
                 if (strcmp(conf->services[i]->name, s->reads_from) == 0)
                         ret->reads = (struct node_reads){ i, s->max_lag, s->priority };
         engine_hooks_configure(s, f);
+        engine_fence_configure(conf, s, ret);
         for (size_t i = 0; i < s->n_elastic_ips; i++)
                 if (s->elastic_ips[i]->budget > f->elastic_budget)
                         f->elastic_budget = s->elastic_ips[i]->budget;

@@ -143,6 +143,7 @@ static void tell_faults(struct engine *e)
 
         for (size_t i = 0; i < e->conf->n_services; i++)
                 faults.has_stray_vips[i] = engine_has_stray_vip(e, i) || is_standby_with_vips(e, i);
+        engine_fence_tests(e, &faults);
         node_set_faults(e->node, &faults);
 }
 
@@ -159,4 +160,5 @@ void engine_vitals_done(struct engine *e)
                 json_decref(e->vitals.statuses[i]);
         json_decref(e->vitals.files);
         json_decref(e->vitals.strays);
+        json_decref(e->vitals.fences);
 }

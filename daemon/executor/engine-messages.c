@@ -80,6 +80,7 @@ void engine_greet(struct executor *x)
         }
         conf_watch_tell(x);
         addresses_tell_strays(x);
+        fences_tell(x);
 }
 
 static void on_received(struct executor *x, struct service *s, json_t *message)

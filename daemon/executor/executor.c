@@ -336,6 +336,7 @@ static void begin(struct executor *x)
         gates_begin(x);
         addresses_clean(x);
         conf_watch_begin(x);
+        fences_configure(x);
         x->checked = clock_now();
         for (size_t i = 0; i < x->n_services; i++)
                 for (size_t j = 0; j < x->services[i].n_agents; j++)
@@ -371,6 +372,7 @@ static void tear_down(struct executor *x)
                 grip_done(s);
                 hooks_done(s);
         }
+        fences_done(&x->fences);
         free(x->services);
         free_event(x->on_sigterm);
         free_event(x->on_sigint);

@@ -86,6 +86,8 @@ static int set_grip(struct service *s, enum grip grip)
 {
         s->grip = grip;
         s->alarm = next_alarm(s, clock_now());
+        if (grip != GRIP_HELD)
+                fence_cancel(s); /* F4 */
         return arm(s);
 }
 

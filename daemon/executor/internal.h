@@ -64,6 +64,7 @@ struct executor {
         struct engine_child engine;
         struct runner *runner; /* of the handlers */
         struct plugins plugins;
+        struct fences fences;
         struct service *services;
         size_t n_services;
         int run_fd; /* directory */

@@ -93,6 +93,7 @@ static void take(struct executor *x, struct conf *next)
         log_level_set(LOG_ERR + (int)x->conf->node.log_level);
         files_write_conf(x);
         gates_configure(x);
+        fences_configure(x);
         plugins_retire(&x->plugins);
         for (size_t i = 0; i < x->n_services; i++) {
                 for (size_t j = 0; j < x->services[i].n_agents; j++)
@@ -102,6 +103,7 @@ static void take(struct executor *x, struct conf *next)
                                         x->services[i].conf->name);
         }
         addresses_tell_strays(x);
+        fences_tell(x);
         hand_on(x);
 }
 

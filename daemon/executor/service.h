@@ -8,6 +8,7 @@
 #include "daemon/executor/address/address.h"
 #include "daemon/executor/agent/agent.h"
 #include "daemon/executor/agent/elastic.h"
+#include "daemon/executor/fence/fence.h"
 #include "daemon/executor/gate/gate.h"
 #include "daemon/executor/grip.h"
 #include "daemon/executor/holding.h"
@@ -47,6 +48,7 @@ struct service {
         json_t *address_step; /* of the engine, which waits for its turn; or NULL */
 
         struct hooks *hooks; /* NULL: it never had any */
+        struct fence_request fence;
 
         /* by the engine, for people; "": it has not changed since the engine began */
         char role[ROLE_SIZE];

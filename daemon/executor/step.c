@@ -49,6 +49,7 @@ static const struct step_kind kinds[] = {
         { "after_promote",  false, true,  false, false },
         { "before_demote",  false, true,  false, false },
         { "after_demote",   false, true,  false, false },
+        { "power_off",      false, true,  false, false },
 };
 // clang-format on
 
@@ -153,11 +154,16 @@ static bool is_address_step(const struct step_kind *kind)
         return strncmp(kind->name, "address_", strlen("address_")) == 0;
 }
 
-static void run_hook_step(struct service *s, const struct request *q, const json_t *message)
+/* A hook point, or "power_off". */
+static void run_script_step(struct service *s, const struct request *q, const json_t *message)
 {
         const struct step step = { .id = q->id, .epoch = q->epoch, .name = q->kind->name, .deadline = q->deadline };
+        const char *target = message_get_string(json_object_get(message, "args"), "target");
 
-        hooks_run(s, &step, message_get_string(json_object_get(message, "args"), "target"));
+        if (strcmp(step.name, "power_off") == 0)
+                fence_power_off(s, &step, target);
+        else
+                hooks_run(s, &step, target);
 }
 
 static void run_now(struct service *s, json_t *message)
@@ -193,7 +199,7 @@ static void run_now(struct service *s, json_t *message)
         else if (is_address_step(q.kind))
                 run_address_step(s, &q);
         else
-                run_hook_step(s, &q, message);
+                run_script_step(s, &q, message);
 }
 
 static void run_address_step_that_waits(struct service *s)
@@ -249,12 +255,15 @@ void step_run(struct service *s, json_t *message)
 void step_cancel(struct service *s, uint64_t id)
 {
         hooks_cancel(s, id);
+        if (s->fence.step.id == id)
+                fence_cancel(s);
         if (service_database(s))
                 steps_cancel(&service_database(s)->steps, id);
 }
 
 void step_forget(struct service *s)
 {
+        fence_cancel(s);
         json_decref(s->address_step);
         s->address_step = NULL;
 }

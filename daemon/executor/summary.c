@@ -58,6 +58,8 @@ void summary_tell(const struct executor *x)
                 /* As a standby it begins, which is no change. */
                 add(&s, "%s%s %s", i == 0 ? ": " : ", ", service->conf->name,
                     service->role[0] ? service->role : "standby");
+                if (strcmp(service->role, "fenced") == 0)
+                        add(&s, " (release unverified)");
         }
         systemd_notify(s.text);
 }

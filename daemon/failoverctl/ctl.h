@@ -350,6 +350,9 @@ void ctl_print_elastic(const json_t *nodes, const char *name);
 void ctl_print_gates(const json_t *service);
 /* Returns whether @service would have a gate on this machine, and says so in @ret. */
 bool ctl_check_gate(const struct conf_service *service, char *ret, size_t size);
+/* machine/fence.c: asks the device for the power state. Returns the verdict for preflight. */
+const char *ctl_check_fence(const struct conf *conf, const struct conf_fence *f, char *ret_text,
+                            size_t size);
 
 /* A new array: the problems that @status lists, or that it would list if the daemon were new enough. problems.c */
 json_t *ctl_problems(const json_t *status);
@@ -364,6 +367,8 @@ void ctl_print_colored(const struct ctl *c, FILE *file, enum ctl_color color, co
                        ...) __attribute__((format(printf, 4, 5)));
 /* "1.5 MB", "300 ms"; into @ret of 32 bytes. */
 const char *ctl_print_bytes(uint64_t n, char ret[static 32]);
+/* The state of a node for people, to whom "fenced" alone would mean the opposite. */
+const char *ctl_state_words(const char *state);
 const char *ctl_print_msec(int64_t n, char ret[static 32]);
 
 /* Commands. */

@@ -42,6 +42,7 @@ static void judge_member(json_t *list, const char *here, const json_t *member)
                 problem_add(&s, PROBLEM_MEMBER_SILENT, "%s does not respond", s.node);
         if (is_word(member, "disk", "hangs") && strcmp(s.node, here) != 0)
                 add_hung_disk(&s);
+        problems_of_fence_device(&s, member);
         if (is_true(member, "config_invalid"))
                 problems_add_invalid_config(list, s.node, "its configuration files");
         if (is_true(member, "members_differ"))

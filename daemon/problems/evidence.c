@@ -18,6 +18,8 @@ static const struct piece
                          { PROBLEM_MEMBER_UNREACHABLE, PROBLEM_MEMBER_SILENT, PROBLEM_CODES } },
         certificates = { "certificates", "the certificates of this member and its peers are valid",
                          { PROBLEM_CERTIFICATE, PROBLEM_CODES } },
+        fence_device = { "fence_device", "the fence device of this member tells the others its power state",
+                         { PROBLEM_FENCE_DEVICE, PROBLEM_CODES } },
         report       = { "report",       "this node reports the state of the service",
                          { PROBLEM_NODE_SILENT, PROBLEM_CODES } },
         position     = { "position",     "this standby has received all that the master had at that time",
@@ -172,6 +174,26 @@ static void add_service(json_t *list, const json_t *problems, const json_t *serv
         }
 }
 
+static void add_fence_device(const struct subject *s, const json_t *problems, const json_t *fence)
+{
+        const char *state = text_at(fence, "state");
+        const json_t *test, *problem = find_problem(s, problems, &fence_device);
+        json_int_t age_ms = -1;
+        size_t i;
+
+        json_array_foreach(json_object_get(fence, "tests"), i, test)
+                if (number_at(test, "age_ms") > age_ms)
+                        age_ms = number_at(test, "age_ms");
+        if (strcmp(state, "unproved") == 0)
+                add_unproved(s, fence_device.kind, "no other member has tested this fence device");
+        else if (strcmp(state, "pending") == 0)
+                add(s, &(struct entry){ fence_device.kind, state, "", age_ms });
+        else if (fence)
+                add(s, &(struct entry){ fence_device.kind, state,
+                                        problem ? text_at(problem, "text") : fence_device.text,
+                                        age_ms });
+}
+
 json_t *problems_evidence(const json_t *status, const json_t *problems)
 {
         struct subject s = { .list = json_array(), .node = text_at(status, "node") };
@@ -184,6 +206,7 @@ json_t *problems_evidence(const json_t *status, const json_t *problems)
         json_array_foreach(json_object_get(status, "members"), i, entry) {
                 s.node = text_at(entry, "name");
                 add_piece(&s, problems, &member, 0);
+                add_fence_device(&s, problems, json_object_get(entry, "fence"));
         }
         if (!is_true(json_object_get(status, "raft"), "current"))
                 return s.list;

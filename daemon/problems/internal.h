@@ -33,6 +33,10 @@ void problems_of_delay(const struct subject *s, const json_t *service, const jso
 void problems_of_missing_proofs(const struct subject *s, const json_t *service, const json_t *node);
 /* Names the first probe that the node skips or does not have. */
 void problems_of_unproved(const struct subject *s, const json_t *service, const json_t *node);
+void problems_of_fence_device(const struct subject *s, const json_t *member);
+/* By the word of its fence device. */
+bool problems_member_is_off(const json_t *status, const char *name);
+void problems_of_fencing(const struct subject *s, const json_t *status, const json_t *service);
 void problems_of_replication(const struct subject *s, const json_t *replication);
 /* Lowers the severity of problems that are in the list already. */
 void problems_excuse_planned_work(const struct subject *s, const json_t *service);

@@ -28,9 +28,11 @@ static const struct {
         [PROBLEM_LOG_DISK]            = { "log_disk",            CRITICAL, "free some space in failoverd's data directory" },
         [PROBLEM_DISK_LOW]            = { "disk_low",            WARNING,  "free some space, or enlarge the file system" },
         [PROBLEM_CLOCK_OFFSET]        = { "clock_offset",        WARNING,  "check the time synchronization on both machines" },
+        [PROBLEM_FENCE_DEVICE]        = { "fence_device",        WARNING,  "check the fence block and the device" },
 
         [PROBLEM_TWO_MASTERS]         = { "two_masters",         CRITICAL, "if failoverd does not shut that database down, stop it yourself" },
         [PROBLEM_FENCED]              = { "fenced",              CRITICAL, "disconnect that machine from its clients, or power it off" },
+        [PROBLEM_FENCE_FAILED]        = { "fence_failed",        CRITICAL, "power that machine off, and confirm that with \"failoverctl failover\"" },
         [PROBLEM_NO_MASTER]           = { "no_master",           CRITICAL, "check that failoverd is up on the nodes of the service" },
         [PROBLEM_MASTER_NOT_SERVING]  = { "master_not_serving",  CRITICAL, "if this lasts, read the journal on that node" },
         [PROBLEM_HANDOVER_PENDING]    = { "handover_pending",    WARNING,  "if this lasts, read the journal on that node" },

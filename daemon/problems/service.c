@@ -10,7 +10,9 @@ static struct subject on_node(const struct subject *s, const json_t *service, co
                                               is_word(service, "holder", name) };
 }
 
-static void judge_second_masters(const struct subject *s, const json_t *service)
+/* The last report of a machine that has been powered off since is no reason for an alarm. */
+static void judge_second_masters(const struct subject *s, const json_t *status,
+                                 const json_t *service)
 {
         const char *holder = text_at(service, "holder");
         const json_t *entry;
@@ -20,6 +22,8 @@ static void judge_second_masters(const struct subject *s, const json_t *service)
                 const char *name = json_is_string(entry) ? json_string_value(entry) : "";
                 const struct subject n = on_node(s, service, name);
 
+                if (problems_member_is_off(status, name))
+                        continue;
                 problem_add(&n, PROBLEM_TWO_MASTERS,
                             "ALARM: %s accepts writes for service %s %s%s; these writes will be "
                             "lost",
@@ -30,7 +34,7 @@ static void judge_second_masters(const struct subject *s, const json_t *service)
                 const struct subject n = on_node(s, service, text_at(entry, "node"));
                 const char *reason = text_at(entry, "reason");
 
-                if (is_word(entry, "state", "fenced"))
+                if (is_word(entry, "state", "fenced") && !problems_member_is_off(status, n.node))
                         problem_add(
                                 &n, PROBLEM_FENCED,
                                 "%s is fenced: it could not verify that it has released service %s%s%s",
@@ -219,7 +223,7 @@ void problems_of_service(json_t *list, const json_t *status, const json_t *servi
         const struct subject here = on_node(&s, service, text_at(status, "node"));
         const json_t *raft = json_object_get(status, "raft");
 
-        judge_second_masters(&s, service);
+        judge_second_masters(&s, status, service);
         judge_disk_here(&here, json_object_get(service, "disk_here"));
         if (!is_true(raft, "current") || is_true(raft, "removed"))
                 return; /* all else comes from an old log */
@@ -232,6 +236,7 @@ void problems_of_service(json_t *list, const json_t *status, const json_t *servi
                 return;
         }
         judge_nodes(&s, service, &here);
+        problems_of_fencing(&s, status, service);
         problems_of_replication(&s, json_object_get(service, "replication"));
         problems_excuse_planned_work(&s, service);
 }

@@ -167,7 +167,7 @@ static bool must_wait(struct failover *f, const struct failover_view *v)
 
 const char *failover_waits(const struct failover *f)
 {
-        return f->state == FAILOVER_CANDIDATE ? f->waits : "";
+        return f->state == FAILOVER_CANDIDATE || f->fencing.promotion.is_held_back ? f->waits : "";
 }
 
 bool candidate_is_chosen(struct failover *f, const struct failover_view *v)

@@ -76,6 +76,7 @@ enum master_event {
         MASTER_CLOSE_LATE, /* that of a hand-over */
         MASTER_CLOSED, /* the hands let go by themselves, and proved it */
         MASTER_UNPROVED, /* nobody can say whether something still serves */
+        MASTER_UNVERIFIED, /* this node was the last master, and this process has not released */
         MASTER_TIMED_OUT,
         MASTER_EVENTS,
 };
@@ -159,6 +160,24 @@ struct failover_suspension {
         struct instant campaign_at; /* the next request for a free lease */
 };
 
+/* See fencing.c. */
+struct failover_fencing {
+        enum fencing_end own_end; /* of this process's last mastership */
+        struct fencing_record released; /* the last RELEASE of the node that the record named */
+        uint64_t written_over; /* the version that the last write replaces */
+        struct instant write_at; /* it is repeated then */
+        struct fencing_promotion {
+                bool is_held_back;
+                uint64_t version_before; /* of the record: only later writes count */
+                struct instant patient_until; /* with an old master that still reports */
+                node_id victim; /* of the last attempt, */
+                uint64_t step; /* which is running; or 0 */
+                struct instant attempt_at; /* it began; after a failure: the next one begins */
+                unsigned n_failures;
+                node_id settled; /* it is off, or the promotion goes on without that */
+        } promotion;
+};
+
 struct failover {
         struct failover_config config;
         enum failover_state state;
@@ -214,6 +233,7 @@ struct failover {
         struct failover_sync sync;
         struct failover_failback failback;
         struct failover_suspension suspension;
+        struct failover_fencing fencing;
 
         /* The database while the service is not ours; see care.c. */
         uint64_t care_step; /* id of the running step, or 0 */

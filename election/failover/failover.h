@@ -17,6 +17,7 @@
 #include "election/base/status/gate-state.h"
 #include "election/base/status/proofs.h"
 #include "election/base/time.h"
+#include "election/failover/fencing.h"
 #include "election/failover/position.h"
 #include "election/failover/sync.h"
 
@@ -35,7 +36,7 @@ enum failover_state {
         FAILOVER_RESTARTING, /* the database crashed and is started again under the lease */
         FAILOVER_DEMOTING, /* closing because it must */
         FAILOVER_RELEASING, /* all is closed, the lease is being given back */
-        FAILOVER_FENCED, /* closing could not be proved: hands off until it can */
+        FAILOVER_FENCED, /* the release is unverified. The name is an interface; see fencing.h */
         FAILOVER_SUSPENDED, /* serves nobody, but keeps its server until the lease is back */
         FAILOVER_STATES,
 };
@@ -67,6 +68,7 @@ enum failover_step {
         FAILOVER_STEP_AFTER_PROMOTE,
         FAILOVER_STEP_BEFORE_DEMOTE,
         FAILOVER_STEP_AFTER_DEMOTE,
+        FAILOVER_STEP_POWER_OFF, /* the machine of @peer, by its fence device */
         FAILOVER_STEPS,
 };
 
@@ -302,6 +304,9 @@ struct failover_view {
         bool is_in_turn; /* OURS: nobody has had the lease since this process asked for it */
         struct sync_record sync;
         struct sync_answer sync_answer; /* of the database here */
+        struct fencing_record fencing;
+        /* another node has announced, before this one's announcement, that it powers this one off */
+        bool is_fenced_first;
         bool paused;
         bool follows; /* the service is a standby cluster; see following.c */
         enum failover_drain drain; /* of this node */
@@ -340,6 +345,8 @@ enum failover_effect_type {
         /* @record replaces the version that it names; one without members removes it */
         FAILOVER_RECORD,
         FAILOVER_FOLLOWS, /* @ok is to be stored as whether the service is a standby cluster */
+        FAILOVER_FENCING_RECORD, /* @fencing replaces the version that it names */
+        FAILOVER_FENCING_RESULT, /* @peer was powered off, if @ok: @took, @text */
         FAILOVER_END_ORDER, /* the operator's order has ended: @text begins with its outcome */
         /* the restart that was ordered here has ended: @ok, @took without the database, @text */
         FAILOVER_RESTARTED,
@@ -361,6 +368,7 @@ struct failover_effect {
         enum failover_state from;
         enum failover_state to;
         struct sync_record record;
+        struct fencing_record fencing;
         enum failover_cause cause;
         usec_t took;
         bool ok;
@@ -391,6 +399,7 @@ struct failover_config {
         uint64_t max_loss; /* bytes */
         uint64_t max_lost_transactions; /* instead, where they have names */
         struct sync_policy sync;
+        struct fencing_policy fencing;
         char site[NAME_SIZE];
         uint32_t priority;
         unsigned exclusions; /* CONDITION_NEVER_PROMOTED, CONDITION_NEVER_SYNCHRONOUS */
@@ -460,7 +469,7 @@ bool failover_hands_over(const struct failover *f);
 enum failover_cause failover_yielded(const struct failover *f);
 /* Why a master that is drained stays where it is; empty if it does not, or that is not known yet. */
 const char *failover_stays(const struct failover *f);
-/* For whom a candidate waits that could take the lease, and why; empty if it does not. */
+/* For whom a candidate or a new holder waits, and why; empty if it does not. */
 const char *failover_waits(const struct failover *f);
 /* Why this node is no candidate for a while (CONDITION_BARRED), or empty. */
 const char *failover_bar(const struct failover *f);
@@ -499,7 +508,7 @@ unsigned failover_rank(const struct failover_config *c, const struct failover_vi
 unsigned failover_why_not(const struct failover_config *c, const struct failover_view *view,
                           struct failover_verdict *ret);
 
-/* How much longer hooks and elastic addresses may make a change of master, with the way back. */
+/* How much longer hooks, fencing and elastic addresses may make a change of master, with the way back. */
 usec_t failover_hooks_limit(const struct failover_config *c);
 
 struct failover_voters {

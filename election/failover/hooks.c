@@ -42,7 +42,8 @@ usec_t failover_hooks_limit(const struct failover_config *c)
 {
         return c->hook_limits[FAILOVER_STEP_BEFORE_DEMOTE] +
                c->hook_limits[FAILOVER_STEP_AFTER_DEMOTE] +
-               2 * c->hook_limits[FAILOVER_STEP_BEFORE_PROMOTE] + arrival_limit(c);
+               2 * c->hook_limits[FAILOVER_STEP_BEFORE_PROMOTE] + arrival_limit(c) +
+               c->fencing.timeout;
 }
 
 /* Otherwise the best candidate would take the lease again at once, and fail again. */

@@ -98,7 +98,7 @@ static void promote(struct failover *f, const struct failover_view *v)
         f->leads = v->follows;
         if (f->began.usec == 0)
                 f->began = v->now;
-        plan_promotion(f, v);
+        fencing_promote(f, v);
 }
 
 static void end_following(struct failover *f, const struct failover_view *v)
@@ -201,6 +201,7 @@ static void hand_over(struct failover *f, const struct failover_view *v)
 static void give_to_target(struct failover *f, const struct failover_view *v)
 {
         assert(failover_is_closed(f)); /* L7 */
+        fencing_released(f);
         plan_drop(f);
         f->release_reserved = true;
         f->handed_epoch = v->epoch;
@@ -267,6 +268,7 @@ static void close_by_force(struct failover *f, const struct failover_view *v)
 
 static void release(struct failover *f, const struct failover_view *v)
 {
+        fencing_released(f);
         plan_drop(f);
         failover_add(f, FAILOVER_RELEASE)->peer = f->release_reserved ? f->target : NODE_NOBODY;
         set_deadline(f, v, FAILOVER_RELEASE_RETRY);
@@ -280,7 +282,7 @@ static void rest(struct failover *f, const struct failover_view *v)
         f->care_again = v->now;
 }
 
-static void fence(struct failover *f, const struct failover_view *v)
+static void retry_later(struct failover *f, const struct failover_view *v)
 {
         plan_drop(f);
         set_deadline(f, v, FAILOVER_FENCE_RETRY);
@@ -292,11 +294,13 @@ static const struct master_rule rules[] = {
         { FAILOVER_STANDBY,     MASTER_CHOSEN,         campaign,       FAILOVER_CAMPAIGNING, "the operator has chosen this node as the first master" },
         { FAILOVER_STANDBY,     MASTER_LEASE_OURS,     promote,        FAILOVER_PROMOTING,   "this node has the lease" },
         { FAILOVER_STANDBY,     MASTER_LEASE_EARLIER,  demote,         FAILOVER_DEMOTING,    "the lease names this node, but this process does not hold it" },
+        { FAILOVER_STANDBY,     MASTER_UNVERIFIED,     demote,         FAILOVER_DEMOTING,    "this node was the last master: verifying its release" },
 
         { FAILOVER_CANDIDATE,   MASTER_CHOSEN,         campaign,       FAILOVER_CAMPAIGNING, "the best candidate for a free lease" },
         { FAILOVER_CANDIDATE,   MASTER_LEASE_THEIRS,   rest,           FAILOVER_STANDBY,     "another node took the lease" },
         { FAILOVER_CANDIDATE,   MASTER_LEASE_OURS,     promote,        FAILOVER_PROMOTING,   "this node has the lease" },
         { FAILOVER_CANDIDATE,   MASTER_LEASE_EARLIER,  demote,         FAILOVER_DEMOTING,    "the lease was granted too late to be used" },
+        { FAILOVER_CANDIDATE,   MASTER_UNVERIFIED,     demote,         FAILOVER_DEMOTING,    "this node was the last master: verifying its release" },
         { FAILOVER_CANDIDATE,   MASTER_TIMED_OUT,      rest,           FAILOVER_STANDBY,     "this node may not take the lease now" },
 
         { FAILOVER_CAMPAIGNING, MASTER_LEASE_OURS,     promote,        FAILOVER_PROMOTING,   "the lease was granted" },
@@ -349,7 +353,7 @@ static const struct master_rule rules[] = {
         { FAILOVER_SUSPENDED,   MASTER_TIMED_OUT,      demote,         FAILOVER_DEMOTING,    "lost the lease: suspend_timeout is over" },
         { FAILOVER_SUSPENDED,   MASTER_NOT_PRIMARY,    demote,         FAILOVER_DEMOTING,    "this node no longer has a primary" },
         { FAILOVER_SUSPENDED,   MASTER_CLOSED,         release,        FAILOVER_RELEASING,   "the executor has released the service" },
-        { FAILOVER_SUSPENDED,   MASTER_UNPROVED,       fence,          FAILOVER_FENCED,      "cannot verify that writes have stopped" },
+        { FAILOVER_SUSPENDED,   MASTER_UNPROVED,       retry_later,    FAILOVER_FENCED,      "cannot verify that writes have stopped" },
 
         /* The hands know best: what they closed is closed. */
         { FAILOVER_PROMOTING,   MASTER_CLOSED,         release,        FAILOVER_RELEASING,   "the executor has released the service" },
@@ -358,15 +362,15 @@ static const struct master_rule rules[] = {
         { FAILOVER_RESTARTING,  MASTER_CLOSED,         release,        FAILOVER_RELEASING,   "the executor has released the service" },
         { FAILOVER_DEMOTING,    MASTER_CLOSED,         release,        FAILOVER_RELEASING,   "the executor has released the service" },
         { FAILOVER_FENCED,      MASTER_CLOSED,         release,        FAILOVER_RELEASING,   "the executor has released the service after a delay" },
-        { FAILOVER_PROMOTING,   MASTER_UNPROVED,       fence,          FAILOVER_FENCED,      "cannot verify that writes have stopped" },
-        { FAILOVER_MASTER,      MASTER_UNPROVED,       fence,          FAILOVER_FENCED,      "cannot verify that writes have stopped" },
-        { FAILOVER_SWITCHING,   MASTER_UNPROVED,       fence,          FAILOVER_FENCED,      "cannot verify that writes have stopped" },
-        { FAILOVER_RESTARTING,  MASTER_UNPROVED,       fence,          FAILOVER_FENCED,      "cannot verify that writes have stopped" },
-        { FAILOVER_DEMOTING,    MASTER_UNPROVED,       fence,          FAILOVER_FENCED,      "cannot verify that writes have stopped" },
+        { FAILOVER_PROMOTING,   MASTER_UNPROVED,       retry_later,    FAILOVER_FENCED,      "cannot verify that writes have stopped" },
+        { FAILOVER_MASTER,      MASTER_UNPROVED,       retry_later,    FAILOVER_FENCED,      "cannot verify that writes have stopped" },
+        { FAILOVER_SWITCHING,   MASTER_UNPROVED,       retry_later,    FAILOVER_FENCED,      "cannot verify that writes have stopped" },
+        { FAILOVER_RESTARTING,  MASTER_UNPROVED,       retry_later,    FAILOVER_FENCED,      "cannot verify that writes have stopped" },
+        { FAILOVER_DEMOTING,    MASTER_UNPROVED,       retry_later,    FAILOVER_FENCED,      "cannot verify that writes have stopped" },
 
         { FAILOVER_DEMOTING,    MASTER_STEPS_DONE,     release,        FAILOVER_RELEASING,   "the service is shut down" },
-        { FAILOVER_DEMOTING,    MASTER_STEPS_FAILED,   fence,          FAILOVER_FENCED,      "cannot verify that writes have stopped" },
-        { FAILOVER_DEMOTING,    MASTER_TIMED_OUT,      fence,          FAILOVER_FENCED,      "cannot verify that writes have stopped" },
+        { FAILOVER_DEMOTING,    MASTER_STEPS_FAILED,   retry_later,    FAILOVER_FENCED,      "cannot verify that writes have stopped" },
+        { FAILOVER_DEMOTING,    MASTER_TIMED_OUT,      retry_later,    FAILOVER_FENCED,      "cannot verify that writes have stopped" },
         { FAILOVER_FENCED,      MASTER_TIMED_OUT,      close_by_force, FAILOVER_DEMOTING,    "retrying the shutdown" },
 
         { FAILOVER_RELEASING,   MASTER_LEASE_FREE,     rest,           FAILOVER_STANDBY,     "the lease is released" },

@@ -42,6 +42,15 @@ bool look_at_target(struct failover *f, const struct failover_view *v);
 bool look_at_late_handover(struct failover *f, const struct failover_view *v);
 void ask_for_addresses_again(struct failover *f, const struct failover_view *v);
 
+/* fencing.c */
+/* Starts the plan of a promotion, as soon as the last master is harmless. */
+void fencing_promote(struct failover *f, const struct failover_view *v);
+/* The release is verified. To be called before the state changes. */
+void fencing_released(struct failover *f);
+/* @error is NULL if the machine is off. */
+void fencing_step_ended(struct failover *f, const struct failover_view *v, const char *error);
+bool look_at_fencing(struct failover *f, const struct failover_view *v);
+
 /* failback.c */
 bool look_at_failback(struct failover *f, const struct failover_view *v);
 

@@ -76,6 +76,7 @@ const char *failover_step_name(enum failover_step s)
                 [FAILOVER_STEP_AFTER_PROMOTE] = "after_promote",
                 [FAILOVER_STEP_BEFORE_DEMOTE] = "before_demote",
                 [FAILOVER_STEP_AFTER_DEMOTE] = "after_demote",
+                [FAILOVER_STEP_POWER_OFF] = "power_off",
         };
 
         return NAME_OF(names, s);

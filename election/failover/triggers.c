@@ -247,7 +247,7 @@ static bool look_at_clock(struct failover *f, const struct failover_view *v)
 static void look(struct failover *f, const struct failover_view *v)
 {
         static bool (*const looks[])(struct failover *, const struct failover_view *) = {
-                look_at_lease,    look_at_steps, look_at_following,
+                look_at_lease,    look_at_fencing, look_at_steps, look_at_following,
                 look_at_target,   look_at_drain, look_at_database,     look_at_observed,
                 look_at_recovery, look_at_order, look_at_forced_order, look_at_addresses, look_at_health,
                 look_at_checks,   look_at_restart, look_at_upgrade,    look_at_failback, look_at_clock,
@@ -321,6 +321,10 @@ static void step_ended(struct failover *f, const struct failover_event *event,
 
         if (event->id != 0 && event->id == f->care_step) {
                 care_step_ended(f, v, ok, event->text ? event->text : "");
+                return;
+        }
+        if (event->id != 0 && event->id == f->fencing.promotion.step) {
+                fencing_step_ended(f, v, ok ? NULL : event->text ? event->text : "");
                 return;
         }
         if (event->id == 0 || event->id != f->plan_step)

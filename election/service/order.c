@@ -98,6 +98,7 @@ void node_order_read_all(struct node *n)
                 struct store_view order = system_key(n, SERVICE_KEY_ORDER, s);
                 struct store_view sync = system_key(n, SERVICE_KEY_SYNC, s);
                 struct store_view pause = system_key(n, SERVICE_KEY_PAUSED, s);
+                struct store_view fencing = system_key(n, SERVICE_KEY_FENCING, s);
 
                 s->view.order = (struct failover_order){ 0 };
                 if (service_order_parse(order.value, &s->view.order))
@@ -106,6 +107,7 @@ void node_order_read_all(struct node *n)
                 node_pause_read(n, s, pause.value);
                 node_sync_read(n, i, &sync);
                 read_follows(n, i);
+                node_fencing_read(s, &fencing);
                 read_deferred(n, s);
                 s->looked_at = false;
         }

@@ -182,6 +182,7 @@ void node_service_refresh(struct node *n, size_t service)
         };
         v->has_addresses = s->addresses;
         v->sync_answer = s->status.sync;
+        v->is_fenced_first = node_fencing_comes_second(n, s);
         v->has_address_problem = s->address_problem[0] != '\0';
         v->unaddressed = v->has_address_problem && !s->addresses;
         if (l) {
@@ -353,6 +354,13 @@ static bool carry_out(struct node *n, size_t service, const struct failover_effe
                 return false;
         case FAILOVER_FOLLOWS:
                 node_order_follows(n, s, f->ok);
+                return false;
+        case FAILOVER_FENCING_RECORD:
+                node_fencing_write(n, s, &f->fencing);
+                return false;
+        case FAILOVER_FENCING_RESULT:
+                node_fencing_ended(n, s, f);
+                note_text(n, service, f);
                 return false;
         case FAILOVER_END_ORDER:
                 node_order_ended(n, s, f);
@@ -704,6 +712,7 @@ static void follow_members(struct node *n, struct node_service *s)
         }
         for (node_id id = 0; id <= MEMBERS_MAX; id++)
                 c->names[id] = n->names[id][0] ? n->names[id] : NULL;
+        node_fencing_follow_members(n, &s->config);
         s->looked_at = false;
         if (s->failover)
                 failover_configure(s->failover, c);
@@ -740,6 +749,10 @@ void node_service_configure(struct node *n, const struct node_service_config *se
                 c->last_resort = next->last_resort;
                 c->vips_digest = next->vips_digest;
                 c->sync = next->sync;
+                c->fencing = next->fencing;
+                memcpy(s->config.fenceable, services[i].fenceable, sizeof(s->config.fenceable));
+                s->config.n_fenceable = services[i].n_fenceable;
+                node_fencing_follow_members(n, &s->config);
                 c->suspend_timeout = next->suspend_timeout;
                 memcpy(c->site, next->site, sizeof(c->site));
                 s->looked_at = false;
@@ -789,6 +802,7 @@ void node_service_view(const struct node *n, size_t service, struct instant now,
                 .order = s->view.order,
                 .hooks_limit = failover_hooks_limit(&s->config.failover),
                 .sync = s->view.sync,
+                .fencing = s->view.fencing,
         };
         ret->holds = ret->lease == FAILOVER_LEASE_OURS && !instant_reached(ret->valid_until, now);
         if (s->failover)

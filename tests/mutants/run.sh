@@ -34,6 +34,7 @@ try()
         fi
         case $name in
         *-sync-*) set -- --sync ;;
+        *-fence-*) set -- --fence ;;
         *) set -- ;;
         esac
         "$tree/build/sim" "$@" --seeds "1-$seeds" --jobs "$jobs" --quiet >"$tree.log" 2>&1

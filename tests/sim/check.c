@@ -66,6 +66,7 @@ static void note_key(struct sim *s, uint64_t index, const struct store_command *
 {
         uint64_t number = 0;
 
+        fence_committed(s, c);
         if (c->key.value && c->key.value[0] == 'w' && !c->key.system)
                 number = strtoull(c->key.value + 1, NULL, 10);
         if (number == 0 || number > s->n_requests)
@@ -100,7 +101,7 @@ bool check_clock_lies(const struct sim *s)
         for (unsigned i = 1; i <= s->plan.n_machines; i++)
                 if (s->plan.ppm[i] > SIM_PPM_MAX)
                         return true;
-        return false;
+        return s->tally.machine_pauses > 0;
 }
 
 /* When nothing keeps the candidates from comparing, none has more than the one that is promoted. */

@@ -78,6 +78,7 @@ static void configure_services(const struct sim *s, const struct machine *m,
                 ret[i] = s->services[i];
                 ret[i].failover.self = m->node;
                 ret[i].failover.priority = s->plan.priorities ? m->node : 0;
+                fence_configure(s, m, &ret[i]);
         }
 }
 
@@ -267,8 +268,8 @@ static void note_taken(struct sim *s, struct machine *m, const struct node_note 
                 fault_aim(s, m, AIM_MOVED);
                 return;
         case NODE_NOTE_INTRUDER:
-                /* Nobody promotes a database by hand here. */
-                if (!note->ok)
+                /* Nobody promotes a database by hand here. A paused machine does write late. */
+                if (!note->ok && s->tally.machine_pauses == 0)
                         sim_fail(s, "%s raises a false alarm: %s writes without the lease",
                                  sim_node_name(s, m->id), sim_node_name(s, note->member));
                 return;
@@ -319,6 +320,8 @@ static void carry_out_one(struct sim *s, struct machine *m, const struct node_ef
                 return;
         case NODE_SYNC:
         case NODE_RUN:
+                if (e->run.step == FAILOVER_STEP_POWER_OFF)
+                        fence_check_ordered(s, m, e);
                 hands_run(s, m, e);
                 return;
         case NODE_CANCEL:

@@ -152,7 +152,10 @@ static void pause_agent(struct sim *s, struct machine *m)
 
 static void suspend_machine(struct sim *s, struct machine *m)
 {
-        machine_suspend(s, m, some_length(s));
+        usec_t length = some_length(s);
+
+        /* A pause does harm only if it outlasts the lease. */
+        machine_suspend(s, m, s->plan.pauses_machines ? fault_length(s, 2 * length) : length);
 }
 
 static void stall_disk(struct sim *s, struct machine *m)

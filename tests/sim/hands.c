@@ -174,23 +174,26 @@ static void kernel_removes(struct sim *s, struct occurrence *o)
                 tell_addresses(s, m, o->service);
 }
 
+static void plan_removal(struct sim *s, struct machine *m, size_t service)
+{
+        usec_t at = sim_clock_when(&m->clock, m->hands[service].address_until, s->now);
+        struct occurrence *o = sim_plan_at(s, at + sim_between(s, 0, KERNEL_LATE_MAX), kernel_removes, m);
+
+        o->service = service;
+        o->life = m->boot;
+}
+
 /* Whole seconds, rounded down; a lease that has no whole second left is not prolonged. */
 static void prolong_address(struct sim *s, struct machine *m, size_t service)
 {
         struct hands *h = &m->hands[service];
         struct instant now = machine_clock(s, m);
         usec_t whole = instant_until(h->hold.close_by, now) / USEC_PER_SEC * USEC_PER_SEC;
-        struct occurrence *o;
 
         if (whole == 0 || h->suspended)
                 return;
         h->address_until = instant_after(now, whole);
-        o = sim_plan_at(s,
-                        sim_clock_when(&m->clock, h->address_until, s->now) +
-                                sim_between(s, 0, KERNEL_LATE_MAX),
-                        kernel_removes, m);
-        o->service = service;
-        o->life = m->boot;
+        plan_removal(s, m, service);
         if (!h->address && h->address_wanted && !is_unplugged(s, m)) {
                 h->address = true;
                 STORY(s, m, "its address is put back");
@@ -493,6 +496,18 @@ static void arm_deadline(struct sim *s, struct machine *m, size_t service)
         o->life = ++h->deadline_life;
 }
 
+void hands_unpause(struct sim *s, struct machine *m)
+{
+        for (size_t i = 0; i < s->plan.n_services; i++) {
+                const struct hands *h = &m->hands[i];
+
+                if (h->armed && !h->letting_go && !h->suspended)
+                        arm_deadline(s, m, i);
+                if (h->address)
+                        plan_removal(s, m, i);
+        }
+}
+
 void hands_catch_up(struct sim *s, struct machine *m)
 {
         struct instant now = machine_clock(s, m);
@@ -581,7 +596,7 @@ static void take_let_go(struct sim *s, struct machine *m, const struct node_effe
 static bool opens(enum failover_step step)
 {
         return step == FAILOVER_STEP_PROMOTE || step == FAILOVER_STEP_RESTART ||
-               step == FAILOVER_STEP_ADDRESS_ADD;
+               step == FAILOVER_STEP_ADDRESS_ADD || step == FAILOVER_STEP_POWER_OFF;
 }
 
 static bool is_for_address(enum failover_step step)
@@ -636,6 +651,8 @@ static const char *perform(struct sim *s, struct machine *m, size_t service,
         }
         if (is_for_address(step->run.step))
                 return address_step(s, m, service, step);
+        if (step->run.step == FAILOVER_STEP_POWER_OFF)
+                return fence_power_off(s, m, step);
         if (!hands_agent_awake(s, m))
                 return "the agent does not answer";
         failure = database_step(s, m, service, step);
@@ -667,6 +684,8 @@ static usec_t step_length(struct sim *s, const struct hands_step *step)
 {
         if (is_for_address(step->run.step))
                 return sim_between(s, 100, ADDRESS_STEP_MAX);
+        if (step->run.step == FAILOVER_STEP_POWER_OFF && !s->faults_stopped)
+                return sim_between(s, USEC_PER_MSEC, 2 * s->plan.ttl);
         if (s->faults_stopped || sim_chance(s, 800))
                 return sim_between(s, USEC_PER_MSEC, s->plan.step_max / 10);
         return sim_between(s, USEC_PER_MSEC, s->plan.step_max);
@@ -683,13 +702,14 @@ static struct hands_step *free_step(struct hands *h)
 static void begin_step(struct sim *s, struct machine *m, size_t service, struct hands_step *step)
 {
         struct hands *h = &m->hands[service];
+        bool is_for_agent = !is_for_address(step->run.step) && step->run.step != FAILOVER_STEP_POWER_OFF;
         usec_t begin = s->now, end;
         struct occurrence *o;
 
-        if (!is_for_address(step->run.step))
+        if (is_for_agent)
                 begin = later(begin, h->database.busy_until);
         end = begin + step_length(s, step);
-        if (!is_for_address(step->run.step))
+        if (is_for_agent)
                 h->database.busy_until = end;
         step->life = random_next(&s->random);
         o = sim_plan_at(s, end, step_ends, m);

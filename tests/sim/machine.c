@@ -10,7 +10,9 @@ struct machine *sim_machine(struct sim *s, node_id id)
 
 struct instant machine_clock(const struct sim *s, const struct machine *m)
 {
-        return sim_clock_read(&m->clock, s->now);
+        /* In a pause, and for what comes before resume() at its end, it shows when the pause began. */
+        return sim_clock_read(&m->clock,
+                              m->pause_length != 0 ? m->suspended_until - m->pause_length : s->now);
 }
 
 bool machine_is_awake(const struct sim *s, const struct machine *m)
@@ -34,6 +36,8 @@ void machine_boot(struct sim *s, struct machine *m)
         m->boot++;
         m->marks.n = 0; /* of another clock */
         m->suspended_until = 0;
+        m->pause_length = 0;
+        m->was_paused = false;
         m->clock = (struct sim_clock){ .started = s->now,
                                        .reading = first_reading(s),
                                        .ppm = s->plan.ppm[m->id] };
@@ -68,6 +72,11 @@ static void resume(struct sim *s, struct occurrence *o)
         if (o->life != o->machine->boot || !machine_is_awake(s, o->machine))
                 return;
         STORY(s, o->machine, "wakes up");
+        if (o->machine->pause_length != 0) {
+                o->machine->clock.started += o->machine->pause_length;
+                o->machine->pause_length = 0;
+                hands_unpause(s, o->machine);
+        }
         hands_catch_up(s, o->machine);
         for (size_t i = 0; i < s->plan.n_services; i++)
                 check_resources(s, o->machine, i);
@@ -81,6 +90,12 @@ void machine_suspend(struct sim *s, struct machine *m, usec_t length)
                 return;
         STORY(s, m, "sleeps for %llu ms", (unsigned long long)(length / USEC_PER_MSEC));
         m->suspended_until = s->now + length;
+        if (s->plan.pauses_machines) {
+                STORY(s, m, "its clock stops too");
+                m->pause_length = length;
+                m->was_paused = true;
+                s->tally.machine_pauses++;
+        }
         for (size_t i = 0; i < s->plan.n_services; i++)
                 check_resources(s, m, i);
         o = queue_new(&s->queue);

@@ -48,6 +48,7 @@ struct arguments {
         uint64_t changes; /* of the members that must be carried out; 0: as the seeds draw */
         bool one;
         bool sync;
+        bool fence;
         bool verbose;
         bool keep_going;
         bool self_test;
@@ -80,7 +81,7 @@ static void work(struct shared *sh, unsigned worker, const struct arguments *a)
                (seed = atomic_fetch_add(&sh->seed_next, 1)) <= a->seed_last) {
                 struct sim_options options = { .seed = seed,
                                                .length = a->length,
-                                               .members = a->changes > 0, .sync = a->sync };
+                                               .members = a->changes > 0, .sync = a->sync, .fence = a->fence };
                 struct sim *s;
 
                 sh->workers[worker].seed = seed;
@@ -264,6 +265,10 @@ static const struct {
         { "changes told to watchers",             offsetof(struct tally, watched),             true },
         { "watchers who came too late",           offsetof(struct tally, watches_cleared),     false },
         { "writes of the databases",              offsetof(struct tally, database_writes),     true },
+        { "machines paused with their clocks",    offsetof(struct tally, machine_pauses),      false },
+        { "machines powered off by a successor",  offsetof(struct tally, powered_off),         false },
+        { "those that were paused",               offsetof(struct tally, powered_off_paused),  false },
+        { "failures of a fence device",           offsetof(struct tally, fence_failures),      false },
         { "commits that waited for standbys",     offsetof(struct tally, commits_protected),   false },
         { "commits of a master that was alone",   offsetof(struct tally, commits_alone),       false },
         { "openings that had to have them all",   offsetof(struct tally, openings_checked),    false },
@@ -278,15 +283,25 @@ static uint64_t count_of(const struct tally *t, size_t i)
         return ret;
 }
 
+static bool must_happen(const struct arguments *a, size_t i)
+{
+        size_t offset = counts[i].offset;
+
+        if (offset >= offsetof(struct tally, commits_protected))
+                return a->sync;
+        if (offset >= offsetof(struct tally, machine_pauses))
+                return a->fence;
+        return !a->sync && !a->fence && counts[i].must_happen;
+}
+
 /* A simulator that never sees a failover proves nothing. Returns whether all happened. */
 static bool report(const struct arguments *a, const struct tally *t, double took)
 {
         bool ok = true;
 
         for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
-                bool must_happen = a->sync ? counts[i].offset >= offsetof(struct tally, commits_protected)
-                                           : counts[i].must_happen;
-                bool missing = must_happen && count_of(t, i) == 0 && t->seeds >= SEEDS_THAT_SHOW_ALL;
+                bool missing = must_happen(a, i) && count_of(t, i) == 0 &&
+                               t->seeds >= SEEDS_THAT_SHOW_ALL;
 
                 printf("%12" PRIu64 "  %s%s\n", count_of(t, i), counts[i].what,
                        missing ? "  <- must happen, or this proves nothing" : "");
@@ -305,7 +320,7 @@ static bool report(const struct arguments *a, const struct tally *t, double took
 static void show_failure(uint64_t seed, const struct arguments *a)
 {
         struct sim_options options = {
-                .seed = seed, .length = a->length, .members = a->changes > 0, .sync = a->sync, .print = true
+                .seed = seed, .length = a->length, .members = a->changes > 0, .sync = a->sync, .fence = a->fence, .print = true
         };
         pid_t pid;
 
@@ -352,9 +367,10 @@ static int run_many(const struct arguments *a)
         for (size_t i = 0; i < n && i < FAILURES_MAX; i++)
                 printf("seed %" PRIu64 ": %s\n", sh->failures[i].seed, sh->failures[i].text);
         if (n > 0)
-                printf("replay: sim --seed %" PRIu64 " --seconds %" PRIu64 "%s --verbose\n",
+                printf("replay: sim --seed %" PRIu64 " --seconds %" PRIu64 "%s%s --verbose\n",
                        sh->failures[0].seed, a->length / USEC_PER_SEC,
-                       a->changes > 0 ? " --changes 1" : a->sync ? " --sync" : "");
+                       a->changes > 0 ? " --changes 1" : a->sync ? " --sync" : "",
+                       a->fence ? " --fence" : "");
         (void)munmap(sh, sizeof(*sh));
         return n > 0 || !ok;
 }
@@ -364,7 +380,7 @@ static int run_one(const struct arguments *a)
         struct sim_options options = {
                 .seed = a->seed_first,
                 .length = a->length,
-                .members = a->changes > 0, .sync = a->sync,
+                .members = a->changes > 0, .sync = a->sync, .fence = a->fence,
                 .record = true,
                 .print = a->verbose,
         };
@@ -410,7 +426,8 @@ static void usage(void)
         fputs("usage: sim [--seeds FIRST-LAST] [--seconds N] [--jobs N] [--keep-going] [--quiet]\n"
               "           [--changes N]   members come and go in each seed, N times in all\n"
               "           [--sync]        replication is synchronous in each seed\n"
-              "       sim --seed N [--seconds N] [--changes 1] [--sync] [--verbose]\n"
+              "           [--fence]       each seed has fence devices, and many have paused machines\n"
+              "       sim --seed N [--seconds N] [--changes 1] [--sync] [--fence] [--verbose]\n"
               "       sim --self-test [--seeds FIRST-LAST]\n",
               stderr);
 }
@@ -435,6 +452,7 @@ static bool parse(int argc, char **argv, struct arguments *a)
                 { "changes", required_argument, NULL, 'c' },
                 { "verbose", no_argument, NULL, 'v' },
                 { "sync", no_argument, NULL, 'y' },
+                { "fence", no_argument, NULL, 'f' },
                 { "keep-going", no_argument, NULL, 'k' },
                 { "self-test", no_argument, NULL, 'x' },
                 { "quiet", no_argument, NULL, 'q' },
@@ -464,6 +482,9 @@ static bool parse(int argc, char **argv, struct arguments *a)
                         break;
                 case 'y':
                         a->sync = true;
+                        break;
+                case 'f':
+                        a->fence = true;
                         break;
                 case 'v':
                         a->verbose = true;

@@ -82,7 +82,7 @@ void renewals_check_expired(struct sim *s, const struct node_note *note)
                 const struct machine *m = &s->machines[i];
                 const struct hands *h = &m->hands[note->service];
 
-                if (m->up && h->armed && h->epoch == note->epoch &&
+                if (m->up && !m->was_paused && h->armed && h->epoch == note->epoch &&
                     !instant_reached(h->hold.close_by, machine_clock(s, m)))
                         sim_fail(s, "lease %" PRIu64 " has expired while %s still holds it",
                                  note->epoch, sim_node_name(s, m->id));

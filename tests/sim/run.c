@@ -96,6 +96,8 @@ static struct sim *sim_new(const struct sim_options *options)
         if (options->sync)
                 sim_plan_draw_sync(&s->plan);
         blips_plan(&s->plan);
+        if (options->fence)
+                fence_plan(&s->plan);
         s->history = history_new();
         s->random.state = options->seed ^ 0x6a09e667f3bcc908u;
         s->story.recording = options->record || options->print;

@@ -125,6 +125,9 @@ struct sim_plan {
         bool priorities; /* later nodes are preferred */
         uint64_t max_loss;
         struct sync_policy sync;
+        struct fencing_policy fencing;
+        unsigned fence_failure_permille;
+        bool pauses_machines; /* instead of suspending them: their clocks stop too */
         enum gtid_kind gtids; /* by which the databases name their transactions */
         unsigned loss_permille;
         unsigned duplicate_permille;
@@ -306,6 +309,8 @@ struct machine {
         uint64_t boot; /* counts */
         struct marks marks; /* of its log, kept by the executor of that boot */
         usec_t suspended_until;
+        usec_t pause_length; /* of that sleep, if its clock does not count it; else 0 */
+        bool was_paused; /* in this boot */
         struct sim_clock clock;
         struct engine engine;
         struct disk disk;
@@ -442,6 +447,10 @@ struct tally {
         uint64_t watches_cleared;
         uint64_t committed;
         uint64_t database_writes;
+        uint64_t machine_pauses;
+        uint64_t powered_off;
+        uint64_t powered_off_paused;
+        uint64_t fence_failures;
         uint64_t commits_protected;
         uint64_t commits_alone;
         uint64_t openings_checked;
@@ -496,6 +505,7 @@ struct sim {
         uint64_t epoch_accepted[SIM_SERVICES_MAX];
         usec_t accepting_since[SIM_SERVICES_MAX];
         uint64_t epoch_expired[SIM_SERVICES_MAX];
+        bool has_written_fencing[MEMBERS_MAX + 1][SIM_SERVICES_MAX]; /* since its last attempt */
         struct handover handovers[SIM_SERVICES_MAX];
         struct database acknowledged[SIM_SERVICES_MAX]; /* has all that was, and no more */
         usec_t acknowledged_at[SIM_SERVICES_MAX];
@@ -525,6 +535,7 @@ struct sim_options {
         usec_t length;
         bool members; /* come and go in each seed */
         bool sync; /* replication is synchronous in each seed */
+        bool fence; /* each seed has fence devices */
         bool record; /* keep the last lines of the story */
         bool print; /* the whole story to standard output */
 };
@@ -662,6 +673,8 @@ void hands_unplug(struct sim *s, struct machine *m, usec_t length);
 void hands_find_unhealthy(struct sim *s, struct machine *m, usec_t length);
 /* What is overdue is done, before anything else happens on a machine that has slept. */
 void hands_catch_up(struct sim *s, struct machine *m);
+/* The clock has stood still: what was planned by it comes later. */
+void hands_unpause(struct sim *s, struct machine *m);
 /* What an engine is told first: the state of each database. */
 void hands_greet(struct sim *s, struct machine *m);
 size_t hands_adopted(const struct sim *s, const struct machine *m, struct node_adopted *ret);
@@ -768,6 +781,16 @@ void renewals_check_expired(struct sim *s, const struct node_note *note);
 void renewals_check_appended(struct sim *s, struct machine *m, const struct raft_persist *persist);
 /* At rest, all disks may stall, and the master must go on. Returns for how long, or 0. */
 usec_t renewals_stall_disks(struct sim *s);
+
+/* fence.c */
+void fence_plan(struct sim_plan *p);
+void fence_configure(const struct sim *s, const struct machine *m, struct node_service_config *ret);
+/* A change of a key is committed for the first time. */
+void fence_committed(struct sim *s, const struct store_command *c);
+/* The engine of @m orders the step that powers a machine off. */
+void fence_check_ordered(struct sim *s, struct machine *m, const struct node_effect *e);
+/* Carries that step out; returns NULL or why it failed. */
+const char *fence_power_off(struct sim *s, struct machine *m, const struct hands_step *step);
 
 /* hint.c: what members hear of one another's health, true or not. */
 void hint_start(struct sim *s);

@@ -4,7 +4,7 @@ SEEDS ?= 1-2000
 SECONDS ?= 60
 JOBS ?= $(shell nproc)
 
-.PHONY: sim sim-members sim-sync sim-self-test mutants
+.PHONY: sim sim-members sim-sync sim-fence sim-self-test mutants
 
 $(BUILD)/sim: $(BUILD)/$(ROOM_sim)/main.o $(call archives,$(NEEDS_sim))
 	@echo "  LD   $@"
@@ -21,6 +21,10 @@ sim-members: $(BUILD)/sim
 # Synchronous replication in each seed. SEEDS=1-160000 are two hundred thousand simulated minutes.
 sim-sync: $(BUILD)/sim
 	$(Q)$< --sync --seeds $(SEEDS) --seconds $(SECONDS) --jobs $(JOBS)
+
+# Fence devices in each seed, and machines that a hypervisor pauses.
+sim-fence: $(BUILD)/sim
+	$(Q)$< --fence --seeds $(SEEDS) --seconds $(SECONDS) --jobs $(JOBS)
 
 sim-self-test: $(BUILD)/sim
 	$(Q)$< --self-test --seeds 1-20 --seconds 20

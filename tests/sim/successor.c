@@ -23,6 +23,8 @@ static usec_t patience(const struct sim *s, bool disturbed)
         usec_t most = s->plan.ttl + s->plan.renew + 4 * s->plan.election_timeout +
                       s->plan.step_max / 2;
 
+        if (s->plan.fencing.when != FENCING_OFF) /* a step, and two commits */
+                most += s->plan.step_max / 10 + 2 * s->plan.election_timeout;
         return disturbed ? most + s->plan.ttl + DISTURBED_MAX + GRACE_MAX : most;
 }
 

@@ -25,6 +25,10 @@ def test_synchronous_replication(build, seeds):
     simulate(build + "/sim", "--sync", "--seeds", seeds, "--seconds", "60")
 
 
+def test_fencing_with_paused_machines(build):
+    simulate(build + "/sim", "--fence", "--seeds", "1-200", "--seconds", "60")
+
+
 def test_members_come_and_go(build):
     simulate(build + "/sim", "--seeds", "100001-100100", "--seconds", "60", "--changes", "500")
 

@@ -326,6 +326,8 @@ const struct metric metrics_own[] = {
           "1 if the peer is connected and responds." },
         { "failoverd_clock_offset_seconds", OF_PEER, "clock_offset_ms", NULL,
           "How far the peer's wall clock is ahead of this member's." },
+        { "failoverd_fence_device_ok", OF_PEER, "fence.state=passed", NULL,
+          "1 if the peer's fence device has passed its last tests." },
 
         { "failoverd_has_master", OF_SERVICE, "holder?", NULL,
           "1 if a node holds the lease, as far as this member knows." },

@@ -177,6 +177,7 @@ static void add_to_service(struct api *a, size_t index, json_t *status, struct i
         tally_look(tally, engine_node(a->engine), index, now);
         node_service_view(engine_node(a->engine), index, now, &v);
         set(service, "held_here", json_boolean(v.holds));
+        api_put_fencing(a, conf, &v, service);
         set(service, "can_failover", prospect_json(a, index));
         set(service, "last_failover", last_failover_json(tally));
         set(service, "two_masters",
@@ -272,6 +273,7 @@ void api_add_vitals(struct api *a, json_t *status, struct instant now)
                 bool is_up = engine_is_up(a->engine, id);
 
                 set(o, "up", json_boolean(is_up));
+                api_put_fence_device(a, a->conf->cluster.members[i], o);
                 if (is_up && node_disk_hangs(engine_node(a->engine), id))
                         set(o, "disk", json_string("hangs"));
                 if (is_up && id != a->conf->self)

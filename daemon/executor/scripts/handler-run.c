@@ -256,7 +256,8 @@ static int start_child(struct run *run, const json_t *message, int input, const 
         const struct child_script script = { .input = input,
                                              .output = outputs[0],
                                              .errors = outputs[run->kind == RUN_PLUGIN],
-                                             .is_urgent = run->kind == RUN_HOOK,
+                                             .is_urgent = run->kind == RUN_HOOK ||
+                                                          run->kind == RUN_FENCE,
                                              .environment = (const char *const *)environment };
         /* A guard that was only forked would share our memory: then each page that we write must be copied. */
         const struct child_command command = {
@@ -265,7 +266,7 @@ static int start_child(struct run *run, const json_t *message, int input, const 
         int r;
 
         (void)snprintf(grace, sizeof(grace), "%" PRIu64,
-                       (run->kind == RUN_HOOK ? CANCEL_WAIT : HANDLER_END_WAIT) / USEC_PER_MSEC);
+                       (script.is_urgent ? CANCEL_WAIT : HANDLER_END_WAIT) / USEC_PER_MSEC);
         r = child_start(run->base, &command, &run->child);
         free_environment(environment);
         return r;
@@ -324,9 +325,10 @@ bool run_is_idle(const struct run *run)
 
 void run_configure(struct run *run, const struct run_command *command)
 {
-        static const char *const kinds[] = {
-                [RUN_HANDLER] = "handler", [RUN_PLUGIN] = "check", [RUN_HOOK] = "hook"
-        };
+        static const char *const kinds[] = { [RUN_HANDLER] = "handler",
+                                             [RUN_PLUGIN] = "check",
+                                             [RUN_HOOK] = "hook",
+                                             [RUN_FENCE] = "the fence agent for" };
 
         run->kind = command->kind;
         (void)snprintf(run->name, sizeof(run->name), "%s", command->name); /* fits */

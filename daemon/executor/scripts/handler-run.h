@@ -1,5 +1,5 @@
 /*
- * One handler, plugin or hook at work: its command gets its input at once, and its output and its end are waited for,
+ * One handler, plugin, hook or fence agent at work: its command gets its input at once, and its output and its end are waited for,
  * but not for longer than its time.
  */
 #pragma once
@@ -17,6 +17,7 @@ enum run_kind {
         RUN_HANDLER,
         RUN_PLUGIN, /* its first words count, and whether they are on standard output */
         RUN_HOOK, /* clients may wait for it: it is not the last to get a processor */
+        RUN_FENCE, /* likewise */
 };
 
 struct run_command {

@@ -146,3 +146,8 @@ void ctl_print_json(const json_t *o)
         puts(text);
         free(text);
 }
+
+const char *ctl_state_words(const char *state)
+{
+        return strcmp(state, "fenced") == 0 ? "fenced (release unverified)" : state;
+}

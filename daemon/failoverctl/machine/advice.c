@@ -14,6 +14,7 @@
 
 #include "daemon/executor/agent/agent-hello.h"
 #include "daemon/executor/agent/agent-program.h"
+#include "daemon/executor/fence/fence-call.h"
 #include "daemon/executor/member-list.h"
 #include "daemon/executor/privileges.h"
 #include "daemon/failoverctl/ctl.h"
@@ -347,6 +348,14 @@ static void check_gate(const struct question *q)
         find(q, works ? "ok" : "warn", text);
 }
 
+static void check_fence(const struct question *q, const struct conf_fence *f)
+{
+        char text[512];
+
+        if (q->service->fencing != CONF_FENCING_OFF && fence_is_usable_here(q->c->conf, f))
+                find(q, ctl_check_fence(q->c->conf, f, text, sizeof(text)), text);
+}
+
 enum ctl_exit ctl_preflight(struct ctl *c)
 {
         enum ctl_exit exit_status;
@@ -377,6 +386,8 @@ enum ctl_exit ctl_preflight(struct ctl *c)
         }
         if (is_here(&q) && conf_service_can_be_gated(q.service))
                 check_gate(&q);
+        for (size_t i = 0; is_here(&q) && i < c->conf->n_fences; i++)
+                check_fence(&q, c->conf->fences[i]);
         if (exit_status == CTL_YES)
                 exit_status = print_findings(&q, true);
         json_decref(q.lines);

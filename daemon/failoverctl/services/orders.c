@@ -163,7 +163,7 @@ static void show_progress(struct waiting *w, const json_t *service)
 
                 (void)snprintf(states + n, sizeof(states) - n, "%s%s %s%s%s", n > 0 ? ", " : "",
                                ctl_string(node, "node"),
-                               ctl_bool(node, "known") ? ctl_string(node, "state") : "unknown",
+                               ctl_bool(node, "known") ? ctl_state_words(ctl_string(node, "state")) : "unknown",
                                *trouble_of(node) ? ": " : "", trouble_of(node));
         }
         if (!states[0] || strcmp(states, w->seen) == 0)

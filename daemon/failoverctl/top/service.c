@@ -105,7 +105,8 @@ static void draw_node(const json_t *service, const json_t *node, struct sheet *s
         sheet_cell(s, is_holder(service, node) ? CTL_BOLD : CTL_PLAIN, 12,
                    ctl_string(node, "node"));
         if (!ctl_bool(node, "known") || problems_node_is_silent(service, node)) {
-                sheet_put(s, CTL_RED, "silent%s%s", state[0] ? ", was " : "", state);
+                sheet_put(s, CTL_RED, "silent%s%s", state[0] ? ", was " : "",
+                          ctl_state_words(state));
                 sheet_end_line(s);
                 return;
         }
@@ -114,6 +115,8 @@ static void draw_node(const json_t *service, const json_t *node, struct sheet *s
                                                                              : state);
         if (is_suspended(node))
                 sheet_put(s, CTL_RED, "clients wait");
+        else if (strcmp(state, "fenced") == 0)
+                sheet_put(s, CTL_RED, "release unverified");
         else if (!ctl_bool(service, "database"))
                 sheet_put(s, CTL_PLAIN, "%s", ctl_string(node, "role"));
         else if (is_holder(service, node))

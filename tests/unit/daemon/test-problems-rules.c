@@ -43,6 +43,10 @@ static const char healthy[] =
         "          {'node': 'c', 'known': true, 'database': 'running', 'healthy': true, " ALL_PASSED ", " keys "}]"
 #define WAITS(cause) PROOF("commit", "failed", 0) ", 'writable': false, 'commits_wait_for': '" cause "'"
 
+#define DEVICE(result) "'fence': {'state': 'passed', 'tests': [{'by': 'b', 'result': '" result "'}]}"
+#define MEMBER(name, keys) "'members': [{'name': '" name "', 'connected': true, " keys "}]"
+#define FENCING(keys) "'can_failover': {'successor': 'b'}, 'fencing': {'policy': 'unverified', " keys "}"
+
 /* The keys to replace in each part. A problem is written CODE@NODE, with "!" if critical and "?" for a notice. */
 static const struct example {
         const char *wanted;
@@ -53,6 +57,15 @@ static const struct example {
         { "removed@a!",              .status = "'raft': {'leader': null, 'removed': true}", .witness = "'connected': false", .standby = "'known': false" },
         { "not_current@a",           .status = "'raft': {'current': false}", .service = "'holder': null" },
         { "not_current@a fenced@b!", .status = "'raft': {'current': false}", .standby = "'state': 'fenced'" },
+        { "",                        .status = MEMBER("a", DEVICE("on")), .service = FENCING("'on_failure': 'wait'") },
+        { "fence_device@w",          .witness = DEVICE("wrong") },
+        { "fence_device@w",          .witness = DEVICE("missing") },
+        { "evidence_pending@w?",     .witness = DEVICE("pending") },
+        { "fence_device@a",          .status = MEMBER("a", DEVICE("failed")), .service = FENCING("'on_failure': 'promote'") },
+        { "fence_device@a cannot_fail_over!", .status = MEMBER("a", DEVICE("failed")), .service = FENCING("'on_failure': 'wait'") },
+        { "evidence_unproved@b?",    .status = MEMBER("a", "'fence': {'tests': []}"), .service = FENCING("'failures': 0") },
+        { "fence_failed@b!",         .service = FENCING("'powering_off': 'b', 'failures': 1") },
+        { "",                        .status = MEMBER("b", DEVICE("off")), .standby = "'state': 'fenced'" },
         { "not_voting@a",            .service = "'can_failover': {'possible': null}", .standby = "'known': false" },
         { "member_unreachable@w",    .witness = "'connected': false, 'up': false" },
         { "member_silent@w cannot_fail_over!", .witness = "'up': false", .service = "'can_failover': {'possible': false}" },

@@ -45,6 +45,7 @@ static const char *const event_names[MASTER_EVENTS] = {
         [MASTER_CLOSE_LATE] = "close_late",
         [MASTER_CLOSED] = "closed",
         [MASTER_UNPROVED] = "unproved",
+        [MASTER_UNVERIFIED] = "unverified",
         [MASTER_TIMED_OUT] = "timed_out",
 };
 

@@ -142,9 +142,14 @@ static void faults_of_a_witness_are_known_everywhere_until_they_end(void **state
         for (size_t i = 0; i < sizeof(each) / sizeof(each[0]); i++) {
                 node_set_faults(b->machines[3].node, &each[i]);
                 stays_master_for(b, 2 * USEC_PER_SEC);
-                for (node_id id = 1; id <= 2; id++)
-                        assert_memory_equal(node_faults_of(node_of(b, id), 3), &each[i],
-                                            sizeof(each[i]));
+                for (node_id id = 1; id <= 2; id++) {
+                        const struct node_faults *known = node_faults_of(node_of(b, id), 3);
+
+                        assert_int_equal(known->is_config_invalid, each[i].is_config_invalid);
+                        assert_int_equal(known->do_members_differ, each[i].do_members_differ);
+                        assert_memory_equal(known->has_stray_vips, each[i].has_stray_vips,
+                                            sizeof(known->has_stray_vips));
+                }
         }
 }
 

@@ -6,8 +6,9 @@ import { ifCurrent, mark, worstOf } from "./marks.js";
 
 function stateOf(service, node) {
   if (!node.known) return "no report";
-  if (!node.reporting) return `silent, was ${node.state}`;
-  return node.state === "master" && node.node !== service.holder ? "was master" : node.state;
+  const state = node.state === "fenced" ? "fenced (release unverified)" : node.state;
+  if (!node.reporting) return `silent, was ${state}`;
+  return state === "master" && node.node !== service.holder ? "was master" : state;
 }
 
 function databaseOf(service, node) {

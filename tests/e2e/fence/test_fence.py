@@ -1,0 +1,115 @@
+"""A successor powers the old master off, and each kind of broken device ends as docs/fencing.md says."""
+
+import os
+import signal
+
+import pytest
+
+from expect import check, equal, kill_pids, run, wait_for
+from fence.fencelab import PASSWORD, SUSHY, FenceLab, Ipmi, Redfish, Script
+from lab import SERVICE
+
+REAL = [pytest.mark.long, pytest.mark.needs("fence-agents")]
+IPMI = pytest.param(Ipmi, marks=[*REAL, pytest.mark.needs("ipmitool", "openipmi")])
+REDFISH = pytest.param(Redfish, marks=[
+    *REAL, pytest.mark.skipif(not os.path.isdir(SUSHY), reason='needs sushy-tools, which "make e2e-fence" installs')])
+
+
+@pytest.fixture
+def lab(build, sandbox, kind):
+    with FenceLab(build, kind) as made:
+        made.start()
+        made.make_db1_master()
+        made.wait_device("on")
+        yield made
+
+
+def wait_for_takeover(lab):
+    wait_for("the address on db2", lab.db2.has_address, poll=0.2)
+    return wait_for("the attempt in the history", lab.power_offs, poll=0.5)
+
+
+def check_no_secret_shows(lab, *secrets):
+    shown = [node.log() for node in lab.nodes.values()]
+    shown += [lab.db2.ctl(*words, check=False) for words in (
+        ["config", "dump"], ["-o", "json", "status"], ["-o", "json", "history", SERVICE], ["preflight", SERVICE])]
+    for secret in secrets:
+        check(not any(secret in text for text in shown), "a password shows")
+
+
+@pytest.mark.parametrize("kind", [Script, IPMI, REDFISH])
+def test_only_an_unverified_master_is_powered_off(lab):
+    check("the fence device of db1 reports that the power is on" in lab.db2.ctl("preflight", SERVICE), "preflight")
+    lab.set_password("mistyped")
+    lab.db2.ctl("reload")
+    lab.wait_problem("fence_device", "db2 cannot use the fence device of db1")
+    check("the fence device of db1 is unusable" in lab.db2.ctl("preflight", SERVICE, check=False), "preflight")
+    check_no_secret_shows(lab, "mistyped")
+    lab.set_password(PASSWORD)
+    lab.db2.ctl("reload")
+
+    lab.db1.ctl("switchover", SERVICE, "--to", "db2")
+    lab.make_db1_master()
+    check(lab.supply.is_on() and not lab.power_offs(), "a switchover has powered the old master off")
+
+    lab.freeze_db1()
+    equal([e["details"] for e in wait_for_takeover(lab)], [{"member": "db1", "ok": True}], "the history")
+    equal((lab.db1.pids(), lab.supply.other_had_address), ([], False), "db1's processes, and db2's address before")
+    lab.wait_device("off")
+    check_no_secret_shows(lab, PASSWORD)
+
+
+@pytest.mark.parametrize("kind", [IPMI])
+def test_with_a_wrong_password_the_successor_waits_for_the_operator(lab):
+    lab.set_password("mistyped")
+    lab.use("  on_fence_failure = wait")
+    lab.wait_problem("cannot_fail_over")
+    lab.freeze_db1()
+    lab.wait_problem("fence_failed")
+    check(not lab.db2.has_address() and lab.supply.is_on(), "db2 did not wait")
+    lab.db1.die()
+    lab.db2.ctl("failover", SERVICE, "--to", "db2", "--yes")
+    check(lab.db2.has_address(), "db2 is not the master")
+
+
+@pytest.mark.parametrize("kind", [IPMI, REDFISH])
+def test_a_silent_device_delays_the_failover_by_its_timeout(lab):
+    lab.timeout = "5s"
+    lab.use("")
+    kill_pids([lab.device.server.process.pid], signal.SIGSTOP)
+    lab.freeze_db1()
+    event, = wait_for_takeover(lab)
+    check("could not power off db1, and continues: it ran longer than 5 s" in event["text"], event["text"])
+    metrics = run(*lab.db2.inside("curl", "-sf", "--noproxy", "*", "http://127.0.0.1:4001/metrics")).split("\n")
+    check(any('action="power_off"' in line and "failures" in line and line.endswith(" 1") for line in metrics),
+          "the failure is not counted")
+    kill_pids([lab.device.server.process.pid], signal.SIGCONT)
+
+
+@pytest.mark.parametrize("kind", [IPMI])
+def test_a_device_that_does_not_switch_has_failed_and_the_old_master_can_end_the_wait(lab):
+    lab.supply.lie("stuck")
+    lab.use("  on_fence_failure = wait")
+    lab.freeze_db1()
+    lab.wait_problem("fence_failed")
+    check(not lab.db2.has_address(), "db2 did not wait")
+    kill_pids(lab.db1.pids(), signal.SIGCONT)
+    lab.wait_master(lab.db2)
+
+
+@pytest.mark.parametrize("kind", [IPMI])
+def test_a_device_that_calls_a_running_machine_off_is_reported_and_believed(lab):
+    lab.supply.lie("off")
+    lab.db2.ctl("reload")
+    lab.wait_problem("fence_device", "is off, but it is running")
+    lab.freeze_db1()
+    equal([e["details"]["ok"] for e in wait_for_takeover(lab)], [True], "the history")
+    check(lab.db1.pids(), "db1 is off after all")
+
+
+@pytest.mark.parametrize("kind", [IPMI])
+def test_options_that_the_agent_does_not_know_switch_nothing(lab):
+    lab.device.options.append("acton=off")
+    lab.use("")
+    equal(lab.wait_device("failed")["text"], "the agent has no option acton", "the test")
+    check(lab.supply.is_on(), "db1 is off")

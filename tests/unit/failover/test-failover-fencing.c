@@ -1,0 +1,233 @@
+/* Whom a successor powers off, and when its promotion goes on. The simulator checks the races. */
+#include "tests/lib/failover-rig.h"
+
+enum { OLD_EPOCH = 10, EPOCH = 20, OLD = 2 };
+
+#define TTL (3 * USEC_PER_SEC)
+
+static const struct failover_effect *find(const struct world *w, enum failover_effect_type type)
+{
+        for (size_t i = 0; i < w->effects.n; i++)
+                if (w->effects.list[i].type == type)
+                        return &w->effects.list[i];
+        return NULL;
+}
+
+static void commit(struct world *w)
+{
+        struct fencing_record *r = &w->view.fencing;
+
+        assert_non_null(find(w, FAILOVER_FENCING_RECORD));
+        *r = find(w, FAILOVER_FENCING_RECORD)->fencing;
+        r->version++;
+        if (r->successor_epoch != 0 && r->turn == 0)
+                r->turn = r->version;
+        look(w);
+}
+
+static void pass(struct world *w, usec_t length)
+{
+        w->view.now = instant_after(w->view.now, length);
+        look(w);
+}
+
+/* The lease of the old master is free, and the record says @end of it. */
+static void begin(struct world *w, struct fencing_policy policy, enum fencing_end end)
+{
+        const struct failover_config c = { .self = 1,
+                                           .members = { 1, OLD },
+                                           .n_members = 2,
+                                           .has_address = true,
+                                           .automatic = true,
+                                           .ttl = TTL,
+                                           .report_interval = TTL / 10,
+                                           .fencing = policy };
+
+        w->view = (struct failover_view){
+                .now = { 100 * USEC_PER_SEC },
+                .lease = FAILOVER_LEASE_FREE,
+                .holder = OLD,
+                .epoch = OLD_EPOCH,
+                .expired = true,
+                .fencing = { .version = 1, .epoch = OLD_EPOCH, .node = OLD, .end = end },
+        };
+        w->view.reports[1].known = true;
+        w->f = failover_new(&c, w->view.now);
+}
+
+static void acquire(struct world *w)
+{
+        look(w);
+        w->view.lease = FAILOVER_LEASE_OURS;
+        w->view.holder = 1;
+        w->view.epoch = EPOCH;
+        w->view.demote_at = INSTANT_FOREVER;
+        look(w);
+        assert_int_equal(failover_state(w->f), FAILOVER_PROMOTING);
+}
+
+static bool promotes(const struct world *w)
+{
+        return find_step(w, FAILOVER_STEP_ADDRESS_ADD) != NULL;
+}
+
+static void the_policy_says_who_is_powered_off(void **state)
+{
+        static const struct {
+                enum fencing_when when;
+                node_id device;
+                enum fencing_end end;
+                bool is_released; /* in the log */
+                bool is_powered_off;
+        } cases[] = {
+                { FENCING_UNVERIFIED, OLD, FENCING_END_NONE, false, true },
+                { FENCING_UNVERIFIED, OLD, FENCING_END_NONE, true, false },
+                { FENCING_UNVERIFIED, OLD, FENCING_END_RELEASED, false, false },
+                { FENCING_UNVERIFIED, 1, FENCING_END_NONE, false, false },
+                { FENCING_ALWAYS, OLD, FENCING_END_RELEASED, true, true },
+                { FENCING_ALWAYS, OLD, FENCING_END_HANDED_OVER, true, false },
+        };
+
+        (void)state;
+        for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+                struct world w;
+
+                begin(&w,
+                      (struct fencing_policy){ cases[i].when,
+                                               .devices = node_set_of(cases[i].device) },
+                      cases[i].end);
+                w.view.expired = !cases[i].is_released;
+                acquire(&w);
+                assert_null(find(&w, FAILOVER_RUN));
+                commit(&w);
+                assert_int_equal(promotes(&w), !cases[i].is_powered_off);
+                if (cases[i].is_powered_off) {
+                        assert_int_equal(find_step(&w, FAILOVER_STEP_POWER_OFF)->peer, OLD);
+                        end_step(&w, FAILOVER_STEP_POWER_OFF, true, 0);
+                        assert_false(promotes(&w));
+                        commit(&w);
+                        assert_true(promotes(&w));
+                }
+                assert_int_equal(w.view.fencing.node, 1);
+                failover_free(w.f);
+        }
+}
+
+static void fail_once(struct world *w, bool waits)
+{
+        begin(w, (struct fencing_policy){ FENCING_UNVERIFIED, waits, .devices = node_set_of(OLD) },
+              FENCING_END_NONE);
+        acquire(w);
+        commit(w);
+        end_step(w, FAILOVER_STEP_POWER_OFF, false, 0);
+        assert_false(find(w, FAILOVER_FENCING_RESULT)->ok);
+}
+
+static void a_failed_device_leaves_it_to_the_lease(void **state)
+{
+        struct world w;
+
+        (void)state;
+        fail_once(&w, false);
+        commit(&w);
+        assert_true(promotes(&w));
+        failover_free(w.f);
+}
+
+static void a_successor_that_waits_tries_again_until_the_operator_decides(void **state)
+{
+        struct world w;
+
+        (void)state;
+        fail_once(&w, true);
+        assert_null(find(&w, FAILOVER_FENCING_RECORD));
+        pass(&w, TTL);
+        assert_null(find(&w, FAILOVER_RUN));
+        commit(&w);
+        assert_int_equal(w.view.fencing.n_failures, 1);
+        end_step(&w, FAILOVER_STEP_POWER_OFF, false, 0);
+
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, OLD_EPOCH, 1, 5 };
+        look(&w);
+        assert_null(find(&w, FAILOVER_FENCING_RECORD));
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, EPOCH, 1, 6 };
+        look(&w);
+        commit(&w);
+        end_step(&w, FAILOVER_STEP_ADDRESS_ADD, true, 0);
+        assert_int_equal(failover_state(w.f), FAILOVER_MASTER);
+        assert_true(find(&w, FAILOVER_END_ORDER)->ok);
+        failover_free(w.f);
+}
+
+static void an_old_master_that_reports_gets_a_ttl_to_verify_its_release(void **state)
+{
+        struct world w;
+
+        (void)state;
+        begin(&w, (struct fencing_policy){ FENCING_UNVERIFIED, .devices = node_set_of(OLD) },
+              FENCING_END_NONE);
+        w.view.reports[OLD] = (struct failover_report){ .known = true,
+                                                        .heard = w.view.now,
+                                                        .state = FAILOVER_DEMOTING };
+        acquire(&w);
+        assert_null(find(&w, FAILOVER_FENCING_RECORD));
+        w.view.reports[OLD].heard = instant_after(w.view.now, TTL);
+        pass(&w, TTL);
+        commit(&w);
+        assert_non_null(find_step(&w, FAILOVER_STEP_POWER_OFF));
+
+        w.view.lease = FAILOVER_LEASE_EARLIER;
+        look(&w);
+        assert_non_null(find(&w, FAILOVER_CANCEL));
+        failover_free(w.f);
+}
+
+static void a_new_process_releases_before_it_records_that(void **state)
+{
+        struct world w;
+
+        (void)state;
+        begin(&w, (struct fencing_policy){ FENCING_UNVERIFIED, .devices = node_set_of(OLD) },
+              FENCING_END_NONE);
+        w.view.fencing.node = 1;
+        w.view.lease = FAILOVER_LEASE_THEIRS;
+        look(&w);
+        assert_int_equal(failover_state(w.f), FAILOVER_DEMOTING);
+        assert_null(find(&w, FAILOVER_FENCING_RECORD));
+        end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, true, 0);
+        commit(&w);
+        assert_int_equal(w.view.fencing.end, FENCING_END_RELEASED);
+        assert_int_equal(failover_state(w.f), FAILOVER_STANDBY);
+        failover_free(w.f);
+}
+
+static void a_standby_records_a_master_that_does_not_know_fencing(void **state)
+{
+        struct world w;
+
+        (void)state;
+        begin(&w, (struct fencing_policy){ FENCING_UNVERIFIED, .devices = node_set_of(OLD) },
+              FENCING_END_NONE);
+        w.view.fencing = (struct fencing_record){ 0 };
+        w.view.lease = FAILOVER_LEASE_THEIRS;
+        w.view.reports[OLD] = primary(OLD_EPOCH, 0);
+        look(&w);
+        commit(&w);
+        assert_int_equal(w.view.fencing.node, OLD);
+        assert_null(find(&w, FAILOVER_FENCING_RECORD));
+        failover_free(w.f);
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test(the_policy_says_who_is_powered_off),
+                cmocka_unit_test(a_failed_device_leaves_it_to_the_lease),
+                cmocka_unit_test(a_successor_that_waits_tries_again_until_the_operator_decides),
+                cmocka_unit_test(an_old_master_that_reports_gets_a_ttl_to_verify_its_release),
+                cmocka_unit_test(a_new_process_releases_before_it_records_that),
+                cmocka_unit_test(a_standby_records_a_master_that_does_not_know_fencing),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}
