@@ -15,6 +15,9 @@ suite.adverse               = $(call e2e,failover,*_faults member_disks operator
 suite.e2e-suspension        = $(call e2e,failover,suspension) -m $(or $(DATABASE),postgres)
 suite.blips                 = $(call e2e,failover,blips) -s -m $(or $(DATABASE),postgres)
 env.blips                   = ROUNDS=$(or $(ROUNDS),50) SEED=$(or $(SEED),1)
+suite.short-lease           = $(call e2e,failover,short_lease) -s
+env.short-lease             = MINUTES=$(or $(MINUTES),60)
+suite.e2e-keep-master       = $(call e2e,failover,keep_master) -m $(or $(DATABASE),postgres)
 suite.e2e-three             = $(call e2e,failover,three)
 suite.e2e-lost              = $(call e2e,failover,lost) -m $(or $(DATABASE),postgres)
 suite.e2e-redis             = $(call e2e,failover,redis) $(FAULT_TESTS) -m redis
