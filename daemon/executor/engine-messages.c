@@ -14,6 +14,7 @@
 #include "daemon/executor/grip.h"
 #include "daemon/executor/internal.h"
 #include "daemon/executor/members.h"
+#include "daemon/executor/patrol.h"
 #include "daemon/executor/reload.h"
 #include "daemon/executor/scripts/handler.h"
 #include "daemon/executor/step.h"
@@ -95,6 +96,7 @@ static void on_hold(struct executor *x, struct service *s, json_t *message)
 {
         (void)x;
         grip_hold(s, message);
+        patrol_held(s);
 }
 
 static void on_run(struct executor *x, struct service *s, json_t *message)

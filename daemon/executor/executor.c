@@ -24,6 +24,7 @@
 #include "daemon/executor/files.h"
 #include "daemon/executor/grip.h"
 #include "daemon/executor/internal.h"
+#include "daemon/executor/patrol.h"
 #include "daemon/executor/privileges.h"
 #include "daemon/executor/reload.h"
 #include "daemon/executor/scripts/handler.h"
@@ -33,7 +34,6 @@
 #include "daemon/executor/summary.h"
 #include "election/base/memory.h"
 #include "system/clock.h"
-#include "system/session.h"
 
 #define ENGINE_END_WAIT (80 * USEC_PER_MSEC) /* for the engine to end in good order */
 #define WATCHDOG_FEEDS 4 /* while its time runs once */
@@ -130,36 +130,6 @@ static void on_reload(evutil_socket_t signo, short what, void *userdata)
         reload_ask(userdata);
 }
 
-/* For so long we have not run, a suspend perhaps: what the others said meanwhile may not be read yet. */
-static void forgive_silence(struct executor *x, usec_t length)
-{
-        engine_child_forgive_silence(x, length);
-        for (size_t i = 0; i < x->n_services; i++) {
-                for (size_t j = 0; j < x->services[i].n_agents; j++)
-                        agent_forgive_silence(x->services[i].agents[j], length);
-        }
-}
-
-static void on_check(evutil_socket_t fd, short what, void *userdata)
-{
-        struct executor *x = userdata;
-        struct instant now = clock_now();
-
-        (void)fd;
-        (void)what;
-        if (instant_reached(instant_after(x->checked, 3 * AGENT_CHECK), now))
-                forgive_silence(x, now.usec - x->checked.usec);
-        x->checked = now;
-        engine_child_check(x, now);
-        gates_check(x);
-        x->is_preferred = x->is_preferred || session_prefer();
-        for (size_t i = 0; i < x->n_services; i++) {
-                for (size_t j = 0; j < x->services[i].n_agents; j++)
-                        agent_check(x->services[i].agents[j], now);
-                grip_check(&x->services[i]);
-        }
-}
-
 static void on_feed(evutil_socket_t fd, short what, void *userdata)
 {
         (void)fd;
@@ -183,7 +153,6 @@ static struct event *add_event(struct executor *x, evutil_socket_t fd, short wha
 
 static int make_events(struct executor *x)
 {
-        const struct timeval check = timeval_of(AGENT_CHECK);
         short on_signal = EV_SIGNAL | EV_PERSIST;
         usec_t watchdog;
 
@@ -191,7 +160,6 @@ static int make_events(struct executor *x)
         x->on_sigint = add_event(x, SIGINT, on_signal, on_stop, NULL);
         x->on_sigpwr = add_event(x, SIGPWR, on_signal, on_stop, NULL);
         x->on_sighup = add_event(x, SIGHUP, on_signal, on_reload, NULL);
-        x->check = add_event(x, -1, EV_PERSIST, on_check, &check);
         if (sd_watchdog_enabled(0, &watchdog) > 0) {
                 const struct timeval feed = timeval_of(watchdog / WATCHDOG_FEEDS);
 
@@ -199,8 +167,8 @@ static int make_events(struct executor *x)
         }
         x->engine_end = add_event(x, -1, 0, on_engine_end_time, NULL);
         x->address_turn = add_event(x, -1, 0, step_address_turn, NULL);
-        if (!x->on_sigterm || !x->on_sigint || !x->on_sigpwr || !x->on_sighup || !x->check || !x->engine_end ||
-            !x->address_turn || engine_child_new(x, &engine_events) < 0)
+        if (!x->on_sigterm || !x->on_sigint || !x->on_sigpwr || !x->on_sighup || !x->engine_end ||
+            !x->address_turn || engine_child_new(x, &engine_events) < 0 || patrol_new(x) < 0)
                 return log_error(-ENOMEM, "cannot create the events of the loop");
         return 0;
 }

@@ -52,6 +52,7 @@ struct executor {
         struct event *check; /* of the limits of engine and agents */
         struct event *address_turn; /* for the next address_step */
         struct instant checked; /* when that was done last */
+        struct instant check_due;
         bool is_preferred; /* our session has our priority */
         struct event *feed; /* the watchdog of the service manager; NULL: it has none for us */
         struct event *engine_end; /* while stopping: how long the engine may take */

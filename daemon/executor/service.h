@@ -30,6 +30,7 @@ struct service {
 
         enum grip grip;
         struct hold hold; /* the last one */
+        struct instant held_at; /* when the engine last sent one */
         uint64_t epoch_seen; /* the highest one */
         uint64_t epoch_dead; /* let go of by ourselves: never held again */
         bool has_hold_file;

@@ -11,8 +11,6 @@
 #include "daemon/executor/holding.h"
 #include "daemon/executor/supervisor.h"
 
-#define AGENT_CHECK (100 * USEC_PER_MSEC) /* how often agent_check() is to be called */
-
 struct agent {
         struct holding holding;
         const struct conf_database *conf;
