@@ -13,6 +13,8 @@
 #include "election/base/words.h"
 
 #define POLL_INTERVAL (10 * USEC_PER_MSEC)
+#define POLL_HURRIED (2 * USEC_PER_MSEC) /* clients wait for a promotion, */
+#define HURRY_MAX (200 * USEC_PER_MSEC) /* which takes less than this if it is quick */
 
 /* What the protocol says of its steps. */
 static const struct {
@@ -277,9 +279,15 @@ void step_poll(struct agent *a)
 
 static void on_timer(evutil_socket_t fd, short what, void *userdata)
 {
+        const struct timeval tv = { .tv_usec = POLL_INTERVAL };
+        struct agent *a = userdata;
+        struct step *s = a->step;
+
         (void)fd;
         (void)what;
-        step_poll(userdata);
+        if (s && s->type == TYPE_PROMOTE && instant_reached(instant_after(s->begun, HURRY_MAX), clock_now()))
+                (void)event_add(s->timer, &tv); /* or it goes on as it is */
+        step_poll(a);
 }
 
 /* TYPE_OWN if the database does not know it. */
@@ -410,7 +418,7 @@ static void read_step(const struct agent *a, const json_t *message, struct step 
 /* Takes @s, which nothing is in the way of any more; on failure only its memory is still the caller's. */
 static int begin(struct agent *a, struct step *s)
 {
-        const struct timeval tv = { .tv_usec = POLL_INTERVAL };
+        const struct timeval tv = { .tv_usec = s->type == TYPE_PROMOTE ? POLL_HURRIED : POLL_INTERVAL };
 
         s->timer = event_new(a->base, -1, EV_PERSIST, on_timer, a);
         if (!s->timer || event_add(s->timer, &tv) < 0)

@@ -47,6 +47,7 @@ static bool freeze(struct agent *a)
 {
         bool was_stopped;
 
+        assert(a->hold.armed && !a->closing.active && !a->promoting); /* S5 */
         a->suspension.has_stopped = true;
         watch_signal(a, SIGSTOP);
         was_stopped = proc_is_stopped(a->watch.pid);
@@ -111,6 +112,7 @@ static void tell_frozen(struct agent *a)
 {
         struct suspension *s = &a->suspension;
 
+        assert(s->has_stopped); /* S1 */
         if (s->told_for.usec == a->hold.demote_at.usec)
                 return;
         s->told_for = a->hold.demote_at;

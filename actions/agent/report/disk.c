@@ -16,9 +16,11 @@ enum {
         SEGMENTS_LOW = 8,
         WINDOWS_LOW = 10, /* that it will last for, */
         PART_LOW = 4, /* when less than this part is left */
+        CALM_PER_TIMEOUT = 4, /* whoever has set a shorter disk_timeout is in a hurry */
 };
 
 #define WRITE_INTERVAL USEC_PER_SEC
+#define WRITE_INTERVAL_CALM (2500 * USEC_PER_MSEC)
 #define SPACE_WINDOW (60 * USEC_PER_SEC)
 
 static void name_disk(const struct agent *a, bool on_log, char ret[static NAME_SIZE])
@@ -159,6 +161,23 @@ static usec_t limit_of(const struct agent *a)
 
 /* --- Asking */
 
+/*
+ * While all is well, a log that has reached the disk postpones the write, but by one interval at most.
+ * It is due half a tick early, so that it does not miss the tick that it is meant for.
+ */
+static bool is_due(const struct agent *a, struct instant now)
+{
+        const struct settings *s = &a->settings;
+        const struct disk *d = &a->disk;
+        struct instant at = instant_after(d->begun, WRITE_INTERVAL);
+
+        if (d->state == DISK_WELL && d->reason[0] == '\0' && a->health.healthy &&
+            s->disk_timeout >= CALM_PER_TIMEOUT * WRITE_INTERVAL_CALM)
+                at = instant_earlier(instant_after(d->moved, WRITE_INTERVAL_CALM),
+                                     instant_after(d->begun, 2 * WRITE_INTERVAL_CALM));
+        return instant_reached(at, instant_after(now, s->health_interval / 2));
+}
+
 static void begin(struct agent *a, struct instant now)
 {
         const struct process_options options = {
@@ -171,9 +190,6 @@ static void begin(struct agent *a, struct instant now)
         };
         struct disk *d = &a->disk;
 
-        d->again = instant_after(now, a->settings.health_interval > WRITE_INTERVAL
-                                              ? a->settings.health_interval
-                                              : WRITE_INTERVAL);
         d->begun = d->moved = now;
         d->was_late = false;
         d->found = DISK_WELL;
@@ -223,7 +239,7 @@ void disk_look(struct agent *a)
         }
         if (d->writer)
                 look_at_late(a, now);
-        else if (instant_reached(d->again, now) && !a->watch.foreign)
+        else if (is_due(a, now) && !a->watch.foreign)
                 begin(a, now);
 }
 

@@ -27,7 +27,6 @@ struct disk {
         enum disk_state state;
         char reason[TEXT_SIZE]; /* also of a disk that will be full soon */
         struct process *writer;
-        struct instant again; /* the next write not before */
         struct instant begun; /* the one under way */
         struct instant moved; /* the log reached the disk, or the write began */
         uint64_t lsn;

@@ -58,7 +58,7 @@ static void on_tick(evutil_socket_t fd, short what, void *userdata)
         upgrade_look(a);
         a->database->look(a);
         disk_look(a);
-        status_send(a, true);
+        status_repeat(a);
         step_poll(a);
         sync_look(a);
         if (a->database->tend)

@@ -22,6 +22,7 @@ struct health {
         struct event *tick;
         unsigned good;
         unsigned bad;
+        bool has_left_out; /* the status, at the last tick */
         bool has_counted; /* a bad look since the last tick */
         bool healthy;
         bool ill; /* neither: not enough looks yet */

@@ -7,6 +7,8 @@
 #include "actions/agent/agent.h"
 #include "system/listeners.h"
 
+#define STATUS_GAP_MAX USEC_PER_SEC /* the engine trusts a status for twice as long */
+
 static const char *state_of(const struct agent *a)
 {
         if (a->watch.stuck)
@@ -173,4 +175,22 @@ void status_send(struct agent *a, bool always)
         /* Whoever does not read will miss it. */
         (void)link_send(a->link, with_space(with_sync(with_listeners(status_json(&s), &s), a),
                                             disk_fullest(&a->disk)));
+}
+
+static bool may_leave_out(const struct agent *a)
+{
+        struct status s;
+
+        if (a->health.has_left_out || 2 * a->settings.health_interval > STATUS_GAP_MAX ||
+            !hold_covers(a, a->hold.epoch, 0) || a->hold.suspend_until.usec == INSTANT_NEVER.usec)
+                return false;
+        s = status_now(a);
+        return !is_news(&s, &a->sent) && s.lsn == a->sent.lsn && strcmp(s.gtid, a->sent.gtid) == 0;
+}
+
+void status_repeat(struct agent *a)
+{
+        a->health.has_left_out = may_leave_out(a);
+        if (!a->health.has_left_out)
+                status_send(a, true);
 }

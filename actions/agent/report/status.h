@@ -38,3 +38,5 @@ struct status {
 
 /* Sends the status if it differs from the last one, or if @always. */
 void status_send(struct agent *a, bool always);
+/* At each health_interval: sends the status, unless a master's acks say as much. */
+void status_repeat(struct agent *a);

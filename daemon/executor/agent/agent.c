@@ -497,9 +497,11 @@ static usec_t answer_limit(const struct agent *a)
         return c->ttl / 3 > 2 * c->renew ? c->ttl / 3 : 2 * c->renew;
 }
 
+/* Our own agents may leave out a status while they acknowledge holds. */
 static usec_t silence_limit(const struct agent *a)
 {
-        usec_t limit = SILENCE_INTERVALS * a->conf->health_interval;
+        bool leaves_out = a->can_freeze && a->holding.service->grip == GRIP_HELD;
+        usec_t limit = (SILENCE_INTERVALS + (leaves_out ? 1U : 0U)) * a->conf->health_interval;
 
         return limit > SILENCE_MIN ? limit : SILENCE_MIN;
 }
