@@ -74,6 +74,7 @@ struct node_promises {
 struct node_presence {
         struct instant started; /* when it first connected */
         bool is_told; /* it has announced itself, so it confirms direct renewals */
+        bool rests; /* it understands the pauses of an idle leader */
         bool disk_hangs;
         struct node_faults faults;
 };
@@ -341,6 +342,7 @@ struct node {
         uint64_t voters_digest; /* of the member list */
         struct node_presence presences[MEMBERS_MAX + 1]; /* by id */
         struct instant presence_at; /* ours is sent again then */
+        usec_t rest_interval; /* as Raft was last told */
         struct node_writes writes;
 
         struct buffer proposals_bytes;
@@ -421,6 +423,8 @@ void node_lease_applied(struct node *n, const struct store_result *result);
 /* The store is another one: each service is looked at anew. */
 void node_lease_restored(struct node *n);
 void node_lease_renew(struct node *n);
+/* This node has become master: the hold that it has allows a suspension from now on. */
+void node_lease_allow_suspension(struct node *n, size_t service);
 void node_lease_campaign(struct node *n, size_t service);
 void node_lease_release(struct node *n, size_t service, node_id reserved_for);
 enum failover_lease_state node_lease_state(const struct node *n, size_t service);
@@ -473,9 +477,26 @@ void node_presence_tell(struct node *n, node_id to);
 void node_presence_told(struct node *n, node_id from, struct reader *r);
 /* Like node_renews_directly(), but for the members that do not vote too. */
 bool node_presence_of_all(const struct node *n);
+bool node_presence_all_rest(const struct node *n);
+/* Our announcement is sent in this step, if it is due @within this time. */
+void node_presence_hurry(struct node *n, usec_t within);
 void node_presence_look(struct node *n);
 
+/* node-rest.c */
+void node_rest_look(struct node *n);
+/* We send or confirm renewals in this step. */
+void node_rest_renewing(struct node *n);
+/* We send or confirm a renewal of @service, which may be n_services for one that we do not know. */
+void node_rest_travel_along(struct node *n, size_t service);
+/* The pause of an append, behind what node_space_put() and node_space_get() handle. */
+void node_rest_put(const struct raft_message *m, struct buffer *b);
+void node_rest_get(struct raft_message *m, struct reader *r);
+
 /* service/pause.c */
+/* Whether this node is the master, and would continue without a quorum. */
+bool node_pause_keeps(const struct node *n, const struct node_service *s);
+/* Whether the master is to be kept, and has not reported that yet. */
+bool node_pause_is_pending(const struct node *n, const struct node_service *s);
 /* Why the master cannot be kept, or NULL. */
 const char *node_pause_objection(const struct node *n, size_t service);
 /* After the store has changed. @pause is the value of paused/SERVICE, or NULL. */
@@ -543,6 +564,8 @@ void node_hint_take(struct node *n, node_id about, enum gossip_evidence evidence
 void node_hint_heard(struct node *n, node_id from);
 /* Whether the holder of @l seems to be gone. */
 bool node_hint_doubts(const struct node *n, const struct store_lease *l);
+/* Renewals of @l are overdue. */
+void node_hint_missed(struct node *n, const struct store_lease *l);
 
 /* node-keep.c */
 /* A copy of @size bytes, with a NUL byte behind them, that lives until the next step. */
@@ -625,6 +648,7 @@ void node_service_done(struct node *n);
 /* If @s is an address for readers, judges this node by the database's service. */
 void node_readers_look(struct node *n, struct node_service *s);
 void node_service_look(struct node *n);
+void node_service_report(struct node *n, size_t service);
 /* What was asked of the one before may never get into the log. */
 void node_service_leader_came(struct node *n);
 void node_service_event(struct node *n, size_t service, const struct failover_event *event);

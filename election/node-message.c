@@ -13,6 +13,7 @@ static void got_raft(struct node *n, node_id from, struct reader *r)
                 return;
         }
         node_space_get(n, &m, r);
+        node_rest_get(&m, r);
         if (m.type == RAFT_APPEND)
                 m.n_entries = node_expiry_filter(n, &m);
         node_feed_raft(n, &(struct raft_event){

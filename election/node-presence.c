@@ -14,6 +14,7 @@ enum {
         PRESENCE_MEMBERS_DIFFER = 1 << 2,
         PRESENCE_STRAY_VIPS = 1 << 3, /* the number of such services follows, then their names */
         PRESENCE_DEVICES = 1 << 4, /* the number of tested fence devices follows, then each test */
+        PRESENCE_RESTS = 1 << 7,
 };
 
 void node_presence_write_begun(struct node *n, uint64_t generation)
@@ -72,6 +73,17 @@ bool node_presence_of_all(const struct node *n)
         for (unsigned i = 0; i < n->members.n; i++)
                 if (!confirms_renewals(n, n->members.list[i].id))
                         return false;
+        return true;
+}
+
+bool node_presence_all_rest(const struct node *n)
+{
+        for (unsigned i = 0; i < n->members.n; i++) {
+                node_id id = n->members.list[i].id;
+
+                if (id != n->config.self && !n->presences[id].rests)
+                        return false;
+        }
         return true;
 }
 
@@ -136,6 +148,7 @@ void node_presence_tell(struct node *n, node_id to)
         buffer_put_u8(b, (uint8_t)((node_disk_hangs(n, n->config.self) ? PRESENCE_DISK_HANGS : 0) |
                                    (faults->is_config_invalid ? PRESENCE_CONFIG_INVALID : 0) |
                                    (faults->do_members_differ ? PRESENCE_MEMBERS_DIFFER : 0) |
+                                   (n->config.rests ? PRESENCE_RESTS : 0) |
                                    (n_strays > 0 ? PRESENCE_STRAY_VIPS : 0) |
                                    (count_devices(faults) > 0 ? PRESENCE_DEVICES : 0)));
         if (n_strays > 0)
@@ -176,8 +189,17 @@ void node_presence_told(struct node *n, node_id from, struct reader *r)
         if (r->failed)
                 return;
         n->presences[from].is_told = true;
+        n->presences[from].rests = flags & PRESENCE_RESTS;
         n->presences[from].faults = faults;
         n->presences[from].disk_hangs = flags & PRESENCE_DISK_HANGS;
+}
+
+void node_presence_hurry(struct node *n, usec_t within)
+{
+        if (within > PRESENCE_INTERVAL / 2)
+                within = PRESENCE_INTERVAL / 2;
+        if (instant_reached(n->presence_at, instant_after(n->now, within)))
+                n->presence_at = n->now;
 }
 
 void node_presence_look(struct node *n)

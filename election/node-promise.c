@@ -137,6 +137,7 @@ bool node_promise_make(struct node *n, const struct store_renewal *renewal)
 void node_promise_asked(struct node *n, node_id from, struct reader *r)
 {
         struct store_renewal renewal;
+        struct reader again = *r;
         struct buffer *b = NULL;
 
         while (r->n > 0 && get_renewal(r, &renewal)) {
@@ -149,8 +150,12 @@ void node_promise_asked(struct node *n, node_id from, struct reader *r)
                 buffer_put_u64(b, renewal.epoch);
                 buffer_put_u64(b, renewal.sequence);
         }
-        if (b)
-                node_send_end(n);
+        if (!b)
+                return;
+        node_send_end(n);
+        while (again.n > 0 && get_renewal(&again, &renewal))
+                node_rest_travel_along(n, node_service_find(n, renewal.service));
+        node_rest_renewing(n);
 }
 
 void node_promise_withhold(struct node *n, const struct store_expiry *e)
@@ -288,6 +293,7 @@ void node_promise_look(struct node *n)
                         continue;
                 n->promises.relay_at[i] = instant_after(n->now, l->ttl / RELAYS_PER_TTL + 1);
                 relay_to_all(n, l);
+                node_hint_missed(n, l);
         }
         if (misses_holder)
                 node_space_hand_over(n);

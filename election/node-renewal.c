@@ -60,13 +60,16 @@ void node_renewal_add(struct node *n, size_t service)
         assert(n->services[service].holder.old_incarnation == 0); /* rule L10 */
         renewal_at(&n->services[service], n->now, &renewal);
         node_promise_put(&n->renewals, &renewal);
+        node_rest_travel_along(n, service);
         if (node_quorum(n) == 1)
                 count(n, service, n->config.self, n->now);
 }
 
 void node_renewal_send(struct node *n)
 {
-        for (unsigned i = 0; n->renewals.n > 0 && i < n->members.n; i++) {
+        if (n->renewals.n == 0)
+                return;
+        for (unsigned i = 0; i < n->members.n; i++) {
                 node_id to = n->members.list[i].id;
 
                 if (to == n->config.self)
@@ -76,6 +79,7 @@ void node_renewal_send(struct node *n)
                 node_send_end(n);
         }
         buffer_clear(&n->renewals);
+        node_rest_renewing(n);
 }
 
 /* Returns n_services if no service is held under @epoch. */

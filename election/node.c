@@ -307,6 +307,7 @@ static void carry_out(struct node *n, const struct raft_effect *e)
         case RAFT_SEND:
                 raft_message_encode(&e->message, node_send(n, e->message.to, NODE_MESSAGE_RAFT));
                 node_space_put(n, &e->message, &n->out);
+                node_rest_put(&e->message, &n->out);
                 node_send_end(n);
                 break;
         case RAFT_APPENDED:
@@ -536,6 +537,7 @@ void node_step(struct node *n, const struct node_event *event, struct node_effec
         look_at_catch_up(n);
         node_space_look(n);
         node_presence_look(n);
+        node_rest_look(n);
         node_service_look(n);
         node_drain_look(n);
         node_pause_look(n);

@@ -63,6 +63,7 @@ struct node_config {
         uint64_t snapshot_bytes; /* of the log that call for a snapshot; 0: none are taken */
         usec_t snapshot_age; /* after which there is one for fewer */
         bool pre_vote;
+        bool rests; /* it saves wake-ups while the cluster is idle; see node-rest.c */
         const struct node_service_config *services; /* the same names on each member, copied */
         size_t n_services;
 };
@@ -410,6 +411,8 @@ int node_snapshot_write(const struct node *n, store_sink *sink, void *userdata);
 
 /* Whether what was committed before the start has been applied. */
 bool node_is_current(const struct node *n);
+/* The longest time between two heartbeats in an idle cluster. */
+usec_t node_rest_interval(const struct node *n);
 
 /* Whether all voters confirm renewals from memory. If not, renewals go through the log. */
 bool node_renews_directly(const struct node *n);
@@ -464,6 +467,7 @@ struct node_service_view {
         bool follows; /* the service is a standby cluster */
         bool paused;
         bool is_kept; /* the lease does not expire: see service/pause.c */
+        bool is_keep_pending; /* but its holder has not reported yet that it needs no quorum */
         bool addresses; /* in place here, and reached by clients */
         char stays[FAILOVER_REASON_SIZE]; /* why the last drain has left it here, or empty */
         struct failover_order order;

@@ -216,8 +216,8 @@ static void carry_out(struct engine *e, const struct node_effect *effect)
 }
 
 /*
- * The loop's clock has other units and another rate, and most deadlines move on before they come: a
- * timer that comes early does no harm, and is armed anew then.
+ * The loop's clock has another rate: a timer that comes early does no harm, and is armed anew then.
+ * Most deadlines move on before they come, and the timer moves with them, which saves a wake-up.
  */
 static void arm_timer(struct engine *e)
 {
@@ -225,14 +225,17 @@ static void arm_timer(struct engine *e)
         struct timeval tv;
         usec_t wait;
 
-        if (instant_reached(e->timer_at, deadline))
+        if (e->timer_at.usec == deadline.usec)
                 return;
+        if (e->timer_at.usec != INSTANT_FOREVER.usec)
+                engine_vitals_timer_ended(e);
         wait = instant_until(deadline, clock_now());
         if (wait > TIMER_MAX)
                 wait = TIMER_MAX;
         tv = timeval_of(wait);
         e->timer_at = deadline;
         e->vitals.timer_due = instant_after(clock_now(), wait);
+        (void)event_base_update_cache_time(e->base); /* or the timer is early by this turn */
         if (evtimer_add(e->timer, &tv) < 0) {
                 (void)log_error(-ENOMEM, "cannot arm the timer");
                 stop(e, EXIT_FAILURE);
@@ -391,6 +394,7 @@ static void on_received(void *userdata, node_id from, const uint8_t *bytes, size
         engine_feed(userdata,
                     &(struct node_event){
                             .type = NODE_RECEIVED, .from = from, .bytes = bytes, .n = n });
+        engine_gossip_vouch(userdata, from);
 }
 
 static bool recognise(void *userdata, node_id node, uint64_t incarnation,
@@ -663,13 +667,17 @@ static int name_things(struct engine *e)
         return 0;
 }
 
-/* Changes of what is waited for go to the kernel together: an idle group is mostly such changes. */
+/*
+ * Changes of what is waited for go to the kernel together: an idle group is mostly such changes.
+ * With the coarse clock, every other timer would wake us a tick early, and then again.
+ */
 static struct event_base *new_base(void)
 {
         struct event_config *config = event_config_new();
+        int flags = EVENT_BASE_FLAG_EPOLL_USE_CHANGELIST | EVENT_BASE_FLAG_PRECISE_TIMER;
         struct event_base *base = NULL;
 
-        if (config && event_config_set_flag(config, EVENT_BASE_FLAG_EPOLL_USE_CHANGELIST) == 0)
+        if (config && event_config_set_flag(config, flags) == 0)
                 base = event_base_new_with_config(config);
         if (config)
                 event_config_free(config);

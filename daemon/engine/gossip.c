@@ -7,6 +7,8 @@
 #include "daemon/gossip/gossip.h"
 #include "daemon/gossip/rpc.h"
 
+#define VOUCH_PAUSE (10 * USEC_PER_MSEC) /* a busy member is heard far more often */
+
 /* A member of the pool that is one of the cluster's, too. */
 static node_id node_of(const struct engine *e, const char *name)
 {
@@ -97,6 +99,22 @@ void engine_gossip_doubt(struct engine *e, node_id id)
         if (m && e->gossip)
                 gossiper_tell(e->gossip,
                               &(struct gossip_event){ .type = GOSSIP_DOUBT, .name = m->name });
+}
+
+void engine_gossip_vouch(struct engine *e, node_id id)
+{
+        const struct conf_member *m;
+
+        if (!e->gossip || id > MEMBERS_MAX ||
+            !instant_reached(instant_after(e->vouched_at[id], VOUCH_PAUSE), e->now))
+                return;
+        e->vouched_at[id] = e->now;
+        m = conf_member_by_id(e->conf, id);
+        if (m)
+                gossiper_tell(e->gossip,
+                              &(struct gossip_event){ .type = GOSSIP_VOUCHED,
+                                                      .name = m->name,
+                                                      .within = node_rest_interval(e->node) });
 }
 
 struct gossiper *engine_gossiper(const struct engine *e)

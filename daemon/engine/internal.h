@@ -82,6 +82,7 @@ struct engine {
         const struct engine_api *calls; /* of the API */
         struct api *api;
         struct gossiper *gossip; /* NULL: it is off */
+        struct instant vouched_at[MEMBERS_MAX + 1]; /* by id */
         struct gossip_rpc *gossip_rpc; /* NULL: it is off */
         struct node *node;
         struct checks *checks[SERVICES_MAX];
@@ -239,6 +240,8 @@ void engine_gossip_done(struct engine *e);
 void engine_gossip_configure(struct engine *e, const struct conf_gossip *before);
 /* The connection of member @id has ended: gossip looks whether it lives. */
 void engine_gossip_doubt(struct engine *e, node_id id);
+/* A message has come from @id, so gossip need not ask whether it lives. */
+void engine_gossip_vouch(struct engine *e, node_id id);
 
 /* snapshots.c */
 

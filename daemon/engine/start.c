@@ -217,6 +217,7 @@ int engine_node_start(struct engine *e, const struct node_adopted *adopted, size
                                       .snapshot_bytes = conf->node.snapshot_size,
                                       .snapshot_age = conf->node.snapshot_age,
                                       .pre_vote = true,
+                                      .rests = true,
                                       .services = services,
                                       .n_services = conf->n_services };
         struct store *store;

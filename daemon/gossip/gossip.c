@@ -290,11 +290,12 @@ static void arm_timer(struct gossiper *g)
         usec_t wait = instant_until(deadline, g->now);
         struct timeval tv;
 
-        if (instant_reached(g->timer_at, deadline))
+        if (g->timer_at.usec == deadline.usec)
                 return;
         if (wait > TIMER_MAX)
                 wait = TIMER_MAX;
         tv = timeval_of(wait);
+        (void)event_base_update_cache_time(event_get_base(g->timer)); /* or it is early by this turn */
         if (evtimer_add(g->timer, &tv) == 0)
                 g->timer_at = deadline;
 }

@@ -55,7 +55,7 @@ uint64_t gossiper_join(struct gossiper *g, const struct gossip_contacts *by,
                        gossip_listener *answered, void *userdata);
 /* Whoever waits for @number has gone. */
 void gossiper_forget(struct gossiper *g, uint64_t number);
-/* Something that is not answered: GOSSIP_DOUBT, GOSSIP_RESPOND. */
+/* Something that is not answered: GOSSIP_DOUBT, GOSSIP_VOUCHED, GOSSIP_RESPOND. */
 void gossiper_tell(struct gossiper *g, struct gossip_event *event);
 
 /* Orders the keys of all members, as a query. @key is as in the configuration, NULL for a list. */

@@ -290,6 +290,9 @@ static void take_event(struct gossip *g, const struct gossip_event *event)
         case GOSSIP_DOUBT:
                 doubt(g, event->name);
                 break;
+        case GOSSIP_VOUCHED:
+                watch_vouched(g, member_find(g, raw_of(event->name)), event->within);
+                break;
         case GOSSIP_JOIN:
                 exchange_join(g, event);
                 break;

@@ -111,6 +111,7 @@ enum gossip_event_type {
         GOSSIP_REQUESTED, /* @bytes on connection @stream of somebody else; GOSSIP_REPLY follows */
         GOSSIP_REPLIED, /* the answer on our connection @stream: @bytes; or @text says why none */
         GOSSIP_DOUBT, /* somebody has a reason to think that the member @name is gone: look */
+        GOSSIP_VOUCHED, /* the member @name was heard by other means, and will be again @within */
 
         /* Orders; GOSSIP_ANSWERED with @request follows, 0 for none. */
         /* by @endpoints; answered with how many were contacted. @replay: and hears old events */
@@ -181,6 +182,7 @@ struct gossip_event {
         uint64_t query_time;
         uint32_t query_id;
         const struct gossip_keyring *keyring;
+        usec_t within;
 };
 
 enum gossip_change {

@@ -133,6 +133,16 @@ void watch_heard(struct gossip *g, struct member *m)
         w->next = instant_after(g->now, g->times.watch_interval);
 }
 
+/* It saves the ping only while nothing is in doubt, and only if that delays a verdict by little. */
+void watch_vouched(struct gossip *g, struct member *m, usec_t within)
+{
+        usec_t wait = within + g->times.watch_patience / HURRY;
+
+        if (m && m->watch.is_proven && !is_silent(m) && m->watch.n_refused == 0 &&
+            wait <= 2 * g->times.watch_interval)
+                m->watch.next = instant_later(m->watch.next, instant_after(g->now, wait));
+}
+
 static bool is_starved(const struct gossip *g)
 {
         return !instant_reached(g->starved_until, g->now);

@@ -44,6 +44,8 @@ void watch_forget(struct gossip *g);
 void watch_look(struct gossip *g);
 struct instant watch_deadline(const struct gossip *g);
 void watch_heard(struct gossip *g, struct member *m);
+/* See GOSSIP_VOUCHED. @m may be NULL. */
+void watch_vouched(struct gossip *g, struct member *m, usec_t within);
 void watch_refused(struct gossip *g, struct member *m);
 void watch_doubt(struct gossip *g, struct member *m);
 /* Another member has no answer from @m either. */

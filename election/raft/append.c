@@ -46,6 +46,7 @@ static void follow(struct raft *r, const struct raft_message *m)
         }
         r->contact = r->now;
         raft_reset_election_timer(r);
+        raft_rest_follow(r, m->pause);
         if (r->vote == NODE_NOBODY) {
                 /* Who leads the term has our vote in it: a disk that is lost and comes back as a
                  * new member, under an id that has voted, does not vote for anybody else. */

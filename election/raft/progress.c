@@ -42,8 +42,14 @@ static struct instant round_sent(const struct raft *r, uint64_t round)
         return INSTANT_NEVER;
 }
 
+/* A pause that we have made does not count. */
+static struct instant silent_since(const struct raft *r, const struct raft_peer *p)
+{
+        return instant_later(p->answered, r->rest.excused);
+}
+
 /* Check-quorum counts from the send times of what was answered, or from when it became a voter of ours. */
-static void update_quorum_until(struct raft *r)
+void raft_update_quorum(struct raft *r)
 {
         const struct raft_members *members = raft_members(r);
         uint64_t values[MEMBERS_MAX];
@@ -52,7 +58,7 @@ static void update_quorum_until(struct raft *r)
                 const struct raft_peer *p = &r->peers[members->voters[i]];
 
                 values[i] = is_peer(r, members->voters[i])
-                                    ? instant_later(p->answered, p->since).usec
+                                    ? instant_later(silent_since(r, p), p->since).usec
                                     : UINT64_MAX;
         }
         r->quorum_until = instant_after((struct instant){ raft_quorum_value(members, values) },
@@ -164,7 +170,7 @@ void raft_retarget(struct raft *r, const struct raft_members *before)
                 if (!raft_is_voter(before, members->voters[i]))
                         r->peers[members->voters[i]].since = r->now;
         set_heartbeat(r);
-        update_quorum_until(r);
+        raft_update_quorum(r);
 }
 
 void raft_become_leader(struct raft *r)
@@ -173,6 +179,7 @@ void raft_become_leader(struct raft *r)
         r->role = RAFT_LEADER;
         r->leader = r->config.self;
         r->rounds_n = 0;
+        r->rest.until = r->rest.excused = INSTANT_NEVER;
         r->n_targets = 0;
         r->heartbeat_deadline = INSTANT_FOREVER;
         raft_retarget(r, NULL);
@@ -234,6 +241,7 @@ void raft_heartbeat(struct raft *r)
                 r->peers[r->targets[i]].may_resend = true;
         r->transfer.told = false;
         raft_broadcast(r);
+        raft_rest_begin(r);
 }
 
 /*
@@ -291,17 +299,22 @@ void raft_probe_from(struct raft_peer *p, uint64_t next)
         forget_in_flight(p);
 }
 
+static bool is_late_for_goal(const struct raft *r, const struct raft_pace *pace)
+{
+        struct instant since = instant_later(pace->set, r->rest.excused);
+
+        return instant_reached(instant_after(since, r->config.election_timeout), r->now);
+}
+
 /* Its pace is measured from goal to goal: our end of the log when it reached the last one. */
 static void measure_pace(const struct raft *r, struct raft_peer *p)
 {
-        struct instant late = instant_after(p->pace.set, r->config.election_timeout);
-
         if (p->match < p->pace.goal)
                 return;
         p->pace = (struct raft_pace){
                 .goal = raft_log_last(&r->log),
                 .set = r->now,
-                .kept = !instant_reached(late, r->now),
+                .kept = !is_late_for_goal(r, &p->pace),
         };
 }
 
@@ -311,16 +324,16 @@ bool raft_answers(const struct raft *r, node_id id)
 
         return !is_peer(r, id) ||
                (is_target(r, id) && p->round > 0 &&
-                !instant_reached(instant_after(p->answered, r->config.election_timeout), r->now));
+                !instant_reached(instant_after(silent_since(r, p), r->config.election_timeout),
+                                 r->now));
 }
 
 bool raft_is_caught_up(const struct raft *r, node_id id)
 {
         const struct raft_pace *pace = &r->peers[id].pace;
-        struct instant late = instant_after(pace->set, r->config.election_timeout);
 
         return raft_answers(r, id) && r->peers[id].mode == RAFT_REPLICATE && pace->kept &&
-               (r->peers[id].match >= pace->goal || !instant_reached(late, r->now));
+               (r->peers[id].match >= pace->goal || !is_late_for_goal(r, pace));
 }
 
 static void tell_snapshot_wanted(struct raft *r, node_id id)
@@ -454,7 +467,7 @@ void raft_on_append_reply(struct raft *r, const struct raft_message *m)
         if (m->round > p->round) {
                 p->round = m->round;
                 p->answered = instant_later(p->answered, round_sent(r, m->round));
-                update_quorum_until(r);
+                raft_update_quorum(r);
                 raft_confirm_reads(r);
         }
         if (m->granted) {
@@ -502,6 +515,7 @@ static void send_append(struct raft *r, node_id to, size_t n, bool quiet)
                 .entries = n > 0 ? raft_log_entry(&r->log, p->next) : NULL,
                 .n_entries = n,
                 .quiet = quiet,
+                .pause = instant_until(r->rest.until, r->now),
         };
         uint64_t reached = m.log_index + n;
         bool known = raft_log_term_at(&r->log, m.log_index, &m.log_term);
@@ -602,7 +616,7 @@ struct raft_peer_view raft_peer_view(const struct raft *r, node_id peer)
         return (struct raft_peer_view){
                 .caught_up = raft_is_caught_up(r, peer),
                 .is_silent = instant_reached(
-                        instant_after(instant_later(r->peers[peer].answered, r->peers[peer].since),
+                        instant_after(instant_later(silent_since(r, &r->peers[peer]), r->peers[peer].since),
                                       r->config.election_timeout),
                         r->now),
                 .needs_snapshot = r->peers[peer].mode == RAFT_SNAPSHOT,

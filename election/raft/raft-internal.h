@@ -131,6 +131,16 @@ struct raft_transfer {
         bool told; /* since the last heartbeat */
 };
 
+/* The pauses of an idle leader; see rest.c. */
+struct raft_rest {
+        usec_t interval; /* between its heartbeats; 0: there are no pauses */
+        uint64_t round; /* of the last heartbeat */
+        struct instant until; /* the end of the pause that it has announced; NEVER: none */
+        struct instant excused; /* nobody was asked anything until then, so nobody was silent */
+        struct instant requested; /* the last proposal or read */
+        struct instant busy_until;
+};
+
 struct raft {
         struct raft_config config;
         struct random random;
@@ -150,7 +160,7 @@ struct raft {
 
         /* Not a leader. */
         struct instant election_deadline;
-        struct instant contact; /* last valid append of the leader */
+        struct instant contact; /* last valid append of the leader, plus its pause */
         struct raft_acknowledgement ack;
         struct instant ask_deadline; /* candidates: ask again who has not granted */
         unsigned granted; /* bit of each member that granted its vote or pre-vote to us */
@@ -174,6 +184,7 @@ struct raft {
         size_t reads_max;
         struct raft_transfer transfer;
         struct raft_traffic traffic;
+        struct raft_rest rest;
 
         /* This step. */
         struct raft_message reply;
@@ -245,6 +256,7 @@ void raft_on_append_reply(struct raft *r, const struct raft_message *m);
 /* Begins a round: an append goes to every other member in this step. */
 void raft_broadcast(struct raft *r);
 void raft_heartbeat(struct raft *r);
+void raft_update_quorum(struct raft *r);
 void raft_advance_commit(struct raft *r);
 void raft_flush_appends(struct raft *r);
 /* The leader's latest configuration has followed @before, which is NULL when it begins to lead. */
@@ -259,6 +271,18 @@ void raft_enter_snapshot(struct raft *r, node_id peer, uint64_t hint);
 uint64_t raft_append_own(struct raft *r, enum raft_entry_type type, const uint8_t *bytes, size_t n);
 void raft_tell_appended(struct raft *r, uint64_t first);
 void raft_tell_proposed(struct raft *r, uint64_t first, uint64_t context);
+
+/* rest.c */
+void raft_on_rest(struct raft *r, const struct raft_event *event);
+/* A heartbeat goes out: it announces a pause if the leader is idle. */
+void raft_rest_begin(struct raft *r);
+void raft_rest_end(struct raft *r);
+/* A proposal or a read. A single one, such as a logged renewal, ends no pause. */
+void raft_rest_requested(struct raft *r);
+/* At the end of a leader's step: sets the time of the next heartbeat. */
+void raft_rest_look(struct raft *r);
+/* A follower has reset its timers for an append that announces @pause. */
+void raft_rest_follow(struct raft *r, usec_t pause);
 
 /* latency.c */
 /* An append goes out; @quiet: one that is not answered. */

@@ -188,6 +188,8 @@ static void on_received(struct raft *r, const struct raft_message *m)
         if (m->to != r->config.self || m->from == r->config.self ||
             (is_answer(m) && !is_asked(r, m->from)))
                 return;
+        if (m->type == RAFT_PRE_VOTE)
+                raft_rest_end(r); /* its sender misses the leader */
         if (term_is_to_be_adopted(r, m))
                 raft_become_follower(r, m->term, NODE_NOBODY);
 
@@ -258,9 +260,11 @@ static void dispatch(struct raft *r, const struct raft_event *event)
                 on_persisted(r, event->generation);
                 return;
         case RAFT_EVENT_PROPOSE:
+                raft_rest_requested(r);
                 raft_propose(r, event);
                 return;
         case RAFT_EVENT_READ:
+                raft_rest_requested(r);
                 raft_on_read(r, event->context);
                 return;
         case RAFT_EVENT_TRANSFER:
@@ -283,6 +287,9 @@ static void dispatch(struct raft *r, const struct raft_event *event)
                 return;
         case RAFT_EVENT_SNAPSHOT_SENT:
                 raft_on_snapshot_sent(r, event);
+                return;
+        case RAFT_EVENT_REST:
+                raft_on_rest(r, event);
                 return;
         }
 }
@@ -352,6 +359,7 @@ static void finish(struct raft *r, struct raft_effects *ret)
         raft_flush_votes(r);
         raft_flush_acknowledgement(r);
         if (r->role == RAFT_LEADER) {
+                raft_rest_look(r);
                 raft_flush_appends(r);
                 raft_leave(r);
                 raft_flush_transfer(r);

@@ -25,6 +25,7 @@ enum {
         RAFT_IN_FLIGHT_MAX = 16, /* appends sent to a member and not answered; what comes then waits
                                   * and goes out together, which costs less */
         RAFT_UNCOMMITTED_BYTES_MAX = 16 << 20, /* beyond it, a leader refuses proposals */
+        RAFT_REST_TIMEOUTS = 2, /* an idle leader pauses for at most so many election timeouts */
         RAFT_READS_MAX = 1024, /* reads that wait for a quorum */
         RAFT_CONTEXT_BYTES_MAX = 32 * 1024, /* what others attach to a configuration */
 };
@@ -93,6 +94,7 @@ struct raft_message {
         uint64_t round; /* APPEND: number of the leader's heartbeat round; echoed by the reply */
         uint64_t hint_index; /* APPEND_REPLY when rejected: the largest index that may match, */
         uint64_t hint_term; /* and its term */
+        usec_t pause; /* APPEND: the next one may come this much later than usual. It is not encoded */
         bool granted; /* the replies */
         bool quiet; /* APPEND without entries: it only tells the commit, no answer is needed */
         bool transfer; /* VOTE: by order of the leader, stickiness does not count;
@@ -122,6 +124,8 @@ enum raft_event_type {
                              * RAFT_INSTALLED or RAFT_REFUSED follows */
         RAFT_EVENT_SNAPSHOT_SENT, /* @target has installed a snapshot, or not: @ok. Once for each
                                    * RAFT_SNAPSHOT_WANTED */
+        RAFT_EVENT_REST, /* an idle leader may send heartbeats only every @interval; 0: it may not.
+                          * One that is past half of such a pause sends its heartbeat now */
 };
 
 /* Something that happened to a raft member. The caller owns what pointers point to. */
@@ -140,6 +144,7 @@ struct raft_event {
         uint64_t index;
         uint64_t term;
         uint64_t keep;
+        usec_t interval;
 };
 
 enum raft_refusal {

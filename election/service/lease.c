@@ -116,28 +116,16 @@ bool node_lease_wanted(const struct node_service *s)
         return h->old_incarnation != 0 || failover_wants_lease(s->failover);
 }
 
-/* The chain of deadlines counts from the stamp, whenever the answer came (rule L1). */
-static void extend(struct node *n, size_t service, struct instant stamped)
+static void send_hold(struct node *n, size_t service)
 {
         struct node_service *s = &n->services[service];
-        struct lease_chain chain = node_lease_chain(&s->config, ttl_held(n, s));
         struct node_holder *h = &s->holder;
-        struct instant demote_at = instant_after(stamped, chain.demote);
-        struct node_effect *e;
+        struct node_effect *e = node_add(n, NODE_HOLD);
 
-        assert(h->epoch != 0 && !h->over); /* rule L7 */
-        assert(instant_reached(stamped, n->now)); /* rule L1 */
-        /* An adopted hold with a longer TTL may end later, and yet begin its release sooner. */
-        if (instant_reached(demote_at, h->demote_at))
-                return;
-        h->valid_until = instant_after(stamped, chain.holder_valid);
-        h->demote_at = demote_at;
-        h->close_by = instant_after(stamped, chain.end);
         h->suspend_until = node_suspend_until(s, h->demote_at);
         s->looked_at = false;
         if (h->hands_asked.usec == 0)
                 h->hands_asked = n->now;
-        e = node_add(n, NODE_HOLD);
         e->service = service;
         e->epoch = h->epoch;
         e->hold = (struct node_hold){ .incarnation = n->config.incarnation,
@@ -147,6 +135,36 @@ static void extend(struct node *n, size_t service, struct instant stamped)
                                       .ttl = ttl_held(n, s),
                                       .suspend_until = h->suspend_until,
                                       .resumes = h->resumes };
+}
+
+/* The chain of deadlines counts from the stamp, whenever the answer came (rule L1). */
+static void extend(struct node *n, size_t service, struct instant stamped)
+{
+        struct node_service *s = &n->services[service];
+        struct lease_chain chain = node_lease_chain(&s->config, ttl_held(n, s));
+        struct node_holder *h = &s->holder;
+        struct instant demote_at = instant_after(stamped, chain.demote);
+
+        assert(h->epoch != 0 && !h->over); /* rule L7 */
+        assert(instant_reached(stamped, n->now)); /* rule L1 */
+        /* An adopted hold with a longer TTL may end later, and yet begin its release sooner. */
+        if (instant_reached(demote_at, h->demote_at))
+                return;
+        h->valid_until = instant_after(stamped, chain.holder_valid);
+        h->demote_at = demote_at;
+        h->close_by = instant_after(stamped, chain.end);
+        send_hold(n, service);
+}
+
+/* The deadlines stay as they are. An adopted hold is not ours to send (rule L10). */
+void node_lease_allow_suspension(struct node *n, size_t service)
+{
+        const struct node_service *s = &n->services[service];
+        const struct node_holder *h = &s->holder;
+
+        if (is_valid(n, s) && h->old_incarnation == 0 && !instant_reached(h->demote_at, n->now) &&
+            node_suspend_until(s, h->demote_at).usec != h->suspend_until.usec)
+                send_hold(n, service);
 }
 
 static struct node_note *note_lease(struct node *n, enum node_note_type type, size_t service,

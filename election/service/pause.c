@@ -92,13 +92,25 @@ bool node_pause_needs_entry(const struct node *n, const struct node_service *s)
 }
 
 /* Rule K2. */
-bool node_pause_extends(struct node *n, struct node_service *s)
+bool node_pause_keeps(const struct node *n, const struct node_service *s)
 {
         const struct store_lease *l = store_lease(n->store, s->config.name);
 
+        return is_wanted(n, s, l) && is_claimed(s) && l->renewed > s->pause.index_seen &&
+               s->holder.old_incarnation == 0;
+}
+
+/* Only voters get reports. */
+bool node_pause_is_pending(const struct node *n, const struct node_service *s)
+{
+        return s->pause.is_ordered && !s->view.reports[s->view.holder].is_kept &&
+               raft_is_voter(raft_members(n->raft), n->config.self);
+}
+
+bool node_pause_extends(struct node *n, struct node_service *s)
+{
         node_order_read_all(n);
-        if (!is_wanted(n, s, l) || !is_claimed(s) || l->renewed <= s->pause.index_seen ||
-            s->holder.old_incarnation != 0)
+        if (!node_pause_keeps(n, s))
                 return false;
         s->pause.extended_at = n->now;
         return true;

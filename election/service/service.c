@@ -105,6 +105,7 @@ static void own_report(struct node *n, struct node_service *s)
                 .sync_id = d->sync.id,
                 .elastic = s->elastic,
                 .gate = s->gate,
+                .is_kept = node_pause_keeps(n, s),
                 .vips_digest = s->config.failover.vips_digest,
                 .yielded = failover_yielded(s->failover),
                 .upstream = d->upstream,
@@ -380,6 +381,8 @@ static bool carry_out(struct node *n, size_t service, const struct failover_effe
                 return false;
         case FAILOVER_MOVED:
                 note_move(n, service, f);
+                if (f->to == FAILOVER_MASTER)
+                        node_lease_allow_suspension(n, service);
                 return true;
         case FAILOVER_NOTE:
                 note_text(n, service, f);
@@ -440,6 +443,11 @@ void node_service_look(struct node *n)
                 if (instant_reached(s->report_at, n->now))
                         send_report(n, i);
         }
+}
+
+void node_service_report(struct node *n, size_t service)
+{
+        send_report(n, service);
 }
 
 void node_service_leader_came(struct node *n)
@@ -798,6 +806,7 @@ void node_service_view(const struct node *n, size_t service, struct instant now,
                 .paused = s->view.paused,
                 .follows = s->view.follows,
                 .is_kept = s->view.lease != FAILOVER_LEASE_FREE && node_pause_spares(n, s->config.name, s->view.epoch),
+                .is_keep_pending = node_pause_is_pending(n, s),
                 .addresses = s->addresses,
                 .order = s->view.order,
                 .hooks_limit = failover_hooks_limit(&s->config.failover),

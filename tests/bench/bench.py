@@ -13,7 +13,7 @@ from databases import LABS
 from expect import kill_pids, now, wait_for
 from lab import SERVICE
 
-IDLE_SECONDS = 30
+IDLE_SECONDS = 60
 
 
 def kill_postmaster(lab, primary, standby):
@@ -63,12 +63,12 @@ def measure(lab, kind, number):
     return outage, len(missing)
 
 
-def cpu_seconds(pids):
+def cpu_seconds(pids, of_children=False):
     total = 0
     for pid in pids:
         with open("/proc/%d/stat" % pid, encoding="ascii") as file:
             fields = file.read().rsplit(") ", 1)[1].split()
-        total += int(fields[11]) + int(fields[12])
+        total += sum(map(int, fields[13:15] if of_children else fields[11:13]))
     return total / os.sysconf("SC_CLK_TCK")
 
 
@@ -85,15 +85,16 @@ def resident(pids):
 def idle(lab):
     lab.wait_whole()
     time.sleep(5)  # what the work before left to do is over
-    nodes = {n: n.processes("executor") + n.processes("engine") + n.processes("agent")
-             for n in lab.nodes.values()}
-    before = {n: cpu_seconds(p) for n, p in nodes.items()}
+    nodes = {n: n.processes("executor") + n.processes("engine") + n.agents() for n in lab.nodes.values()}
+    before = {n: (cpu_seconds(p), cpu_seconds(p, of_children=True)) for n, p in nodes.items()}
     began = now()
     time.sleep(IDLE_SECONDS)
     for node, pids in nodes.items():
-        share = (cpu_seconds(pids) - before[node]) / (now() - began) * 100
-        print("idle %-8s %5.2f %% of one core, %5.1f MiB resident in %d processes" %
-              (node.name, share, resident(pids), len(pids)), flush=True)
+        share = (cpu_seconds(pids) - before[node][0]) / (now() - began) * 100
+        probes = (cpu_seconds(pids, of_children=True) - before[node][1]) / (now() - began) * 100
+        print("idle %-8s %5.2f %% of one core, %5.1f MiB resident in %d processes; %.2f %% in the agent's probes; %s" %
+              (node.name, share, resident(pids), len(pids), probes, node.ctl_json("status")["raft"]["role"]),
+              flush=True)
 
 
 def main():

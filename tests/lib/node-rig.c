@@ -41,6 +41,7 @@ static void configure_service(struct bench *b, unsigned i, const struct bench_se
                                                 .max_loss = UINT64_MAX,
                                                 .ttl = BENCH_TTL,
                                                 .report_interval = BENCH_RENEW,
+                                                .suspend_timeout = setup->suspend_timeout,
                                                 .demote_soft = BENCH_TTL / 6,
                                                 .demote_hard = BENCH_TTL / 15 };
         c->is_for_all = setup->follows;
@@ -210,6 +211,7 @@ void bench_start(struct bench *b, const struct bench_setup *setup)
                                           .election_timeout = BENCH_ELECTION,
                                           .request_timeout = BENCH_REQUEST,
                                           .pre_vote = true,
+                                          .rests = setup->rests,
                                           .snapshot_bytes = setup->snapshot_bytes,
                                           .snapshot_age = setup->snapshot_age ? setup->snapshot_age
                                                                               : BENCH_SNAPSHOT_AGE,

@@ -94,6 +94,8 @@ struct bench_setup {
         bool manual;
         bool follows; /* whoever is a full member may hold the services */
         bool has_disks; /* each machine has an incarnation of its own */
+        bool rests;
+        usec_t suspend_timeout;
         uint64_t snapshot_bytes;
         usec_t snapshot_age;
 };

@@ -101,6 +101,7 @@ static struct node *node_of(struct sim *s, struct machine *m, struct snapshot_re
                 .snapshot_bytes = s->plan.snapshot_bytes,
                 .snapshot_age = s->plan.snapshot_age,
                 .pre_vote = s->plan.pre_vote,
+                .rests = s->plan.seed % 4 == 3,
                 .services = services,
                 .n_services = s->plan.n_services,
         };

@@ -193,6 +193,8 @@ static json_t *service_json(struct api *a, const struct api_target *t, struct in
                 (void)json_object_set_new(o, "standby_cluster", json_true());
         if (v.is_kept)
                 (void)json_object_set_new(o, "master_kept", json_true());
+        if (v.is_kept && v.is_keep_pending)
+                (void)json_object_set_new(o, "master_kept_pending", json_true());
         if (t->conf->observer)
                 (void)json_object_set_new(o, "observed", json_true());
         (void)json_object_set_new(o, "vips", vips_json(t->conf));

@@ -236,7 +236,8 @@ static enum ctl_exit await_kept(struct waiting *w)
 
                 get_status(w, &a);
                 service = service_of(a.body, w->service);
-                is_kept = ctl_bool(service, "paused") && ctl_bool(service, "master_kept");
+                is_kept = ctl_bool(service, "paused") && ctl_bool(service, "master_kept") &&
+                          !ctl_bool(service, "master_kept_pending");
                 ctl_answer_done(&a);
                 if (is_kept)
                         return print_end(w, CTL_YES, "paused; the master continues even without a quorum");

@@ -54,24 +54,18 @@ while data := connection.recv(1):
 """
 
 
-def wait_for_renewal(holder):
-    """A new master can be suspended from its first renewal on."""
-    def web():
-        return ask(holder.address, "GET", "/v1/status", timeout=LIMIT)[2]["services"][0]
-
-    def is_renewed():
-        asked, service = now(), web()
-        return asked - (service["ttl_ms"] - service["lease_left_ms"]) / 1000 > promoted
+def wait_for_promotion(holder):
+    """A promotion is never suspended."""
+    def nodes():
+        return ask(holder.address, "GET", "/v1/status", timeout=LIMIT)[2]["services"][0]["nodes"]
 
     wait_for("the promotion to end", lambda: any(
-        node["node"] == holder.name and node["state"] == "master" for node in web()["nodes"]), poll=0.1)
-    promoted = now()
-    wait_for("a renewal", is_renewed, poll=0.1)
+        node["node"] == holder.name and node["state"] == "master" for node in nodes()), poll=0.1)
 
 
 def test_blip_of_the_whole_network_moves_nothing_and_costs_no_connection(lab):
     holder = lab.wait_whole()
-    wait_for_renewal(holder)
+    wait_for_promotion(holder)
     server = holder.spawn(sys.executable, "-ISc", ECHO)
     with wait_for("a connection", lambda: socket.create_connection((ADDRESS, 7777), timeout=LIMIT)) as client:
         since, said = now(), len(holder.log())

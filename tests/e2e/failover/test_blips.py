@@ -66,7 +66,6 @@ def engine_stopped(_, node):
 
 def blip(lab, dice):
     primary, _ = fit_pair(lab)
-    lab.outlast_lease(primary, terms=0)  # a new master can be suspended from its first renewal on
     client = lab.write_by_address(unused_numbers(), PATIENT)
     wait_for("a write", client.last_ack)
     fault, length = dice.choice([network, disks]), 0.1 * 200 ** dice.random()

@@ -81,7 +81,7 @@ def sockets_to(node, peer):
 @contextlib.contextmanager
 def cut_off(lab, node):
     """From the other members, but not from the clients. Yields when its server is frozen."""
-    lab.outlast_lease(node, terms=0)  # a new master can be suspended from its first renewal on
+    lab.outlast_lease(node, terms=0)  # so that the cut meets a fresh lease
     journal = Journal(node)
     cut(node, *(other for other in lab.nodes.values() if other is not node))
     try:

@@ -42,6 +42,23 @@ static void whoever_is_alive_is_a_member(void **state)
         assert_int_equal(gossip_rig_status(r, "n2"), GOSSIP_ALIVE);
 }
 
+static void other_messages_of_a_member_replace_the_watch_until_they_end(void **state)
+{
+        const usec_t interval = 300 * USEC_PER_MSEC;
+        struct gossip_rig *r = *state;
+
+        gossip_rig_advance(r, USEC_PER_SEC, N2 | N3 | N4);
+        for (unsigned i = 0; i < 3; i++) {
+                gossip_rig_feed(r, &(struct gossip_event){ .type = GOSSIP_VOUCHED,
+                                                           .name = "n2",
+                                                           .within = interval });
+                gossip_rig_advance(r, interval, N3 | N4);
+        }
+        assert_int_equal(r->n_evidence[GOSSIP_IS_LATE], 0);
+        gossip_rig_advance(r, interval, N3 | N4);
+        assert_int_equal(r->n_evidence[GOSSIP_IS_LATE], 1);
+}
+
 static void old_news_are_ignored(void **state)
 {
         struct gossip_rig *r = *state;
@@ -673,6 +690,9 @@ int main(void)
                                                 teardown),
                 cmocka_unit_test_setup_teardown(what_was_said_in_a_partition_is_heard_behind_it,
                                                 setup, teardown),
+                cmocka_unit_test_setup_teardown(
+                        other_messages_of_a_member_replace_the_watch_until_they_end, setup,
+                        teardown),
                 cmocka_unit_test_setup_teardown(nobody_waits_for_who_has_left, setup, teardown),
                 cmocka_unit_test_setup_teardown(an_answer_of_the_length_that_is_said_is_sent, setup,
                                                 teardown),

@@ -199,6 +199,25 @@ static void renewals_are_logged_while_a_member_has_an_earlier_version(void **sta
         stays_master_for(b, 2 * BENCH_TTL);
 }
 
+static void master_is_not_kept_while_a_member_has_an_earlier_version(void **state)
+{
+        struct bench *b = *state;
+        const struct bench_seen *answer;
+
+        b->catches = hides_extensions_of_2;
+        bench_feed(b, 3,
+                   (struct node_event){
+                           .type = NODE_GREETED, .from = 2, .milestone = { .number = 9 } });
+        answer = bench_answer(b, bench_order(b, 3, NODE_ORDER_KEEP_MASTER, NODE_NOBODY));
+        assert_int_equal(answer->effect.outcome, NODE_REFUSED);
+        assert_non_null(strstr(answer->text, "earlier version"));
+        assert_false(bench_view(b, 1).paused);
+        b->catches = NULL;
+        bench_wait(b, USEC_PER_SEC);
+        answer = bench_answer(b, bench_order(b, 3, NODE_ORDER_KEEP_MASTER, NODE_NOBODY));
+        assert_int_equal(answer->effect.outcome, NODE_OK);
+}
+
 static void leader_that_cannot_reach_the_master_hands_over(void **state)
 {
         struct bench *b = *state;
@@ -321,6 +340,81 @@ static void one_fast_clock_does_not_end_the_lease(void **state)
         }
 }
 
+/* Nobody hears of a renewal but from the holder. The leader's last question to node 2 is kept. */
+static bool delays_inquiry(struct bench *b, node_id from, node_id to, const uint8_t *bytes,
+                           size_t n)
+{
+        (void)from;
+        if (bytes[0] == NODE_MESSAGE_ATTEST && to == 2) {
+                buffer_clear(b->catcher);
+                buffer_put(b->catcher, bytes, n);
+        }
+        return (bytes[0] == NODE_MESSAGE_ATTEST && to != 4) ||
+               (is_extension(bytes, n) && bytes[EXTENSION_AT] == NODE_EXTENSION_RELAY);
+}
+
+/*
+ * Rule D8. A crash can bring back an EXPIRE that a member has dropped, so none may be written while
+ * the lease is valid. Here three of five members find it expired, one after the other, while
+ * changing majorities keep it valid.
+ */
+static void expiry_that_a_crash_could_bring_back_is_never_written(void **state)
+{
+        struct buffer inquiry = { 0 };
+        const usec_t gap = BENCH_HEARTBEAT / 5;
+        struct bench b;
+        uint64_t epoch;
+
+        (void)state;
+        bench_start(&b, &(struct bench_setup){ .n_nodes = 5 });
+        bench_lead(&b, 3);
+        bench_master(&b, 1);
+        bench_wait(&b, BENCH_TTL + BENCH_RENEW + 1);
+        epoch = bench_lease(&b, 3)->epoch;
+        bench_isolate(&b, 1, true);
+        b.catches = delays_inquiry;
+        b.catcher = &inquiry;
+        bench_wait(&b, gap);
+        assert_true(confirms(&b, 2, epoch) && confirms(&b, 3, epoch) && confirms(&b, 4, epoch));
+        bench_wait(&b, 2 * gap);
+        assert_true(confirms(&b, 2, epoch) && confirms(&b, 5, epoch));
+        bench_wait(&b, BENCH_TTL - gap);
+        assert_true(inquiry.n > 0); /* nodes 3 and 4 agree */
+        assert_true(confirms(&b, 4, epoch) && confirms(&b, 5, epoch));
+        bench_wait(&b, 2 * gap);
+        bench_message(&b, 3, 2, inquiry.bytes, inquiry.n);
+        assert_false(node_expiry_is_pending(node_of(&b, 3), epoch, 0));
+        assert_int_equal(bench_lease(&b, 3)->state, STORE_LEASE_HELD);
+        buffer_done(&inquiry);
+        bench_done(&b);
+}
+
+static void first_hold_of_a_new_master_allows_a_suspension(void **state)
+{
+        struct bench b;
+        const struct node_hold *hold;
+
+        (void)state;
+        bench_start(&b, &(struct bench_setup){ .suspend_timeout = BENCH_TTL });
+        bench_lead(&b, 3);
+        bench_master(&b, 1);
+        bench_wait(&b, BENCH_TTL);
+        b.machines[2].mute_hands = true;
+        bench_stop(&b, 1);
+        while (bench_view(&b, 2).state != FAILOVER_PROMOTING)
+                bench_wait(&b, BENCH_HEARTBEAT);
+        assert_int_equal(bench_last(&b, 2, NODE_HOLD)->effect.hold.suspend_until.usec, 0);
+        bench_isolate(&b, 2, true);
+        bench_feed(&b, 2,
+                   (struct node_event){ .type = NODE_HANDS_DONE,
+                                        .id = bench_last(&b, 2, NODE_RUN)->effect.run.id,
+                                        .ok = true });
+        assert_int_equal(bench_view(&b, 2).state, FAILOVER_MASTER);
+        hold = &bench_last(&b, 2, NODE_HOLD)->effect.hold;
+        assert_int_equal(hold->suspend_until.usec, hold->demote_at.usec + BENCH_TTL);
+        bench_done(&b);
+}
+
 static void malformed_extensions_are_noted_and_unknown_ones_ignored(void **state)
 {
         struct bench *b = *state;
@@ -350,12 +444,15 @@ int main(void)
                 TEST(faults_of_a_witness_are_known_everywhere_until_they_end),
                 TEST(new_position_is_known_without_the_log_and_logged_once),
                 TEST(renewals_are_logged_while_a_member_has_an_earlier_version),
+                TEST(master_is_not_kept_while_a_member_has_an_earlier_version),
                 TEST(leader_that_cannot_reach_the_master_hands_over),
                 TEST(member_with_an_expiry_in_its_log_confirms_nothing),
                 TEST(promise_delays_an_expiry_that_is_on_its_way_by_one_ttl),
                 TEST(answer_counts_only_under_the_same_voters),
                 TEST(change_of_the_voters_restarts_the_ttl),
                 TEST(one_fast_clock_does_not_end_the_lease),
+                cmocka_unit_test(expiry_that_a_crash_could_bring_back_is_never_written),
+                cmocka_unit_test(first_hold_of_a_new_master_allows_a_suspension),
                 TEST(malformed_extensions_are_noted_and_unknown_ones_ignored),
         };
 

@@ -391,6 +391,23 @@ static void kept_master_stays_kept_after_a_restart_while_a_member_is_off(void **
         bench_done(&b);
 }
 
+static void master_is_called_kept_only_when_it_needs_no_quorum(void **state)
+{
+        struct bench b;
+
+        (void)state;
+        start_databases(&b);
+        bench_wait(&b, BENCH_TTL);
+        (void)bench_order(&b, 3, NODE_ORDER_KEEP_MASTER, NODE_NOBODY);
+        assert_true(bench_view(&b, 3).is_kept && bench_view(&b, 3).is_keep_pending);
+        bench_wait(&b, 2 * BENCH_RENEW);
+        assert_true(bench_view(&b, 3).is_kept && !bench_view(&b, 3).is_keep_pending);
+        bench_isolate(&b, 1, true);
+        bench_wait(&b, 2 * BENCH_TTL);
+        assert_true(bench_view(&b, 1).holds);
+        bench_done(&b);
+}
+
 static void manual_service_waits_for_the_operator(void **state)
 {
         struct bench b;
@@ -484,6 +501,7 @@ int main(void)
                 cmocka_unit_test(paused_service_is_not_taken_over),
                 cmocka_unit_test(kept_master_is_replaced_only_after_it_has_confirmed_the_resume),
                 cmocka_unit_test(kept_master_is_replaced_when_it_is_said_to_be_off),
+                cmocka_unit_test(master_is_called_kept_only_when_it_needs_no_quorum),
                 cmocka_unit_test(kept_master_stays_kept_after_a_restart_while_a_member_is_off),
                 cmocka_unit_test(scheduled_switchover_waits_and_ends_only_the_mastership_that_it_names),
                 cmocka_unit_test(manual_service_waits_for_the_operator),
