@@ -149,8 +149,10 @@ static void on_done(const struct process_result *result, void *userdata)
 
         (void)result; /* its lines say it all */
         d->writer = NULL;
-        if (d->state == DISK_HANGS && d->was_late && !is_primary(a))
+        if (d->state == DISK_HANGS && d->was_late && !is_primary(a)) {
+                d->begun = d->moved = clock_now(); /* a whole interval from now */
                 return;
+        }
         set_state(a, d->found, d->found_reason);
 }
 
