@@ -289,6 +289,7 @@ struct node {
         struct node_config config;
         struct members members;
         struct members told; /* by another member: whom to talk to, until the log says as much */
+        bool doubts_removal; /* @told is the list before our last one, which may be undone */
         char names[MEMBERS_MAX + 1][NAME_SIZE]; /* by id, until another one has it */
         uint64_t seen[MEMBERS_MAX + 1]; /* disks, by id; 0: not seen */
         struct node_disk disks[MEMBERS_MAX + 1]; /* by id, ours as well */

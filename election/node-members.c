@@ -95,6 +95,7 @@ void node_members_start(struct node *n)
 void node_members_changed(struct node *n)
 {
         take_list(n);
+        n->doubts_removal = false;
         n->inquiry.open = false; /* its answers were counted by another list */
         node_snapshot_members_changed(n);
         node_service_members_changed(n);
@@ -134,6 +135,18 @@ void node_members_tell(struct node *n, node_id to)
                 send_list(n, to, n->members.index);
 }
 
+/*
+ * Our log ends with a removal that the others lack, and we hear no leader. The removed member may be
+ * that leader, and only its appends can undo the removal.
+ */
+static bool may_undo_removal(const struct node *n, const struct members *told, uint64_t index)
+{
+        return raft_leader(n->raft) == NODE_NOBODY && index != 0 &&
+               n->members.index > raft_index_committed(n->raft) && told->n > n->members.n &&
+               node_contacts(n) == &n->members &&
+               raft_membership_at(n->raft, n->members.index - 1)->index == index;
+}
+
 void node_members_told(struct node *n, node_id from, struct reader *r)
 {
         struct members told;
@@ -145,7 +158,9 @@ void node_members_told(struct node *n, node_id from, struct reader *r)
         }
         if (index < n->members.index)
                 node_members_tell(n, from); /* it asks, see ask_where_all_are() */
-        if (index <= node_contacts(n)->index)
+        if (may_undo_removal(n, &told, index))
+                n->doubts_removal = true;
+        else if (index <= node_contacts(n)->index)
                 return;
         n->told = told;
         n->told.index = index;
@@ -154,7 +169,7 @@ void node_members_told(struct node *n, node_id from, struct reader *r)
 
 const struct members *node_contacts(const struct node *n)
 {
-        return n->told.index > n->members.index ? &n->told : &n->members;
+        return n->told.index > n->members.index || n->doubts_removal ? &n->told : &n->members;
 }
 
 void node_members_seen(struct node *n, node_id id, uint64_t incarnation)
@@ -531,6 +546,10 @@ void node_members_look(struct node *n)
 {
         struct members next = n->members;
 
+        if (n->doubts_removal && n->members.index <= raft_index_committed(n->raft)) {
+                n->doubts_removal = false;
+                node_add(n, NODE_MEMBERS);
+        }
         if (misses_leader(n)) {
                 ask_where_all_are(n);
                 return;

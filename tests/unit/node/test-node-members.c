@@ -499,6 +499,30 @@ static void change_that_is_lost_with_its_leader_is_made_again(void **state)
         bench_done(&b);
 }
 
+static void leader_whose_removal_was_lost_is_let_in_again(void **state)
+{
+        struct bench b;
+
+        (void)state;
+        start(&b, (struct bench_setup){ .no_resources = true });
+        bench_isolate(&b, 1, true);
+        (void)ask(&b, 1, NODE_CHANGE_REMOVE, 3, "n3");
+        bench_wait(&b, 2 * BENCH_REQUEST);
+        if (raft_leader(node_raft(b.machines[2].node)) == 2)
+                bench_feed(&b, 2, (struct node_event){ .type = NODE_RESIGN });
+        bench_wait(&b, BENCH_ELECTION);
+        assert_int_equal(raft_leader(node_raft(b.machines[2].node)), 3);
+        assert_null(members_by_name(node_contacts(b.machines[1].node), "n3"));
+        /* Node 1 takes no connection of node 3, and hears only node 2. */
+        b.cut[1][2] = b.cut[2][1] = false;
+        bench_wait(&b, 4 * BENCH_ELECTION);
+        assert_non_null(members_by_name(node_contacts(b.machines[1].node), "n3"));
+        bench_isolate(&b, 1, false);
+        bench_wait(&b, BENCH_ELECTION);
+        assert_non_null(member_at(&b, 1, "n3"));
+        bench_done(&b);
+}
+
 /* Lets the decision through, and the entry that was decided about nowhere. */
 static bool catches_appends(struct bench *b, node_id from, node_id to, const uint8_t *bytes,
                             size_t n)
@@ -767,6 +791,7 @@ int main(void)
                 cmocka_unit_test(name_is_used_again_by_another_machine),
                 cmocka_unit_test(id_is_used_again_by_a_machine_of_the_same_name),
                 cmocka_unit_test(member_with_an_old_list_follows_a_leader_it_does_not_know),
+                cmocka_unit_test(leader_whose_removal_was_lost_is_let_in_again),
                 cmocka_unit_test(stranger_is_not_heard),
                 cmocka_unit_test(service_holders_follow_the_list),
                 cmocka_unit_test(expiry_counts_voters_only),
