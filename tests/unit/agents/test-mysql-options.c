@@ -58,7 +58,7 @@ static void options_are_those_of_the_program(void **state)
         assert_true(o.has_log);
         assert_false(o.has_server_id);
         assert_null(o.missing);
-        assert_null(o.elsewhere);
+        assert_string_equal(o.unclonable, "");
         assert_string_equal(o.log_index, "/data/mysql-bin.index");
 
         assert_int_equal(read_output(state, MYSQL MYSQL_GOOD, &w, &o), 0);
@@ -116,9 +116,9 @@ static void data_elsewhere_are_named(void **state)
                 snprintf(output, sizeof(output), MYSQL MYSQL_GOOD "innodb-undo-directory  %s",
                          cases[i].value);
                 assert_int_equal(read_output(state, output, &w, &o), 0);
-                assert_int_equal(!o.elsewhere, !cases[i].elsewhere);
-                if (o.elsewhere)
-                        assert_string_equal(o.elsewhere, cases[i].elsewhere);
+                assert_int_equal(!o.unclonable[0], !cases[i].elsewhere);
+                if (cases[i].elsewhere)
+                        assert_non_null(strstr(o.unclonable, cases[i].elsewhere));
         }
 }
 
