@@ -13,6 +13,7 @@
 #include "daemon/engine/handlers.h"
 #include "daemon/engine/internal.h"
 #include "tests/lib/deadline.h"
+#include "tests/lib/node-rig.h"
 
 enum {
         WAIT_MSEC = 5000,
@@ -22,6 +23,7 @@ enum {
 
 struct fixture {
         struct engine e;
+        struct bench bench;
         struct conf conf;
         struct conf_member self, other;
         struct conf_service service;
@@ -81,6 +83,8 @@ static int setup(void **state)
                 .services = { &f->service },
                 .n_services = 1,
         };
+        bench_start(&f->bench, &(struct bench_setup){ 0 });
+        f->e.node = f->bench.machines[1].node;
         f->e.conf = &f->conf;
         f->e.base = event_base_new();
         assert_int_equal(link_pair(fds), 0);
@@ -99,6 +103,7 @@ static int teardown(void **state)
         link_free(f->e.link);
         link_free(f->theirs);
         event_base_free(f->e.base);
+        bench_done(&f->bench);
         free(f);
         return 0;
 }
