@@ -73,20 +73,13 @@ static const char *delay_trouble(const struct view *v)
 static void describe_reason(const struct agent *a, struct status *s)
 {
         const char *const reasons[] = {
-                recovery_trouble(a),
-                restore_trouble(&a->server->view),
-                a->health.reason,
-                a->disk.reason,
-                access_trouble(a),
-                delay_trouble(&a->server->view),
-                upstream_trouble(a),
-                a->sync.found.delay,
-                a->server->fitness.text,
-                a->server->slots_warning,
-                a->server->archive_warning,
-                a->server->archive.warning,
-                a->server->logical.warning,
-                a->server->programs_warning,
+                recovery_trouble(a),        restore_trouble(&a->server->view),
+                a->health.reason,           a->disk.reason,
+                access_trouble(a),          delay_trouble(&a->server->view),
+                upstream_trouble(a),        a->sync.found.delay,
+                a->server->fitness.text,    a->server->slots_warning,
+                a->server->archive_warning, a->server->archive.warning,
+                a->server->logical.warning, a->server->programs_warning,
         };
 
         for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]) && s->reason[0] == '\0'; i++)

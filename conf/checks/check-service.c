@@ -142,13 +142,15 @@ static int check_reads_from(const struct loading *l, const struct conf_service *
         if (s->reads_from[0] == '\0')
                 return 0;
         if (s->database || s->observer)
-                return REFUSE(l, s, "reads_from",
-                              "reads_from: service \"%s\" has a database itself; give the address for readers a service of its own",
-                              s->name);
+                return REFUSE(
+                        l, s, "reads_from",
+                        "reads_from: service \"%s\" has a database itself; give the address for readers a service of its own",
+                        s->name);
         if (!source || !source->database)
-                return REFUSE(l, s, "reads_from",
-                              "reads_from: \"%.63s\" is not a service with a postgres, mysql or agent block; write the name of one",
-                              s->reads_from);
+                return REFUSE(
+                        l, s, "reads_from",
+                        "reads_from: \"%.63s\" is not a service with a postgres, mysql or agent block; write the name of one",
+                        s->reads_from);
         return 0;
 }
 

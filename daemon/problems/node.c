@@ -204,7 +204,8 @@ static void judge_database(const struct subject *s, const json_t *service, const
                             s->node, colon, reason);
         else if (holds_without_serving(s, node))
                 add_not_serving(s, node, reason);
-        else if (s->is_master && !is_true(node, "writable") && !commits_wait && !is_true(service, "standby_cluster"))
+        else if (s->is_master && !is_true(node, "writable") && !commits_wait &&
+                 !is_true(service, "standby_cluster"))
                 problem_add(s, PROBLEM_NOT_WRITABLE, "the database on %s is not writable%s%s",
                             s->node, colon, reason);
         else if (!s->is_master && !is_true(node, "streaming"))

@@ -86,5 +86,6 @@ void bootstrap_look(struct failover *f, const struct failover_view *v)
 
 bool bootstrap_is_ready(const struct failover *f, const struct failover_view *v)
 {
-        return f->first.is_ready && is_current(f, v) && is_vacant(v) && v->follows == follows(f->first.how);
+        return f->first.is_ready && is_current(f, v) && is_vacant(v) &&
+               v->follows == follows(f->first.how);
 }

@@ -152,7 +152,8 @@ static node_set at_other_sites(const struct failover *f, const struct failover_v
 static uint64_t merit_of(const struct failover *f, const struct failover_view *v, node_id node)
 {
         const struct failover_report *r = &v->reports[node];
-        uint64_t merit = !instant_reached(f->sync.standbys[node].until, v->now) && !(r->conditions & CONDITION_LEAVING);
+        uint64_t merit = !instant_reached(f->sync.standbys[node].until, v->now) &&
+                         !(r->conditions & CONDITION_LEAVING);
 
         merit = merit << 1 |
                 (r->healthy && !r->drained && !(r->conditions & CONDITION_NEVER_PROMOTED));
@@ -190,7 +191,8 @@ node_set standbys_by_site(const struct failover *f, const struct failover_view *
 static node_set find_usable(const struct failover *f, const struct failover_view *v,
                             bool *ret_awaits)
 {
-        node_set allowed = standbys_allowed(f, v) & (node_set)~with_condition(v, CONDITION_LEAVING), usable = 0;
+        node_set allowed = standbys_allowed(f, v) & (node_set)~with_condition(v, CONDITION_LEAVING),
+                 usable = 0;
 
         *ret_awaits = false;
         for (node_id node = 1; node <= (node_id)MEMBERS_MAX; node++) {
@@ -259,11 +261,12 @@ bool failover_is_still_awaited(const struct failover *f, const struct failover_v
         const struct sync_order *order = &v->sync.order;
         node_set staying = find_staying(f, v);
 
-        if (!sync_exists(&v->sync) || v->lease != FAILOVER_LEASE_THEIRS || !care_master_serves(f, v) ||
-            !own_report(f, v)->streaming)
+        if (!sync_exists(&v->sync) || v->lease != FAILOVER_LEASE_THEIRS ||
+            !care_master_serves(f, v) || !own_report(f, v)->streaming)
                 return false;
         if (f->config.sync.mode == SYNC_STRICT && node_set_count(staying) < order->number)
                 return false; /* nobody can take its place */
         return v->reports[v->holder].sync_id != order->id ||
-               (node_set_has(order->standbys, f->config.self) && node_set_count(staying & order->standbys) < order->number);
+               (node_set_has(order->standbys, f->config.self) &&
+                node_set_count(staying & order->standbys) < order->number);
 }

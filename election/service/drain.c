@@ -47,7 +47,9 @@ static bool is_being_taken(const struct node *n, const struct failover_view *v)
 static bool would_stall_commits(const struct node *n, const struct node_service *s)
 {
         return n->drain.drain == FAILOVER_DRAIN_STOP && raft_leader(n->raft) != NODE_NOBODY &&
-               !instant_reached(instant_earlier(instant_after(n->drain.began, RELIEVED_WITHIN), n->drain.until), n->now) &&
+               !instant_reached(instant_earlier(instant_after(n->drain.began, RELIEVED_WITHIN),
+                                                n->drain.until),
+                                n->now) &&
                failover_is_still_awaited(s->failover, &s->view);
 }
 

@@ -105,4 +105,5 @@ int work_read_upstream(struct work *w, struct member *ret);
 char *work_conninfo(const struct work *w, const struct member *primary, const char *dbname);
 
 /* The name of this node's slot on @primary. Returns whether it uses one. */
-bool work_slot_on(const struct work *w, const struct member *primary, char ret[static SLOT_NAME_SIZE]);
+bool work_slot_on(const struct work *w, const struct member *primary,
+                  char ret[static SLOT_NAME_SIZE]);

@@ -65,7 +65,8 @@ void source_nudge(struct work *w);
 bool source_is_behind(const struct source *s, uint32_t timeline, uint64_t lsn);
 
 /* Whether @s leads a standby cluster, and has yet to get from its upstream what a server at @lsn has got already. */
-bool source_may_catch_up(const struct work *w, const struct source *s, uint32_t timeline, uint64_t lsn);
+bool source_may_catch_up(const struct work *w, const struct source *s, uint32_t timeline,
+                         uint64_t lsn);
 
 /* How a server in @dir at @timeline and @lsn relates to the primary; its own history counts. */
 enum ancestry source_compare(const struct source *s, const char *dir, uint32_t timeline,

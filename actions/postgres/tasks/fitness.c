@@ -66,7 +66,9 @@ static void on_done(struct agent *a, struct task *t, const struct work_result *r
 
 bool fitness_find_upstream(const struct agent *a, struct member *ret)
 {
-        for (size_t i = 0; a->server->view.streaming && !a->server->view.leads && i < a->settings.n_members; i++) {
+        for (size_t i = 0;
+             a->server->view.streaming && !a->server->view.leads && i < a->settings.n_members;
+             i++) {
                 const struct member *m = &a->settings.members[i];
 
                 if (strcmp(m->address, a->server->view.upstream) != 0 ||

@@ -83,7 +83,9 @@ const struct task_kind server_probe = {
 static void judge_receiver(struct agent *a, const struct view *v)
 {
         if (v->leads && a->settings.own->upstream[0] == '\0')
-                proof_skip(a, PROOF_RECEIVER, "it follows only an archive, and cannot tell whether that is up to date");
+                proof_skip(
+                        a, PROOF_RECEIVER,
+                        "it follows only an archive, and cannot tell whether that is up to date");
         else if (!v->streaming)
                 proof_forget(a, PROOF_RECEIVER);
         else if (!v->pings_sender)

@@ -53,7 +53,8 @@ static bool ask(struct agent *a, const struct question *q)
 static void ask_next(struct agent *a)
 {
         while (a->server->round.next < QUESTIONS &&
-               questions[a->server->round.next]->is_for_standby && (!a->server->view.in_recovery || a->server->view.leads))
+               questions[a->server->round.next]->is_for_standby &&
+               (!a->server->view.in_recovery || a->server->view.leads))
                 a->server->round.next++;
         if (a->server->round.next < QUESTIONS && a->server->view.known && !a->step &&
             !a->server->checkpoint_wanted && ask(a, questions[a->server->round.next]))

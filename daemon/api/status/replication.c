@@ -105,7 +105,9 @@ static json_t *replication_json(const struct api *a, const struct api_target *t,
                 modes[t->conf->replication], "differs", differs_from_master(t, v), "protected",
                 r->copies > 0, "waits", lacks_standbys(t, v), "one_site", misses_other_site(t, v),
                 "copies", (int)r->copies, "awaited", (int)r->order.number, "wanted",
-                t->conf->replication == CONF_ASYNC || v->follows ? 0 : (int)t->conf->sync_standbys.number,
+                t->conf->replication == CONF_ASYNC || v->follows
+                        ? 0
+                        : (int)t->conf->sync_standbys.number,
                 "standbys", names_json(a, r->order.standbys), "members", names_json(a, r->members),
                 "since", r->since ? api_json_time(r->since) : json_null(), "escapes",
                 escapes_json(a, t, v));

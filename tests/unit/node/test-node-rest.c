@@ -65,7 +65,7 @@ static void all_idle_messages_travel_with_the_renewals(void **state)
 {
         struct bench *b = *state;
 
-        bench_wait(b, 4 * ROUNDS * BENCH_RENEW);
+        bench_wait(b, BENCH_RENEW * 4 * ROUNDS);
         for (node_id id = 1; id <= 3; id++) {
                 assert_int_equal(count_wake_ups(b, id), 4 * ROUNDS);
                 assert_int_equal(bench_count_notes(b, id, NODE_NOTE_ROLE), 0);

@@ -394,7 +394,8 @@ int work_service_trial(struct work *w)
         int r;
 
         if (!real->own->takes_service_settings)
-                return work_fail(w, "set service_settings = true in its postgres block, and reload");
+                return work_fail(w,
+                                 "set service_settings = true in its postgres block, and reload");
         if (service_files_trespass(files, w->error, sizeof(w->error)))
                 return -EINVAL;
         if (service_is_in_place(w, files))
