@@ -293,7 +293,6 @@ void node_promise_look(struct node *n)
                         continue;
                 n->promises.relay_at[i] = instant_after(n->now, l->ttl / RELAYS_PER_TTL + 1);
                 relay_to_all(n, l);
-                node_hint_missed(n, l);
         }
         if (misses_holder)
                 node_space_hand_over(n);

@@ -12,9 +12,6 @@
  */
 enum { HINTS_AT_ONCE = 8, HINT_PAUSE_TIMEOUTS = 10 };
 
-/* A shorter lease is over before gossip has a verdict, so missing renewals are the hint. */
-#define TTL_SHORT USEC_PER_SEC
-
 static void look_at_services(struct node *n)
 {
         for (size_t i = 0; i < n->config.n_services; i++)
@@ -69,27 +66,12 @@ void node_hint_heard(struct node *n, node_id from)
                 end_doubt(n, d);
 }
 
-static bool is_long_missed(const struct node *n, const struct store_lease *l)
-{
-        return l->ttl < TTL_SHORT && instant_reached(instant_after(l->noted, l->ttl / 2), n->now);
-}
-
-void node_hint_missed(struct node *n, const struct store_lease *l)
-{
-        if (is_long_missed(n, l))
-                look_at_services(n);
-}
-
 bool node_hint_doubts(const struct node *n, const struct store_lease *l)
 {
         const struct node_doubt *d = &n->doubts[l->holder];
 
         /* Without a leader we miss renewals, and cannot take over anyway. */
-        if (raft_leader(n->raft) == NODE_NOBODY)
-                return false;
-        if (is_long_missed(n, l))
-                return true;
-        if (!d->stands)
+        if (!d->stands || raft_leader(n->raft) == NODE_NOBODY)
                 return false;
         /*
          * A renewal proves as much as a message, if it cannot have been in the log of a leader that died
