@@ -100,9 +100,13 @@ bool node_pause_keeps(const struct node *n, const struct node_service *s)
                s->holder.old_incarnation == 0;
 }
 
-/* Only voters get reports. */
+/* Only voters get reports. A version that does not rest does not report this either. */
 bool node_pause_is_pending(const struct node *n, const struct node_service *s)
 {
+        const struct node_presence *holder = &n->presences[s->view.holder];
+
+        if (n->config.rests && holder->is_told && !holder->rests)
+                return false;
         return s->pause.is_ordered && !s->view.reports[s->view.holder].is_kept &&
                raft_is_voter(raft_members(n->raft), n->config.self);
 }
