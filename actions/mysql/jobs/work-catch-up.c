@@ -3,6 +3,7 @@
  * since it cannot be opened before that. And writes end that could not be stopped quickly.
  * An error that begins with REFUSED cancels the switchover; any other lets it go on.
  */
+#include <errno.h>
 #include <inttypes.h>
 #include <string.h>
 
@@ -123,10 +124,11 @@ int work_catch_up(struct work *w)
         int r;
 
         r = sql_connect_here(w, &here);
-        if (r == 0)
-                r = await_large_writes(w, here);
-        if (r == 0)
-                r = connect_target(w, &there);
+        if (r < 0)
+                return r;
+        r = await_large_writes(w, here);
+        if (connect_target(w, &there) < 0)
+                return -EIO;
         while (r == 0) {
                 struct instant begun = clock_now();
                 usec_t lag;
@@ -137,5 +139,6 @@ int work_catch_up(struct work *w)
                         break;
                 before = lag;
         }
-        return r < 0 ? r : refuse_errant(w, here, there);
+        /* Also after a failed wait, which does not stop the switchover. */
+        return refuse_errant(w, here, there) < 0 ? -EIO : r;
 }
