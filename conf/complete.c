@@ -211,6 +211,8 @@ int complete_service(const struct loading *l, void *block)
 
         if (!places_find(l->places, s, "renew"))
                 s->renew = s->ttl / RENEW_PART_OF_TTL;
+        if (s->reads_from[0] != '\0' && !places_find(l->places, s, "fencing"))
+                s->fencing = CONF_FENCING_OFF;
         complete_demotion(l, s);
         return complete_holders(l, s);
 }

@@ -205,7 +205,7 @@ const struct conf_option conf_options[] = {
           .defaults = { "30s" },
           .meaning = "How long a master that cannot renew its lease keeps its server and its connections, behind the closed gate, before it shuts down. With 0, it shuts down at once." },
         { "service", "fencing", &type_fencing, SERVICE(fencing), BY_RELOAD, .defaults = { "unverified" },
-          .meaning = "When this node, before its promotion, powers off an old master that has a fence block: if the old master's release is unverified, in every failover (always), or never (off)." },
+          .meaning = "When this node, before its promotion, powers off an old master that has a fence block: if the old master's release is unverified, in every failover (always), or never (off). With reads_from, the default is off." },
         { "service", "on_fence_failure", &type_fence_failure, SERVICE(on_fence_failure), BY_RELOAD, .defaults = { "promote" },
           .meaning = "What this node does if the fence device fails: promote anyway, or wait and try again." },
         { "service", "members", &type_members, 0, BY_ALL, .computed = "all members with role = member",

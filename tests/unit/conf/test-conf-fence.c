@@ -14,6 +14,10 @@
         "node \"a\" { }\ncluster \"c\" { member \"a\" { address = \"10.0.0.1\" } }\n"              \
         "fence \"" title "\" { " options " }\n"
 #define OPTION(text) BLOCK("a", "agent = fence_x options = { \"ip=b\", \"" text "\" }")
+#define SERVICES                                                                                   \
+        "service \"db\" { postgres { data_dir = \"/d\" } }\n"                                      \
+        "service \"read\" { reads_from = db }\n"                                                   \
+        "service \"told\" { reads_from = db fencing = unverified }\n"
 
 static void mistakes_are_named_with_their_line(void **state)
 {
@@ -47,10 +51,30 @@ static void mistakes_are_named_with_their_line(void **state)
         }
 }
 
+static void readers_address_fences_only_if_told_to(void **state)
+{
+        struct conf_complaint complaint = { 0 };
+        char path[TEMPDIR_PATH_SIZE];
+        struct conf *conf = NULL;
+        struct tempdir dir;
+
+        (void)state;
+        tempdir_make(&dir);
+        tempdir_write_text(&dir, "a.conf", BLOCK("a", "agent = fence_x") SERVICES);
+        if (conf_load(tempdir_path(&dir, "a.conf", path), &conf, &complaint) < 0)
+                fail_msg("line %u: %s", complaint.line, complaint.text);
+        tempdir_remove(&dir);
+        assert_int_equal(conf_service_by_name(conf, "db")->fencing, CONF_FENCING_UNVERIFIED);
+        assert_int_equal(conf_service_by_name(conf, "read")->fencing, CONF_FENCING_OFF);
+        assert_int_equal(conf_service_by_name(conf, "told")->fencing, CONF_FENCING_UNVERIFIED);
+        conf_free(conf);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(mistakes_are_named_with_their_line),
+                cmocka_unit_test(readers_address_fences_only_if_told_to),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
