@@ -469,6 +469,9 @@ const char *node_members_secede(struct node *n)
                 return NULL;
         if (raft_leader(n->raft) != NODE_NOBODY)
                 return "the cluster has a quorum; use failoverctl failover and failoverctl member remove";
+        for (size_t i = 0; i < n->config.n_services; i++)
+                if (n->services[i].status.streaming && n->services[i].status.upstream != NODE_NOBODY)
+                        return "a database on this node still replicates from another member; power that off, and try again";
         (void)members_add(&next, self); /* the list is empty */
         members_encode(&next, &b);
         m = (struct raft_membership){ .members = members_for_raft(&next), .context = b.bytes, .n_context = b.n };

@@ -408,6 +408,21 @@ static void master_is_called_kept_only_when_it_needs_no_quorum(void **state)
         bench_done(&b);
 }
 
+static void node_does_not_secede_while_its_database_replicates(void **state)
+{
+        struct bench b;
+
+        (void)state;
+        start_databases(&b);
+        bench_isolate(&b, 2, true);
+        bench_wait(&b, 2 * BENCH_TTL);
+        b.machines[2].status.streaming = true;
+        b.machines[2].status.upstream = 1;
+        say_status(&b, 2);
+        assert_non_null(strstr(refusal(&b, 2, NODE_ORDER_SECEDE, NODE_NOBODY), "still replicates"));
+        bench_done(&b);
+}
+
 static void manual_service_waits_for_the_operator(void **state)
 {
         struct bench b;
@@ -504,6 +519,7 @@ int main(void)
                 cmocka_unit_test(master_is_called_kept_only_when_it_needs_no_quorum),
                 cmocka_unit_test(kept_master_stays_kept_after_a_restart_while_a_member_is_off),
                 cmocka_unit_test(scheduled_switchover_waits_and_ends_only_the_mastership_that_it_names),
+                cmocka_unit_test(node_does_not_secede_while_its_database_replicates),
                 cmocka_unit_test(manual_service_waits_for_the_operator),
                 cmocka_unit_test(database_that_fails_moves_within_its_lease),
                 cmocka_unit_test(recorded_position_fits_into_what_all_members_read),
