@@ -565,8 +565,6 @@ void node_hint_take(struct node *n, node_id about, enum gossip_evidence evidence
 void node_hint_heard(struct node *n, node_id from);
 /* Whether the holder of @l seems to be gone. */
 bool node_hint_doubts(const struct node *n, const struct store_lease *l);
-/* Renewals of @l are overdue. */
-void node_hint_missed(struct node *n, const struct store_lease *l);
 
 /* node-keep.c */
 /* A copy of @size bytes, with a NUL byte behind them, that lives until the next step. */
