@@ -98,19 +98,6 @@ static void on_reaper(evutil_socket_t fd, short what, void *userdata)
         reap(userdata);
 }
 
-void watch_reap(struct agent *a)
-{
-        struct sighting p;
-
-        if (a->watch.state == WATCH_REAPING)
-                return;
-        let_go(&a->watch);
-        /* A server that closes properly removes its pid file before it ends. */
-        a->watch.crashed = a->database->find(a, &p) == 0;
-        a->watch.state = WATCH_REAPING;
-        reap(a);
-}
-
 static void on_ended(evutil_socket_t fd, short what, void *userdata)
 {
         (void)fd;
@@ -162,6 +149,37 @@ static void find(struct agent *a, const struct sighting *p)
         }
         if (adopt(a, p, owner == CLUSTER_FOREIGN || p->is_single_user) == 0)
                 agent_log(a, "info", "found the server, process %d", (int)p->pid);
+}
+
+/*
+ * Somebody may have restarted the server before we learn of its end. The new one is no leftover. If leftovers keep it
+ * from starting, they are killed when it ends.
+ */
+static bool adopt_successor(struct agent *a, const struct sighting *p, pid_t ended)
+{
+        if (ended == 0 || p->pid == ended || p->is_single_user || a->closing.active || a->input_ended ||
+            cluster_process_owner(a->database->signs, a->watch.data_dir, p->pid) == CLUSTER_NOBODY)
+                return false;
+        gone(a);
+        if (a->watch.state == WATCH_NONE)
+                find(a, p);
+        return a->watch.state == WATCH_ALIVE;
+}
+
+void watch_reap(struct agent *a)
+{
+        pid_t ended = a->watch.pid;
+        struct sighting p;
+
+        if (a->watch.state == WATCH_REAPING)
+                return;
+        let_go(&a->watch);
+        /* A server that closes properly removes its pid file before it ends. */
+        a->watch.crashed = a->database->find(a, &p) == 0;
+        if (a->watch.crashed && adopt_successor(a, &p, ended))
+                return;
+        a->watch.state = WATCH_REAPING;
+        reap(a);
 }
 
 void watch_look(struct agent *a)

@@ -1,6 +1,7 @@
 """A restart takes over new programs, and what the files say, also of limits that failoverd has raised."""
 import os
 import shutil
+import signal
 import subprocess
 
 from agents import BIN, VERSION
@@ -64,6 +65,17 @@ def test_restart_by_others_takes_over_the_files(w):
             a1.run("start", 2, primary=two.member())
             a1.wait_status(streaming=True)
     wait_for("the standby to have as much", lambda: limit(one) == "220")
+
+
+def test_a_server_that_was_restarted_before_the_agent_noticed_is_not_killed(w):
+    one, a1, two, a2 = w.pair()
+    old = two.postmaster()
+    os.kill(a2.process.pid, signal.SIGSTOP)
+    restart_by_hand(two)
+    wait_for("the new server", lambda: limit(two) and two.postmaster() != old)
+    new = two.postmaster()
+    os.kill(a2.process.pid, signal.SIGCONT)
+    a2.wait_status(postmaster=new, streaming=True)
 
 
 def test_standby_restarted_by_others_takes_over_the_files(w):
