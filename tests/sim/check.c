@@ -314,9 +314,11 @@ static unsigned n_full(struct sim *s, const struct machine *m)
 void check_room(struct sim *s, struct machine *m, const struct raft_persist *persist)
 {
         const struct raft *r = node_raft(m->engine.node);
+        /* A machine that sleeps learns nothing. */
+        usec_t since = m->engine.led_since > m->suspended_until ? m->engine.led_since : m->suspended_until;
 
         if (raft_role(r) != RAFT_LEADER || persist->first == 0 ||
-            s->now <= m->engine.led_since + FULL_KNOWN_AFTER * s->plan.election_timeout ||
+            s->now <= since + FULL_KNOWN_AFTER * s->plan.election_timeout ||
             raft_members(r)->n_voters - n_full(s, m) >= raft_quorum(raft_members(r)))
                 return;
         for (uint64_t i = persist->first; i <= persist->last; i++) {
