@@ -43,6 +43,7 @@ static void begin(struct world *w, struct fencing_policy policy, enum fencing_en
                                            .report_interval = TTL / 10,
                                            .fencing = policy };
 
+        w->effects = (struct failover_effects){ 0 };
         w->view = (struct failover_view){
                 .now = { 100 * USEC_PER_SEC },
                 .lease = FAILOVER_LEASE_FREE,
