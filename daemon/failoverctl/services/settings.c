@@ -74,8 +74,12 @@ static enum ctl_exit make_by_editor(struct edit *e)
 {
         _cleanup_(freep) char *text = settings_text_print(e->current);
         const char *const argv[] = {
-                "sh", "-c",     "${VISUAL:-${EDITOR:-$(command -v editor || echo vi)}} \"$1\"",
-                "sh", e->draft, NULL
+                "sh",
+                "-c",
+                "eval \"${VISUAL:-${EDITOR:-$(command -v editor || echo vi)}}\" '\"$1\"'",
+                "sh",
+                e->draft,
+                NULL
         };
         int fd;
 
