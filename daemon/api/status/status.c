@@ -7,6 +7,7 @@
 #include "daemon/api/status/replication.h"
 #include "daemon/api/tls.h"
 #include "daemon/problems/problems.h"
+#include "daemon/tls/tls.h"
 #include "election/service-keys.h"
 #include "system/clock.h"
 
@@ -237,7 +238,7 @@ static json_t *members_json(const struct api *a)
 
         for (size_t i = 0; i < a->conf->cluster.n_members; i++) {
                 const struct conf_member *m = a->conf->cluster.members[i];
-                char reason[FAILOVER_REASON_SIZE];
+                char reason[TLS_PROBLEM_SIZE];
                 bool is_connected = engine_is_connected(a->engine, m->id, reason, sizeof(reason));
 
                 (void)json_array_append_new(

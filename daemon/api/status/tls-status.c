@@ -7,7 +7,7 @@ static json_t *member_json(const struct api *a, const struct conf_member *m)
         const struct tls_session *session = engine_tls_session(a->engine, m->id);
         const struct tls_status *own = tls_status(engine_tls(a->engine));
         const char *connection = "none", *serial = NULL;
-        char reason[FAILOVER_REASON_SIZE] = "";
+        char reason[TLS_PROBLEM_SIZE] = "";
         json_int_t expires = 0;
 
         if (m->id == a->conf->self) {
