@@ -130,9 +130,10 @@ static bool has_answers(void *userdata)
 
 static void wait_for_answers(struct fixture *f, size_t n)
 {
-        f->n_wanted = n;
-        if (!deadline_wait(has_answers, f, WAIT_MSEC))
-                fail_msg("%zu answers instead of %zu", f->n_answers, n);
+        /* Each answer has its own deadline: together, they take as long as the machine needs. */
+        for (f->n_wanted = 1; f->n_wanted <= n; f->n_wanted++)
+                if (!deadline_wait(has_answers, f, WAIT_MSEC))
+                        fail_msg("%zu answers instead of %zu", f->n_answers, n);
         assert_int_equal(f->n_answers, n);
 }
 

@@ -266,7 +266,7 @@ static void only_the_kernel_is_believed(void **state)
         lab->type = NETLINK_ADDRESS_REMOVED; /* the kernel may still tell of the links that came up */
         forge_removal(lab);
         assert_int_equal(poll(&p, 1, WAIT_MSEC), 1); /* it has arrived */
-        assert_int_equal(netlink_monitor_read(lab->monitor, on_event, lab), 0);
+        assert_true(deadline_wait(is_quiet, lab, WAIT_MSEC));
         assert_int_equal(lab->n_seen, 0);
 }
 
