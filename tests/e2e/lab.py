@@ -533,6 +533,10 @@ service "%s" {
         return self._follow(Writer, node.namespace, "writer", "-i", "2", "-f", str(first),
                             "host=%s port=%d user=app dbname=postgres" % (node.socket_dir, PORT))
 
+    def ping_address(self, node):
+        """A client on the node itself that pings the service's address every 5 ms."""
+        return self._follow(Writer, node.namespace, "pinger", "-i", "5000", VIP)
+
     def watch_address(self, node):
         return self._follow(Follower, node.namespace, "address-watch", VIP)
 

@@ -114,33 +114,33 @@ def test_killed_node_fails_over_and_comes_back(lab):
     assert after is standby
 
 
-@pytest.mark.needs("nftables")
 @databases("mariadb", "mysql", "redis", quick=["postgres"])
 def test_isolated_primary_lets_go_first(lab):
-    """Its address is gone or behind the closed gate, and its database acknowledges nothing, before the other
-    accepts its first write."""
+    """On its side of the cut, the address stops answering and the database stops acknowledging before the other
+    accepts its first write. A suspended master keeps the address behind its gate, so only a client can tell."""
     primary, standby = fit_pair(lab)
     observer = Observer(lab)
+    pinger = lab.ping_address(primary)
+    wait_for("an answer from the address", pinger.last_ack)
     since = now()
     primary.isolate()
     try:
         wait_for("a write on the other node", lambda: observer.local[standby].last_ack() > since)
-        rules = run(*primary.inside("nft", "list", "ruleset"))
-        assert not primary.has_address() or (VIP in rules and "expires" not in rules), "the old address is usable"
-        lab.outlast_lease(terms=0.2)  # the former primary's client goes on trying
+        lab.outlast_lease(terms=0.2)  # the former primary's clients go on trying
     finally:
+        pinger.stop()  # or the new master would answer it
         primary.heal()
     after, _ = lab.wait_whole()
     observer.stop()
     assert after is standby
     first = min(t for _, t in observer.local[standby].acks() if t > since)
     last = max(t for _, t in observer.local[primary].acks())
-    gone = observer.address_left(primary, since)
+    answered = pinger.last_ack()
     assert last < first, "both accepted writes for %.0f ms" % ((last - first) * 1000)
-    assert gone is not None and gone < first, "the old address outlived the new master's first write"
+    assert answered < first, "the old address answered after the new master's first write"
     observer.check_one_writer(1)
-    print("    cut at 0, last write on the old side %.0f ms, address gone %.0f ms, first write on the "
-          "new side %.0f ms" % tuple((t - since) * 1000 for t in (last, gone, first)))
+    print("    cut at 0, last write on the old side %.0f ms, last answer of its address %.0f ms, first write on the "
+          "new side %.0f ms" % tuple((t - since) * 1000 for t in (last, answered, first)))
 
 
 @databases("redis", quick=["postgres", "mariadb"], long=["mysql"])
