@@ -12,7 +12,7 @@ import pytest
 
 from expect import LIMIT, check, equal, run, wait_for
 from security.connections import fails, greet, metric
-from tlslab import DAY, SERVICE, Authority, read, replace, request
+from tlslab import DAY, SERVICE, Authority, read, replace, request, serial_of
 
 pytestmark = pytest.mark.own_lab
 
@@ -102,6 +102,13 @@ def test_a_member_is_known_by_its_full_host_name_or_its_address(lab):
     run("sh", "-c", "rm %s/shown-*" % n1.tls_dir)
     n1.install(own.issue("n1.example.com", None))
     check("only members with a certificate in example.com" in findings(n1, 0), "config check trusts an unknown domain")
+
+    refused = own.issue("n1.a-subdomain-with-a-long-name.example.com", None)
+    n1.install(refused)
+    n1.start()
+    serial = "serial %s)" % serial_of(refused).removeprefix("serial=").lstrip("0")
+    wait_for("status to name the refused certificate",
+             lambda: serial in n3.ctl("--endpoint", "127.0.0.1", "status", check_status=False), poll=0.2)
 
 
 def test_config_check_passes_what_a_start_mends(lab):
