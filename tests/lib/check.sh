@@ -42,6 +42,12 @@ compile_rest() {
         compile "$build/clang" CC=clang CFLAGS=-O0 everything && compile "$build" fuzzers
 }
 
+# Clang's analyzer takes minutes, and gets the CPU time that the labs leave. Its test then skips the files that passed.
+analyze_meanwhile() {
+        chrt --idle 0 "${PYTHON:-/usr/bin/python3}" tests/lint/checkers.py analyzer &>/dev/null &
+        trap 'jobs -rp | xargs -r kill' EXIT
+}
+
 phase() { # phase NAME WORKERS MARKERS
         echo "== $tier: $1"
         FAILOVERD_TEST_ALL_BUILT=1 FAILOVERD_LAB_LOGS=$results/labs \
@@ -67,8 +73,10 @@ run() {
 
         # Without root the workers would share one network, and with it their ports.
         [ "$(id -u)" -eq 0 ] || cores=0
-        phase busy "$cores" busy
+        [ "$tier" = quick ] || analyze_meanwhile
         phase labs "${LABS:-$((3 * cores))}" 'not busy and not timing' # labs mostly wait
+        wait
+        phase busy "$cores" busy
         phase timing 0 timing
 }
 

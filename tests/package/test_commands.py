@@ -39,7 +39,7 @@ def test_a_phase_may_be_empty_but_not_a_tier(tmp_path):
 
 def test_no_phase_begins_after_ctrl_c(tmp_path):
     done = check_quick(tmp_path, "trap '' INT; kill -INT 0; exit 2")
-    assert done.returncode == 130 and "quick: labs" not in done.stdout
+    assert done.returncode == 130 and done.stdout.count("== quick: ") == 1
 
 
 def test_missing_sanitized_program_is_skipped_unless_all_was_built(tmp_path):
