@@ -251,7 +251,11 @@ static int setup(void **state)
         if (!f->base)
                 return -1;
         port = free_port(f);
-        f->config = (struct peers_config){ .cluster_id = CLUSTER, .n_members = N };
+        /* All members stand still whenever the test does. Tests of these limits set their own. */
+        f->config = (struct peers_config){ .cluster_id = CLUSTER,
+                                           .n_members = N,
+                                           .connect_timeout = 600 * USEC_PER_SEC,
+                                           .silence_max = 600 * USEC_PER_SEC };
         for (unsigned i = 1; i <= N; i++)
                 f->config.members[i - 1] = (struct peers_member){
                         .node = (node_id)i, .endpoint = endpoint_of(i, port)
@@ -944,7 +948,25 @@ static void queue_for_a_member_that_does_not_read_is_bounded(void **state)
         /* Nobody else waits for it. */
         assert_int_equal(send_number(f, 1, 3, 0, 100), 0);
         assert_true(wait_until(f, has_heard, 3, 1));
-        /* It is given up; what waited is gone with the connection. */
+}
+
+static void member_that_does_not_read_is_given_up_with_its_queue(void **state)
+{
+        static const uint8_t bytes[1 << 20];
+        struct peers_greeting answer = greeting_from(2);
+        struct fixture *f = *state;
+        struct peers_status status;
+        int r;
+
+        f->config.silence_max = 0; /* the default */
+        start(f, 1);
+        raw_greet(raw_accept(f, raw_listen(f, 2)), &answer);
+        assert_true(wait_until(f, is_up, 1, 2));
+        do
+                r = peers_send(f->members[1].p, 2, bytes, sizeof(bytes));
+        while (r == 0);
+        assert_int_equal(r, -ENOBUFS);
+        peers_flush(f->members[1].p); /* the silence begins */
         assert_true(wait_until(f, is_down, 1, 2));
         assert_true(peers_status(f->members[1].p, 2, &status));
         assert_true(status.bytes_queued < sizeof(bytes));
@@ -1050,6 +1072,7 @@ int main(void)
                 TEST(silent_visitor_is_shown_out),
                 TEST(silent_visitors_do_not_keep_members_out),
                 TEST(queue_for_a_member_that_does_not_read_is_bounded),
+                TEST(member_that_does_not_read_is_given_up_with_its_queue),
                 TEST(member_that_does_not_answer_is_tried_again),
                 TEST(members_talk_over_ipv6),
                 TEST(wrong_configuration_is_refused),
