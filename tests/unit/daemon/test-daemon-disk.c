@@ -267,11 +267,12 @@ static bool is_marked(void *userdata)
 static void idle_disk_marks_its_last_write(void **state)
 {
         struct fixture *f = *state;
+        uint64_t begun = deadline_now_msec();
 
         assert_int_equal(submit(f, 1, "x", 1), 0);
         assert_true(wait_for(f, 1));
-        assert_false(is_marked(f));
         assert_true(deadline_wait(is_marked, f, WAIT_MSEC));
+        assert_true(deadline_now_msec() - begun >= 990); /* only after a second without writes */
         assert_on_disk(f, 1, "x");
 }
 

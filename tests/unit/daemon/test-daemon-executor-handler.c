@@ -2,6 +2,7 @@
 #include "daemon/executor/scripts/handler.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -509,9 +510,12 @@ static void another_configuration_lets_end_what_runs(void **state)
         struct fixture *f = *state;
         struct conf_handler stays, is_new;
         struct conf_gossip next = { 0 };
+        char gone[TEMPDIR_PATH_SIZE + 64], old[TEMPDIR_PATH_SIZE + 64];
 
-        add_handler(f, "sleep 0.5; echo gone", USEC_PER_SEC * 5);
-        add_handler(f, "sleep 0.5; echo old", USEC_PER_SEC * 5);
+        (void)snprintf(gone, sizeof(gone), "until [ -e %s ]; do sleep 0.01; done; echo gone", f->path);
+        (void)snprintf(old, sizeof(old), "until [ -e %s ]; do sleep 0.01; done; echo old", f->path);
+        add_handler(f, gone, USEC_PER_SEC * 1000);
+        add_handler(f, old, USEC_PER_SEC * 1000);
         f->handlers[0].name = (char *)"goes";
         f->handlers[1].name = (char *)"stays";
         start_runner(f);
@@ -523,6 +527,7 @@ static void another_configuration_lets_end_what_runs(void **state)
         name_handler(&next, &is_new, "is new", "echo first");
         assert_int_equal(runner_configure(f->runner, &next), 0);
         memset(f->handlers, 0, sizeof(f->handlers)); /* nobody may look there any more */
+        assert_int_equal(close(creat(f->path, 0644)), 0); /* lets the two end */
         run(f, 1, 4);
         wait_for_answers(f, 5);
         assert_string_equal(message_get_string(answer_of(f, 0), "output"), "gone\n");

@@ -74,11 +74,13 @@ static bool is_quiet(void *userdata)
         return netlink_monitor_read(lab->monitor, on_event, lab) == 0;
 }
 
-static bool is_running(void *userdata)
+/* The kernel reports each end by itself, one of them up to a second later. */
+static bool both_are_running(void *userdata)
 {
-        struct link_state link;
+        struct link_state d0, d1;
 
-        return netlink_link_get(userdata, "d0", &link) == 0 && link.running;
+        return netlink_link_get(userdata, "d0", &d0) == 0 && d0.running &&
+               netlink_link_get(userdata, "d1", &d1) == 0 && d1.running;
 }
 
 /* IPv6 is off: its own addresses would come and go while the tests look. */
@@ -95,7 +97,7 @@ static int setup(void **state)
                           "ip link set d0 up && ip link set d1 up") != 0 ||
             address_parse("10.1.0.100", &lab->address) < 0 || netlink_new(&lab->nl) < 0)
                 return -1;
-        if (!deadline_wait(is_running, lab->nl, WAIT_MSEC))
+        if (!deadline_wait(both_are_running, lab->nl, WAIT_MSEC))
                 return -1;
         return netlink_monitor_new(&lab->monitor);
 }
