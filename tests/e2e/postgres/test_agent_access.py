@@ -24,6 +24,9 @@ def uses(agent, database):
 def test_database_postgres_is_dropped(w):
     """Another one has its part, and all goes on: a takeover, a rewind, and its return."""
     one, a1, two, a2 = w.pair()
+    for node in one, two:  # health checks fail until a job has found another database, and that job may take 10 s
+        node.agent.send(node.hello(health_interval_usec=1000000, fall=10))
+        node.agent.run("position", 1)  # so it has read that
     one.sql("CREATE DATABASE app")
     began = clock()
     one.sql("DROP DATABASE postgres WITH (FORCE)", database="app")
@@ -35,6 +38,8 @@ def test_database_postgres_is_dropped(w):
         assert complaints(node, '"postgres" does not exist') < 20, node.name
     ill = [m for m in a1.all("status") if m["received"] > began and not m["healthy"]]
     assert not ill, ill[0]
+    for node in one, two:
+        node.agent.send(node.hello())
     a2.run("freeze", 2)
     a2.hold(2)
     a2.run("promote", 2)
