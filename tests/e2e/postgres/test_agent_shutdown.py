@@ -70,7 +70,8 @@ def test_slow_agent_waits_no_longer_for_a_receiver(w):
     with receiver_that_hangs(w, node):
         fill_buffers(node)
         number = agent.begin("demote", 1, mode="fast")
-        wait_for("the shutdown", lambda: "stopping" in pathlib.Path(node.data, "postmaster.pid").read_text())
+        pid_file = pathlib.Path(node.data, "postmaster.pid")
+        wait_for("the shutdown", lambda: not pid_file.exists() or "stopping" in pid_file.read_text())
         for _ in range(10):
             os.kill(agent.process.pid, signal.SIGSTOP)
             time.sleep(STARVED_SECONDS)

@@ -16,7 +16,8 @@ from pairlab import hold_fault
 pytestmark = pytest.mark.needs("postgresql-common")
 
 MEGABYTES = 480
-DISK_TIMEOUT = 3  # seconds
+# Seconds. A standby allows half of it, but its test write may begin a second later, and be judged half a second late.
+DISK_TIMEOUT = 6
 
 
 class DiskLab(Lab):
@@ -105,9 +106,9 @@ def test_a_primary_whose_disk_stands_still_gives_way(lab):
 
 
 def test_without_another_one_the_primary_waits_for_its_disk(lab):
-    primary, _ = is_fit(lab)
+    primary, standby = is_fit(lab)
     postmaster = primary.postmaster()
-    with frozen(*lab.disks.values()):
+    with frozen(lab.disks[standby], lab.disks[primary]):
         wait_for("the health check to notice", lambda: primary_answers(primary)[0] == "503", poll=0.1)
         check("hangs" in primary_answers(primary)[1], "the health check says: %s" % primary_answers(primary)[1])
 
