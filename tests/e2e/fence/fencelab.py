@@ -9,7 +9,7 @@ import threading
 import environment
 from expect import kill_pids, run, wait_for
 from lab import SERVICE
-from scripts.scriptlab import AddressLab, write
+from scripts.scriptlab import AddressLab, verdict, write
 
 PASSWORD = "s3cret-0f-a-bmc"
 DEVICES = "10.77.0.50"
@@ -218,10 +218,13 @@ class FenceLab(AddressLab):
         history = wait_for("the history", lambda: self.witness.ctl_json("history", SERVICE), poll=0.1)
         return [e for e in history.get("events", []) if e["kind"] == "power_off"]
 
-    def make_db1_master(self):
-        if self.wait_whole()[0] is not self.db1:
-            self.db2.ctl("switchover", SERVICE, "--to", "db1")
-        self.wait_master(self.db1)
+    def make_master(self, node):
+        """wait_whole() asks the witness, but the master decides by its own view whether @node can take over."""
+        master, _ = self.wait_whole()
+        if master is not node:
+            wait_for(node.name + " to be eligible", lambda: verdict(master, node)["eligible"], poll=0.1)
+            master.ctl("switchover", SERVICE, "--to", node.name)
+        self.wait_master(node)
 
     def freeze_db1(self):
         """Like a hung kernel: the machine has power, and nothing on it runs."""

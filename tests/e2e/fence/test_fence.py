@@ -19,7 +19,7 @@ REDFISH = pytest.param(Redfish, marks=[
 def lab(build, sandbox, kind):
     with FenceLab(build, kind) as made:
         made.start()
-        made.make_db1_master()
+        made.make_master(made.db1)
         made.wait_device("on")
         yield made
 
@@ -48,8 +48,8 @@ def test_only_an_unverified_master_is_powered_off(lab):
     lab.set_password(PASSWORD)
     lab.db2.ctl("reload")
 
-    lab.db1.ctl("switchover", SERVICE, "--to", "db2")
-    lab.make_db1_master()
+    lab.make_master(lab.db2)
+    lab.make_master(lab.db1)
     check(lab.supply.is_on() and not lab.power_offs(), "a switchover has powered the old master off")
 
     lab.freeze_db1()
