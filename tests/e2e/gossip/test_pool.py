@@ -3,6 +3,7 @@ serf client works against failoverd."""
 
 import json
 import re
+from pathlib import Path
 
 import pytest
 
@@ -162,6 +163,8 @@ def test_old_events_are_heard_by_who_asks_for_them(lab):
 
     serf(lab.agents[0], "event", "old-news")
     wait_for("the event", lambda: n_heard() == 1, poll=0.1)
+    wait_for("the event's time on disk",
+             lambda: re.search(r"^event-clock: [1-9]", Path(node.dir, "lib/gossip").read_text(), re.M), poll=0.1)
     node.kill()
     node.start()
     lab.wait_ready()

@@ -84,8 +84,10 @@ def test_a_script_is_told_the_same_by_serf(lab):
     for machine in (ours, theirs):
         serf(machine, "tags", "-set", "role=app", "-set", "data-center.1=a b", "-delete", "rack")
     serf(theirs, "event", "-coalesce=false", "deploy", "v1 \\ \t \"x\" $HOME")
-    serf(ours, "event", "-coalesce=false", "empty")
     serf(ours, "event", "many", "first")
+    serf(ours, "event", "-coalesce=false", "empty")
+    wait_for("serf's clock to pass that of the first event",
+             lambda: any(variables["SERF_USER_EVENT"] == "empty" for variables, _ in told(theirs, "user")))
     serf(theirs, "event", "many", "second")
     for asker in (ours, theirs):
         ask_for_load(asker, "serf", "now")
