@@ -105,8 +105,10 @@ def test_in_order_keys_are_numbered(c):
 
 
 def test_a_ttl_ends_a_key(c):
-    equal(c.json("set", "t", "1", "--ttl", "2")[1]["node"]["ttl"], 2)
-    equal(c.json("mk", "t2", "1", "--ttl", "50s")[1]["node"]["ttl"], 50)
+    for verb, name, option, seconds in ("set", "t", "2", 2), ("mk", "t2", "50s", 50):
+        begun = now()
+        left = c.json(verb, name, "1", "--ttl", option)[1]["node"].get("ttl", 0)  # rounded up
+        check(seconds - (now() - begun) <= left <= seconds, "%d s are left of %d" % (left, seconds))
     equal(c.json("update", "t2", "1")[1]["node"].get("ttl"), None)
     equal(c.ctl("set", "t3", "1", "--ttl", "1500ms")[0], 2)
     wait_for("the end of the key", lambda: c.ctl("get", "t")[0] == 1, poll=0.1)
