@@ -17,6 +17,10 @@ from expect import LIMIT, check, equal, now, run, wait_for
 from harness.labs import shared_lab
 from storelab import API, FORM, NETWORK, Store, StoreLab, takes_writes
 
+# Before any test runs: those of the clouds load a version of cryptography that Debian's python3-etcd cannot use.
+with contextlib.suppress(ImportError):
+    import etcd.auth
+
 pytestmark = pytest.mark.own_lab  # each test changes the policy
 
 PAGE = ROOT / "docs/access.md"
@@ -219,9 +223,8 @@ def test_etcdctl_manages_users_and_roles(lab):
     says(etcdctl("-u", "root:sesame", "auth", "disable"), 0, "Authentication Disabled")
 
 
+@pytest.mark.needs("python3-etcd")
 def test_python_etcd_manages_users_and_roles(lab):
-    etcd = pytest.importorskip("etcd", reason="needs the package python3-etcd")
-    pytest.importorskip("etcd.auth")
     lab.admin("auth", "enable")
     admin = etcd.Client(lab.first.address, API, username="any", password=lab.admin("token", "add", "py", "admin"))
     role, user = etcd.auth.EtcdRole(admin, "snakes"), etcd.auth.EtcdUser(admin, "kaa")
