@@ -19,8 +19,8 @@ def lab(build, lab_class):
 def test_kept_master_serves_alone_until_it_has_confirmed_the_resume(lab):
     primary, standby = fit_pair(lab)
     writer, server = lab.write_by_address(patience_msec=2000), primary.postmaster()
+    wait_for("the client's first write", writer.last_ack)
     standby.ctl("pause", SERVICE, "--keep-master")
-    hold_fault(1)
     since = now()
     cut(primary, standby, lab.witness)
     wait_for("a leader among the others", lambda: "is resumed" in standby.ctl("resume", SERVICE, check=False))

@@ -13,7 +13,7 @@ import subprocess
 import pytest
 
 from earlier import COMMITS, build_of
-from expect import LIMIT, Failure, check, equal, kill_pids, run, wait_for
+from expect import LIMIT, Failure, check, equal, kill_pids, now, run, wait_for
 from harness.labs import shared_lab
 from lab import SERVICE, Lab
 from observer import Observer
@@ -145,15 +145,14 @@ def wait_renewals(lab, kind):
 
 def replace_members(lab, old, new):
     observer = Observer(lab, patience_msec=5000)
-    before = masters(lab)
+    before, since = masters(lab), now()
     for node in (lab.witness, lab.db2, lab.db1):
         replace(lab, node, new, signal.SIGKILL)
         wait_renewals(lab, "direct" if node is lab.db1 else "logged")
     replace(lab, lab.db1, old, signal.SIGTERM)  # a way back begins in good order
     wait_renewals(lab, "logged")
     equal(masters(lab), before, "epochs of masters behind replacements")
-    errors = [line for line in observer.client.lines if line.startswith("error")]
-    equal(errors, [], "what the client complains about")
+    equal(observer.client.errors(since), [], "what the client complains about")
     nobody_complains(lab)
     for _ in range(2):  # from old to new, and back
         fit_pair(lab)[0].ctl("switchover", SERVICE)
