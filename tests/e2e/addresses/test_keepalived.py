@@ -174,7 +174,7 @@ def test_load_balancers_fail_over_and_back(lab):
     lb1.start()
     wait_events(lb1, "promoted")
     wait_events(lb2, "standby", "promoted", "standby")
-    check("failing back" in lb2.log(), "the journal does not say why")
+    lb2.wait_log("failing back")
 
     for node in lb2, lb1:
         proxies[node].kill()

@@ -167,6 +167,10 @@ gossip {{ {commands} }}
     def logged(self, text):
         return text in self.log.read_text(errors="replace")
 
+    def wait_logged(self, text):
+        """A thread writes the log, so a line can come later than what the executor does next."""
+        wait_for(f"the log to say: {text}", lambda: self.logged(text))
+
     def spawn_postmaster(self, n_children=2):
         """Processes that work in the data directory as its user, as a database does."""
         script = "trap '' TERM INT QUIT; " + "sleep 1000 & " * n_children + "wait"

@@ -98,7 +98,7 @@ def test_an_address_that_somebody_removes_is_back_at_once(host):
         wait_for("the address is back", has_address)
         neighbour.hears_a_new_series()
     check(not any(told["problem"] for told in heard(engine, "addresses")), "it has paused")
-    check(host.logged(": restored"), "the journal says so")
+    host.wait_logged(": restored")
 
 
 def test_an_address_that_somebody_removes_for_ever_is_put_back_later_each_time(host):
@@ -118,7 +118,7 @@ def test_an_address_that_somebody_removes_for_ever_is_put_back_later_each_time(h
     hold(engine)
     add_address(engine)
     waits = [wait_for("a pause", pause) for _ in range(2)]
-    check(host.logged("keeps removing it"), "the journal says why")
+    host.wait_logged("keeps removing it")
     check(waits[0] > 0.99 and waits[1] > 1.99, waits)
 
 

@@ -70,7 +70,7 @@ def test_a_stopped_agent_is_replaced_and_told_the_hold(host):
     agent.say(type="ack", epoch=5, close_by=close_by, ok=True)
     os.kill(agent.pid, signal.SIGSTOP)
     wait_for("its end", lambda: hold(engine) and not process_state(agent.pid), poll=0.3)
-    check(host.logged("it did not acknowledge a hold"), "the journal says why")
+    host.wait_logged("it did not acknowledge a hold")
     second = host.accept("agent")
     second.hear("hello")
     check(second.hear("hold")["epoch"] == 5, "it is told the hold before it is ready")
@@ -134,7 +134,7 @@ def test_a_message_to_an_exiting_agent_does_not_hide_how_it_ended(host):
     engine.hear("ack")
     check(not host.logged("replacing the agent"), "it is blamed for not reading")
     os.kill(pid, signal.SIGTERM)
-    wait_for("the cause in the journal", lambda: host.logged("has ended (killed by signal 15"))
+    host.wait_logged("has ended (killed by signal 15")
 
 
 def test_an_agent_that_says_nothing_is_told_apart_from_one_that_crashes(host):
@@ -182,6 +182,7 @@ def test_an_agent_that_ends_for_ever_is_told_less_and_less_often(host):
         status(agent)
         engine.hear("status")
         os.kill(agent.pid, signal.SIGKILL)
+    host.wait_logged("4 failures in a row")
     host.accept("agent")
     told = [line for line in host.log.read_text().split("\n") if "the agent of orders has ended" in line]
     check(len(told) == 3 and "4 failures in a row" in told[-1], told)
@@ -194,7 +195,7 @@ def test_a_silent_agent_is_replaced(host):
     engine.hear("hello")
     second = host.accept("agent")
     check(second.pid != agent.pid, "another one")
-    check(host.logged("it has not sent a status in time"), "the journal says why")
+    host.wait_logged("it has not sent a status in time")
 
 
 def test_a_paused_executor_does_not_blame_its_agent(host):

@@ -78,7 +78,7 @@ def test_an_engine_that_hangs_is_replaced(host):
 def test_what_slept_with_the_executor_does_not_hang(host):
     engine = host.start().accept("engine")
     engine.say(type="ready")
-    wait_for("it is ready", lambda: host.logged("the engine is ready"))
+    host.wait_logged("the engine is ready")
     with paused(host):  # the whole machine, as far as the executor can tell
         time.sleep(ENGINE_SILENCE_SECONDS + 0.2)
     catch_up(engine)

@@ -118,6 +118,7 @@ def test_it_closes_without_the_executor_and_no_answer_gets_out_later(host, serve
     engine = host.start().accept("engine")
     status(ready_agent(host), state="down", role="none", writable=False)
     engine.hear("closed", ok=True)
+    host.wait_logged("released: verified")
     check(re.search("the gate is closed.*released: verified", host.log.read_text(), re.S),
           "the next executor did not keep the gate closed until the release")
     with pytest.raises(ConnectionResetError):

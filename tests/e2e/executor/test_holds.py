@@ -34,7 +34,7 @@ def test_a_hold_longer_than_the_ttl_is_refused(host):
     check(not heard(engine, "ack"), "it is refused")
     hold(engine, demote_in=200, close_in=100)
     check(not heard(engine, "ack"), "it is refused")
-    check(host.logged("longer than the TTL"), "the log tells why")
+    host.wait_logged("longer than the TTL")
 
 
 def test_nonsense_from_the_engine_is_refused_and_harms_nobody(host):

@@ -130,7 +130,7 @@ def test_what_cannot_be_closed_is_told_loudly_until_it_is(host):
         let_run_out(engine, by_force=True)
         closed = engine.hear("closed")
         check(not closed["ok"], closed)
-        check(host.logged("ALARM"), "loudly")
+        host.wait_logged("ALARM")
     finally:
         ip("addr", "del", f"{VIP}/32", "dev", "v1")
     check(engine.hear("closed")["ok"], "and once it is proved, that is told, too")

@@ -61,4 +61,4 @@ def test_master_outlasts_disks_that_hang_and_reports_them(lab, disks):
     assert lab.outlast_lease(terms=0)["epoch"] == epoch
     assert primary.postmaster() == server
     assert writer.errors(since) == []
-    assert "lost the connection to witness" in primary.log()
+    wait_for("the line that had to wait for the disk", lambda: "lost the connection to witness" in primary.log())

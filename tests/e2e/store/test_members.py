@@ -30,7 +30,7 @@ def test_late_member_is_sent_a_snapshot(lab):
     fill(leader, "later", 4500, 1000)
     away.start()
     wait_for_key(away, "/later/4499", "4499-" + "x" * 1000)
-    check("received and installed a snapshot" in away.log(), "it came by the log")
+    wait_for("it to tell of the snapshot", lambda: "received and installed a snapshot" in away.log())
     equal(len(key(away.address, "GET", "/late")[2]["node"]["nodes"]), 2000)
     put(away, "/after", "snapshot")
     away.kill()
