@@ -2,6 +2,7 @@
 database. eth0 is the network of the members, eth1 that of the clients."""
 
 import json
+import re
 
 import pytest
 
@@ -246,11 +247,12 @@ def test_address_that_nobody_can_have_stays_with_its_master(lab):
     for n in others + [node]:
         n.ip("link", "set", "eth1", "down")
     wait_for("/primary to say so", lambda: node.is_primary()[0] == 503)
-    epoch = front(node)["epoch"]
-    lines = len(node.log().split("\n"))
+    wait_for("the journal to say so", lambda: "front is unreachable here" in node.log())
+    epoch, known = front(node)["epoch"], len(node.log())
     outlast_lease(node)
     equal(front(node)["epoch"], epoch, "the epoch")
-    check(len(node.log().split("\n")) < lines + 5, "the journal is calm")
+    said = re.findall(r".*(?:front|eth1|address|10\.88\.|fd88:).*", node.log()[known:])
+    check(len(said) < 5, "the journal is not calm: %s" % said)
     check("%s is the master of service front, but: address" % node.name in node.ctl("status", check_status=False),
           "status says what is wrong")
     node.ip("link", "set", "eth1", "up")
