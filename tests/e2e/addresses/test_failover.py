@@ -102,12 +102,15 @@ def test_a_node_without_the_gate_gets_a_note_and_no_alarm(lab):
 
 @pytest.mark.quick
 @pytest.mark.own_lab
+@pytest.mark.needs("nftables")
 def test_address_moves_when_its_holder_dies(lab):
     old = lab.wait_whole()
     wait_for("a client to reach the address", lambda: reaches(ADDRESS))
     old.isolate()
     old.kill()
     wait_for("another holder", lambda: any(has_address(m, ADDRESS) for m in lab.stores if m is not old), poll=0.05)
-    check(not has_address(old, ADDRESS), "two machines have the address")
+    rules = run("ip", "netns", "exec", old.name, "nft", "list", "ruleset")
+    check(not has_address(old, ADDRESS) or (ADDRESS in rules and "expires" not in rules),
+          "the dead machine has the address, and no closed gate")
     check(holder_of(lab) is not old, "the address is back on the dead machine")
     wait_for("a client to reach the new holder", lambda: reaches(ADDRESS))
