@@ -48,6 +48,15 @@ def key(address, method, path, form=None, query="", timeout=5.0):
     return ask(address, method, "/v2/keys" + path + query, form, timeout)
 
 
+def read_by_quorum(address, path):
+    """Status and body. Waits through an election, because an error 500 says nothing about the key."""
+    def answer():
+        status, _, body = key(address, "GET", path, query="?quorum=true")
+        return status != 500 and (status, body)
+
+    return wait_for("a quorum read of " + path, answer, poll=0.05)
+
+
 class Machine:
     """A network namespace on the test's bridge; what runs in it dies with it."""
 

@@ -74,7 +74,7 @@ def test_the_master_is_primary_and_says_its_epoch(d):
     equal(ask("GET", "/v1/services/none/primary")[0], 404)
     body = ask("GET", "/cluster")[2]
     equal([(m["name"], m["role"]) for m in body["members"]], [("a", "leader")])
-    equal(ask("GET", "/history")[2]["history"][-1]["node"], "a")
+    equal(wait_for("the history", lambda: ask("GET", "/history")[2]["history"])[-1]["node"], "a")
 
 
 def test_orders_come_only_from_this_machine(d):

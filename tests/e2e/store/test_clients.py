@@ -423,6 +423,7 @@ def test_python_knows_the_cluster(store, base):
     equal(sorted(u for m in members.values() for u in m["clientURLs"]), urls)
     check(c.leader["name"] in ("n1", "n2", "n3"), "a leader")
     check(c.stats["state"] in ("StateLeader", "StateFollower"), "statistics")
+    c.read("/", quorum=True)  # it has applied the writes of earlier tests then
     before = c.store_stats
     c.write(base + "/s", "1")
     equal(c.store_stats["setsSuccess"], before["setsSuccess"] + 1)

@@ -18,7 +18,7 @@ import pytest
 from expect import LIMIT, Failure, check, equal, kill_pids, now, wait_for
 from harness.labs import shared_lab
 from store.linear import ANY, Op, Undecided, linearizable
-from storelab import API, StoreLab, key
+from storelab import API, StoreLab, key, read_by_quorum
 
 ROUNDS = int(os.environ.get("ROUNDS", 10))  # of random faults under load
 PATIENCE = 3.0  # of a client for one answer; a store without a majority refuses within 2 s
@@ -346,7 +346,7 @@ class Bulk(threading.Thread):
         self.ends.set()
         self.join(timeout=LIMIT)
         for store in lab.stores:
-            nodes = key(store.address, "GET", "/bulk", query="?quorum=true")[2]["node"]["nodes"]
+            nodes = read_by_quorum(store.address, "/bulk")[1]["node"]["nodes"]
             there = {n["key"]: (n["modifiedIndex"], n["value"]) for n in nodes}
             lost = [name for name, (index, value) in self.acknowledged.items()
                     if name not in there or there[name][0] < index or
@@ -371,7 +371,7 @@ def final_reads(lab, recorder):
 def check_posts(lab, recorder):
     """Each acknowledged one is there once; none twice, whatever was sent again on the way."""
     for folder, posts in recorder.posts.items():
-        status, _, body = key(lab.stores[1].address, "GET", folder, query="?quorum=true")
+        status, body = read_by_quorum(lab.stores[1].address, folder)
         there = collections.Counter(n["value"] for n in body["node"].get("nodes", [])) if status == 200 else {}
         equal([v for v, n in there.items() if n > 1], [], "posted once, there twice")
         equal([v for v, acknowledged in posts.items() if acknowledged and v not in there], [],

@@ -11,7 +11,7 @@ import pytest
 
 from expect import LIMIT, check, wait_for
 from powerlab import PowerLab
-from storelab import FORM, key
+from storelab import FORM, read_by_quorum
 
 VALUE = "x" * 8000
 KEYS = 50  # for each client
@@ -49,7 +49,7 @@ class Client(threading.Thread):
 
     def check(self, store):
         for path, number in self.acknowledged.items():
-            answer = key(store.address, "GET", path + "?quorum=true")[2]
+            _, answer = read_by_quorum(store.address, path)
             found = int(answer["node"]["value"].rstrip("x")) if "node" in answer else 0
             check(number <= found <= self.asked[path],
                   "%s: %d was acknowledged, %d is there" % (path, number, found))
