@@ -16,6 +16,7 @@ import lab as laboratory
 import visit
 from expect import now, wait_for
 from lab import SERVICE, Lab
+from pairlab import fit_pair
 
 failures = []
 
@@ -49,7 +50,7 @@ def print_timeline(lab, since_wall):
 
 def settled(lab, writer, since):
     """The cluster is whole again and the client has written for a while behind the fault."""
-    primary, standby = lab.wait_whole()
+    primary, standby = fit_pair(lab)
     wait_for("the client to write again", lambda: writer.last_ack() > now() - 0.5, 20)
     return primary, standby
 
