@@ -21,7 +21,7 @@ import tempfile
 import time
 import urllib.parse
 
-from expect import LIMIT, equal, kill_pids, run, wait_for
+from expect import LIMIT, check, equal, kill_pids, now, run, wait_for
 
 API, RAFT = 4001, 7001
 NETWORK = "10.79.0."
@@ -55,6 +55,11 @@ def read_by_quorum(address, path):
         return status != 500 and (status, body)
 
     return wait_for("a quorum read of " + path, answer, poll=0.05)
+
+
+def check_ttl(left, ttl, since):
+    """An answer has the seconds that are left after the commit, rounded up. The request was sent after @since."""
+    check(ttl - (now() - since) <= left <= ttl, "%d s are left of %d" % (left, ttl))
 
 
 class Machine:

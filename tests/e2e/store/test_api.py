@@ -12,7 +12,7 @@ import pytest
 from expect import LIMIT, check, equal, now, wait_for
 from harness.labs import shared_lab
 from singlelab import HOST, MEMBER, PORT, Watch, ask, key, raw, running, wait_for_master
-from storelab import FORM
+from storelab import FORM, check_ttl
 
 LAST = b"GET /version HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
 
@@ -108,13 +108,15 @@ def test_in_order_keys_have_the_index_as_their_name(d):
 
 
 def test_a_ttl_ends_a_key_and_refresh_prolongs_it(d):
+    begun = now()
     body = key("PUT", "/t", {"value": "1", "ttl": "3"})[2]
-    equal(body["node"]["ttl"], 3)
+    check_ttl(body["node"]["ttl"], 3, begun)
     check(body["node"]["expiration"].endswith("Z"), "expiration")
     watch = Watch("/t?wait=true")
     begun = now()
     body = key("PUT", "/t", {"ttl": "4", "refresh": "true", "prevExist": "true"})[2]
-    equal((body["node"]["value"], body["node"]["ttl"]), ("1", 4))
+    check_ttl(body["node"]["ttl"], 4, begun)
+    equal(body["node"]["value"], "1")
     event = watch.read()
     equal(event["action"], "expire", "a refresh wakes nobody")
     check(now() - begun > 3.8, "it expired before its new TTL")

@@ -10,9 +10,9 @@ import time
 
 import pytest
 
-from expect import LIMIT, Failure, check, equal, run, wait_for
+from expect import LIMIT, Failure, check, equal, now, run, wait_for
 from harness.labs import shared_lab
-from storelab import API, Etcd, Store, StoreLab, ask
+from storelab import API, Etcd, Store, StoreLab, ask, check_ttl
 
 with contextlib.suppress(ImportError):  # the tests that need it are skipped then
     import etcd
@@ -350,11 +350,13 @@ def test_python_keeps_directories(store, base):
 
 @needs_python_etcd
 def test_python_refreshes(store, base):
-    c = client(store)
+    c, begun = client(store), now()
     result = c.write(base + "/t", "kept", ttl=50)
-    check(result.ttl == 50 and result.expiration.endswith("Z"), "a time to live")
+    check_ttl(result.ttl, 50, begun)
+    check(result.expiration.endswith("Z"), "a time to live")
     result = c.refresh(base + "/t", 100)
-    equal((result.value, result.ttl), ("kept", 100))
+    check_ttl(result.ttl, 100, begun)
+    equal(result.value, "kept")
     throws(etcd.EtcdKeyNotFound, c.refresh, base + "/none", 5)
     throws(etcd.EtcdException, c.write, base + "/t", "x", ttl="soon")
 

@@ -17,6 +17,7 @@ import pytest
 from expect import LIMIT, check, equal, now, wait_for
 from harness.labs import shared_lab
 from singlelab import raw, running
+from storelab import check_ttl
 
 HOST, FORM = "127.0.0.1", "application/x-www-form-urlencoded"
 CONF = """node "a" { data_dir = "DIR/lib"  run_dir = "DIR/run"  user = "nobody" }
@@ -229,7 +230,8 @@ def test_an_update_of_a_directory_changes_its_ttl(s):
     s.is_ok(201, did("set", directory(r + "/d", 1)), "PUT", r + "/d", "dir=true")
     a = s.ask("PUT", r + "/d", "dir=true&prevExist=true&ttl=77")
     node = json.loads(a.body)["node"]
-    equal((a.status, node["ttl"], node["dir"], node["createdIndex"] - s.start), (200, 77, True, 1))
+    check_ttl(node["ttl"], 77, s.begun)
+    equal((a.status, node["dir"], node["createdIndex"] - s.start), (200, True, 1))
     equal(node["modifiedIndex"] - s.start, 2)
     a = s.ask("PUT", r + "/d", "dir=true&prevExist=true")
     check("ttl" not in json.loads(a.body)["node"], "none given takes it away")
