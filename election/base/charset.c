@@ -148,6 +148,17 @@ void charset_make_plain(char *s)
                         *s = '?';
 }
 
+void charset_make_printable(char *s)
+{
+        for (const char *end = s + strlen(s); s < end;) {
+                struct character c = character_read(s, (size_t)(end - s));
+
+                if (c.is_guess || character_is_control(c.code))
+                        memset(s, '?', c.n);
+                s += c.n;
+        }
+}
+
 int charset_hex_digit(char c)
 {
         if (c >= '0' && c <= '9')

@@ -34,5 +34,8 @@ void charset_put_file(struct buffer *b, const void *bytes, size_t n);
 /* Replaces what is not printable ASCII by '?', so that @s can go into JSON and a journal. */
 void charset_make_plain(char *s);
 
+/* The same, but keeps UTF-8 that a terminal would show. */
+void charset_make_printable(char *s);
+
 /* The value of a hexadecimal digit; -1 if @c is none. */
 int charset_hex_digit(char c);

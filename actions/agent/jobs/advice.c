@@ -38,7 +38,7 @@ void advice_find(enum verdict verdict, const char *command, const char *format, 
         va_start(args, format);
         (void)vsnprintf(text, sizeof(text), format, args); /* may be cut */
         va_end(args);
-        charset_make_plain(text);
+        charset_make_printable(text);
         print(json_pack("{s:s, s:s, s:s}", "verdict", words[verdict], "text", text, "run",
                         command ? command : ""));
 }

@@ -29,11 +29,14 @@ def test_differences_are_found_while_clients_write(w):
 
     two.write_by_hand("UPDATE test.`a ``b` SET v = '' ORDER BY s DESC, b DESC, n DESC LIMIT 1;"
                       "INSERT INTO test.twice VALUES (1), (1); INSERT INTO test.t VALUES (-1);"
-                      "ALTER TABLE test.narrow ADD m int; RENAME TABLE test.gone TO test.extra")
-    differences = [("a ``b", "rows"), ("gone", "columns"), ("narrow", "columns"), ("t", "rows"), ("twice", "rows"),
-                   ("extra", "columns")]
+                      "ALTER TABLE test.narrow ADD m int; SET NAMES utf8mb4; RENAME TABLE test.gone TO test.caf\u00e9")
     assert verify(one) == [
-        *("differs `test`.`%s` has different %s on db-2 than on db1" % found for found in differences),
+        "differs `test`.`a ``b` has different rows on db-2 than on db1",
+        "differs `test`.`gone` is missing on db-2 but exists on db1",
+        "differs `test`.`narrow` has different columns on db-2 than on db1",
+        "differs `test`.`t` has different rows on db-2 than on db1",
+        "differs `test`.`twice` has different rows on db-2 than on db1",
+        "differs `test`.`caf\u00e9` exists on db-2 but not on db1",
         "warn 4 of 10 tables are the same on db-2 as on db1"]
     assert one.sql(READERS) == "0"
 

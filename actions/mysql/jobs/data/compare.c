@@ -81,7 +81,7 @@ static int get_columns(const struct scan *s, MYSQL *m, char **columns)
                 s->table->condition);
 }
 
-static int compare_columns(struct scan *s, bool *ret_same)
+static int compare_columns(struct scan *s, enum difference *ret)
 {
         _cleanup_(freep) char *theirs = NULL;
         _cleanup_(freep) char *again = NULL;
@@ -96,8 +96,15 @@ static int compare_columns(struct scan *s, bool *ret_same)
                 r = get_columns(s, p->master, &again);
         if (r != 0)
                 return r;
-        *ret_same = strcmp(s->columns, theirs) == 0;
-        return strcmp(s->columns, again) == 0 ? 0 : work_fail(p->work, "it is being altered");
+        if (strcmp(s->columns, again) != 0)
+                return work_fail(p->work, "it is being altered");
+        if (strcmp(s->columns, theirs) == 0)
+                *ret = DIFFERENCE_NONE;
+        else if (theirs[0] == '\0')
+                *ret = DIFFERENCE_MISSING;
+        else
+                *ret = s->columns[0] == '\0' ? DIFFERENCE_EXTRA : DIFFERENCE_COLUMNS;
+        return 0;
 }
 
 /* Replaces *@text, which is NULL or allocated, and may be among the arguments. */
@@ -263,16 +270,17 @@ static int find_chunk(struct scan *s)
         return r;
 }
 
-int compare_table(const struct pair *p, const struct table *t, const char **ret)
+int compare_table(const struct pair *p, const struct table *t, enum difference *ret)
 {
         _cleanup_(scan_done) struct scan s = { .pair = p, .table = t };
-        bool is_same = false;
-        int r = compare_columns(&s, &is_same);
+        enum difference difference = DIFFERENCE_NONE;
+        bool is_same = true;
+        int r = compare_columns(&s, &difference);
 
         if (r != 0)
                 return r;
-        if (!is_same || s.columns[0] == '\0') { /* the latter has been dropped */
-                *ret = is_same ? NULL : "columns";
+        if (difference != DIFFERENCE_NONE || s.columns[0] == '\0') { /* or it has been dropped */
+                *ret = difference;
                 return 0;
         }
         r = find_key(&s);
@@ -282,6 +290,6 @@ int compare_table(const struct pair *p, const struct table *t, const char **ret)
                         r = compare_chunk(&s, &is_same);
         }
         if (r == 0)
-                *ret = is_same ? NULL : "rows";
+                *ret = is_same ? DIFFERENCE_NONE : DIFFERENCE_ROWS;
         return r;
 }

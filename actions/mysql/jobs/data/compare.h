@@ -18,8 +18,16 @@ struct table {
         const char *history; /* the clause that adds past rows, or empty */
 };
 
+enum difference {
+        DIFFERENCE_NONE,
+        DIFFERENCE_ROWS,
+        DIFFERENCE_COLUMNS,
+        DIFFERENCE_MISSING, /* only the master has the table */
+        DIFFERENCE_EXTRA, /* only the standby has it */
+};
+
 /* Waits until the standby has applied what the master has now. Returns 0, or fails the job. */
 int compare_await(const struct pair *p, unsigned seconds);
 
-/* @ret is what differs, "columns" or "rows", or NULL. Fails the job if that cannot be told. */
-int compare_table(const struct pair *p, const struct table *t, const char **ret);
+/* Fails the job if it cannot tell whether the table differs. */
+int compare_table(const struct pair *p, const struct table *t, enum difference *ret);

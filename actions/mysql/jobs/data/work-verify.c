@@ -119,9 +119,15 @@ static bool is_lost(MYSQL *m)
 /* A table that cannot be compared keeps no other one from it, unless the cause is the standby. */
 static int verify_table(const struct pair *p, MYSQL_ROW row, struct tally *t)
 {
+        static const char *const words[][2] = {
+                [DIFFERENCE_ROWS] = { "has different rows", "than" },
+                [DIFFERENCE_COLUMNS] = { "has different columns", "than" },
+                [DIFFERENCE_MISSING] = { "is missing", "but exists" },
+                [DIFFERENCE_EXTRA] = { "exists", "but not" },
+        };
         const struct table table = { row[0], row[1], row[2] && strcmp(row[2], "1") == 0, row[3] };
         struct work *w = p->work;
-        const char *difference = NULL;
+        enum difference difference = DIFFERENCE_NONE;
         char command[TEXT_SIZE];
 
         t->n_tables++;
@@ -134,10 +140,14 @@ static int verify_table(const struct pair *p, MYSQL_ROW row, struct tally *t)
         }
         snprintf(command, sizeof(command), "failoverctl clone %s # on %s", w->settings->service,
                  t->standby->name);
-        if (difference)
-                advice_find(VERDICT_DIFFERENT, command, "%s has different %s on %s than on %s",
-                            table.name, difference, t->standby->name, w->order.primary.name);
-        *(difference ? &t->n_different : &t->n_same) += 1;
+        if (difference == DIFFERENCE_NONE) {
+                t->n_same++;
+                return 0;
+        }
+        advice_find(VERDICT_DIFFERENT, command, "%s %s on %s %s on %s", table.name,
+                    words[difference][0], t->standby->name, words[difference][1],
+                    w->order.primary.name);
+        t->n_different++;
         return 0;
 }
 
