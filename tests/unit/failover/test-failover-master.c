@@ -782,6 +782,42 @@ static void switchover_with_a_late_checkpoint_closes_nothing(void **state)
         failover_free(w.f);
 }
 
+static void fail_checkpoint(struct world *w, const char *error)
+{
+        struct failover_event event = { .type = FAILOVER_EVENT_STEP_FAILED, .text = error };
+
+        make_master(w);
+        w->view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100 };
+        look(w);
+        event.id = find_step(w, FAILOVER_STEP_CHECKPOINT)->id;
+        failover_step(w->f, &event, &w->view, &w->effects);
+}
+
+static void switchover_whose_target_the_agent_refuses_closes_nothing(void **state)
+{
+        struct world w;
+
+        (void)state;
+        fail_checkpoint(&w, "refused: db2 does not accept the password");
+        assert_int_equal(failover_state(w.f), FAILOVER_MASTER);
+        assert_null(find_step(&w, FAILOVER_STEP_ADDRESS_REMOVE));
+        assert_string_equal(find(&w, FAILOVER_END_ORDER)->text,
+                            "undone: the target failed before anything was shut down: db2 does not "
+                            "accept the password");
+        failover_free(w.f);
+}
+
+static void switchover_goes_on_after_another_error_of_its_checkpoint(void **state)
+{
+        struct world w;
+
+        (void)state;
+        fail_checkpoint(&w, "the connection was refused: try again");
+        assert_int_equal(failover_state(w.f), FAILOVER_SWITCHING);
+        assert_non_null(find_step(&w, FAILOVER_STEP_ADDRESS_REMOVE));
+        failover_free(w.f);
+}
+
 static void drain(struct world *w, enum failover_drain drain)
 {
         w->view.drain = drain;
@@ -1638,6 +1674,8 @@ int main(void)
                 cmocka_unit_test(long_recovery_goes_on_when_too_much_would_be_lost),
                 cmocka_unit_test(switchover_whose_close_takes_too_long_says_so),
                 cmocka_unit_test(switchover_with_a_late_checkpoint_closes_nothing),
+                cmocka_unit_test(switchover_whose_target_the_agent_refuses_closes_nothing),
+                cmocka_unit_test(switchover_goes_on_after_another_error_of_its_checkpoint),
                 cmocka_unit_test(drain_that_was_undone_is_tried_once),
                 cmocka_unit_test(master_that_nobody_reaches_is_handed_over_after_a_moment),
                 cmocka_unit_test(master_that_nobody_reaches_stays_where_nobody_else_can_serve),
