@@ -76,6 +76,10 @@ def missing(node, **hello):
     return [line["text"] for line in ask(node, "preflight", **hello) if line["verdict"] == "missing"]
 
 
+def warnings(node):
+    return " ".join(line["text"] for line in ask(node, "preflight") if line["verdict"] == "warn")
+
+
 def hardened(node):
     """A server that nobody has given to us: only root may do anything there."""
     w = node.world

@@ -6,7 +6,7 @@ import signal
 from expect import wait_for
 from harness.selection import databases
 from mysql.servers import POLL, has_told
-from mysql.steps import insert, missing, numbers_in, switch_over, wait_reason
+from mysql.steps import insert, missing, numbers_in, switch_over, wait_reason, warnings
 
 on_both_long = databases(long=["mariadb", "mysql"])
 TEN = "(SELECT 0 n" + "".join(" UNION SELECT %d" % n for n in range(1, 10)) + ")"
@@ -36,6 +36,18 @@ def test_changed_password_reaches_the_running_standby(w):
     insert(one, 1)
     w.caught_up(one, two)
     assert two.server() == server
+
+
+@on_both_long
+def test_preflight_names_the_policy_when_a_password_is_refused(w):
+    policy = "validate_password" if w.is_mysql else "simple_password_check"
+    one, a1, _ = w.primary()
+    a1.run("slots", 1)
+    one.sql("INSTALL PLUGIN {0} SONAME '{0}.so'".format(policy))
+    assert policy not in warnings(one)
+    set_password(w, "weak")
+    assert "policy" in a1.run("slots", 1, ok=False)["error"]
+    assert "fails the server's policy " + policy in warnings(one)
 
 
 @on_both_long

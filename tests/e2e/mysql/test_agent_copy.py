@@ -11,7 +11,7 @@ import subprocess
 from expect import LIMIT, run, wait_for
 from harness.selection import databases
 from mysql.servers import POLL, has_told, logs, on_both, on_mariadb
-from mysql.steps import evidence_of, fail_over, insert, numbers_in, wait_reason
+from mysql.steps import evidence_of, fail_over, insert, numbers_in, wait_reason, warnings
 
 
 @contextlib.contextmanager
@@ -163,6 +163,7 @@ def test_mount_point_stays(w):
     os.mkdir(two.data)
     with disk_at(two.data, "800m"):
         one, a1, two, a2 = w.pair(copied=True)
+        assert "despite keep_diverged" in warnings(two) and "despite keep_diverged" not in warnings(one)
         inode = os.stat(two.data).st_ino
         insert(one, 1)
 

@@ -10,14 +10,10 @@ from pathlib import Path
 from expect import wait_for
 from harness.selection import databases
 from mysql.servers import POLL, has_told, on_both, on_mariadb, on_mysql
-from mysql.steps import (add_history, ask, evidence_of, fail_over, insert, kill, missing, numbers_in, switch_over,
-                         wait_reason)
+from mysql.steps import (add_history, evidence_of, fail_over, insert, kill, missing, numbers_in, switch_over,
+                         wait_reason, warnings)
 
 on_mariadb_long = databases(long=["mariadb"])
-
-
-def warnings(node):
-    return " ".join(line["text"] for line in ask(node, "preflight") if line["verdict"] == "warn")
 
 
 def give_keyrings(w):

@@ -11,6 +11,8 @@
 #include "actions/mysql/jobs/setup/preflight-rights.h"
 #include "election/base/cleanup.h"
 
+#define SHOW_POLICY "SHOW GLOBAL VARIABLES LIKE '%s%%'"
+
 enum {
         ID_SIZE = 40,
 };
@@ -19,6 +21,30 @@ enum {
 static bool is_out_of_reach(const char *error)
 {
         return strstr(error, "Can't connect to") || strstr(error, "Lost connection");
+}
+
+/* A password cannot be tried against a policy without changing an account, so this only names the policy. */
+static void tell_policy(struct work *w, const struct dialect *d)
+{
+        static const char *const policies[] = { "simple_password_check", "cracklib_password_check",
+                                                "password_reuse_check", "validate_password" };
+        _cleanup_(sql_closep) MYSQL *here = NULL;
+        _cleanup_(freep) char *variable = NULL;
+        char command[TEXT_SIZE];
+        int r = sql_connect_here(w, &here);
+
+        for (size_t i = 0; r == 0 && i < sizeof(policies) / sizeof(policies[0]); i++) {
+                r = sql_get_whole(w, here, &variable, SHOW_POLICY, policies[i]);
+                if (r < 0 || variable[0] == '\0')
+                        continue;
+                snprintf(command, sizeof(command), "%s -e \"" SHOW_POLICY "\"", d->rights->client,
+                         policies[i]);
+                advice_find(VERDICT_WARNING, command,
+                            "%s cannot get a password that fails the server's policy %s: "
+                            "check the password in passfile against its rules",
+                            w->settings->replication_user, policies[i]);
+        }
+        w->error[0] = '\0'; /* a local server that refuses us was reported before */
 }
 
 /* What keeps only from following the present master is missing; the others get their accounts with its data. */
@@ -104,6 +130,7 @@ void preflight_members(struct work *w, const struct dialect *d, bool runs_here)
 {
         const struct settings *s = w->settings;
         char ids[MEMBERS_MAX][ID_SIZE] = { 0 }, uuids[MEMBERS_MAX][ID_SIZE] = { 0 };
+        bool is_denied = false;
 
         for (size_t i = 0; i < s->n_members; i++) {
                 const struct member *m = &s->members[i];
@@ -112,6 +139,7 @@ void preflight_members(struct work *w, const struct dialect *d, bool runs_here)
                 if (!runs_here && strcmp(m->name, s->node) == 0)
                         continue;
                 if (sql_connect_member(w, m, &there) < 0) {
+                        is_denied = is_denied || strstr(w->error, "Access denied");
                         tell_failure(w, d, m);
                         continue;
                 }
@@ -122,6 +150,8 @@ void preflight_members(struct work *w, const struct dialect *d, bool runs_here)
                             0)
                         w->error[0] = '\0'; /* it has just gone, or is MariaDB */
         }
+        if (is_denied && runs_here)
+                tell_policy(w, d);
         compare_ids(s, ids);
         compare_uuids(s, uuids);
 }
