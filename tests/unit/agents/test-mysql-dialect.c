@@ -90,12 +90,26 @@ static void dialects_have_all_words(void **state)
         }
 }
 
+/* MySQL 8.0.33 has replaced "master" in its messages. */
+static void purged_log_is_recognized_in_either_wording(void **state)
+{
+        const struct dialect *d = dialect_of("8.0.32");
+
+        (void)state;
+        assert_non_null(strstr("Cannot replicate because the master purged required binary logs.",
+                               d->purged[0]));
+        assert_non_null(strstr("Cannot replicate because the source purged required binary logs.",
+                               d->purged[0]));
+        assert_non_null(strstr("Replica has more GTIDs than the source has", d->purged[1]));
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(server_is_known_by_its_version),
                 cmocka_unit_test(program_is_known_by_its_first_line),
                 cmocka_unit_test(dialects_have_all_words),
+                cmocka_unit_test(purged_log_is_recognized_in_either_wording),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
