@@ -6,7 +6,7 @@ e2e = $(patsubst %,tests/e2e/$(1)/test_%.py,$(2))
 
 FAULT_TESTS  = $(call e2e,failover,faults stopped)
 MYSQL_AGENT  = $(call e2e,mysql,agent_*)
-MYSQL_PAIR   = $(call e2e,mysql,switchover recovery)
+MYSQL_PAIR   = $(call e2e,mysql,switchover recovery delayed)
 MYSQL_MATRIX = $(call e2e,mysql,matrix)
 
 suite.e2e                   = $(FAULT_TESTS) -m postgres
