@@ -20,7 +20,7 @@ static const struct {
         [PROBLEM_NO_QUORUM]           = { "no_quorum",           CRITICAL, "start the other members, or repair the network between them" },
         [PROBLEM_NOT_CURRENT]         = { "not_current",         WARNING,  "ask another member" },
         [PROBLEM_NOT_VOTING]          = { "not_voting",          WARNING,  "ask a voting member" },
-        [PROBLEM_MEMBER_UNREACHABLE]  = { "member_unreachable",  WARNING,  "check the network, that machine, and failoverd on it" },
+        [PROBLEM_MEMBER_UNREACHABLE]  = { "member_unreachable",  WARNING,  "check the network, that machine, and failoverd on it; with TLS, also see \"failoverctl tls status\"" },
         [PROBLEM_MEMBER_SILENT]       = { "member_silent",       WARNING,  "check whether that machine is frozen or overloaded" },
         [PROBLEM_MEMBERS_DIFFER]      = { "members_differ",      WARNING,  "correct the configuration files" },
         [PROBLEM_CONFIG_INVALID]      = { "config_invalid",      WARNING,  "run \"failoverctl config check\" there, and correct the files" },
