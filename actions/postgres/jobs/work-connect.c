@@ -42,7 +42,10 @@ static usec_t limit_of(PGconn *conn)
         return limit > 0 ? limit : CONNECT_LIMIT;
 }
 
-/* As PQconnectdb(), which has no way to ask for the SQLSTATE of a refusal. */
+/*
+ * As PQconnectdb(), which has no way to ask for the SQLSTATE of a refusal. The limit is on the server's silence, because
+ * a login with TLS and SCRAM takes many turns, and each may be slow on a busy machine.
+ */
 static PGconn *connect_verbosely(const char *conninfo)
 {
         PostgresPollingStatusType status = PGRES_POLLING_WRITING;
@@ -60,8 +63,10 @@ static PGconn *connect_verbosely(const char *conninfo)
 
                 if (left == 0)
                         break;
-                if (poll(&fd, 1, (int)(left / USEC_PER_MSEC) + 1) > 0)
-                        status = PQconnectPoll(conn);
+                if (poll(&fd, 1, (int)(left / USEC_PER_MSEC) + 1) <= 0)
+                        continue;
+                status = PQconnectPoll(conn);
+                late = instant_after(clock_now(), limit_of(conn));
         }
         PQsetErrorVerbosity(conn, PQERRORS_DEFAULT);
         return conn;

@@ -37,16 +37,6 @@ def write(primary, number):
     primary.sql("SET synchronous_commit = local; INSERT INTO public.t VALUES (%d)" % number)
 
 
-def follow(agent, step, epoch, primary):
-    """As failoverd does, asks again if a login has taken too long: TLS and SCRAM need a CPU."""
-    def ended():
-        done = agent.done(agent.begin(step, epoch, primary=primary.member()))
-        return "no answer in time" not in done["error"] and done
-
-    done = wait_for("a login", ended)
-    assert done["ok"], done["error"]
-
-
 def rows(node):
     return node.sql("BEGIN ISOLATION LEVEL READ COMMITTED; SELECT id FROM public.t ORDER BY id", ok=False)
 
@@ -81,7 +71,7 @@ def test_life_of_a_pair(w, lines):
     a1.hold(1)
     a1.run("promote", 1)
     write(one, 1)
-    follow(a2, "clone", 1, one)
+    a2.run("clone", 1, primary=one.member())
     write(one, 2)
     expect_rows(two, 1, 2)
     a2.wait_status(role="standby", streaming=True, healthy=True)
@@ -91,7 +81,7 @@ def test_life_of_a_pair(w, lines):
     a2.hold(2)
     a2.run("promote", 2)
     write(two, 3)
-    follow(a1, "rejoin", 2, two)
+    a1.run("rejoin", 2, primary=two.member())
     expect_rows(one, 1, 2, 3)
 
     # The primary crashes with a transaction that its standby has not received.
@@ -104,7 +94,7 @@ def test_life_of_a_pair(w, lines):
     a1.hold(3)
     a1.run("promote", 3)
     write(one, 5)
-    follow(a2, "rejoin", 3, one)
+    a2.run("rejoin", 3, primary=one.member())
     write(one, 6)
 
     expect_rows(two, 1, 2, 3, 5, 6)
