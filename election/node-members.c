@@ -13,6 +13,8 @@
 #include "election/base/memory.h"
 #include "election/node-internal.h"
 
+#define SECESSION_SILENCE (3 * USEC_PER_SEC) /* members announce themselves every second */
+
 enum {
         REASON_SIZE = 200,
         ASK_AFTER_ELECTIONS = 4, /* time-outs between two questions where all are */
@@ -456,6 +458,18 @@ void node_members_change(struct node *n, uint64_t request, const struct node_cha
         node_request_change(n, request, b.bytes, b.n);
 }
 
+static bool hears_another_member(const struct node *n)
+{
+        for (unsigned i = 0; i < n->members.n; i++) {
+                struct instant heard = n->contact.heard[n->members.list[i].id];
+
+                if (n->members.list[i].id != n->config.self && heard.usec != INSTANT_NEVER.usec &&
+                    !instant_reached(instant_after(heard, SECESSION_SILENCE), n->now))
+                        return true;
+        }
+        return false;
+}
+
 const char *node_members_secede(struct node *n)
 {
         const struct member *self = members_by_id(&n->members, n->config.self);
@@ -472,6 +486,8 @@ const char *node_members_secede(struct node *n)
         for (size_t i = 0; i < n->config.n_services; i++)
                 if (n->services[i].status.streaming && n->services[i].status.upstream != NODE_NOBODY)
                         return "a database on this node still replicates from another member; power that off, and try again";
+        if (hears_another_member(n))
+                return "another member still answers; power it off, and try again";
         (void)members_add(&next, self); /* the list is empty */
         members_encode(&next, &b);
         m = (struct raft_membership){ .members = members_for_raft(&next), .context = b.bytes, .n_context = b.n };

@@ -423,6 +423,27 @@ static void node_does_not_secede_while_its_database_replicates(void **state)
         bench_done(&b);
 }
 
+static void node_does_not_secede_while_it_hears_the_master(void **state)
+{
+        struct bench b;
+
+        (void)state;
+        start_databases(&b);
+        bench_isolate(&b, 2, true);
+        b.cut[1][2] = false;
+        b.machines[2].mute_hands = true;
+        bench_wait(&b, 2 * BENCH_TTL);
+        b.machines[2].status.streaming = false;
+        say_status(&b, 2);
+        assert_non_null(strstr(refusal(&b, 2, NODE_ORDER_SECEDE, NODE_NOBODY), "still answers"));
+
+        bench_isolate(&b, 2, true);
+        bench_wait(&b, 4 * USEC_PER_SEC);
+        (void)bench_order(&b, 2, NODE_ORDER_SECEDE, NODE_NOBODY);
+        assert_int_equal(node_members(b.machines[2].node)->n, 1);
+        bench_done(&b);
+}
+
 static void manual_service_waits_for_the_operator(void **state)
 {
         struct bench b;
@@ -520,6 +541,7 @@ int main(void)
                 cmocka_unit_test(kept_master_stays_kept_after_a_restart_while_a_member_is_off),
                 cmocka_unit_test(scheduled_switchover_waits_and_ends_only_the_mastership_that_it_names),
                 cmocka_unit_test(node_does_not_secede_while_its_database_replicates),
+                cmocka_unit_test(node_does_not_secede_while_it_hears_the_master),
                 cmocka_unit_test(manual_service_waits_for_the_operator),
                 cmocka_unit_test(database_that_fails_moves_within_its_lease),
                 cmocka_unit_test(recorded_position_fits_into_what_all_members_read),
