@@ -15,9 +15,25 @@ static bool has_server(const struct failover_report *own)
                own->database == FAILOVER_DATABASE_UNKNOWN;
 }
 
+static bool follows(enum failover_bootstrap how)
+{
+        return how == FAILOVER_BOOTSTRAP_FOLLOW_CLONE || how == FAILOVER_BOOTSTRAP_FOLLOW_ADOPT;
+}
+
+static bool has_earlier_version(const struct failover_config *c, const struct failover_view *v)
+{
+        for (unsigned i = 0; i < c->n_members; i++)
+                if (v->reports[c->members[i]].known && !v->reports[c->members[i]].can_follow)
+                        return true;
+        return false;
+}
+
 const char *failover_bootstrap_objection(const struct failover *f, const struct failover_view *v,
                                          enum failover_bootstrap how)
 {
+        if (follows(how) && has_earlier_version(&f->config, v))
+                return "a node runs an earlier version of failoverd, which would promote its "
+                       "database; upgrade it first";
         if (v->lease == FAILOVER_LEASE_UNUSED)
                 return f->state == FAILOVER_STANDBY ? NULL : BUSY;
         if (how == FAILOVER_BOOTSTRAP_INITDB || !f->config.is_replaceable)
@@ -47,11 +63,6 @@ void bootstrap_begin(struct failover *f, const struct failover_view *v, enum fai
 {
         f->first = (struct failover_first){ .how = how, .epoch = v->epoch, .is_wanted = true };
         (void)happen(f, v, MASTER_NOT_PRIMARY, "the operator is replacing the database");
-}
-
-static bool follows(enum failover_bootstrap how)
-{
-        return how == FAILOVER_BOOTSTRAP_FOLLOW_CLONE || how == FAILOVER_BOOTSTRAP_FOLLOW_ADOPT;
 }
 
 /* Only when the database is ready, so that a failed step leaves the service what it was. */

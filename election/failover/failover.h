@@ -241,6 +241,7 @@ struct failover_report {
         char pending_restart
                 [FAILOVER_REASON_SIZE]; /* the settings that wait for one. Only for people */
         bool is_kept; /* a master that needs no quorum now. Only for people */
+        bool can_follow; /* its version knows standby clusters */
         char reason[FAILOVER_REASON_SIZE]; /* why it is not healthy, or cannot have the addresses */
         unsigned conditions; /* enum condition; includes those of @checks */
         struct proof proofs[PROOF_KINDS]; /* with their age at @heard. For people only */

@@ -28,6 +28,7 @@ enum extension {
         EXTENSION_PROOF = 16, /* once for each */
         EXTENSION_SUSPENDED = 24, /* earlier versions see a master that is not writable */
         EXTENSION_KEPT = 31,
+        EXTENSION_CAN_FOLLOW = 32,
 };
 
 static void put_text(struct buffer *b, enum extension tag, const char *text)
@@ -177,6 +178,7 @@ static void put_extensions(struct buffer *b, const struct failover_report *r)
         put_number(b, EXTENSION_GATE, r->gate);
         put_number(b, EXTENSION_SUSPENDED, r->state == FAILOVER_SUSPENDED);
         put_number(b, EXTENSION_KEPT, r->is_kept);
+        put_number(b, EXTENSION_CAN_FOLLOW, r->can_follow);
         put_number(b, EXTENSION_VIPS_DIGEST, r->vips_digest);
         put_number(b, EXTENSION_DELAY, r->delay);
         put_number(b, EXTENSION_SYNC_ID, r->sync_id);
@@ -224,6 +226,9 @@ static void get_extension(struct reader *r, struct failover_report *ret)
                 break;
         case EXTENSION_KEPT:
                 ret->is_kept = get_number(r) != 0;
+                break;
+        case EXTENSION_CAN_FOLLOW:
+                ret->can_follow = get_number(r) != 0;
                 break;
         case EXTENSION_GATE:
                 ret->gate = get_gate(r);

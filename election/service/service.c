@@ -106,6 +106,7 @@ static void own_report(struct node *n, struct node_service *s)
                 .elastic = s->elastic,
                 .gate = s->gate,
                 .is_kept = node_pause_keeps(n, s),
+                .can_follow = true,
                 .vips_digest = s->config.failover.vips_digest,
                 .yielded = failover_yielded(s->failover),
                 .upstream = d->upstream,
