@@ -111,10 +111,23 @@ static bool sets(const char *line, const char *name)
                strncasecmp(line, name, strlen(name)) == 0;
 }
 
-static void put_setting(struct buffer *b, const char *name, const char *value)
+/* Whether @value is one string in PostgreSQL's quotes. */
+static bool is_quoted(const char *value)
 {
-        buffer_put_text(b, name);
-        buffer_put_text(b, " = '");
+        if (*value != '\'' || strchr(value, '\n'))
+                return false;
+        for (value++; *value && value[1]; value++) {
+                if (*value == '\'' && value[1] != '\'')
+                        return false;
+                if (*value == '\'' || *value == '\\')
+                        value++;
+        }
+        return *value == '\'';
+}
+
+static void put_quoted(struct buffer *b, const char *value)
+{
+        buffer_put_u8(b, '\'');
         for (; *value; value++) {
                 if (*value == '\'' || *value == '\\')
                         buffer_put_u8(b, (uint8_t)*value);
@@ -123,7 +136,18 @@ static void put_setting(struct buffer *b, const char *name, const char *value)
                 else
                         buffer_put_u8(b, (uint8_t)*value);
         }
-        buffer_put_text(b, "'\n");
+        buffer_put_u8(b, '\'');
+}
+
+static void put_setting(struct buffer *b, const char *name, const char *value)
+{
+        buffer_put_text(b, name);
+        buffer_put_text(b, " = ");
+        if (is_quoted(value))
+                buffer_put_text(b, value);
+        else
+                put_quoted(b, value);
+        buffer_put_u8(b, '\n');
 }
 
 char *settings_text_set(const char *conf, const char *name, const char *value)

@@ -67,12 +67,24 @@ static void a_setting_is_replaced_in_its_place(void **state)
         expect(settings_text_set("a = 1\nb = 2\n", "a", NULL), "b = 2\n");
 }
 
+static void a_value_in_quotes_is_not_quoted_again(void **state)
+{
+        (void)state;
+        expect(settings_text_set("", "a", "'cp %p ''x'' \\''"), "a = 'cp %p ''x'' \\''\n");
+        expect(settings_text_set("", "a", "''"), "a = ''\n");
+        expect(settings_text_set("", "a", "'x' 'y'"), "a = '''x'' ''y'''\n");
+        expect(settings_text_set("", "a", "'x\\'"), "a = '''x\\\\'''\n");
+        expect(settings_text_set("", "a", "'x\ny'"), "a = '''x\\ny'''\n");
+        expect(settings_text_set("", "a", "'"), "a = ''''\n");
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(what_is_printed_reads_the_same),
                 cmocka_unit_test(a_line_outside_of_the_sections_is_named),
                 cmocka_unit_test(a_setting_is_replaced_in_its_place),
+                cmocka_unit_test(a_value_in_quotes_is_not_quoted_again),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
