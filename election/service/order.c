@@ -193,6 +193,8 @@ static const char *local_objection(const struct node *n, const struct node_event
 
                 return objection || s->address_problem[0] == '\0' ? objection : s->address_problem;
         }
+        if (failover_state(s->failover) == FAILOVER_MASTER)
+                return "this node is the master; run this on the standby that is to be replaced";
         if (failover_state(s->failover) != FAILOVER_STANDBY)
                 return "this node is busy with a change of master";
         if (s->view.lease != FAILOVER_LEASE_THEIRS)

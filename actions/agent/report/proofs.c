@@ -176,7 +176,7 @@ static int visit_standbys(struct work *w)
         }
         work_prove(w, PROOF_STANDBYS, r,
                    n_tried > 0 ? "the master can log in to each standby that streams from it"
-                               : "the last probe found no member among the streaming standbys");
+                               : "none was streaming at the last probe, which repeats every 5 s");
         if (n_tried == 0)
                 w->proofs[PROOF_STANDBYS].state = PROOF_UNPROVED;
         return 0;

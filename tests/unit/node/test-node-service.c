@@ -225,7 +225,7 @@ static void orders_that_cannot_be_are_refused_with_their_reason(void **state)
         assert_string_equal(refusal(&b, 2, NODE_ORDER_BOOTSTRAP, NODE_NOBODY),
                             "the service has already had a master");
         assert_string_equal(refusal(&b, 1, NODE_ORDER_CLONE, NODE_NOBODY),
-                            "this node is busy with a change of master");
+                            "this node is the master; run this on the standby that is to be replaced");
         assert_string_equal(refusal(&b, 1, NODE_ORDER_SWITCHOVER, 3),
                             "this service has no member of that name");
         assert_string_equal(refusal(&b, 1, NODE_ORDER_FAILOVER, 200),
