@@ -28,6 +28,7 @@ struct waiting {
         int64_t epoch; /* of the mastership when it was ordered */
         int64_t before; /* number of the last result, or of the last step, before the order */
         const char *step; /* that carries it out, and may end another one; NULL: any */
+        const char *command; /* the name for that step in a failure; NULL: its own */
         bool needs_positions; /* of the databases, to compare them before the order */
         char seen[512]; /* states as they were last shown */
         int64_t said; /* number of the agent's last line that was shown */
@@ -509,7 +510,7 @@ static bool has_failed(const struct waiting *w, const json_t *service, char text
 
         if (!has_ended(w, service) || ctl_bool(step, "ok"))
                 return false;
-        (void)snprintf(text, 256, "%s failed: %s", ctl_string(step, "name"),
+        (void)snprintf(text, 256, "%s failed: %s", w->command ? w->command : ctl_string(step, "name"),
                        ctl_string(step, "text"));
         return true;
 }
@@ -624,6 +625,7 @@ static enum ctl_exit set_up(struct ctl *c, const char *verb, const char *method,
 
         w.timeout = c->options.timeout ? c->options.timeout : SETUP_TIMEOUT;
         w.step = is_done == is_streaming_here ? "clone" : NULL;
+        w.command = is_done == is_recovered_here || c->options.open ? "restore" : NULL;
         w.needs_positions = method != NULL;
         await_cluster(&w);
         get_status(&w, &a);

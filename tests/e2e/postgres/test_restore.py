@@ -99,6 +99,19 @@ def test_a_restore_waits_at_its_target_and_then_takes_the_standby_along(lab):
 
 @pytest.mark.long
 @pytest.mark.own_lab
+def test_a_database_that_was_not_restored_is_not_opened(lab):
+    master, _ = lab.wait_whole()
+    stop_in_a_pause(master)
+    wait_until_told(master, "is down", "status")
+    wait_until_told(master, "restore failed: ", "restore", SERVICE)
+    assert "no restore is waiting" in master.ctl("restore", SERVICE, "--open", "--yes", check=False)
+    assert not master.postmaster() and "paused" in master.ctl("status", check=False)
+    master.ctl("bootstrap", SERVICE, "--adopt", "--yes")
+    assert master.is_primary()
+
+
+@pytest.mark.long
+@pytest.mark.own_lab
 def test_no_other_start_opens_a_backup_that_has_a_target(lab):
     master, _ = lab.wait_whole()
     as_postgres(master, lab.bin + "/pg_basebackup", "-h", master.socket_dir, "-c", "fast", "-N", "-D", "backup")

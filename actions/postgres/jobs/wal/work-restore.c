@@ -197,6 +197,11 @@ int work_end_recovery(struct work *w)
                                NULL };
         int r, marked;
 
+        if (!has_file(w, "recovery.signal") && !has_begun(w))
+                return work_fail(
+                        w,
+                        "no restore is waiting on this node; to use its database as it is, run: failoverctl bootstrap %s --adopt",
+                        s->service);
         if (!has_file(w, "recovery.signal"))
                 return 0; /* an earlier attempt has come so far */
         r = work_renew_includes(w);
