@@ -182,6 +182,8 @@ void api_live_free(struct live *l);
 json_t *api_json_time(uint64_t wall);
 json_t *api_why_not(struct api *a, const struct api_target *t);
 
+/* Whether node @id has another database than the master, as before its first clone. settings.c */
+bool api_has_other_database(const struct node_service_view *v, node_id id);
 /* Adds "settings" to what is said of node @id, if the service has any. settings.c */
 void api_put_settings(const struct api *a, const struct api_target *t, node_id id, json_t *node);
 

@@ -36,6 +36,14 @@ static json_t *state_json(const json_t *report, const char *key, const json_t *v
                          *error ? error : NULL);
 }
 
+bool api_has_other_database(const struct node_service_view *v, node_id id)
+{
+        uint64_t own = v->reports[id].position.system_id,
+                 masters = v->reports[v->holder].position.system_id;
+
+        return own != 0 && masters != 0 && own != masters;
+}
+
 /* Reading. */
 
 void api_put_settings(const struct api *a, const struct api_target *t, node_id id, json_t *node)
@@ -61,14 +69,17 @@ static json_t *settings_json(const struct api *a, const struct api_target *t)
                 node_id id = t->conf->members[i];
                 const char *name = api_member_name(a, id);
                 json_auto_t *report = name ? settings_report(a->engine, t->conf->name, name) : NULL;
-                bool is_running = engine_is_up(a->engine, id) && v.reports[id].known &&
+                bool takes_part = !api_has_other_database(&v, id);
+                bool is_running = takes_part && engine_is_up(a->engine, id) &&
+                                  v.reports[id].known &&
                                   v.reports[id].database == FAILOVER_DATABASE_RUNNING;
 
                 (void)json_array_append_new(
                         nodes,
                         json_pack("{s:s, s:b, s:o*, s:o*, s:O*}", "node", name, "running",
                                   is_running, "current", state_json(report, "current", current),
-                                  "proposed", state_json(report, "proposed", proposed),
+                                  "proposed",
+                                  state_json(report, "proposed", takes_part ? proposed : NULL),
                                   "pending_restart", json_object_get(report, "pending_restart")));
         }
         return json_pack("{s:s, s:O?, s:O?, s:o}", "service", t->conf->name, "current", current,
@@ -185,13 +196,17 @@ void api_settings_propose(struct api *a, struct http_request *r, const struct ap
 /* A new string, or NULL if @proposed may be applied. A member that has not answered tries it before it applies it. */
 static json_t *objection(const struct api *a, const struct api_target *t, const json_t *proposed)
 {
+        struct node_service_view v;
         bool has_passed = false;
 
+        node_service_view(engine_node(a->engine), t->service, clock_now(), &v);
         for (size_t i = 0; i < t->conf->n_members; i++) {
                 const char *name = api_member_name(a, t->conf->members[i]);
                 json_auto_t *report = name ? settings_report(a->engine, t->conf->name, name) : NULL;
                 const char *error = verdict_on(report, "proposed", proposed);
 
+                if (api_has_other_database(&v, t->conf->members[i]))
+                        continue;
                 if (error && *error)
                         return json_sprintf("%s refuses the settings: %s", name, error);
                 has_passed |= error != NULL;

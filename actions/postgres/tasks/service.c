@@ -179,10 +179,17 @@ static void on_applied(struct agent *a, struct task *t, const struct work_result
         judge(a, &a->server->service.current, result);
 }
 
+/* A clone has other files than those that have failed the trial. */
+static void forget_failure(struct agent *a)
+{
+        a->server->service.current.again = INSTANT_NEVER;
+}
+
 const struct task_kind service_apply_task = {
         .job = work_service_apply,
         .interval = 30 * USEC_PER_SEC,
         .limit = 10 * USEC_PER_SEC,
         .is_due = is_apply_due,
         .on_done = on_applied,
+        .forget = forget_failure,
 };

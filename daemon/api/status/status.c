@@ -64,6 +64,8 @@ static json_t *node_json(const struct api *a, const struct api_target *t,
                 return o;
         api_put_elastic(o, r, t->conf);
         api_put_settings(a, t, id, o);
+        if (api_has_other_database(v, id))
+                (void)json_object_set_new(o, "other_database", json_true());
         (void)json_object_update_new(
                 o, json_pack("{s:o, s:s, s:b, s:o, s:o, s:o}", "age_ms",
                              api_json_msec(instant_until(now, r->heard)), "state",

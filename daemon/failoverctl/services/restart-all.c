@@ -149,6 +149,12 @@ static enum ctl_exit restart_master(struct ctl *c, const char *master)
         return exit_status;
 }
 
+static bool awaits_clone(const json_t *node)
+{
+        return ctl_bool(node, "other_database") ||
+               strcmp(ctl_string(node, "database"), "absent") == 0;
+}
+
 static enum ctl_exit restart_each(struct ctl *c, const json_t *service)
 {
         const char *master = ctl_string(service, "holder");
@@ -167,6 +173,8 @@ static enum ctl_exit restart_each(struct ctl *c, const json_t *service)
 
                 if (ctl_has(node, "delay_ms"))
                         (void)tell(c, name, CTL_YES, "skipped, because it is a delayed standby");
+                else if (strcmp(name, master) != 0 && awaits_clone(node))
+                        (void)tell(c, name, CTL_YES, "skipped, because it is not cloned yet");
                 else if (strcmp(name, master) != 0)
                         exit_status = restart_one(c, name);
                 if (exit_status != CTL_YES)

@@ -10,7 +10,7 @@ from expect import run, wait_for
 from harness.labs import shared_lab
 from lab import SERVICE
 from postgres.settingslab import OPTION, SettingsLab
-from synclab import wait_until_told
+from synclab import service, wait_until_told
 
 pytestmark = pytest.mark.needs("postgresql-common")
 
@@ -155,6 +155,22 @@ def test_a_member_that_was_away_or_is_cloned_gets_the_settings(lab):
     standby.ctl("clone", SERVICE)
     assert standby.sql("SHOW work_mem") == "5MB" and admits_shop(standby)
     wait_until_told(primary, "All is well", "status")
+
+
+@pytest.mark.long
+def test_a_node_that_is_not_cloned_yet_holds_nothing_up(sandbox, build):
+    with SettingsLab(build=build) as lab:
+        run(*lab.db2.inside("setpriv", "--reuid", "postgres", "--regid", "postgres", "--clear-groups",
+                            lab.bin + "/initdb", "--no-sync", "-D", lab.db2.data_dir), cwd="/", timeout=300)
+        lab.start()
+        lab.db1.ctl("bootstrap", SERVICE, "--initdb", "--yes")
+        wait_for("db2's database to be known", lambda: any(
+            node.get("other_database") for node in service(lab.db1)["nodes"]), poll=0.2)
+        settings(lab.db1, "set", "archive_mode=on", "archive_command='true %p'")
+        assert "db2: skipped" in lab.db1.ctl("restart", SERVICE, "--all", timeout=200)
+        assert lab.db1.sql("SHOW archive_command") == "true %p"
+        lab.db2.ctl("clone", SERVICE)
+        wait_until_told(lab.db1, "db2: applied", "settings", SERVICE)
 
 
 @pytest.mark.long

@@ -228,17 +228,25 @@ static int check_overrides(struct work *w, PGconn *conn, const char *lines)
         return 0;
 }
 
+int service_refuse_stranger(struct work *w)
+{
+        char ours[PATH_SIZE];
+
+        work_path(w, WORK_REPLICATION_CONF, ours);
+        return file_exists(ours)
+                       ? 0
+                       : work_fail(w, "its database is not part of the service yet; clone it");
+}
+
 int work_service_apply(struct work *w)
 {
         const struct service_files *files = w->settings->own->service_files;
         _cleanup_(changes_done) struct changes c = { 0 };
         _cleanup_(finishp) PGconn *conn = NULL;
-        char ours[PATH_SIZE];
-        int r;
+        int r = service_refuse_stranger(w);
 
-        work_path(w, WORK_REPLICATION_CONF, ours);
-        if (!file_exists(ours))
-                return work_fail(w, "its database is not part of the service yet; clone it");
+        if (r < 0)
+                return r;
         r = work_connect_locally(w, NULL, NULL, &conn);
         w->found->is_unreachable = r < 0;
         if (r == 0)

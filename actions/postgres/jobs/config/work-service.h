@@ -15,3 +15,6 @@ void service_write_before_start(struct work *w);
 
 /* The value that the service's lines in this node's files give @name, or NULL; free() it. */
 char *service_value(const struct work *w, const char *name);
+
+/* Fails the job if the database here was never bootstrapped or cloned. */
+int service_refuse_stranger(struct work *w);

@@ -396,7 +396,8 @@ int work_service_trial(struct work *w)
         if (!real->own->takes_service_settings)
                 return work_fail(w,
                                  "set service_settings = true in its postgres block, and reload");
-        if (service_files_trespass(files, w->error, sizeof(w->error)))
+        if (service_refuse_stranger(w) < 0 ||
+            service_files_trespass(files, w->error, sizeof(w->error)))
                 return -EINVAL;
         if (service_is_in_place(w, files))
                 return 0;
