@@ -13,7 +13,7 @@
 #define START_MAX (10 * USEC_PER_SEC) /* until a member that was just started knows what the cluster has decided */
 #define POLL_INTERVAL (50 * USEC_PER_MSEC)
 #define KEEP_TIMEOUT (10 * USEC_PER_SEC)
-#define PROMOTION_PATIENCE (20 * USEC_PER_SEC)
+#define PROMOTION_PATIENCE (60 * USEC_PER_SEC) /* for a dead replication connection to end */
 #define PROMOTION_RETRY USEC_PER_SEC /* each attempt is in the audit log */
 #define RESULT_GRACE (2 * USEC_PER_SEC)
 #define FIGURE_INTERVAL (10 * USEC_PER_SEC)
