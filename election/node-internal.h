@@ -125,6 +125,7 @@ struct node_service {
         struct failover_findings findings;
         struct instant sync_order_at; /* the database is told again then, unless it has answered */
         struct node_deferred deferred;
+        struct instant stale_retry_at; /* this node asks again then to be taken off that list */
         struct {
                 struct readers lag;
                 struct failover_checks checks; /* FAILOVER_UNCHECKED in other services */

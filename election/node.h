@@ -278,6 +278,7 @@ struct node_run {
         enum failover_mode mode;
         enum failover_bootstrap bootstrap;
         bool follows; /* the service is a standby cluster */
+        bool is_stale; /* the data here must be replaced by a clone */
         bool for_restart;
         node_id peer;
 };

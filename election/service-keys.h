@@ -8,6 +8,7 @@
  *      restart/SERVICE         NODE STAGE TEXT                 asked, running, ok or failed: a restart ordered elsewhere
  *      paused/SERVICE          1|keep                          only while the service is paused
  *      follows/SERVICE         1                               only while the service is a standby cluster
+ *      stale/SERVICE           EPOCH NODES                     these must be cloned from a later master; a bit for each
  *      kept/SERVICE            EPOCH INCARNATION               this master may go on without a quorum
  *      sync/SERVICE            EPOCH MASTER MEMBERS COPIES FLOOR STANDBYS NUMBER SINCE
  *                                                              struct sync_record; sets have a bit for each node
@@ -41,6 +42,7 @@ enum service_key {
         SERVICE_KEY_RESTART,
         SERVICE_KEY_PAUSED,
         SERVICE_KEY_FOLLOWS,
+        SERVICE_KEY_STALE,
         SERVICE_KEY_KEPT,
         SERVICE_KEY_SYNC,
         SERVICE_KEY_FENCING,

@@ -131,6 +131,7 @@ const char *stages_take_args(const struct agent *a, struct step *s, const json_t
 
         s->notes->before_restart = json_is_true(json_object_get(args, "restart"));
         d->in_standby_cluster = json_is_true(json_object_get(args, "standby_cluster"));
+        d->is_stale = json_is_true(json_object_get(args, "stale"));
         if (s->type == TYPE_LEAD)
                 follow_upstream(s);
         d->rewind = a->settings.may_rewind;

@@ -65,6 +65,10 @@ static enum progress rejoin_follow(struct agent *a, struct step *s)
 {
         enum progress progress;
 
+        if (s->notes->details.is_stale) {
+                s->notes->attempts = ATTEMPTS_MAX;
+                return STEP_NEXT;
+        }
         if (a->watch.state != WATCH_ALIVE || !a->server->view.known || s->notes->details.copy)
                 return step_goto(s, count_lost);
         progress = stage_work(a, s, work_follow);

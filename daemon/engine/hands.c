@@ -80,10 +80,12 @@ static json_t *step_arguments(const struct conf *conf, const struct conf_service
                 return run->for_restart ? json_pack("{s:b}", "restart", 1)
                                         : json_pack("{s:s*}", "target", name_of(conf, run->peer));
         case FAILOVER_STEP_BOOTSTRAP:
-                return json_pack("{s:s}", "method", failover_bootstrap_name(run->bootstrap));
+                return json_pack("{s:s, s:o*}", "method", failover_bootstrap_name(run->bootstrap), "stale",
+                                 run->is_stale ? json_true() : NULL);
         case FAILOVER_STEP_REJOIN:
-                return json_pack("{s:o, s:s, s:o*}", "primary", peer_object(conf, s, run->peer), "method",
-                                 "auto", "standby_cluster", run->follows ? json_true() : NULL);
+                return json_pack("{s:o, s:s, s:o*, s:o*}", "primary", peer_object(conf, s, run->peer), "method",
+                                 "auto", "standby_cluster", run->follows ? json_true() : NULL, "stale",
+                                 run->is_stale ? json_true() : NULL);
         case FAILOVER_STEP_CLONE:
                 return json_pack("{s:o}", "primary", peer_object(conf, s, run->peer));
         default:

@@ -65,10 +65,17 @@ void bootstrap_begin(struct failover *f, const struct failover_view *v, enum fai
         (void)happen(f, v, MASTER_NOT_PRIMARY, "the operator is replacing the database");
 }
 
+static bool is_stored(const struct failover *f, const struct failover_view *v)
+{
+        if (!follows(f->first.how) || v->lease == FAILOVER_LEASE_UNUSED)
+                return v->follows == follows(f->first.how);
+        return v->follows && v->stale_epoch == v->epoch && !node_set_has(v->stale, f->config.self);
+}
+
 /* Only when the database is ready, so that a failed step leaves the service what it was. */
 static void store_kind(struct failover *f, const struct failover_view *v)
 {
-        if (!f->first.is_ready || !is_vacant(v) || v->follows == follows(f->first.how))
+        if (!f->first.is_ready || !is_vacant(v) || is_stored(f, v))
                 return;
         if (instant_reached(instant_after(f->first.stored_at, STORE_RETRY), v->now)) {
                 failover_add(f, FAILOVER_FOLLOWS)->ok = follows(f->first.how);
@@ -97,6 +104,5 @@ void bootstrap_look(struct failover *f, const struct failover_view *v)
 
 bool bootstrap_is_ready(const struct failover *f, const struct failover_view *v)
 {
-        return f->first.is_ready && is_current(f, v) && is_vacant(v) &&
-               v->follows == follows(f->first.how);
+        return f->first.is_ready && is_current(f, v) && is_vacant(v) && is_stored(f, v);
 }

@@ -62,6 +62,8 @@ void care_step_ended(struct failover *f, const struct failover_view *v, bool ok,
         f->care_step = 0;
         f->care_kind = FAILOVER_STEP_NONE;
         f->care_paused = kind;
+        if (ok && (kind == FAILOVER_STEP_REJOIN || kind == FAILOVER_STEP_CLONE))
+                f->joined_epoch = f->care_epoch;
         if (restart_step_ended(f, v, ok, text))
                 return;
         if (!ok) {
@@ -223,7 +225,8 @@ static void follow_master(struct failover *f, const struct failover_view *v)
 
         if (v->holder == f->config.self || (!care_master_serves(f, v) && f->frozen_epoch != v->epoch))
                 return;
-        if (running && own->streaming && own->upstream == v->holder && !f->is_ahead && !f->errant.needs_rejoin) {
+        if (running && own->streaming && own->upstream == v->holder && !f->is_ahead && !f->errant.needs_rejoin &&
+            !failover_is_stale(f, v)) {
                 if (own->outdated && f->config.upgrade_restart && care_master_serves(f, v))
                         close_for_upgrade(f, v);
                 return;

@@ -251,6 +251,7 @@ struct failover {
         struct failover_position marked; /* where the database was at marked_at */
         struct instant marked_at;
         bool is_ahead; /* of its master: that has lost what is here */
+        uint64_t joined_epoch; /* of the master that the last successful rejoin or clone was for */
         struct failover_errant errant;
         node_id care_peer;
         uint64_t care_epoch; /* of the mastership that it was started in, or behind */

@@ -311,6 +311,9 @@ struct failover_view {
         bool is_fenced_first;
         bool paused;
         bool follows; /* the service is a standby cluster; see following.c */
+        node_set stale; /* nodes that have yet to replace their data, */
+        uint64_t
+                stale_epoch; /* because the service was attached to an upstream after this mastership */
         enum failover_drain drain; /* of this node */
         uint64_t drain_id; /* tells it from the one before */
         struct instant drain_until; /* all should be closed by then */
@@ -477,6 +480,8 @@ const char *failover_waits(const struct failover *f);
 const char *failover_bar(const struct failover *f);
 /* Whether the database here has what its master lacks: the one or the other is of no use. */
 bool failover_is_ahead(const struct failover *f);
+/* Whether this node's data are from before the service was attached to an upstream; see following.c. */
+bool failover_is_stale(const struct failover *f, const struct failover_view *v);
 /* How many transactions the database here has that its master never had; @ret_text names them, or is empty. */
 uint64_t failover_errant(const struct failover *f, const char **ret_text);
 

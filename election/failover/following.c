@@ -5,6 +5,9 @@
  *
  * The store says whether a service is one. That is written before the first lease is asked for, and only the operator's
  * promotion takes it back, so whoever is granted a lease knows it.
+ *
+ * A service that has had a master may share timeline numbers, and even positions, with an upstream that has other data.
+ * No comparison tells them apart. So the leader is cloned, and the store lists the others as stale until they are, too.
  */
 #include "election/base/words.h"
 #include "election/failover/moves.h"
@@ -52,6 +55,15 @@ bool failover_objects_to_promotion(const struct failover_config *c, const struct
                         "%s has more WAL than the leader; move the lease there with failoverctl failover first",
                         failover_member(c, further));
         return ret_why[0] != '\0';
+}
+
+bool failover_is_stale(const struct failover *f, const struct failover_view *v)
+{
+        bool is_chosen = v->lease == FAILOVER_LEASE_OURS &&
+                         v->epoch > v->stale_epoch; /* by the operator */
+
+        return node_set_has(v->stale, f->config.self) && f->joined_epoch <= v->stale_epoch &&
+               !is_chosen;
 }
 
 bool look_at_following(struct failover *f, const struct failover_view *v)

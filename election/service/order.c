@@ -3,6 +3,7 @@
  * under the system's directory, which the master reads.
  */
 #include <assert.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -12,6 +13,7 @@
 
 #define SCHEDULE_GRACE (300 * USEC_PER_SEC) /* by which a scheduled switchover may be late */
 #define RESTART_ASKED_TTL (10 * USEC_PER_SEC) /* a node that was away must not restart long afterwards */
+#define STALE_RETRY USEC_PER_SEC
 #define RESTART_TTL (2 * 3600 * USEC_PER_SEC)
 
 /* A system key of this service; its value is NULL if it is not there. */
@@ -83,8 +85,41 @@ static void read_follows(struct node *n, size_t service)
         (void)snprintf(note->text, sizeof(note->text), "the service is %s a standby cluster", followed ? "no longer" : "now");
 }
 
+static void read_stale(const struct node *n, struct node_service *s)
+{
+        const char *value = system_key(n, SERVICE_KEY_STALE, s).value;
+
+        if (!value || sscanf(value, "%" SCNu64 " %" SCNu16, &s->view.stale_epoch, &s->view.stale) != 2)
+                s->view.stale_epoch = s->view.stale = 0;
+}
+
+/* Replaces the key's @version, or any if that is 0. */
+static void write_stale(struct node *n, const struct node_service *s, uint64_t epoch, node_set nodes, uint64_t version)
+{
+        char value[SERVICE_KEY_VALUE_SIZE];
+
+        (void)snprintf(value, sizeof(value), "%" PRIu64 " %u", epoch, (unsigned)(nodes & ~node_set_of(n->config.self)));
+        request_change(n, s, SERVICE_KEY_STALE,
+                       (struct store_key_command){ .action = STORE_SET, .value = value, .previous_index = version }, 0);
+}
+
+static void leave_stale(struct node *n, struct node_service *s)
+{
+        if (!node_set_has(s->view.stale, n->config.self) || failover_is_stale(s->failover, &s->view) ||
+            !instant_reached(s->stale_retry_at, n->now))
+                return;
+        s->stale_retry_at = instant_after(n->now, STALE_RETRY);
+        write_stale(n, s, s->view.stale_epoch, s->view.stale, system_key(n, SERVICE_KEY_STALE, s).modified);
+}
+
 void node_order_follows(struct node *n, const struct node_service *s, bool follows)
 {
+        node_set members = 0;
+
+        for (unsigned i = 0; i < s->config.failover.n_members; i++)
+                members |= node_set_of(s->config.failover.members[i]);
+        if (follows && s->view.epoch != 0)
+                write_stale(n, s, s->view.epoch, members, 0);
         write_system(n, s, SERVICE_KEY_FOLLOWS, follows ? STORE_SET : STORE_DELETE, "1", 0);
 }
 
@@ -107,6 +142,7 @@ void node_order_read_all(struct node *n)
                 node_pause_read(n, s, pause.value);
                 node_sync_read(n, i, &sync);
                 read_follows(n, i);
+                read_stale(n, s);
                 node_fencing_read(s, &fencing);
                 read_deferred(n, s);
                 s->looked_at = false;
@@ -331,6 +367,7 @@ void node_order_look(struct node *n, size_t service)
 {
         look_at_schedule(n, service);
         look_at_restart(n, service);
+        leave_stale(n, &n->services[service]);
 }
 
 /* An order under way comes first. */

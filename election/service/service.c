@@ -49,7 +49,7 @@ static unsigned conditions_of(const struct node_service *s)
                 conditions |= CONDITION_ADDRESS;
         if (failover_bar(s->failover)[0] != '\0')
                 conditions |= CONDITION_BARRED;
-        if (failover_is_ahead(s->failover))
+        if (failover_is_ahead(s->failover) || failover_is_stale(s->failover, &s->view))
                 conditions |= CONDITION_AHEAD;
         if (conditions == 0 && !has_joined_unfit(s) && failover_is_rejoining(s->failover, &s->view))
                 conditions |= CONDITION_REJOINING;
@@ -127,7 +127,7 @@ static void own_report(struct node *n, struct node_service *s)
         /* Whoever is no master has closed it, or does so now: an old answer is no reason for an alarm elsewhere. */
         if ((r->state == FAILOVER_STANDBY || r->state == FAILOVER_CANDIDATE) && is_outdated(n, s))
                 r->writable = false;
-        if (failover_is_ahead(s->failover))
+        if (failover_is_ahead(s->failover) || failover_is_stale(s->failover, &s->view))
                 r->healthy = r->streaming = false;
         if (!s->config.failover.has_database || r->state == FAILOVER_SUSPENDED)
                 r->writable = r->state == FAILOVER_MASTER;
@@ -138,6 +138,8 @@ static void own_report(struct node *n, struct node_service *s)
                 memcpy(r->reason, failover_bar(s->failover), sizeof(r->reason));
         else if (failover_waits(s->failover)[0] != '\0')
                 memcpy(r->reason, failover_waits(s->failover), sizeof(r->reason));
+        else if (failover_is_stale(s->failover, &s->view))
+                put_reason(r, "its data predates the standby cluster, and must be cloned again", s->why_apart);
         else if (r->conditions & CONDITION_AHEAD)
                 memcpy(r->reason, REASON_AHEAD, sizeof(REASON_AHEAD));
         else if (r->conditions & CONDITION_REJOINING)
@@ -265,6 +267,13 @@ static void send_report(struct node *n, size_t service)
         }
 }
 
+/* The first leader's own data are stale too, if the service has been writing. */
+static bool is_attached(const struct node_service *s, const struct failover_effect *f)
+{
+        return f->step == FAILOVER_STEP_BOOTSTRAP && f->bootstrap == FAILOVER_BOOTSTRAP_FOLLOW_ADOPT &&
+               s->view.lease != FAILOVER_LEASE_UNUSED && !s->view.follows;
+}
+
 static void run_step(struct node *n, size_t service, const struct failover_effect *f)
 {
         struct node_service *s = &n->services[service];
@@ -281,6 +290,7 @@ static void run_step(struct node *n, size_t service, const struct failover_effec
                                     .bootstrap = f->bootstrap,
                                     .for_restart = f->for_restart,
                                     .follows = s->view.follows,
+                                    .is_stale = failover_is_stale(s->failover, &s->view) || is_attached(s, f),
                                     .peer = f->peer };
         s->step_started = n->now;
         s->step_started_id = f->id;

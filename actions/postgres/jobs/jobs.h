@@ -42,6 +42,7 @@ struct details {
         bool may_restart; /* and may restart the server for it */
         bool may_be_standby; /* and may take a standby */
         bool in_standby_cluster; /* order.primary is its leader, and a standby itself */
+        bool is_stale; /* the data may only seem to be part of order.primary's history */
         bool running; /* the server runs */
         bool promoting; /* and becomes the primary now */
         bool to_target; /* a restored backup is started, and pauses at its recovery target */

@@ -144,8 +144,8 @@ def test_it_follows_an_archive_until_it_is_promoted(site):
 
 
 @pytest.mark.long
-def test_a_former_primary_site_is_rewound_and_follows(site):
-    """The upstream is a copy that was promoted, while the service went on writing."""
+def test_a_former_primary_site_is_cloned_and_follows(site):
+    """The upstream is a copy that was promoted. The service went on writing, on a timeline with the same number."""
     site.extra = "  replication = sync\n"
     site.configure('upstream = "host=%s port=%d"' % (UPSTREAM, PORT))
     site.start_pair()
@@ -161,19 +161,30 @@ def test_a_former_primary_site_is_rewound_and_follows(site):
     site.upstream_ctl("start")
     site.upstream_ctl("promote")
     site.upstream_sql("INSERT INTO ledger VALUES (1); CHECKPOINT")
-    master.sql("INSERT INTO ledger VALUES (9)")
+    master.ctl("switchover", SERVICE)
+    master, standby = site.wait_whole()
+    master.sql("INSERT INTO ledger VALUES (9); SELECT pg_switch_wal()")
+    master.sql("INSERT INTO ledger VALUES (10)")
+    wait_for_row(10, standby)
+    timeline = "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)"
+    assert master.sql(timeline) == site.upstream_sql(timeline)
 
     master.ctl("pause", SERVICE)
     wait_until_told(master, "paused", "status")
     site.as_postgres("pg_ctl", "-D", master.data_dir, "stop")
     wait_until_told(master, "is down", "status")
     master.ctl("bootstrap", SERVICE, "--standby", "--adopt", "--yes")
+    wait_until_told(master, "must be cloned again", "why-not", SERVICE)
+    standby.stop()
+    standby.start()
     master.ctl("resume", SERVICE)
     site.upstream_sql("INSERT INTO ledger VALUES (2)")
     wait_for_row(2, master, standby)
     wait_until_led_by(master, standby)
     assert [node.sql("SELECT max(n) FROM ledger") for node in (master, standby)] == ["2", "2"]
     assert not service(master)["replication"]["members"]
+    wait_for("the list of stale nodes to be empty", lambda: master.ctl(
+        "get", "/_failoverd/stale/" + SERVICE).split()[1] == "0", LIMIT, 0.2)
 
     site.configure('upstream = "host=%s port=1"' % UPSTREAM)
     master.ctl("reload")

@@ -66,6 +66,56 @@ static void the_kind_of_service_is_stored_before_the_first_lease(void **state)
         failover_free(w.f);
 }
 
+static void other_nodes_are_listed_as_stale_before_an_attached_service_gets_a_leader(void **state)
+{
+        struct world w = { .view = { .now = { USEC_PER_SEC },
+                                     .lease = FAILOVER_LEASE_FREE,
+                                     .holder = 1,
+                                     .epoch = EPOCH,
+                                     .paused = true,
+                                     .follows = true } };
+
+        (void)state;
+        w.f = failover_new(&config, w.view.now);
+        failover_step(w.f,
+                      &(struct failover_event){ .type = FAILOVER_EVENT_BOOTSTRAP,
+                                                .bootstrap = FAILOVER_BOOTSTRAP_FOLLOW_ADOPT },
+                      &w.view, &w.effects);
+        end_step(&w, FAILOVER_STEP_BOOTSTRAP, true, 100);
+        assert_true(find_effect(&w, FAILOVER_FOLLOWS)->ok);
+        assert_int_equal(failover_state(w.f), FAILOVER_STANDBY);
+        w.view.stale = node_set_of(2);
+        w.view.stale_epoch = EPOCH;
+        look(&w);
+        assert_int_equal(failover_state(w.f), FAILOVER_CAMPAIGNING);
+        failover_free(w.f);
+}
+
+static void a_stale_node_rejoins_although_it_streams(void **state)
+{
+        struct world w = { .view = { .now = { USEC_PER_SEC },
+                                     .lease = FAILOVER_LEASE_THEIRS,
+                                     .holder = 2,
+                                     .epoch = EPOCH,
+                                     .follows = true,
+                                     .stale = node_set_of(1),
+                                     .stale_epoch = EPOCH - 1 } };
+
+        (void)state;
+        w.view.reports[1] = standby(2, 500);
+        w.view.reports[2] = standby(NODE_NOBODY, 500);
+        w.view.reports[2].state = FAILOVER_MASTER;
+        w.view.reports[2].epoch = EPOCH;
+        w.f = failover_new(&config, w.view.now);
+        look(&w);
+        assert_true(failover_is_stale(w.f, &w.view));
+        end_step(&w, FAILOVER_STEP_REJOIN, true, 100);
+        assert_false(failover_is_stale(w.f, &w.view));
+        w.view.stale_epoch = EPOCH;
+        assert_true(failover_is_stale(w.f, &w.view));
+        failover_free(w.f);
+}
+
 static void an_earlier_version_keeps_the_service_from_becoming_one(void **state)
 {
         struct world w = { .view = { .now = { USEC_PER_SEC } } };
@@ -147,6 +197,9 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(the_kind_of_service_is_stored_before_the_first_lease),
+                cmocka_unit_test(
+                        other_nodes_are_listed_as_stale_before_an_attached_service_gets_a_leader),
+                cmocka_unit_test(a_stale_node_rejoins_although_it_streams),
                 cmocka_unit_test(an_earlier_version_keeps_the_service_from_becoming_one),
                 cmocka_unit_test(a_crashed_leader_is_started_as_a_standby),
                 cmocka_unit_test(a_leader_that_was_promoted_by_hand_is_shut_down),

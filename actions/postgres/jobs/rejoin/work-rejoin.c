@@ -264,9 +264,10 @@ static enum need decide(const struct work *w, const struct source *s)
                 return NEED_NOTHING;
         /*
          * Two primaries of one timeline have written it both, and pg_rewind, which looks at numbers of
-         * timelines only, would see nothing to do.
+         * timelines only, would see nothing to do. An upstream may have such a twin of any of our timelines.
          */
-        if (controldata_was_primary(&w->found->control) && work_newest_timeline(w) == s->timeline)
+        if (controldata_was_primary(&w->found->control) &&
+            (work_newest_timeline(w) == s->timeline || w->order.primary.is_upstream))
                 return NEED_CLONE;
         /*
          * The server recovers from a crash by itself, as a standby, and is compared when it runs. pg_rewind
