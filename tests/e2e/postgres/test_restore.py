@@ -172,6 +172,9 @@ def test_pgbackrest_makes_a_standby_and_restores_to_a_time(lab):
     print(master.ctl("restore", SERVICE, "--open", "--yes"))
     master.sql("INSERT INTO ledger VALUES (2)")
     wait_for("the standby to follow", lambda: rows(standby) == "2", poll=0.1)
+    # The new history file begins with the backup's timeline, whose own one was never archived.
+    wait_until_told(standby, "transactions lost", "lost", SERVICE)
+    assert ": 2 transactions lost" in standby.ctl("lost", SERVICE, check=False)
 
 
 def newer_programs(lab):

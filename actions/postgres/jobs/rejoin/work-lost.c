@@ -92,10 +92,24 @@ static struct wal_span own_span(const struct search *s, uint64_t lsn)
         return span_from(&s->history, s->timeline, lsn);
 }
 
+/*
+ * Where by @h the oldest timeline begins that @other, the history of @timeline, knows. That is not the first one after
+ * a restore from an archive that lacks the backup's history file.
+ */
+static uint64_t known_from(const struct history *h, const struct history *other, uint32_t timeline)
+{
+        uint32_t oldest = other->n > 0 ? other->entries[0].timeline : timeline;
+        uint64_t lsn = 0;
+
+        for (size_t i = 0; i < h->n && h->entries[i].timeline < oldest; i++)
+                lsn = h->entries[i].end;
+        return lsn;
+}
+
 /* WAL_END if both have one history. */
 static uint64_t find_fork(const struct search *s, const struct source *source)
 {
-        uint64_t lsn = 0;
+        uint64_t lsn = known_from(&s->history, &source->history, source->timeline);
 
         while (lsn != WAL_END) {
                 struct wal_span ours = own_span(s, lsn),
