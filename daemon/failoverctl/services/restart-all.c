@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "daemon/failoverctl/ctl.h"
+#include "daemon/problems/problems.h"
 
 #define POLL_INTERVAL (100 * USEC_PER_MSEC)
 #define RESTART_TIMEOUT (3600 * USEC_PER_SEC) /* of one node, with its checkpoint */
@@ -98,6 +99,18 @@ static enum ctl_exit restart_one(struct ctl *c, const char *name)
         return tell(c, name, CTL_TIMED_OUT, "timed out; see \"failoverctl status\"");
 }
 
+/* NULL for a standby that is restarted. */
+static const char *why_skipped(const json_t *service, const json_t *node)
+{
+        if (problems_node_is_silent(service, node))
+                return "skipped, because failoverd does not answer there";
+        if (ctl_has(node, "delay_ms"))
+                return "skipped, because it is a delayed standby";
+        if (ctl_bool(node, "other_database") || strcmp(ctl_string(node, "database"), "absent") == 0)
+                return "skipped, because it is not cloned yet";
+        return NULL;
+}
+
 /* The five limits of a standby all begin like this. */
 static bool awaits_limit(const json_t *node)
 {
@@ -131,7 +144,8 @@ static bool still_awaits_limit(struct ctl *c, const char *name, usec_t since)
 static enum ctl_exit restart_master(struct ctl *c, const char *master)
 {
         struct ctl_answer a;
-        const json_t *nodes = json_object_get(ask_service(c, &a), "nodes"), *node;
+        const json_t *service = ask_service(c, &a);
+        const json_t *nodes = json_object_get(service, "nodes"), *node;
         const json_t *before = find_named(nodes, "node", master);
         bool may_lower = ctl_has(before, "settings") && awaits_limit(before);
         enum ctl_exit exit_status = restart_one(c, master);
@@ -142,17 +156,11 @@ static enum ctl_exit restart_master(struct ctl *c, const char *master)
                 const char *name = ctl_string(node, "node");
 
                 if (exit_status == CTL_YES && may_lower && node != before &&
-                    !ctl_has(node, "delay_ms") && still_awaits_limit(c, name, since))
+                    !why_skipped(service, node) && still_awaits_limit(c, name, since))
                         exit_status = restart_one(c, name);
         }
         ctl_answer_done(&a);
         return exit_status;
-}
-
-static bool awaits_clone(const json_t *node)
-{
-        return ctl_bool(node, "other_database") ||
-               strcmp(ctl_string(node, "database"), "absent") == 0;
 }
 
 static enum ctl_exit restart_each(struct ctl *c, const json_t *service)
@@ -171,11 +179,11 @@ static enum ctl_exit restart_each(struct ctl *c, const json_t *service)
                 const char *name = ctl_string(node, "node");
                 enum ctl_exit exit_status = CTL_YES;
 
-                if (ctl_has(node, "delay_ms"))
-                        (void)tell(c, name, CTL_YES, "skipped, because it is a delayed standby");
-                else if (strcmp(name, master) != 0 && awaits_clone(node))
-                        (void)tell(c, name, CTL_YES, "skipped, because it is not cloned yet");
-                else if (strcmp(name, master) != 0)
+                if (strcmp(name, master) == 0)
+                        continue;
+                if (why_skipped(service, node))
+                        (void)tell(c, name, CTL_YES, why_skipped(service, node));
+                else
                         exit_status = restart_one(c, name);
                 if (exit_status != CTL_YES)
                         return exit_status;

@@ -177,7 +177,7 @@ static void tell_node(const json_t *node)
         else if (is_in_state(node, "current", "failed"))
                 printf("not applied: %s\n", ctl_string(json_object_get(node, "current"), "error"));
         else if (!ctl_bool(node, "running"))
-                fputs("gets the settings when it runs the service's database\n", stdout);
+                fputs("gets the settings when it is back in the service\n", stdout);
         else if (is_in_state(node, "current", "unknown"))
                 fputs("not applied: upgrade failoverd there\n", stdout);
         else

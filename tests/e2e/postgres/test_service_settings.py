@@ -1,12 +1,13 @@
 """failoverctl settings: one change reaches every database, and a bad one reaches none."""
 import os
+import signal
 import subprocess
 from pathlib import Path
 
 import pytest
 
 from earlier import build_of
-from expect import run, wait_for
+from expect import kill_pids, run, wait_for
 from harness.labs import shared_lab
 from lab import SERVICE
 from postgres.settingslab import OPTION, SettingsLab
@@ -149,6 +150,9 @@ def test_a_member_that_was_away_or_is_cloned_gets_the_settings(lab):
     wait_for("the loss to be noticed", lambda: not all(
         node["running"] for node in primary.ctl_json("settings", SERVICE)["nodes"]), poll=0.5)
     assert standby.name + ": gets the settings when" in load(lab, "work_mem = 5MB", SHOP)
+    wait_for("the silence", lambda: any(
+        node["age_ms"] > service(primary)["ttl_ms"] for node in service(primary)["nodes"]), poll=0.5)
+    assert standby.name + ": skipped" in primary.ctl("restart", SERVICE, "--all", timeout=200)
     standby.boot()
     wait_for("the settings", lambda: shown(lab, "work_mem") == ["5MB", "5MB"] and admits_shop(standby), poll=0.5)
     lab.wait_whole()
@@ -171,6 +175,22 @@ def test_a_node_that_is_not_cloned_yet_holds_nothing_up(sandbox, build):
         assert lab.db1.sql("SHOW archive_command") == "true %p"
         lab.db2.ctl("clone", SERVICE)
         wait_until_told(lab.db1, "db2: applied", "settings", SERVICE)
+
+
+@pytest.mark.long
+@pytest.mark.own_lab
+def test_a_delayed_standby_that_waits_for_its_replay_holds_nothing_up(lab):
+    primary, standby = lab.wait_whole()
+    standby.sql("ALTER SYSTEM SET recovery_min_apply_delay = '1h'")
+    standby.sql("SELECT pg_reload_conf()")
+    wait_until_told(primary, "with a delay of 1h", "status")
+    primary.sql("INSERT INTO ledger VALUES (1)")
+    lsn = primary.sql("SELECT pg_current_wal_flush_lsn()")
+    wait_for("the WAL", lambda: standby.sql("SELECT pg_last_wal_receive_lsn() >= '%s'" % lsn) == "t", poll=0.1)
+    kill_pids([standby.postmaster()], signal.SIGINT)
+    wait_until_told(primary, "connects only when it has replayed", "status")
+    assert standby.name + ": gets the settings when" in load(lab, "work_mem = 5MB")
+    assert primary.sql("SHOW work_mem") == "5MB"
 
 
 @pytest.mark.long
