@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "actions/mysql/jobs/data/differences.h"
 #include "actions/mysql/jobs/data/hazards.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/jobs/replica.h"
@@ -92,11 +93,9 @@ static int connect_target(struct work *w, MYSQL **ret)
 
         if (r == 0 || !strstr(w->error, "Access denied"))
                 return r;
-        return work_fail(
-                w,
-                REFUSED
-                "%s does not accept the password of %s, so this node could not follow it; see: failoverctl status",
-                target->name, w->settings->replication_user);
+        return work_fail(w,
+                         REFUSED "%s does not accept the password of %s; see: failoverctl status",
+                         target->name, w->settings->replication_user);
 }
 
 /* The daemon takes some seconds to find them, and after a switchover they would be the truth. */
@@ -118,6 +117,7 @@ static int refuse_errant(struct work *w, MYSQL *here, MYSQL *there)
 /* Each round is for what was written during the last one, as long as that gains something. */
 int work_catch_up(struct work *w)
 {
+        const struct member *target = &w->order.details->target;
         _cleanup_(sql_closep) MYSQL *here = NULL;
         _cleanup_(sql_closep) MYSQL *there = NULL;
         usec_t before = USEC_INFINITY;
@@ -140,5 +140,9 @@ int work_catch_up(struct work *w)
                 before = lag;
         }
         /* Also after a failed wait, which does not stop the switchover. */
+        if (differences_has(w, here, target))
+                return work_fail(
+                        w, REFUSED "verify has found other data on %s: clone it, then verify again",
+                        target->name);
         return refuse_errant(w, here, there) < 0 ? -EIO : r;
 }

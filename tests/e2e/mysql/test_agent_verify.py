@@ -47,16 +47,19 @@ def test_differences_are_found_while_clients_write(w):
 
 @databases(long=["mariadb", "mysql"])
 def test_status_warns_of_a_difference_until_verify_finds_none(w):
-    """The difference is in a digit that a FLOAT does not print."""
+    """A switchover is refused meanwhile. The difference is in a digit that a FLOAT does not print."""
     one, a1, two, _ = w.pair()
     one.sql("CREATE TABLE test.f (x float); INSERT INTO test.f VALUES (1234567)")
     w.caught_up(one, two)
     two.write_by_hand("UPDATE test.f SET x = 1234568")
     assert verify(one)[0] == "differs `test`.`f` has different rows on db-2 than on db1"
     wait_reason(a1, "verify has found that db-2 has other data than db1", healthy=True)
+    error = a1.run("checkpoint", 1, ok=False, target=two.name)["error"]
+    assert error.startswith("refused: verify has found other data on db-2"), error
     two.write_by_hand("UPDATE test.f SET x = 1234567")
     assert verify(one) == ["ok 7 of 7 tables are the same on db-2 as on db1"]
     wait_for("the end of the warning", lambda: "verify" not in a1.status()["reason"])
+    a1.run("checkpoint", 1, target=two.name)
 
 
 @databases(long=["mariadb"])

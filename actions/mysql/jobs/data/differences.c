@@ -45,6 +45,18 @@ int differences_note(struct work *w, const struct member *standby, bool differs)
                                standby->name, master);
 }
 
+bool differences_has(struct work *w, MYSQL *m, const struct member *standby)
+{
+        _cleanup_(freep) char *found = NULL;
+        struct work own = *w; /* keeps the error to itself */
+
+        return sql_get_whole(&own, m, &found,
+                             "SELECT 1 FROM " TABLE_DIFFERENCES
+                             " WHERE standby = '%s' AND master = '%s'",
+                             standby->name, w->settings->node) == 0 &&
+               found[0] != '\0';
+}
+
 static bool is_member(const struct settings *s, const char *name)
 {
         for (size_t i = 0; i < s->n_members; i++)

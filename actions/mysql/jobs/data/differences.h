@@ -9,5 +9,8 @@
 /* On the master. Returns 0, or fails the job. */
 int differences_note(struct work *w, const struct member *standby, bool differs);
 
+/* On the master: whether @standby was found to differ from it. False if the record cannot be read. */
+bool differences_has(struct work *w, MYSQL *m, const struct member *standby);
+
 /* For the operator: who differs and what to do, or an empty text. */
 int differences_describe(struct work *w, MYSQL *m, char ret[static TEXT_SIZE]);
