@@ -27,6 +27,7 @@ struct last_seen {
         struct gtid_set gtids;
         uint64_t lsn;
         unsigned version;
+        usec_t delay; /* of a standby */
 };
 
 /* What only this agent knows. */

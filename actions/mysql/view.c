@@ -53,6 +53,7 @@ static void remember(struct agent *a, const struct view *v)
         last->gtids = v->gtids;
         last->lsn = v->lsn;
         last->version = v->version;
+        last->delay = v->is_read_only ? v->delay : 0;
         memcpy(last->system_id, v->system_id, sizeof(last->system_id));
         memcpy(a->server->log_index, v->log_index, sizeof(v->log_index));
 }

@@ -19,6 +19,7 @@ struct details {
         bool may_clone; /* a server that has diverged may be replaced by one */
         bool is_for_promotion;
         bool is_held; /* see struct view */
+        usec_t delay; /* of the standby when it was last seen */
         bool is_settled; /* work_settle() has succeeded on this master */
         unsigned long watching_id; /* the connection of the health check, or 0 */
         unsigned long max_connections; /* see jam.h */

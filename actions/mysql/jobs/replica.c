@@ -16,6 +16,7 @@
 #include "actions/mysql/jobs/password.h"
 #include "actions/mysql/rows.h"
 #include "actions/mysql/tables.h"
+#include "system/files.h"
 #include "system/io.h"
 
 static bool runs(const struct dialect *d, MYSQL_RES *result, MYSQL_ROW row)
@@ -32,7 +33,7 @@ static void take(const struct dialect *d, MYSQL_RES *result, MYSQL_ROW row, stru
         ret->is_connected = strcmp(rows_text(result, row, d->receiver), "Yes") == 0;
         ret->is_denied = !ret->is_connected && strtoul(rows_text(result, row, "Last_IO_Errno"),
                                                        NULL, 10) == ER_ACCESS_DENIED_ERROR;
-        ret->is_delayed = strtoul(rows_text(result, row, "SQL_Delay"), NULL, 10) > 0;
+        ret->delay_seconds = strtoul(rows_text(result, row, "SQL_Delay"), NULL, 10);
         ret->filter = rows_find_filter(result, row);
         ret->port = (unsigned)strtoul(rows_text(result, row, d->port), NULL, 10);
         snprintf(ret->host, sizeof(ret->host), "%s", rows_text(result, row, d->host));
@@ -146,16 +147,20 @@ static int apply_as_configured(struct work *w, MYSQL *m)
         return r < 0 ? r : sql_run(w, m, "SET GLOBAL slave_parallel_mode = '%s'", o.parallel_mode);
 }
 
-int replica_start_from(struct work *w, MYSQL *m, const struct member *source)
+/* A delay is named again, because a clone or RESET REPLICA has lost it. */
+static int start_from(struct work *w, MYSQL *m, const struct member *source,
+                      const struct replica *here)
 {
         const struct dialect *d = sql_dialect(m);
-        const char *options = d->source_options;
-        struct replica here;
-        int r = replica_read(w, m, &here);
+        bool is_beside_others = d->take_position && here->others_run;
+        char options[TEXT_SIZE], delay[NAME_SIZE] = "";
+        int r = 0;
 
-        if (r == 0 && d->take_position && here.others_run)
-                options = d->options_beside_others;
-        else if (r == 0 && d->take_position)
+        if (here->delay_seconds > 0)
+                snprintf(delay, sizeof(delay), ", %s_delay = %lu", d->source, here->delay_seconds);
+        snprintf(options, sizeof(options), "%s%s",
+                 is_beside_others ? d->options_beside_others : d->source_options, delay);
+        if (d->take_position && !is_beside_others)
                 r = sql_run(w, m, "%s", d->take_position);
         if (r == 0 && d->keep_received)
                 r = apply_as_configured(w, m);
@@ -170,6 +175,28 @@ int replica_start_from(struct work *w, MYSQL *m, const struct member *source)
         if (r == 0)
                 r = change_source(w, m, source, options);
         return r < 0 ? r : replica_run(w, m, "START REPLICA");
+}
+
+int replica_start_from(struct work *w, MYSQL *m, const struct member *source)
+{
+        _cleanup_(freep) char *seconds = NULL;
+        char note[PATH_SIZE];
+        struct replica here;
+        int r = replica_read(w, m, &here);
+
+        if (r != 0)
+                return r;
+        work_path(w, REPLICA_DELAY_NOTE, note);
+        r = file_read(note, &seconds);
+        if (r == -ENOENT)
+                return start_from(w, m, source, &here);
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot read %s", note);
+        here.delay_seconds = strtoul(seconds, NULL, 10);
+        r = start_from(w, m, source, &here);
+        if (r == 0 && (r = file_remove(note)) < 0)
+                r = work_fail_errno(w, r, "cannot remove %s", note);
+        return r;
 }
 
 /* A change that names the place of the applier leaves the relay log as it is. */

@@ -7,6 +7,9 @@
 #include "actions/mysql/jobs/sql.h"
 #include "election/base/gtid.h"
 
+/* In the data directory of a clone that has not replicated yet: the delay that it is to have, in seconds. */
+#define REPLICA_DELAY_NOTE "failoverd.delay"
+
 enum { REPLICA_RECEIVED_SIZE = 64 * GTID_RANGES_MAX };
 
 struct replica {
@@ -15,7 +18,7 @@ struct replica {
         bool applies;
         bool is_connected;
         bool is_denied; /* the source has refused the receiver's password */
-        bool is_delayed; /* on purpose */
+        unsigned long delay_seconds; /* on purpose */
         const char *filter; /* by which it does not apply all that comes; or NULL */
         bool others_run; /* channels with a name, which are the administrator's */
         char host[ADDRESS_SIZE];

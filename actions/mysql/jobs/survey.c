@@ -34,7 +34,7 @@ int survey_server(struct work *w, MYSQL *m, struct survey_answer *ret)
         if (r < 0)
                 return r;
         ret->receives = replica.is_connected;
-        ret->applies = replica.applies && !replica.is_delayed;
+        ret->applies = replica.applies && replica.delay_seconds == 0;
         ret->received = ret->applied;
         rows_add_received(&ret->received, written, replica.received);
         rows_add_gtids(&ret->origin, origin);

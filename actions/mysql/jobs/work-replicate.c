@@ -86,9 +86,9 @@ int work_apply(struct work *w)
                 r = replica_read(w, m, &here);
                 if (r < 0 || !here.has_source)
                         return r;
-                if (here.is_delayed && !w->order.details->is_for_promotion)
+                if (here.delay_seconds > 0 && !w->order.details->is_for_promotion)
                         return 0;
-                if (here.is_delayed) {
+                if (here.delay_seconds > 0) {
                         r = replica_end_delay(w, m);
                 } else if (here.applies) {
                         r = is_applied(w, m, &here, &is_done);

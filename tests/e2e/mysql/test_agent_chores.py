@@ -14,6 +14,14 @@ LARGE = "INSERT INTO test.large SELECT uuid(), rand(), rand() FROM " + ", ".join
 CREATE = "CREATE TABLE test.large (id char(36) PRIMARY KEY, a double, b double, KEY (a), KEY (b))"
 
 
+def delay_clause(w):
+    return "CHANGE REPLICATION SOURCE TO source_delay" if w.is_mysql else "CHANGE MASTER TO master_delay"
+
+
+def wait_delayed(agent):
+    wait_for("the delay", lambda: agent.status().get("delay_usec") == 3600 * 10 ** 6 and agent.status()["streaming"])
+
+
 def set_password(w, password):
     with open(w.passfile, "w", encoding="ascii") as file:
         file.write(password + "\n")
@@ -110,9 +118,9 @@ def test_delayed_standby_that_was_stopped_by_hand_stays_stopped(w):
         assert "stopped by hand" in a2.run("rejoin", 1, ok=False, primary=one.member())["error"]
 
     one, _, two, a2 = w.pair()
-    delay = "CHANGE REPLICATION SOURCE TO source_delay" if w.is_mysql else "CHANGE MASTER TO master_delay"
+    delay = delay_clause(w)
     two.sql("STOP REPLICA; %s = 3600; START REPLICA" % delay)
-    a2.wait_status(delay_usec=3600 * 10 ** 6, streaming=True)
+    wait_delayed(a2)
     insert(one, 1)
     good = one.written()
     one.sql("DROP TABLE test.t")
@@ -130,6 +138,29 @@ def test_delayed_standby_that_was_stopped_by_hand_stays_stopped(w):
     two.sql("STOP REPLICA; START REPLICA")
     w.caught_up(one, two)
     wait_for("the end of the delay", lambda: "delay_usec" not in a2.status())
+
+
+@on_both_long
+def test_clone_keeps_the_delay(w):
+    """Also that of a server that has crashed. A delay that is removed afterwards stays removed."""
+    one, _, two, a2 = w.pair()
+    set_delay = "STOP REPLICA; %s = %%d; START REPLICA" % delay_clause(w)
+    two.sql(set_delay % 3600)
+    wait_delayed(a2)
+    os.kill(two.server(), signal.SIGKILL)
+    a2.wait_status(state="crashed")
+    a2.run("clone", 1, primary=one.member())
+    wait_delayed(a2)
+    insert(one, 1)
+    wait_for("the applier to wait", lambda: "_DELAY seconds after" in two.sql("SHOW REPLICA STATUS"), poll=POLL)
+    assert numbers_in(two) == []
+
+    two.sql(set_delay % 0)
+    w.caught_up(one, two)
+    a2.run("demote", 1, mode="fast")
+    a2.run("rejoin", 1, primary=one.member())
+    insert(one, 2)
+    w.caught_up(one, two)
 
 
 @on_both_long

@@ -216,7 +216,7 @@ static int connect_standby(struct work *w, const struct member *standby, MYSQL *
                 return r;
         if (!replica.is_connected || !replica.applies)
                 return work_fail(w, "it is not replicating");
-        return replica.is_delayed ? work_fail(w, "it is delayed") : 0;
+        return replica.delay_seconds > 0 ? work_fail(w, "it is delayed") : 0;
 }
 
 static int verify_members(struct verify *v)

@@ -3,20 +3,35 @@
 
 #include <errno.h>
 #include <fnmatch.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/jobs/options.h"
 #include "actions/mysql/jobs/position.h"
+#include "actions/mysql/jobs/replica.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 #include "system/io.h"
 
 static bool is_own(const char *name)
 {
-        return strcmp(name, "mysqld-auto.cnf") == 0 || fnmatch("*.pem", name, 0) == 0;
+        return strcmp(name, "mysqld-auto.cnf") == 0 || fnmatch("*.pem", name, 0) == 0 ||
+               strcmp(name, REPLICA_DELAY_NOTE) == 0;
+}
+
+static int note_delay(struct work *w, const struct place *p)
+{
+        char path[PATH_SIZE + 128], seconds[24];
+        int r;
+
+        snprintf(path, sizeof(path), "%s/" REPLICA_DELAY_NOTE, p->made);
+        snprintf(seconds, sizeof(seconds), "%" PRIu64, w->order.details->delay / USEC_PER_SEC);
+        r = file_write(path, seconds, 0600);
+        return r < 0 ? work_fail_errno(w, r, "cannot write %s", path) : 0;
 }
 
 int belongings_carry_over(struct work *w, const struct place *p)
@@ -38,7 +53,7 @@ int belongings_carry_over(struct work *w, const struct place *p)
                 if (r < 0)
                         return work_fail_errno(w, r, "cannot copy %s into the clone", from);
         }
-        return 0;
+        return w->order.details->delay > 0 ? note_delay(w, p) : 0;
 }
 
 /* A log in the data directory has left with it. The index goes last, since it names the rest. */

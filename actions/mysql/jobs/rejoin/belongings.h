@@ -3,7 +3,7 @@
 
 #include "actions/agent/jobs/place.h"
 
-/* Copies persisted settings and keys from the data directory into the clone. Returns 0, or fails the job. */
+/* Gives the clone the persisted settings, the keys and the delay of the old server. Returns 0, or fails the job. */
 int belongings_carry_over(struct work *w, const struct place *p);
 
 /* Removes the logs of the data that were replaced, and gives the clone its position. Can be repeated. */
