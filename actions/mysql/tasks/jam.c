@@ -23,6 +23,7 @@ enum {
 
 #define INTERVAL USEC_PER_SEC
 #define PROCESSES "information_schema.processlist"
+#define AWAITS_ACK "state LIKE '%semi-sync ACK%'"
 
 static int get_number(struct work *w, MYSQL *m, const char *sql, unsigned long *ret)
 {
@@ -121,22 +122,31 @@ static int hold_writes_back(struct work *w, MYSQL *m, MYSQL *gate)
         return r;
 }
 
+/* Each session is killed only once. The clone's own is among them, and a second KILL could hit its next statement. */
+static void interrupt_wait(struct work *w, MYSQL *m)
+{
+        unsigned long id;
+
+        if (get_number(w, m,
+                       "SELECT id FROM " PROCESSES " WHERE " AWAITS_ACK " AND command <> 'Killed'",
+                       &id) == 0 &&
+            id != 0)
+                (void)sql_run(w, m, "KILL QUERY %lu", id); /* it may have ended */
+}
+
 /* Until no killed one is left: it would lead its next group past the wait. */
 static int end_waits(struct work *w, MYSQL *m)
 {
-        unsigned long id;
+        static const char left[] = "SELECT count(*) FROM " PROCESSES " WHERE " AWAITS_ACK
+                                   " OR command = 'Killed'";
+        unsigned long n;
         int r;
 
-        while ((r = get_number(w, m,
-                               "SELECT id FROM " PROCESSES
-                               " WHERE state LIKE '%semi-sync ACK%' OR command = 'Killed'"
-                               " ORDER BY command = 'Killed'",
-                               &id)) == 0 &&
-               id != 0 && work_wait(w))
+        while ((r = get_number(w, m, left, &n)) == 0 && n > 0 && work_wait(w))
                 if (sql_dialect(m)->has_semi_sync_plugins)
                         (void)semi_sync_release(w, m); /* or in the next round */
                 else
-                        (void)sql_run(w, m, "KILL QUERY %lu", id); /* it may have ended */
+                        interrupt_wait(w, m);
         return r;
 }
 

@@ -284,6 +284,17 @@ def test_copy_is_made_while_commits_take_all_connections(w):
 
 
 @databases(long=["mariadb"])
+def test_clone_that_waits_for_its_own_request_is_not_killed_again_and_again(w):
+    """Each further KILL QUERY could end a later statement of the clone."""
+    one, a1, _ = w.primary()
+    a1.run("slots", 1)
+    order(a1, STRICT)
+    w.nodes[1].start_agent().run("clone", 1, primary=one.member(), sync=STRICT)
+    assert has_told(a1, "block its clone")
+    assert int(one.sql("SHOW GLOBAL STATUS LIKE 'Com_kill'").split()[1]) < 20
+
+
+@databases(long=["mariadb"])
 def test_escapes_of_a_standby_and_of_the_past_are_reported(w):
     one, a1, two, a2 = w.pair()
     order(a2, STRICT)
