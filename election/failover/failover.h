@@ -311,9 +311,8 @@ struct failover_view {
         bool is_fenced_first;
         bool paused;
         bool follows; /* the service is a standby cluster; see following.c */
-        node_set stale; /* nodes that have yet to replace their data, */
-        uint64_t
-                stale_epoch; /* because the service was attached to an upstream after this mastership */
+        node_set stale; /* nodes that must be cloned from a master */
+        uint64_t stale_epoch; /* that is later than this one */
         enum failover_drain drain; /* of this node */
         uint64_t drain_id; /* tells it from the one before */
         struct instant drain_until; /* all should be closed by then */

@@ -59,8 +59,8 @@ bool failover_objects_to_promotion(const struct failover_config *c, const struct
 
 bool failover_is_stale(const struct failover *f, const struct failover_view *v)
 {
-        bool is_chosen = v->lease == FAILOVER_LEASE_OURS &&
-                         v->epoch > v->stale_epoch; /* by the operator */
+        /* Only the operator can give such a node the lease. */
+        bool is_chosen = v->lease == FAILOVER_LEASE_OURS && v->epoch > v->stale_epoch;
 
         return node_set_has(v->stale, f->config.self) && f->joined_epoch <= v->stale_epoch &&
                !is_chosen;
