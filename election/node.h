@@ -466,6 +466,7 @@ struct node_service_view {
         enum failover_lease_state lease;
         node_id holder;
         bool follows; /* the service is a standby cluster */
+        node_set stale; /* nodes that must be cloned since it became one */
         bool paused;
         bool is_kept; /* the lease does not expire: see service/pause.c */
         bool is_keep_pending; /* but its holder has not reported yet that it needs no quorum */

@@ -132,6 +132,7 @@ const char *stages_take_args(const struct agent *a, struct step *s, const json_t
         s->notes->before_restart = json_is_true(json_object_get(args, "restart"));
         d->in_standby_cluster = json_is_true(json_object_get(args, "standby_cluster"));
         d->is_stale = json_is_true(json_object_get(args, "stale"));
+        d->from_primary = d->is_stale; /* this site's backups are as stale as its data */
         if (s->type == TYPE_LEAD)
                 follow_upstream(s);
         d->rewind = a->settings.may_rewind;

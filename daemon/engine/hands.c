@@ -87,7 +87,8 @@ static json_t *step_arguments(const struct conf *conf, const struct conf_service
                                  "auto", "standby_cluster", run->follows ? json_true() : NULL, "stale",
                                  run->is_stale ? json_true() : NULL);
         case FAILOVER_STEP_CLONE:
-                return json_pack("{s:o}", "primary", peer_object(conf, s, run->peer));
+                return json_pack("{s:o, s:o*}", "primary", peer_object(conf, s, run->peer), "stale",
+                                 run->is_stale ? json_true() : NULL);
         default:
                 return json_object();
         }

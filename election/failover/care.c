@@ -238,7 +238,8 @@ static void follow_master(struct failover *f, const struct failover_view *v)
                 f->wake = instant_earlier(f->wake, f->rejoin_at);
                 return;
         }
-        care_run(f, v, FAILOVER_STEP_REJOIN, FAILOVER_REJOIN_LIMIT, v->holder);
+        care_run(f, v, FAILOVER_STEP_REJOIN, failover_is_stale(f, v) ? FAILOVER_CLONE_LIMIT : FAILOVER_REJOIN_LIMIT,
+                 v->holder);
 }
 
 /*

@@ -112,15 +112,18 @@ static void leave_stale(struct node *n, struct node_service *s)
         write_stale(n, s, s->view.stale_epoch, s->view.stale, system_key(n, SERVICE_KEY_STALE, s).modified);
 }
 
+/* The list of stale nodes is stored first, so that no standby cluster is without it. The core asks until both are. */
 void node_order_follows(struct node *n, const struct node_service *s, bool follows)
 {
+        bool is_listed = s->view.stale_epoch == s->view.epoch && !node_set_has(s->view.stale, n->config.self);
         node_set members = 0;
 
         for (unsigned i = 0; i < s->config.failover.n_members; i++)
                 members |= node_set_of(s->config.failover.members[i]);
-        if (follows && s->view.epoch != 0)
+        if (follows && !is_listed)
                 write_stale(n, s, s->view.epoch, members, 0);
-        write_system(n, s, SERVICE_KEY_FOLLOWS, follows ? STORE_SET : STORE_DELETE, "1", 0);
+        else
+                write_system(n, s, SERVICE_KEY_FOLLOWS, follows ? STORE_SET : STORE_DELETE, "1", 0);
 }
 
 void node_order_read_all(struct node *n)

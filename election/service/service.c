@@ -139,7 +139,7 @@ static void own_report(struct node *n, struct node_service *s)
         else if (failover_waits(s->failover)[0] != '\0')
                 memcpy(r->reason, failover_waits(s->failover), sizeof(r->reason));
         else if (failover_is_stale(s->failover, &s->view))
-                put_reason(r, "its data predates the standby cluster, and must be cloned again", s->why_apart);
+                put_reason(r, REASON_STALE, s->why_apart);
         else if (r->conditions & CONDITION_AHEAD)
                 memcpy(r->reason, REASON_AHEAD, sizeof(REASON_AHEAD));
         else if (r->conditions & CONDITION_REJOINING)
@@ -270,7 +270,8 @@ static void send_report(struct node *n, size_t service)
 /* The first leader's own data are stale too, if the service has been writing. */
 static bool is_attached(const struct node_service *s, const struct failover_effect *f)
 {
-        return f->step == FAILOVER_STEP_BOOTSTRAP && f->bootstrap == FAILOVER_BOOTSTRAP_FOLLOW_ADOPT &&
+        return f->step == FAILOVER_STEP_BOOTSTRAP &&
+               (f->bootstrap == FAILOVER_BOOTSTRAP_FOLLOW_ADOPT || f->bootstrap == FAILOVER_BOOTSTRAP_FOLLOW_CLONE) &&
                s->view.lease != FAILOVER_LEASE_UNUSED && !s->view.follows;
 }
 
@@ -816,6 +817,7 @@ void node_service_view(const struct node *n, size_t service, struct instant now,
                 .holder = s->view.holder,
                 .paused = s->view.paused,
                 .follows = s->view.follows,
+                .stale = s->view.stale,
                 .is_kept = s->view.lease != FAILOVER_LEASE_FREE && node_pause_spares(n, s->config.name, s->view.epoch),
                 .is_keep_pending = node_pause_is_pending(n, s),
                 .addresses = s->addresses,

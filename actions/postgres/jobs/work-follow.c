@@ -119,6 +119,8 @@ int work_adopt_backup(struct work *w)
         /* What has been a primary may have written WAL that the archive lacks. */
         if (w->found->absent || (!file_exists(label) && (controldata_was_primary(&w->found->control) || work_is_guarded(w))))
                 return work_fail(w, "%.150s holds neither a standby nor a restored backup; restore one, or set upstream", dir);
+        if (w->order.details->is_stale && !file_exists(label))
+                return work_fail(w, "%.150s may hold commits that the archive lacks; restore a backup, or set upstream", dir);
         r = work_renew_includes(w);
         if (r == 0)
                 r = work_write_replication_conf(w, dir, &w->order.primary, ARCHIVE_ON);

@@ -23,12 +23,12 @@ static bool is_on_other_timeline(const struct failover_report *r,
 
 /* What @r has that @master never had, in words; or null. */
 static json_t *divergence_json(const struct failover_report *r,
-                               const struct failover_report *master)
+                               const struct failover_report *master, bool is_stale)
 {
         enum position_relation relation = position_compare(&r->position, &master->position, NULL);
 
         if (r->conditions & CONDITION_AHEAD)
-                return json_string(REASON_AHEAD);
+                return json_string(is_stale ? REASON_STALE : REASON_AHEAD);
         if (r->n_errant > 0)
                 return api_json_string(r->reason);
         if (!position_is_known(&r->position) || !position_is_known(&master->position))
@@ -57,7 +57,7 @@ static void add_to_standby(json_t *node, const struct tally *tally,
         const struct failover_report *r = &v->reports[id], *master = &v->reports[v->holder];
         uint64_t lag;
 
-        set(node, "divergence", divergence_json(r, master));
+        set(node, "divergence", divergence_json(r, master, node_set_has(v->stale, id)));
         set(node, "other_timeline", json_boolean(is_on_other_timeline(r, master)));
         set(node, "still_ms", api_json_msec(instant_until(r->heard, tally->standstills[id].since)));
         /* A stopped database reports its last checkpoint, not what it has received. */

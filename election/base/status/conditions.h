@@ -28,6 +28,7 @@ enum condition {
  */
 #define REASON_REJOINING "rejoining"
 #define REASON_AHEAD "it has WAL that the master lacks; was the master restored from a backup?"
+#define REASON_STALE "its data predates the standby cluster, and must be cloned again"
 #define REASON_BARRED_PREFIX "before_promote failed: "
 #define REASON_ADDRESS_PREFIX "address "
 

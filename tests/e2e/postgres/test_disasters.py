@@ -169,12 +169,16 @@ def test_a_former_primary_site_is_cloned_and_follows(site):
     timeline = "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)"
     assert master.sql(timeline) == site.upstream_sql(timeline)
 
+    site.configure('%s  clone_command = "touch %s/restored"' % (site.options, site.home))
+    for node in master, standby:
+        node.ctl("reload")
     master.ctl("pause", SERVICE)
     wait_until_told(master, "paused", "status")
     site.as_postgres("pg_ctl", "-D", master.data_dir, "stop")
     wait_until_told(master, "is down", "status")
     master.ctl("bootstrap", SERVICE, "--standby", "--adopt", "--yes")
     wait_until_told(master, "must be cloned again", "why-not", SERVICE)
+    assert "restored from a backup" not in master.ctl("status", check=False)
     standby.stop()
     standby.start()
     master.ctl("resume", SERVICE)
@@ -182,6 +186,7 @@ def test_a_former_primary_site_is_cloned_and_follows(site):
     wait_for_row(2, master, standby)
     wait_until_led_by(master, standby)
     assert [node.sql("SELECT max(n) FROM ledger") for node in (master, standby)] == ["2", "2"]
+    assert not os.path.exists(site.home + "/restored"), "a node has restored a backup of the old site"
     assert not service(master)["replication"]["members"]
     wait_for("the list of stale nodes to be empty", lambda: master.ctl(
         "get", "/_failoverd/stale/" + SERVICE).split()[1] == "0", LIMIT, 0.2)

@@ -109,6 +109,8 @@ static void a_stale_node_rejoins_although_it_streams(void **state)
         w.f = failover_new(&config, w.view.now);
         look(&w);
         assert_true(failover_is_stale(w.f, &w.view));
+        assert_true(instant_until(find_effect(&w, FAILOVER_RUN)->deadline, w.view.now) >
+                    3600 * USEC_PER_SEC); /* the clone of a large database */
         end_step(&w, FAILOVER_STEP_REJOIN, true, 100);
         assert_false(failover_is_stale(w.f, &w.view));
         w.view.stale_epoch = EPOCH;
