@@ -55,7 +55,7 @@ def test_preflight_names_the_policy_when_a_password_is_refused(w):
     assert policy not in warnings(one)
     set_password(w, "weak")
     assert "policy" in a1.run("slots", 1, ok=False)["error"]
-    assert "fails the server's policy " + policy in warnings(one)
+    assert "policy %s may refuse the password" % policy in warnings(one)
 
 
 @on_both_long

@@ -40,9 +40,9 @@ static void tell_policy(struct work *w, const struct dialect *d)
                 snprintf(command, sizeof(command), "%s -e \"" SHOW_POLICY "\"", d->rights->client,
                          policies[i]);
                 advice_find(VERDICT_WARNING, command,
-                            "%s cannot get a password that fails the server's policy %s: "
-                            "check the password in passfile against its rules",
-                            w->settings->replication_user, policies[i]);
+                            "the server's policy %s may refuse the password in passfile, and "
+                            "\"failoverctl grants\" then fails too: check the password first",
+                            policies[i]);
         }
         w->error[0] = '\0'; /* a local server that refuses us was reported before */
 }
