@@ -27,7 +27,8 @@ enum progress stage_close(struct agent *a, struct step *s)
 {
         if (s->fresh && refuse_primary(a, s) == STEP_FAILED)
                 return STEP_FAILED;
-        return step_close(a, s, CLOSE_FAST);
+        /* Stale data are replaced anyway, and a WAL receiver that is ahead of its source can ignore a fast shutdown. */
+        return step_close(a, s, s->notes->details.is_stale ? CLOSE_IMMEDIATE : CLOSE_FAST);
 }
 
 /* While the server still runs, and knows the names of its tables. A failure holds up nothing. */
