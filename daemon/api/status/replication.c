@@ -139,7 +139,8 @@ static json_t *loss_json(const struct api *a, const struct api_target *t,
                              v->reports[id].database == FAILOVER_DATABASE_RUNNING;
                 uint64_t lag = 0;
 
-                if (id == v->holder || !is_up || (!has_all && !api_lag(v, id, &lag)))
+                if (id == v->holder || !is_up || api_has_other_database(v, id) ||
+                    (!has_all && !api_lag(v, id, &lag)))
                         continue;
                 return json_pack("{s:o, s:b, s:b, s:o, s:s, s:o}", "node",
                                  api_json_string(api_member_name(a, id)), "eligible", is_fit,

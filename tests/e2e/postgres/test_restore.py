@@ -206,8 +206,9 @@ def test_an_upgraded_database_is_adopted_and_so_is_the_old_one_again(lab):
         wait_for("the free lease", lambda: all(words in master.ctl("status", check=False) for words in (
             "as %s sees it" % master.name, "has no master")), poll=0.2)
         master.ctl("bootstrap", SERVICE, "--adopt", "--yes")
-        since = now()
+        since, said = now(), master.ctl("status", check=False)
         wait_for("writes", lambda: writer.last_ack() > since, poll=0.1)
+        return said
 
     wait_for("writes", writer.acks, poll=0.1)
     began = now()
@@ -219,7 +220,7 @@ def test_an_upgraded_database_is_adopted_and_so_is_the_old_one_again(lab):
     as_postgres(master, programs + "/pg_upgrade", "-N", "-b", lab.bin, "-d", master.data_dir, "-D", new)
     as_postgres(master, "cp", master.data_dir + "/pg_hba.conf", master.data_dir + "/failoverd.conf", new)
     use_new(master)
-    adopt()
+    assert "A failover to" not in adopt(), "status counts on a standby of the old database"
     assert not lab.missing(writer.acks())
     print("from %s to %s, writes paused for %.1f s" % (lab.version, version, writer.outage(began)))
 
@@ -233,7 +234,7 @@ def test_an_upgraded_database_is_adopted_and_so_is_the_old_one_again(lab):
     stop_in_a_pause(master)
     stop_master()
     use_new(master)
-    adopt()
+    assert "A failover to" not in adopt(), "status counts on a standby of the old database"
     pg_ctl(standby, "stop")
     standby.stop()
     use_new(standby)
