@@ -29,7 +29,8 @@ static void on_read(struct agent *a, struct task *t, const struct work_result *r
 {
         (void)t;
         if (!result->ok)
-                agent_log(a, "warning", "cannot find the end of the crashed primary's WAL: %s",
+                agent_log(a, "warning",
+                          "cannot find the end of the WAL that the last primary here wrote: %s",
                           result->error);
         else
                 a->server->crash.end = result->found->control.recovery_end;
