@@ -110,6 +110,10 @@ static int fetch_history(struct work *w, struct source *s)
                 return 0;
         snprintf(sql, sizeof(sql), "TIMELINE_HISTORY %" PRIu32, s->timeline);
         r = ask(w, s->replication, sql, 2, &result);
+        /* It was restored from an archive that began after this timeline. No standby can follow it without the file. */
+        if (r < 0 && strstr(w->error, ".history"))
+                return work_fail(w, "%s cannot read pg_wal/%08" PRIX32 ".history; copy that file there from the primary",
+                                 w->order.primary.name, s->timeline);
         if (r < 0)
                 return r;
         r = history_parse(PQgetvalue(result, 0, 1), &s->history);

@@ -122,13 +122,23 @@ def test_it_follows_an_archive_until_it_is_promoted(site):
     db1, db2 = site.db1, site.db2
     archive = own_folder(site.dir + "/archive")
     site.start_upstream("archive_mode = on\narchive_command = 'cp %p {0}/new && mv {0}/new {0}/%f'\n".format(archive))
+    site.upstream_ctl("stop")
+    Path(site.home, "data/standby.signal").touch()
+    site.upstream_ctl("start")
+    site.upstream_ctl("promote")
     site.as_postgres("pg_basebackup", "-h", site.home, "-p", str(PORT), "-c", "fast", "-N", "-D", db1.data_dir)
+    history = "00000002.history"  # as if archiving had begun after the promotion
+    wait_for("the history in the archive", Path(archive, history).exists)
+    for folder in archive, db1.data_dir + "/pg_wal":
+        Path(folder, history).unlink()
     site.start()
     assert "upstream is not set" in db1.ctl("bootstrap", SERVICE, "--standby", check=False)
     assert "nothing to follow" in db1.ctl("bootstrap", SERVICE, "--standby", "--adopt", check=False)
     with open(db1.data_dir + "/postgresql.auto.conf", "a", encoding="ascii") as file:
         file.write("restore_command = 'cp %s/%%f %%p'\narchive_mode = off\n" % archive)
     db1.ctl("bootstrap", SERVICE, "--standby", "--adopt")
+    assert history + "; copy that file" in db2.ctl("clone", SERVICE, check=False)
+    run("cp", "-p", "%s/data/pg_wal/%s" % (site.home, history), db1.data_dir + "/pg_wal")
     db2.ctl("clone", SERVICE)
     site.upstream_sql("INSERT INTO ledger VALUES (1); SELECT pg_switch_wal()")
     wait_for_row(1, db1, db2)
