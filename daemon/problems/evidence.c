@@ -112,7 +112,7 @@ static void add_database(const struct subject *s, const json_t *problems, const 
         add_proofs(s, service, node);
         if (s->is_master)
                 return;
-        if (json_object_get(node, "lag_ms"))
+        if (json_is_number(json_object_get(node, "lag_ms")))
                 add_piece(s, problems, &position,
                           number_at(node, "lag_ms") + number_at(node, "age_ms"));
         else

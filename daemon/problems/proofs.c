@@ -196,6 +196,12 @@ void problems_of_unproved(const struct subject *s, const json_t *service, const 
                             proof ? text_at(proof, "text") : proof_why_absent(service));
                 return;
         }
+        if (!s->is_master && has_text(service, "holder") &&
+            !json_is_number(json_object_get(node, "lag_ms")))
+                problem_add(
+                        s, PROBLEM_EVIDENCE_UNPROVED,
+                        "it is not proved that the database on %s keeps up: its position cannot be compared with the master's",
+                        s->node);
 }
 
 /* One problem for the node: its probes mostly lack a result for the same reason. */
