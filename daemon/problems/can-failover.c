@@ -34,6 +34,28 @@ static const json_t *find_obstacle(const json_t *list, const json_t *service, bo
         return first_of(list, service, codes, sizeof(codes) / sizeof(codes[0]) - !lacks_standby);
 }
 
+/* The successor would take over, but might not serve well. A member's answer has this already. */
+static void add_reservation(json_t *answer, const json_t *list, const json_t *service)
+{
+        const json_t *problem;
+        size_t i;
+
+        if (!has_text(answer, "successor") || has_text(answer, "code"))
+                return;
+        json_array_foreach(list, i, problem) {
+                if ((!problem_is(problem, PROBLEM_SETTINGS_INVALID) &&
+                     !problem_is(problem, PROBLEM_CANNOT_PROMOTE)) ||
+                    !is_word(problem, "service", text_at(service, "name")) ||
+                    !is_word(problem, "node", text_at(answer, "successor")))
+                        continue;
+                (void)json_object_set_new(answer, "reason",
+                                          json_sprintf("%s, but %s", text_at(answer, "reason"),
+                                                       text_at(problem, "text")));
+                (void)json_object_set(answer, "code", json_object_get(problem, "code"));
+                return;
+        }
+}
+
 json_t *problems_can_failover(const json_t *list, const json_t *service)
 {
         const json_t *prospect = json_object_get(service, "can_failover");
@@ -46,8 +68,10 @@ json_t *problems_can_failover(const json_t *list, const json_t *service)
         if (!problem)
                 problem = find_obstacle(list, service, number_at(prospect, "candidates") == 0);
         answer = json_deep_copy(prospect);
-        if (!problem)
+        if (!problem) {
+                add_reservation(answer, list, service);
                 return answer;
+        }
         if (problem_is_planned(problem))
                 (void)json_object_set_new(answer, "planned", json_true());
         if (problem_is(problem, PROBLEM_REJOINING))

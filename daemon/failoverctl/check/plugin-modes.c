@@ -143,7 +143,10 @@ static void judge_prospect(struct plugin *p, const json_t *service)
         enum plugin_state state = plugin_measure(p, "candidates", (double)n);
 
         if (ctl_bool(answer, "possible")) {
+                if (ctl_has(answer, "code") && state == PLUGIN_OK)
+                        state = PLUGIN_WARNING;
                 plugin_find(p, state, "%s (%" PRId64 " ready)", ctl_string(answer, "reason"), n);
+                plugin_add_code(p, state, answer);
                 return;
         }
         /* These come with each switchover, and become critical if they last. */

@@ -89,6 +89,8 @@ def hba_begins_with(node, line):
 
 def standbys_settings_have_a_typo(lab, primary, standby):
     with added(standby.sql("SHOW config_file"), after="work_men = 8MB\n"):
+        wait_for("the plugin to warn", lambda: re.match(r"FAILOVERD WARNING.*would take over, but.*settings_invalid",
+                                                        standby.ctl("check", "can-failover", check=False)), poll=POLL)
         yield
 
 
@@ -320,6 +322,21 @@ def last_test_commit(primary):
 def wait_for_next_probe(primary):
     wait_for("the result to age", lambda: commit_evidence(primary)["age_ms"] > 2000, poll=POLL)
     wait_for("the next result", lambda: commit_evidence(primary)["age_ms"] < 2000, poll=POLL)
+
+
+@pytest.mark.long
+@pytest.mark.own_lab
+def test_probes_create_nothing_and_keep_an_idle_database_nearly_idle(lab):
+    primary = lab.wait_whole()[0]
+    wait_quiet(primary)
+    lsn, xid = primary.sql("SELECT pg_current_wal_lsn()"), int(last_test_commit(primary))
+    for _ in range(3):
+        wait_for_next_probe(primary)
+    written = int(primary.sql("SELECT pg_current_wal_lsn() - '%s'" % lsn))
+    commits = int(last_test_commit(primary)) - xid
+    print("%d test commits, %d bytes of WAL" % (commits, written))
+    check(commits >= 3 and written < 16384 * commits, "%d bytes for %d test commits" % (written, commits))
+    equal(primary.sql("SELECT relname FROM pg_class WHERE oid >= 16384 AND relname NOT LIKE 'ledger%'"), "")
 
 
 @pytest.mark.long

@@ -28,7 +28,7 @@ static const char healthy[] =
         "   'nodes': [{'node': 'a', 'known': true, 'state': 'master', 'database': 'running', 'healthy': true,"
         "              'writable': true, 'conditions': [], " ALL_PASSED "},"
         "             {'node': 'b', 'known': true, 'state': 'standby', 'database': 'running', 'healthy': true,"
-        "              'streaming': true, 'conditions': [], " ALL_PASSED "}]}]}";
+        "              'streaming': true, 'lag_ms': 0, 'conditions': [], " ALL_PASSED "}]}]}";
 
 #define NO_STANDBY "'can_failover': {'possible': false, 'candidates': 0}"
 #define RESTART "'conditions': ['restart']"
@@ -168,6 +168,7 @@ static const struct example {
         { "node_silent@b",           .standby = "'settings': {'state': 'pending'}, 'age_ms': 3001" },
         { "credentials_fail@b",      .standby = PROOF("credentials", "failed", 0) },
         { "cannot_promote@b",        .standby = PROOF("promotion", "failed", 0) },
+        { "evidence_unproved@b?",    .standby = "'lag_ms': null" },
         { "replay_stalled@b",        .standby = PROOF("replay", "failed", 0) ", 'reason': 'x'" },
         { "replay_stalled@b database_warning@b", .standby = PROOF("replay", "failed", 0) ", 'reason': 'y'" },
         { "standby_stalled@b",       .standby = "'lag_ms': 8001, 'still_ms': 8001" },
@@ -363,7 +364,7 @@ static void evidence_tells_what_is_shown_and_what_is_not(void **state)
 {
         (void)state;
         expect_evidence(&(struct example){ .master = NO_PROOFS }, "commit@a unproved");
-        expect_evidence(&(struct example){ 0 }, "position@b unproved");
+        expect_evidence(&(struct example){ .standby = "'lag_ms': null" }, "position@b unproved");
         expect_evidence(&(struct example){ 0 }, "member@w passed");
         expect_evidence(&(struct example){ .witness = "'up': false" }, "member@w failed");
         expect_evidence(&(struct example){ .master = PROOF("commit", "passed", 15000) },
@@ -527,6 +528,27 @@ static void can_failover_follows_the_list(void **state)
         }
 }
 
+static void a_yes_names_what_is_wrong_with_the_successor(void **state)
+{
+        const struct example e = {
+                .service =
+                        "'can_failover': {'possible': true, 'successor': 'b', 'reason': 'b would'}",
+                .standby = PROOF("settings", "failed", 0)
+        };
+        json_auto_t *status = status_in(&e), *problems = problems_find(status);
+        json_t *service = json_array_get(json_object_get(status, "services"), 0);
+        json_auto_t *answer = problems_can_failover(problems, service), *again = NULL;
+
+        (void)state;
+        assert_true(json_is_true(json_object_get(answer, "possible")));
+        assert_true(problem_is(answer, PROBLEM_SETTINGS_INVALID));
+        assert_non_null(strstr(json_string_value(json_object_get(answer, "reason")),
+                               "b would, but the database on b has unusable settings"));
+        assert_int_equal(json_object_set(service, "can_failover", answer), 0);
+        again = problems_can_failover(problems, service);
+        assert_true(json_equal(again, answer));
+}
+
 static void a_rejoining_standby_is_named_as_the_obstacle(void **state)
 {
         const struct example e = { .service = NO_STANDBY,
@@ -598,6 +620,7 @@ int main(void)
                 cmocka_unit_test(alerts_name_only_codes_that_exist),
                 cmocka_unit_test(alerts_about_the_present_select_from_the_list),
                 cmocka_unit_test(can_failover_follows_the_list),
+                cmocka_unit_test(a_yes_names_what_is_wrong_with_the_successor),
                 cmocka_unit_test(a_rejoining_standby_is_named_as_the_obstacle),
                 cmocka_unit_test(a_notice_does_not_explain_why_no_standby_is_ready),
                 cmocka_unit_test(only_a_divergence_that_stays_calls_for_a_clone),
