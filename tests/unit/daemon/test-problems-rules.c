@@ -38,9 +38,9 @@ static const char healthy[] =
 #define PROOF(kind, state, age_ms) "'proofs': {'" kind "': {'state': '" state "', 'age_ms': " #age_ms ", 'ttl_ms': 15000, 'text': 'x'}}"
 #define FULL(kind) "'proofs': {'" kind "': {'state': 'failed', 'server_full': true}}"
 #define DELAYED_AND_C(keys) \
-        "'nodes': [{'node': 'b', 'known': true, 'database': 'running', 'healthy': true, 'streaming': true, 'priority': 1," \
+        "'nodes': [{'node': 'b', 'known': true, 'database': 'running', 'healthy': true, 'streaming': true, 'priority': 1, 'lag_ms': 0," \
         "           'proofs': {'settings': " PASSED ", 'credentials': " PASSED ", 'promotion': " PASSED ", 'receiver': " PASSED ", 'replay': {'state': 'delayed'}}}," \
-        "          {'node': 'c', 'known': true, 'database': 'running', 'healthy': true, " ALL_PASSED ", " keys "}]"
+        "          {'node': 'c', 'known': true, 'database': 'running', 'healthy': true, 'lag_ms': 0, " ALL_PASSED ", " keys "}]"
 #define WAITS(cause) PROOF("commit", "failed", 0) ", 'writable': false, 'commits_wait_for': '" cause "'"
 
 #define DEVICE(result) "'fence': {'state': 'passed', 'tests': [{'by': 'b', 'result': '" result "'}]}"
