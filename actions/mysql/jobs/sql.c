@@ -38,6 +38,11 @@ static bool is_connection_limit(unsigned error)
                error == ER_USER_LIMIT_REACHED;
 }
 
+static bool is_denial(unsigned error)
+{
+        return error == ER_ACCESS_DENIED_ERROR || error == ER_ACCESS_DENIED_NO_PASSWORD_ERROR;
+}
+
 /* The library gives only the errno, and a stale EINPROGRESS if the attempt failed before its timeout. */
 static const char *explain(const char *error)
 {
@@ -68,9 +73,11 @@ static int connect_to(struct work *w, const char *whom, const char *host, const 
                 return work_fail(w, "out of memory for a connection");
         w->is_server_full = false;
         if (!mysql_real_connect(m, host, user, password, NULL, port, socket, 0)) {
+                int r = work_fail(w, "cannot connect to %s: %s%s", whom, mysql_error(m),
+                                  explain(mysql_error(m)));
+
                 w->is_server_full = is_connection_limit(mysql_errno(m));
-                return work_fail(w, "cannot connect to %s: %s%s", whom, mysql_error(m),
-                                 explain(mysql_error(m)));
+                return is_denial(mysql_errno(m)) ? -EKEYREJECTED : r;
         }
         if (!sql_dialect(m))
                 return work_fail(w, "%s has version %s: " DIALECTS, whom, mysql_get_server_info(m));

@@ -37,7 +37,7 @@ int sql_connect_here_within(struct work *w, unsigned seconds, MYSQL **ret);
 /* The same to a server of ours that has another socket. */
 int sql_connect_socket(struct work *w, const char *socket, MYSQL **ret);
 
-/* To a member's, as the replication user. */
+/* To a member's, as the replication user. Fails with -EKEYREJECTED for a wrong user or password. */
 int sql_connect_member(struct work *w, const struct member *m, MYSQL **ret);
 
 /* The same as another user, whose statements may take any time. */

@@ -91,7 +91,7 @@ static int connect_target(struct work *w, MYSQL **ret)
         const struct member *target = &w->order.details->target;
         int r = sql_connect_member(w, target, ret);
 
-        if (r == 0 || !strstr(w->error, "Access denied"))
+        if (r != -EKEYREJECTED)
                 return r;
         return work_fail(w,
                          REFUSED "%s does not accept the password of %s; see: failoverctl status",

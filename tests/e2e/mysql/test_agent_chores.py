@@ -55,6 +55,8 @@ def test_preflight_names_the_policy_when_a_password_is_refused(w):
     assert policy not in warnings(one)
     set_password(w, "weak")
     assert "policy" in a1.run("slots", 1, ok=False)["error"]
+    one.sql("SET GLOBAL lc_messages = de_DE")
+    assert "Zugriff" in warnings(one)
     assert "policy %s may refuse the password" % policy in warnings(one)
 
 
@@ -106,7 +108,7 @@ def test_switchover_refuses_a_target_with_errant_transactions_or_another_passwor
     two.write_by_hand("SET sql_log_bin = ON; INSERT INTO test.t VALUES (1)")
     error = a1.run("checkpoint", 1, ok=False, target=two.name)["error"]
     assert error.startswith("refused: db-2 has 1 transaction that the master does not have"), error
-    two.write_by_hand("ALTER USER replicator@'127.0.0.1' IDENTIFIED BY 'another'")
+    two.write_by_hand("ALTER USER replicator@'127.0.0.1' IDENTIFIED BY 'another'; SET GLOBAL lc_messages = de_DE")
     error = a1.run("checkpoint", 1, ok=False, target=two.name)["error"]
     assert error.startswith("refused: db-2 does not accept the password"), error
 

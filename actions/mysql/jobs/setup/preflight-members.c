@@ -4,6 +4,7 @@
  */
 #include "actions/mysql/jobs/setup/preflight-members.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -135,11 +136,13 @@ void preflight_members(struct work *w, const struct dialect *d, bool runs_here)
         for (size_t i = 0; i < s->n_members; i++) {
                 const struct member *m = &s->members[i];
                 _cleanup_(sql_closep) MYSQL *there = NULL;
+                int r;
 
                 if (!runs_here && strcmp(m->name, s->node) == 0)
                         continue;
-                if (sql_connect_member(w, m, &there) < 0) {
-                        is_denied = is_denied || strstr(w->error, "Access denied");
+                r = sql_connect_member(w, m, &there);
+                if (r < 0) {
+                        is_denied = is_denied || r == -EKEYREJECTED;
                         tell_failure(w, d, m);
                         continue;
                 }
