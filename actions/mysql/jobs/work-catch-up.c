@@ -1,7 +1,8 @@
 /*
  * Before a switchover, while clients are still served: the target applies what it is behind with,
  * since it cannot be opened before that. And writes end that could not be stopped quickly.
- * An error that begins with REFUSED cancels the switchover; any other lets it go on.
+ * An error that begins with REFUSED cancels the switchover, unless the master is unhealthy, is
+ * stopping or has a forced order. Any other error lets it go on.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -49,18 +50,32 @@ static int await_present(struct work *w, MYSQL *here, MYSQL *there)
         return r;
 }
 
+/* Each round is for what was written during the last one, as long as that gains something. */
+static int await_backlog(struct work *w, MYSQL *here, MYSQL *there)
+{
+        for (usec_t before = USEC_INFINITY;;) {
+                struct instant begun = clock_now();
+                int r = await_present(w, here, there);
+                usec_t lag = instant_until(clock_now(), begun);
+
+                if (r < 0 || lag <= LAG_SHORT || lag >= before)
+                        return r;
+                before = lag;
+        }
+}
+
 /*
  * A statement that is killed holds up read_only until it is rolled back. Between its statements a
  * transaction does not, unless the server needs a clean shutdown. InnoDB does not count the rows of
  * an ALTER TABLE.
  */
-static int await_large_writes(struct work *w, MYSQL *here)
+static int await_large_writes(struct work *w, MYSQL *here, bool *ret_waited)
 {
         _cleanup_(freep) char *session = NULL;
         char tables[HAZARDS_LIST_SIZE];
         bool needs_shutdown = hazards_find_tables(w->settings->data_dir, tables);
 
-        for (bool is_told = false;; is_told = true) {
+        for (*ret_waited = false;; *ret_waited = true) {
                 struct instant again = instant_after(clock_now(), TRANSACTIONS_INTERVAL);
                 int r = sql_get_whole(
                         w, here, &session,
@@ -72,7 +87,7 @@ static int await_large_writes(struct work *w, MYSQL *here)
 
                 if (r < 0 || session[0] == '\0')
                         return r;
-                if (!is_told)
+                if (!*ret_waited)
                         work_log(
                                 "info",
                                 "the switchover is waiting for the large transaction of connection %s; clients are still being served",
@@ -85,17 +100,17 @@ static int await_large_writes(struct work *w, MYSQL *here)
         }
 }
 
-/* This server is to replicate from there afterwards, with the same login. */
-static int connect_target(struct work *w, MYSQL **ret)
+/* This server is to replicate from there afterwards, with the login that has just failed with @error. */
+static int refuse_login(struct work *w, int error)
 {
-        const struct member *target = &w->order.details->target;
-        int r = sql_connect_member(w, target, ret);
+        char cause[TEXT_SIZE];
 
-        if (r != -EKEYREJECTED)
-                return r;
-        return work_fail(w,
-                         REFUSED "%s does not accept the password of %s; see: failoverctl status",
-                         target->name, w->settings->replication_user);
+        if (error == -EKEYREJECTED)
+                return work_fail(
+                        w, REFUSED "%s does not accept the password of %s; see: failoverctl status",
+                        w->order.details->target.name, w->settings->replication_user);
+        memcpy(cause, w->error, sizeof(cause));
+        return work_fail(w, REFUSED "%s", cause);
 }
 
 /* The daemon takes some seconds to find them, and after a switchover they would be the truth. */
@@ -114,35 +129,30 @@ static int refuse_errant(struct work *w, MYSQL *here, MYSQL *there)
                 w->order.details->target.name, n, n == 1 ? "" : "s", gtids);
 }
 
-/* Each round is for what was written during the last one, as long as that gains something. */
 int work_catch_up(struct work *w)
 {
         const struct member *target = &w->order.details->target;
         _cleanup_(sql_closep) MYSQL *here = NULL;
         _cleanup_(sql_closep) MYSQL *there = NULL;
-        usec_t before = USEC_INFINITY;
+        bool has_waited = true;
         int r;
 
         r = sql_connect_here(w, &here);
         if (r < 0)
                 return r;
-        r = await_large_writes(w, here);
-        if (connect_target(w, &there) < 0)
-                return -EIO;
-        while (r == 0) {
-                struct instant begun = clock_now();
-                usec_t lag;
-
-                r = await_present(w, here, there);
-                lag = instant_until(clock_now(), begun);
-                if (lag <= LAG_SHORT || lag >= before)
-                        break;
-                before = lag;
+        r = sql_connect_member(w, target, &there);
+        /* A large write can begin during the wait for the target, and leaves a new backlog. */
+        while (r == 0 && has_waited) {
+                r = await_backlog(w, here, there);
+                if (r == 0)
+                        r = await_large_writes(w, here, &has_waited);
         }
         /* Also after a failed wait, which does not stop the switchover. */
         if (differences_has(w, here, target))
                 return work_fail(
                         w, REFUSED "verify has found other data on %s: clone it, then verify again",
                         target->name);
+        if (!there)
+                return refuse_login(w, r);
         return refuse_errant(w, here, there) < 0 ? -EIO : r;
 }

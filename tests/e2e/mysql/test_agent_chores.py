@@ -76,12 +76,18 @@ def test_switchover_does_not_wait_for_a_rollback(w):
 
 @on_both_long
 def test_switchover_waits_for_a_large_statement_while_clients_are_served(w):
+    """It begins while the switchover waits for the target."""
     one, a1, two, _ = w.pair()
     one.sql(CREATE)
+    w.caught_up(one, two)
+    lock = two.lock("LOCK TABLES test.t READ")
+    insert(one, 2)
+    number = a1.begin("checkpoint", 1, target=two.name)
+    wait_for("the first reason", lambda: has_told(a1, "is waiting for db-2 to apply"))
     one.client("BEGIN; %s; INSERT INTO test.large VALUES (sleep(600), 0, 0)" % LARGE)
     question = "SELECT id FROM information_schema.processlist WHERE state = 'User sleep'"
     session = wait_for("the rows", lambda: one.sql(question), 300, POLL)
-    number = a1.begin("checkpoint", 1, target=two.name)
+    two.sql("KILL " + lock)
     wait_for("the reason", lambda: has_told(a1, "waiting for the large transaction of connection " + session))
     insert(one, 1)
     assert a1.all("done")[-1]["id"] < number
@@ -103,7 +109,7 @@ def test_switchover_waits_for_alter_table(w):
 
 
 @on_both_long
-def test_switchover_refuses_a_target_with_errant_transactions_or_another_password(w):
+def test_switchover_refuses_a_target_with_errant_transactions_or_without_a_login(w):
     one, a1, two, _ = w.pair()
     two.write_by_hand("SET sql_log_bin = ON; INSERT INTO test.t VALUES (1)")
     error = a1.run("checkpoint", 1, ok=False, target=two.name)["error"]
@@ -111,6 +117,9 @@ def test_switchover_refuses_a_target_with_errant_transactions_or_another_passwor
     two.write_by_hand("ALTER USER replicator@'127.0.0.1' IDENTIFIED BY 'another'; SET GLOBAL lc_messages = de_DE")
     error = a1.run("checkpoint", 1, ok=False, target=two.name)["error"]
     assert error.startswith("refused: db-2 does not accept the password"), error
+    two.agent.run("demote", 1, mode="kill")
+    error = a1.run("checkpoint", 1, ok=False, target=two.name)["error"]
+    assert error.startswith("refused: cannot connect to db-2"), error
 
 
 @on_both_long
