@@ -5,7 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 from expect import wait_for
 from harness.selection import databases
 from mysql.servers import POLL
-from mysql.steps import keep_writing, verify, wait_reason
+from mysql.steps import keep_writing, switch_over, verify, wait_reason
 
 READERS = "SELECT count(*) FROM mysql.user WHERE user = 'failoverd_verify'"
 DIGITS = "(SELECT 0 n UNION SELECT 1 UNION SELECT 2 UNION SELECT 3 UNION SELECT 4)"
@@ -60,6 +60,22 @@ def test_status_warns_of_a_difference_until_verify_finds_none(w):
     assert verify(one) == ["ok 7 of 7 tables are the same on db-2 as on db1"]
     wait_for("the end of the warning", lambda: "verify" not in a1.status()["reason"])
     a1.run("checkpoint", 1, target=two.name)
+
+
+@databases(long=["mariadb"])
+def test_difference_outlasts_a_change_of_master(w):
+    one, two, three = w.trio()
+    two.write_by_hand("INSERT INTO test.t VALUES (1)")
+    assert verify(one)[0] == "differs `test`.`t` has different rows on db-2 than on db1"
+    switch_over(one, three, 2)
+    error = three.agent.run("checkpoint", 2, ok=False, target=two.name)["error"]
+    assert error.startswith("refused: verify has found other data on db-2"), error
+    three.agent.run("checkpoint", 2, target=one.name)
+
+    two.agent.run("rejoin", 2, primary=three.member())
+    two.write_by_hand("DELETE FROM test.t")
+    assert [line.split()[0] for line in verify(three)] == ["ok", "ok"]
+    three.agent.run("checkpoint", 2, target=two.name)
 
 
 @databases(long=["mariadb"])

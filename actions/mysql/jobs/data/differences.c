@@ -51,9 +51,8 @@ bool differences_has(struct work *w, MYSQL *m, const struct member *standby)
         struct work own = *w; /* keeps the error to itself */
 
         return sql_get_whole(&own, m, &found,
-                             "SELECT 1 FROM " TABLE_DIFFERENCES
-                             " WHERE standby = '%s' AND master = '%s'",
-                             standby->name, w->settings->node) == 0 &&
+                             "SELECT 1 FROM " TABLE_DIFFERENCES " WHERE standby = '%s'",
+                             standby->name) == 0 &&
                found[0] != '\0';
 }
 
@@ -65,6 +64,12 @@ static bool is_member(const struct settings *s, const char *name)
         return false;
 }
 
+/* A row counts as long as a verify on this master can remove it. */
+static bool counts(const struct settings *s, const char *standby, const char *master)
+{
+        return is_member(s, strcmp(standby, s->node) == 0 ? master : standby);
+}
+
 int differences_describe(struct work *w, MYSQL *m, char ret[static TEXT_SIZE])
 {
         _cleanup_(sql_freep) MYSQL_RES *result = NULL;
@@ -72,7 +77,7 @@ int differences_describe(struct work *w, MYSQL *m, char ret[static TEXT_SIZE])
 
         ret[0] = '\0';
         for (MYSQL_ROW row; result && (row = mysql_fetch_row(result));)
-                if (is_member(w->settings, row[0]) && is_member(w->settings, row[1]))
+                if (counts(w->settings, row[0], row[1]))
                         snprintf(ret, TEXT_SIZE,
                                  "verify has found that %.40s has other data than %.40s: "
                                  "clone the wrong one, then run failoverctl verify %.40s",

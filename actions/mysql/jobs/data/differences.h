@@ -9,7 +9,10 @@
 /* On the master. Returns 0, or fails the job. */
 int differences_note(struct work *w, const struct member *standby, bool differs);
 
-/* On the master: whether @standby was found to differ from it. False if the record cannot be read. */
+/*
+ * On the master: whether @standby was found to differ from it or from an earlier master. False if the
+ * record cannot be read. If a failover has chosen such a standby, the way back to its old master is open.
+ */
 bool differences_has(struct work *w, MYSQL *m, const struct member *standby);
 
 /* For the operator: who differs and what to do, or an empty text. */
