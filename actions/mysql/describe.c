@@ -6,6 +6,8 @@
 
 #define PATIENCE (5 * USEC_PER_SEC) /* with an applier that stands still */
 
+enum { REASON_SHOWN = 159 }; /* bytes; the daemon cuts off the rest */
+
 static const struct member *find_source(const struct agent *a)
 {
         const struct view *v = &a->server->view;
@@ -76,6 +78,32 @@ const char *server_applier_trouble(const struct agent *a)
         return "its SQL thread makes no progress: a client may be holding a lock";
 }
 
+/* The first finding is told in full, and the hazards after it briefly. A long one loses its last words. */
+static void add_hazards(const struct server *server, struct status *s)
+{
+        unsigned rest = server->hazards;
+        char also[REASON_SHOWN];
+        size_t n = strlen(s->reason), room;
+        /* Only a difference is worth the end of another warning, or a place in an error. */
+        bool is_optional = n > 0 && !(rest & HAZARD_DIFFERENCE);
+
+        if (n == 0) {
+                n = (size_t)snprintf(s->reason, sizeof(s->reason), "%s", server->hazard);
+                rest &= rest - 1;
+        }
+        room = REASON_SHOWN -
+               (size_t)snprintf(also, sizeof(also), "%s%s%s%s",
+                                rest & HAZARD_DIFFERENCE ? "; verify found a difference" : "",
+                                rest & HAZARD_TABLES ? "; non-InnoDB tables" : "",
+                                rest & HAZARD_ACCOUNTS ? "; privileged accounts" : "",
+                                rest > HAZARD_DIFFERENCE ? " (see preflight)" : "");
+        if (rest == 0 || (is_optional && (n > room || !s->healthy)))
+                return;
+        while (n > room || (n > 0 && s->reason[n] != ' ' && s->reason[n] != '\0'))
+                n--;
+        snprintf(s->reason + n, sizeof(s->reason) - n, "%s", also);
+}
+
 static void describe_reason(const struct agent *a, struct status *s)
 {
         const struct view *v = &a->server->view;
@@ -96,11 +124,12 @@ static void describe_reason(const struct agent *a, struct status *s)
                 server_role(a) == ROLE_PRIMARY ? a->server->settle_warning : "",
                 a->server->log_filter.warning,
                 a->server->copy_warning,
-                server_role(a) == ROLE_PRIMARY ? a->server->hazard : "",
         };
 
         for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]) && s->reason[0] == '\0'; i++)
                 snprintf(s->reason, sizeof(s->reason), "%s", reasons[i]);
+        if (server_role(a) == ROLE_PRIMARY)
+                add_hazards(a->server, s);
 }
 
 void server_describe(const struct agent *a, struct status *ret)

@@ -56,7 +56,8 @@ struct server {
         bool is_settled; /* as the master that it is now */
         char copy_warning[TEXT_SIZE]; /* see struct findings */
         char settle_warning[TEXT_SIZE];
-        char hazard[TEXT_SIZE]; /* of a master, see struct findings */
+        unsigned hazards; /* of a master, see struct findings */
+        char hazard[TEXT_SIZE];
         char applier_warning[TEXT_SIZE]; /* why a standby does not apply what comes */
         /* why it could not be promoted; until its applier runs again */
         char apply_error[TEXT_SIZE];

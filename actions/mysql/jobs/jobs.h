@@ -30,6 +30,9 @@ struct details {
         struct member target; /* of a switchover: who must have all before the server is closed */
 };
 
+/* The gravest comes first. */
+enum { HAZARD_DIFFERENCE = 1 << 0, HAZARD_TABLES = 1 << 1, HAZARD_ACCOUNTS = 1 << 2 };
+
 struct findings {
         bool is_not_the_data; /* what keeps a server from starting: a copy would not, either */
         bool has_server_id; /* its option files give it one */
@@ -50,7 +53,9 @@ struct findings {
         struct admin_login admin;
         char log_filter[NAME_SIZE]; /* see log-filter.h */
         char copy_warning[TEXT_SIZE]; /* why no clone could be sent or received; or empty */
-        char hazard[TEXT_SIZE]; /* the first one of hazards.h; or empty */
+        bool knows_hazards; /* the next two are valid, even if the job has failed */
+        unsigned hazards; /* HAZARD_ flags */
+        char hazard[TEXT_SIZE]; /* the gravest of them in words; or empty */
         char log_index[PATH_SIZE];
 };
 

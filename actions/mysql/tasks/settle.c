@@ -40,8 +40,10 @@ static void on_done(struct agent *a, struct task *t, const struct work_result *r
         (void)t;
         a->server->is_settled = a->server->is_settled || result->ok;
         agent_warn(a, a->server->settle_warning, result->ok ? "" : result->error);
-        if (result->ok)
-                agent_warn(a, a->server->hazard, result->found->hazard);
+        if (!result->found->knows_hazards)
+                return;
+        a->server->hazards = result->found->hazards;
+        agent_warn(a, a->server->hazard, result->found->hazard);
 }
 
 const struct task_kind settle_task = {

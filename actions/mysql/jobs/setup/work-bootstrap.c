@@ -39,21 +39,44 @@ static int look_for_global_lock(struct work *w, MYSQL *m)
                 waiting);
 }
 
-/* Accounts are only a note: what they write to a standby is found and saved, so no data are at risk. */
+static void add_hazard(struct findings *found, unsigned flag, const char *text)
+{
+        /* Accounts are only a note: what they write to a standby is found and saved, so no data are at risk. */
+        const char *label = flag == HAZARD_ACCOUNTS ? "note: " : "";
+
+        if (text[0] == '\0')
+                return;
+        if (found->hazards == 0)
+                snprintf(found->hazard, TEXT_SIZE, "%s%.*s", label, TEXT_SIZE - 7, text);
+        found->hazards |= flag;
+}
+
 static int look_for_hazards(struct work *w, MYSQL *m)
 {
-        char *text = w->found->hazard, accounts[TEXT_SIZE];
+        char text[TEXT_SIZE];
         int r;
 
         r = differences_describe(w, m, text);
-        if (r < 0 || text[0] != '\0')
+        if (r < 0)
                 return r;
+        add_hazard(w->found, HAZARD_DIFFERENCE, text);
         hazards_describe_tables(w, sql_dialect(m), text);
-        if (text[0] != '\0')
-                return 0;
-        r = hazards_describe_accounts(w, m, accounts);
-        if (accounts[0] != '\0')
-                snprintf(text, TEXT_SIZE, "note: %.*s", TEXT_SIZE - 7, accounts);
+        add_hazard(w->found, HAZARD_TABLES, text);
+        r = hazards_describe_accounts(w, m, text);
+        add_hazard(w->found, HAZARD_ACCOUNTS, text);
+        w->found->knows_hazards = true;
+        return r;
+}
+
+/* A job that has failed with @r keeps its error, but must not hide a hazard. */
+static int end_with_hazards(struct work *w, MYSQL *m, int r)
+{
+        struct work own = *w;
+
+        if (r >= 0)
+                return look_for_hazards(w, m);
+        if (m)
+                (void)look_for_hazards(&own, m);
         return r;
 }
 
@@ -73,7 +96,7 @@ int work_keep_settled(struct work *w)
                 r = events_note(w, m);
         if (r == 0)
                 r = accounts_sweep(w, m);
-        return r < 0 ? r : look_for_hazards(w, m);
+        return end_with_hazards(w, m, r);
 }
 
 int work_settle(struct work *w)
@@ -94,7 +117,7 @@ int work_settle(struct work *w)
                 r = events_enable(w, m, w->order.details->runs_events);
         if (r == 0)
                 r = events_note(w, m);
-        return r < 0 ? r : look_for_hazards(w, m);
+        return end_with_hazards(w, m, r);
 }
 
 /* --- The first master */
