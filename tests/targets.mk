@@ -115,7 +115,8 @@ suite.package               = tests/package
 suite.extending             = tests/docs/test_extending.py
 
 SUITES := $(patsubst suite.%,%,$(filter suite.%,$(.VARIABLES)))
-OTHER_SUITES := e2e-agent-versions e2e-agent-mysql-versions e2e-mariadb-11 e2e-mysql-debian e2e-openstack e2e-fence
+OTHER_SUITES := e2e-agent-versions e2e-agent-mysql-versions e2e-mariadb-11 e2e-mysql-debian e2e-openstack e2e-fence \
+                mariadb-11-settings
 
 .PHONY: $(SUITES) $(OTHER_SUITES) machines-shell fixture
 $(SUITES) $(OTHER_SUITES): all $(E2E_TOOLS)
@@ -141,6 +142,9 @@ e2e-agent-mysql-versions:
 
 e2e-mariadb-11:
 	$(Q)tests/lib/mariadb.sh $(RUN_SUITE) $(MYSQL_PAIR) $(MYSQL_MATRIX) -m mariadb
+
+mariadb-11-settings:
+	$(Q)tests/lib/mariadb.sh $(RUN_SUITE) $(suite.mariadb-settings)
 
 e2e-mysql-debian:
 	$(Q)tests/lib/mysql-debian.sh $(RUN_SUITE) $(MYSQL_PAIR) $(MYSQL_MATRIX) -m mysql
