@@ -154,5 +154,9 @@ int work_catch_up(struct work *w)
                         target->name);
         if (!there)
                 return refuse_login(w, r);
-        return refuse_errant(w, here, there) < 0 ? -EIO : r;
+        if (refuse_errant(w, here, there) == 0)
+                return r;
+        return mysql_ping(there) == 0
+                       ? -EIO
+                       : work_fail(w, REFUSED "lost the connection to %s", target->name);
 }

@@ -123,6 +123,17 @@ def test_switchover_refuses_a_target_with_errant_transactions_or_without_a_login
 
 
 @on_both_long
+def test_switchover_refuses_a_target_that_it_loses_before_the_checks(w):
+    one, a1, two, _ = w.pair()
+    two.lock("LOCK TABLES test.t READ")
+    insert(one, 1)
+    number = a1.begin("checkpoint", 1, target=two.name)
+    wait_for("the reason", lambda: has_told(a1, "is waiting for db-2 to apply"))
+    os.kill(two.server(), signal.SIGKILL)
+    assert a1.done(number)["error"] == "refused: lost the connection to db-2"
+
+
+@on_both_long
 def test_delayed_standby_that_was_stopped_by_hand_stays_stopped(w):
     def rejoin_is_refused():
         wait_reason(a2, "stopped by hand", healthy=True)
