@@ -99,8 +99,12 @@ static void add_hazards(const struct server *server, struct status *s)
                                 rest > HAZARD_DIFFERENCE ? " (see preflight)" : "");
         if (rest == 0 || (is_optional && (n > room || !s->healthy)))
                 return;
-        while (n > room || (n > 0 && s->reason[n] != ' ' && s->reason[n] != '\0'))
-                n--;
+        if (n > room) {
+                const char *space = memrchr(s->reason, ' ', room - strlen("..."));
+
+                n = space ? (size_t)(space - s->reason) : 0;
+                n += (size_t)snprintf(s->reason + n, sizeof(s->reason) - n, " ...");
+        }
         snprintf(s->reason + n, sizeof(s->reason) - n, "%s", also);
 }
 
