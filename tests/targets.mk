@@ -39,7 +39,7 @@ suite.e2e-restore           = $(call e2e,postgres,restore) -s
 suite.e2e-service-settings  = $(call e2e,postgres,service_settings)
 suite.postgres-settings     = $(call e2e,postgres,settings)
 suite.e2e-disasters         = $(call e2e,postgres,disasters) -s
-suite.e2e-readers           = $(call e2e,postgres,readers)
+suite.e2e-readers           = $(call e2e,failover,readers)
 suite.e2e-unhealthy         = $(call e2e,postgres,unhealthy)
 
 suite.e2e-agent-mariadb     = $(MYSQL_AGENT) -m mariadb
