@@ -350,6 +350,8 @@ void care_look(struct failover *f, const struct failover_view *v)
                 f->served_epoch = v->epoch;
         if (close_intruder(f, v))
                 return;
+        if (f->restart == RESTART_LEAVING && restart_leave(f, v))
+                return;
         if (f->clone_wanted && f->care_step == 0 && v->lease == FAILOVER_LEASE_THEIRS)
                 care_clone(f, v);
         if (own->streaming)

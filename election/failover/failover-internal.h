@@ -86,6 +86,7 @@ enum restart_stage {
         RESTART_NONE,
         /* a checkpoint is made, and the configuration looked at, while all goes on */
         RESTART_PREPARING,
+        RESTART_LEAVING, /* a standby waits until commits no longer wait for it */
         RESTART_CLOSING,
         RESTART_STARTING, /* of a standby; a master has a plan */
 };
@@ -213,6 +214,7 @@ struct failover {
         struct instant resumed_at; /* the service was paused until then */
         bool is_ordered; /* the hand-over under way: somebody waits for its end */
         enum restart_stage restart;
+        struct instant restart_leaves_by; /* the end of RESTART_LEAVING, at the latest */
         struct instant restart_closing; /* since when the database is missed for it */
         unsigned planned; /* see failover_planned() */
         uint64_t planned_epoch;
@@ -386,6 +388,8 @@ void restart_moved(struct failover *f, const struct failover_view *v,
 /* On a standby: a step of care has ended. Returns whether the restart goes on with another one. */
 bool restart_step_ended(struct failover *f, const struct failover_view *v, bool ok,
                         const char *text);
+/* In RESTART_LEAVING: closes the standby when it is time. Returns whether the restart goes on. */
+bool restart_leave(struct failover *f, const struct failover_view *v);
 /* If there is one, it ends without success. */
 void restart_fail(struct failover *f, const char *text);
 

@@ -496,6 +496,10 @@ bool failover_objects_to_promotion(const struct failover_config *c, const struct
                                    char ret_why[static FAILOVER_REASON_SIZE]);
 /* Why the database of this node cannot be restarted now, or NULL. Valid until the next call. */
 const char *failover_restart_objection(const struct failover *f, const struct failover_view *view);
+/* Whether this standby is being restarted, so that commits should not wait for it. */
+bool failover_is_leaving(const struct failover *f);
+/* for the master to stop waiting for a standby that leaves; one of an earlier version never does */
+#define FAILOVER_RELIEVED_WITHIN (3 * USEC_PER_SEC)
 /* Whether commits would stall if this standby went now, although its master is about to do without it. */
 bool failover_is_still_awaited(const struct failover *f, const struct failover_view *v);
 /* Whether nothing of the service may be serving here. */

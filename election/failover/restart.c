@@ -57,12 +57,19 @@ const char *failover_restart_objection(const struct failover *f, const struct fa
         return trouble_of(&v->reports[f->config.self]);
 }
 
+bool failover_is_leaving(const struct failover *f)
+{
+        return f->state == FAILOVER_STANDBY && f->restart >= RESTART_LEAVING;
+}
+
 static struct failover_effect *end(struct failover *f, const char *text)
 {
         struct failover_effect *e = failover_add(f, FAILOVER_RESTARTED);
 
-        failover_text(e, "%s%s", f->restart == RESTART_PREPARING ? "nothing was shut down: " : "",
+        failover_text(e, "%s%s", f->restart < RESTART_CLOSING ? "nothing was shut down: " : "",
                       text);
+        if (failover_is_leaving(f)) /* commits may wait for it again */
+                failover_add(f, FAILOVER_REPORT);
         f->restart = RESTART_NONE;
         return e;
 }
@@ -115,6 +122,19 @@ static void close_standby(struct failover *f, const struct failover_view *v)
         f->effects[f->n_effects - 1].mode = FAILOVER_MODE_FAST;
 }
 
+bool restart_leave(struct failover *f, const struct failover_view *v)
+{
+        if (may_be_needed(f, v)) {
+                restart_fail(f, NEEDED);
+                return false;
+        }
+        if (failover_is_still_awaited(f, v) && !instant_reached(f->restart_leaves_by, v->now))
+                f->wake = instant_earlier(f->wake, f->restart_leaves_by);
+        else
+                close_standby(f, v);
+        return true;
+}
+
 void restart_begin(struct failover *f, const struct failover_view *v)
 {
         static const enum failover_step steps[] = { FAILOVER_STEP_CHECKPOINT };
@@ -159,12 +179,13 @@ bool restart_step_ended(struct failover *f, const struct failover_view *v, bool 
         }
         switch (f->restart) {
         case RESTART_PREPARING:
-                if (!may_be_needed(f, v)) {
-                        close_standby(f, v);
-                        return true;
-                }
-                restart_fail(f, NEEDED);
-                return false;
+                f->restart = RESTART_LEAVING;
+                f->restart_leaves_by = instant_after(v->now, FAILOVER_RELIEVED_WITHIN);
+                if (!restart_leave(f, v))
+                        return false;
+                planned_begin(f, v, CONDITION_RESTART);
+                failover_add(f, FAILOVER_REPORT);
+                return true;
         case RESTART_CLOSING:
                 start(f, v);
                 return true;
@@ -172,6 +193,7 @@ bool restart_step_ended(struct failover *f, const struct failover_view *v, bool 
                 succeed(f, v, "the standby was down");
                 return false;
         case RESTART_NONE:
+        case RESTART_LEAVING:
                 break;
         }
         return false;

@@ -9,8 +9,6 @@ enum {
 };
 
 #define TAKEN_WITHIN (500 * USEC_PER_MSEC)
-/* for the master to stop waiting for this standby; one of an earlier version never does */
-#define RELIEVED_WITHIN (3 * USEC_PER_SEC)
 /* after all that time we are a member like any other again */
 #define NOT_STOPPED (5 * USEC_PER_SEC)
 
@@ -47,9 +45,10 @@ static bool is_being_taken(const struct node *n, const struct failover_view *v)
 static bool would_stall_commits(const struct node *n, const struct node_service *s)
 {
         return n->drain.drain == FAILOVER_DRAIN_STOP && raft_leader(n->raft) != NODE_NOBODY &&
-               !instant_reached(instant_earlier(instant_after(n->drain.began, RELIEVED_WITHIN),
-                                                n->drain.until),
-                                n->now) &&
+               !instant_reached(
+                       instant_earlier(instant_after(n->drain.began, FAILOVER_RELIEVED_WITHIN),
+                                       n->drain.until),
+                       n->now) &&
                failover_is_still_awaited(s->failover, &s->view);
 }
 

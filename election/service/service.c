@@ -55,7 +55,7 @@ static unsigned conditions_of(const struct node_service *s)
                 conditions |= CONDITION_REJOINING;
         if (s->status.delay > 0)
                 conditions |= CONDITION_NEVER_PROMOTED | CONDITION_NEVER_SYNCHRONOUS;
-        if (s->view.drain == FAILOVER_DRAIN_STOP)
+        if (s->view.drain == FAILOVER_DRAIN_STOP || failover_is_leaving(s->failover))
                 conditions |= CONDITION_LEAVING;
         return conditions | s->config.failover.exclusions | failover_planned(s->failover, &s->view);
 }

@@ -17,8 +17,7 @@ enum condition {
         CONDITION_PROMOTION_WOULD_FAIL = 1 << 9, /* that hook is needed; bars only a switchover */
         CONDITION_NEVER_PROMOTED = 1 << 10, /* by its options, or because it is a delayed standby */
         CONDITION_NEVER_SYNCHRONOUS = 1 << 11, /* likewise */
-        CONDITION_LEAVING =
-                1 << 12, /* failoverd is about to stop there, perhaps with its machine */
+        CONDITION_LEAVING = 1 << 12, /* failoverd is about to stop there, or the standby restarts */
         CONDITION_LAST = CONDITION_LEAVING,
 };
 

@@ -293,6 +293,90 @@ static void a_leaving_standby_stays_until_the_master_does_without_it(void **stat
         failover_free(f);
 }
 
+/* db1 is the only standby of db3, and has made the checkpoint of its restart. */
+static void begin_restart(struct world *w, enum sync_mode mode)
+{
+        struct failover_config c = config;
+
+        c.sync.mode = mode;
+        *w = (struct world){ .view = after_the_master() };
+        w->view.lease = FAILOVER_LEASE_THEIRS;
+        w->view.sync.order.standbys = ONE;
+        w->view.reports[1] = standby(3, 500);
+        w->view.reports[2] = (struct failover_report){ 0 };
+        w->view.reports[3] = primary(w->view.epoch, 500);
+        w->view.reports[3].sync_id = w->view.sync.order.id;
+        w->f = failover_new(&c, w->view.now);
+        failover_step(w->f, &(struct failover_event){ .type = FAILOVER_EVENT_RESTART }, &w->view,
+                      &w->effects);
+        assert_false(failover_is_leaving(w->f)); /* the checkpoint can take long, or fail */
+        end_step(w, FAILOVER_STEP_CHECKPOINT, true, 500);
+        assert_true(failover_is_leaving(w->f));
+}
+
+static bool has_effect(const struct world *w, enum failover_effect_type type)
+{
+        for (size_t i = 0; i < w->effects.n; i++)
+                if (w->effects.list[i].type == type)
+                        return true;
+        return false;
+}
+
+static void a_standby_restarts_when_commits_no_longer_wait_for_it(void **state)
+{
+        struct world w;
+
+        (void)state;
+        begin_restart(&w, SYNC_SYNC);
+        assert_true(has_effect(&w, FAILOVER_REPORT));
+        assert_false(has_effect(&w, FAILOVER_RUN));
+        w.view.sync.order = (struct sync_order){ .id = 2 };
+        look(&w);
+        assert_false(has_effect(&w, FAILOVER_RUN)); /* the master's database does not know yet */
+        w.view.reports[3].sync_id = 2;
+        look(&w);
+        end_step(&w, FAILOVER_STEP_DEMOTE, true, 500);
+        assert_true(failover_is_leaving(w.f));
+        end_step(&w, FAILOVER_STEP_REJOIN, true, 500);
+        assert_false(failover_is_leaving(w.f));
+        assert_true(has_effect(&w, FAILOVER_REPORT));
+        failover_free(w.f);
+}
+
+static void a_restart_does_not_wait_in_vain(void **state)
+{
+        struct world w;
+
+        (void)state;
+        begin_restart(&w, SYNC_STRICT);
+        end_step(&w, FAILOVER_STEP_DEMOTE, true, 500);
+        failover_free(w.f);
+
+        begin_restart(&w, SYNC_SYNC);
+        w.view.now = instant_after(w.view.now, FAILOVER_RELIEVED_WITHIN);
+        assert_true(instant_reached(failover_deadline(w.f), w.view.now));
+        w.view.reports[3].heard = w.view.now;
+        look(&w);
+        assert_true(failover_is_still_awaited(w.f, &w.view));
+        end_step(&w, FAILOVER_STEP_DEMOTE, true, 500);
+        failover_free(w.f);
+}
+
+static void a_leaving_standby_is_not_restarted_when_the_master_is_lost(void **state)
+{
+        struct world w;
+
+        (void)state;
+        begin_restart(&w, SYNC_SYNC);
+        w.view.doubted = true;
+        look(&w);
+        assert_int_equal(w.effects.list[0].type, FAILOVER_RESTARTED);
+        assert_false(w.effects.list[0].ok);
+        assert_non_null(strstr(w.effects.list[0].text, "nothing was shut down"));
+        assert_false(failover_is_leaving(w.f));
+        failover_free(w.f);
+}
+
 static void report(struct world *w, uint64_t master_lsn, uint64_t standby_lsn)
 {
         w->view.reports[1] = primary(10, master_lsn);
@@ -344,6 +428,9 @@ int main(void)
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(what_was_never_acknowledged_is_no_loss),
                 cmocka_unit_test(a_leaving_standby_stays_until_the_master_does_without_it),
+                cmocka_unit_test(a_standby_restarts_when_commits_no_longer_wait_for_it),
+                cmocka_unit_test(a_restart_does_not_wait_in_vain),
+                cmocka_unit_test(a_leaving_standby_is_not_restarted_when_the_master_is_lost),
                 cmocka_unit_test(only_a_final_position_vouches),
                 cmocka_unit_test(a_never_promoted_standby_needs_an_operator_or_was_the_master),
                 cmocka_unit_test(
