@@ -9,6 +9,7 @@
 #include "actions/mysql/locks.h"
 #include "actions/mysql/stages.h"
 #include "actions/mysql/tasks/copies.h"
+#include "actions/mysql/tasks/log.h"
 #include "actions/mysql/tasks/settle.h"
 #include "system/proc.h"
 
@@ -182,7 +183,7 @@ const struct database mysql = {
         .tend = tend,
         .tasks = { &admin_port_task, &jam_task, &copies_task, &settle_task, &veto_task, &log_filter_task,
                    &filtered_task, &silence_task, &server_probe, &credentials_probe, &standbys_probe, &links_task,
-                   &errant_task },
+                   &errant_task, &log_task },
         .role = server_role,
         .position = server_position,
         .find_upstream = server_find_upstream,

@@ -10,6 +10,8 @@
 #include "actions/mysql/session.h"
 #include "election/base/gtid.h"
 
+#define SERVER_LOG "server.log" /* in the state directory */
+
 struct details {
         bool has_server_id; /* the server's option files give it one */
         bool runs_events, waits_for_standbys; /* they say so, and it was started without */

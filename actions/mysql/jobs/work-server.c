@@ -13,6 +13,7 @@
 #include "actions/agent/cluster.h"
 #include "actions/agent/jobs/place.h"
 #include "actions/agent/jobs/swap.h"
+#include "actions/agent/own-log.h"
 #include "actions/mysql/binlog.h"
 #include "actions/mysql/jobs/aside.h"
 #include "actions/mysql/jobs/data/hazards.h"
@@ -29,12 +30,8 @@
 #include "system/oom.h"
 #include "system/proc.h"
 
-enum {
-        LOG_SIZE_MAX = 16 * 1024 * 1024, /* then it becomes server.log.old */
-        LOG_TAIL_SIZE = 1024 * 1024, /* that is read of a log that others rotate */
-};
+enum { LOG_TAIL_SIZE = 1024 * 1024 }; /* that is read of a log that others rotate */
 
-#define SERVER_LOG "server.log"
 #define EARLY_LIMIT (2 * USEC_PER_SEC) /* a server that has lived so long reads its data */
 
 /* --- What is there */
@@ -115,7 +112,7 @@ static void read_reason(struct work *w, const char *path, off_t from, char ret[s
         char *line, *rest;
 
         snprintf(ret, TEXT_SIZE, "see %.200s", path);
-        if (fd < 0 || lseek(fd, from, SEEK_SET) < 0 || read_all(fd, LOG_SIZE_MAX, &text) < 0)
+        if (fd < 0 || lseek(fd, from, SEEK_SET) < 0 || read_all(fd, OWN_LOG_SIZE_MAX, &text) < 0)
                 return;
         for (size_t i = 0; i < text.n; i++) /* a power failure leaves zeros */
                 if (text.bytes[i] == '\0')
@@ -158,7 +155,7 @@ static int open_log(struct work *w, char path[static PATH_SIZE])
 
         work_state_path(w, SERVER_LOG, path);
         work_state_path(w, SERVER_LOG ".old", old);
-        if (stat(path, &st) == 0 && st.st_size > LOG_SIZE_MAX)
+        if (stat(path, &st) == 0 && st.st_size > OWN_LOG_SIZE_MAX)
                 (void)rename(path, old); /* else it grows on */
         return open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW, 0600);
 }

@@ -220,3 +220,16 @@ def test_parallel_applier_is_back_with_the_next_source(w):
     assert two.sql("SELECT @@slave_parallel_mode") == "none"
     a2.run("rejoin", 1, primary=one.member())
     assert two.sql("SELECT @@slave_parallel_mode") == "conservative"
+
+
+@on_both_long
+def test_the_log_of_a_running_server_is_rotated(w):
+    one, _, _ = w.primary()
+    path = one.state + "/server.log"
+    with open(path, "a", encoding="ascii") as log:
+        log.write("x" * (17 << 20))
+    wait_for("the rotation", lambda: os.path.exists(path + ".old"))
+    assert os.path.getsize(path + ".old") == 16 << 20
+    os.kill(one.server(), signal.SIGTERM)
+    wait_for("the server's last words", lambda: os.path.getsize(path) > 0 and not one.server())
+    assert os.path.getsize(path) < 1 << 20

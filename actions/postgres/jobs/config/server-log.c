@@ -1,17 +1,12 @@
 /* Finds, reads and rotates the server's log. */
 #include "actions/postgres/jobs/config/server-log.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "election/base/cleanup.h"
-#include "election/base/memory.h"
-#include "system/files.h"
 
 /* As pg_ctlcluster finds it. The distribution's logrotate rotates it. */
 static bool find_debians(const char *config_file, char ret[static PATH_SIZE])
@@ -34,26 +29,6 @@ void server_log_path(const struct work *w, char ret[static PATH_SIZE])
                 work_state_path(w, SERVER_LOG_OWN, ret);
 }
 
-/* What stands behind @from, but at most the last SERVER_LOG_SIZE_MAX bytes; NULL if it cannot be read. */
-static char *read_end(const char *path, off_t from)
-{
-        FILE *log = fopen(path, "re");
-        char *text = NULL;
-        struct stat st;
-
-        if (!log)
-                return NULL;
-        if (fstat(fileno(log), &st) == 0 && from <= st.st_size) {
-                size_t n = (size_t)MIN(st.st_size - from, SERVER_LOG_SIZE_MAX);
-
-                text = must_alloc(n + 1, 1);
-                if (fseeko(log, st.st_size - (off_t)n, SEEK_SET) == 0)
-                        text[fread(text, 1, n, log)] = '\0';
-        }
-        (void)fclose(log); /* read only */
-        return text;
-}
-
 /* What the server tells to clients that come too early is no reason. */
 static const char *reason_in(const char *line)
 {
@@ -66,7 +41,7 @@ static const char *reason_in(const char *line)
 
 void server_log_reason(const char *path, off_t from, char ret[static TEXT_SIZE])
 {
-        _cleanup_(freep) char *text = read_end(path, from);
+        _cleanup_(freep) char *text = own_log_read_end(path, from);
         char *line, *rest = text;
 
         snprintf(ret, TEXT_SIZE, "see %.180s and the server's own log", path);
@@ -78,16 +53,7 @@ void server_log_reason(const char *path, off_t from, char ret[static TEXT_SIZE])
         }
 }
 
-/* Every process of the server has the file open, so it is copied and truncated, not renamed. */
 int server_log_rotate(struct work *w)
 {
-        _cleanup_(freep) char *end = NULL;
-        char path[PATH_SIZE], old[PATH_SIZE];
-
-        work_state_path(w, SERVER_LOG_OWN, path);
-        work_state_path(w, SERVER_LOG_OWN ".old", old);
-        end = read_end(path, 0);
-        if (truncate(path, 0) < 0)
-                return work_fail_errno(w, -errno, "cannot truncate %s", path);
-        return end ? file_write(old, end, 0600) : 0;
+        return own_log_rotate(w, SERVER_LOG_OWN);
 }

@@ -3,12 +3,13 @@
 
 #include <sys/types.h>
 
+#include "actions/agent/own-log.h"
 #include "actions/postgres/jobs/jobs.h"
 
 /* In the state directory, unless the distribution has a log for this server. */
 #define SERVER_LOG_OWN "postmaster.log"
 
-enum { SERVER_LOG_SIZE_MAX = 16 * 1024 * 1024 }; /* of our own log */
+enum { SERVER_LOG_SIZE_MAX = OWN_LOG_SIZE_MAX };
 
 void server_log_path(const struct work *w, char ret[static PATH_SIZE]);
 
