@@ -1,31 +1,33 @@
-"""Standbys with a purpose: one has the address for readers, and a synchronous one leaves in good order."""
-import pytest
+"""Standbys with a purpose: one has the address for readers, one is never promoted or never synchronous, and a
+synchronous one leaves in good order."""
+import contextlib
+import time
 
 from addresses.holders import without_service_manager
-from expect import run, wait_for
+from expect import equal, now, run, wait_for
 from harness.labs import shared_lab
-from lab import SERVICE, Lab
-from synclab import LIMIT, service, wait_protected
+from harness.selection import databases
+from lab import SERVICE, timeline
+from synclab import LIMIT, service, wait_for_writes, wait_protected, wait_until_told
 
-pytestmark = [pytest.mark.needs("postgresql-common"), pytest.mark.long]
+on_both = databases(long=["postgres", "mariadb"])
 
 READERS = "10.77.0.101"
 
 
-class ReadersLab(Lab):
-    def database(self, node):
-        return super().database(node).replace("postgres {", "postgres { health_timeout = 20s")
+@shared_lab
+def lab(build, lab_class):
+    class ReadersLab(lab_class):
+        def database(self, node):
+            return super().database(node).replace("{", "{ health_timeout = 20s", 1)
 
-    def configuration(self, node):
-        return super().configuration(node) + """service "readers" {
+        def configuration(self, node):
+            return super().configuration(node) + """service "readers" {
   reads_from = "%s"  max_lag = 4s  failback_delay = 1s
   vip { address = "%s"  interface = "eth0" }
 }
 """ % (SERVICE, READERS)
 
-
-@shared_lab
-def lab(build):
     with ReadersLab(build=build, profile="cloud", extra="  replication = sync\n") as lab:
         yield lab.start_pair()
 
@@ -37,27 +39,131 @@ def wait_until_read_on(lab, node):
     wait_for("the address for readers on " + node.name, holders, LIMIT, 0.1)
 
 
-def test_the_address_for_readers_leaves_a_standby_that_lags(lab):
+def commit(master, database, n):
+    master.sql("INSERT INTO %s (n) VALUES (%d)" % ("ledger" if database == "postgres" else "test.ledger", n))
+
+
+def commits_wait(master, database):
+    """By the server's own word."""
+    if database == "postgres":
+        return master.sql("SHOW synchronous_standby_names") != ""
+    return master.sql("SELECT @@rpl_semi_sync_master_enabled") == "1"
+
+
+@contextlib.contextmanager
+def applying_nothing(standby, database):
+    if database == "postgres":
+        standby.sql("SELECT pg_wal_replay_pause()")
+        yield
+        standby.sql("SELECT pg_wal_replay_resume()")
+    else:
+        lock = standby.lock_ledger()
+        yield
+        lock.stop()
+
+
+@contextlib.contextmanager
+def option(node, line):
+    """In the service's block of @node alone."""
+    def configure(text):
+        with open(node.conf, "w", encoding="ascii") as file:
+            file.write(text)
+        node.ctl("reload")
+
+    plain = node.lab.configuration(node)
+    configure(plain.replace("  on_crash", "  %s\n  on_crash" % line, 1))
+    try:
+        yield
+    finally:
+        configure(plain)
+
+
+def time_of(node, words, since):
+    """Of the first line in the journal that has @words."""
+    return wait_for(words, lambda: next((at for at, _, text in timeline([node], since) if words in text), None))
+
+
+def server_log(node):
+    with open("%s/lib/agents/%s/postmaster.log" % (node.dir, SERVICE), encoding="utf-8") as file:
+        return file.readlines()
+
+
+@on_both
+def test_the_address_for_readers_leaves_a_standby_that_lags(lab, database):
     master, standby = lab.wait_whole()
     wait_until_read_on(lab, standby)
-    standby.sql("SELECT pg_wal_replay_pause()")
-    master.sql("INSERT INTO ledger VALUES (1)")
-    wait_until_read_on(lab, master)
-    assert "not within max_lag" in master.ctl("why-not", "readers")
-    standby.sql("SELECT pg_wal_replay_resume()")
+    with applying_nothing(standby, database):
+        commit(master, database, 1)
+        wait_until_read_on(lab, master)
+        assert "not within max_lag" in master.ctl("why-not", "readers")
     wait_until_read_on(lab, standby)
     master.ctl("switchover", SERVICE)
     wait_until_read_on(lab, master)
 
 
-def test_commits_wait_no_longer_for_a_standby_that_is_about_to_stop(lab):
+@on_both
+def test_commits_wait_no_longer_for_a_standby_that_is_about_to_stop(lab, database):
     master, standby = lab.wait_whole()
     wait_protected(master, [standby])
+    assert commits_wait(master, database)
     with without_service_manager():
         standby.ctl("drain", "--for-stop")
-    print("right after the drain:", repr(master.sql("SHOW synchronous_standby_names")))
-    wait_for("the master to go on alone", lambda: not service(master)["replication"]["awaited"], LIMIT, 0.1)
-    assert standby.streams()
+    assert not commits_wait(master, database), "the drain has ended, so the machine may go down now"
     standby.stop()
+    standby.isolate()
+    commit(master, database, 2)
+    standby.heal()
     standby.start()
     wait_protected(master, [standby])
+
+
+@on_both
+def test_commits_wait_no_longer_for_a_standby_that_is_about_to_restart(lab, database):
+    master, standby = lab.wait_whole()
+    wait_protected(master, [standby])
+    writer = lab.write_by_address(first=1000, patience_msec=5000)
+    wait_for_writes(writer)
+    seen = {node: len(server_log(node)) for node in (master, standby) if database == "postgres"}
+    began, began_wall = now(), time.time()
+    lab.witness.ctl("restart", SERVICE, "--all", timeout=200)
+    assert time_of(master, "no synchronous standby", began_wall) < time_of(standby, "demote", began_wall)
+    if database == "postgres":  # its lines begin with the time, in milliseconds
+        relieved, stopped = (next(line for line in server_log(node)[seen[node]:] if words in line) for node, words in
+                             ((master, '"synchronous_standby_names"'), (standby, "shutdown request")))
+        assert relieved < stopped
+    wait_protected(master, [standby])
+    wait_for_writes(writer)
+    writer.stop()
+    acks = [at for _, at in writer.acks() if at > began]
+    print("longest pauses:", ["%.3f s" % gap for gap in sorted(b - a for a, b in zip(acks, acks[1:]))[-2:]])
+    equal(lab.missing(writer.acks()), [], "acknowledged commits that are missing")
+
+
+@on_both
+def test_commits_do_not_wait_for_a_standby_that_may_not_be_synchronous(lab, database):
+    master, standby = lab.wait_whole()
+    wait_protected(master, [standby])
+    with option(standby, "may_be_synchronous = false"):
+        wait_for("the master to go on alone", lambda: not commits_wait(master, database), LIMIT, 0.1)
+        lab.outlast_lease()
+        assert standby.streams() and not commits_wait(master, database)
+        equal(service(master)["replication"]["standbys"], [], "the synchronous standbys")
+    wait_protected(master, [standby])
+    assert commits_wait(master, database)
+
+
+@on_both
+def test_only_an_operator_promotes_a_standby_that_may_not_be_promoted(lab, database):
+    master, standby = lab.wait_whole()
+    wait_protected(master, [standby])
+    with option(standby, "may_be_promoted = false"):
+        wait_until_told(master, "may_be_promoted = false", "why-not", SERVICE)
+        assert "may_be_promoted = false" in master.ctl("switchover", SERVICE, check=False)
+        commit(master, database, 3)
+        master.die()
+        wait_for("the lease to expire", lambda: not service(standby)["holder"], LIMIT, 0.2)
+        wait_until_told(standby, "may_be_promoted = false", "why-not", SERVICE)
+        assert not standby.is_primary()
+        standby.ctl("failover", SERVICE, "--to", standby.name, "--yes")
+        wait_for("the promotion", standby.is_primary, LIMIT, 0.1)
+        equal(lab.missing([(3, 0)]), [], "acknowledged commits that are missing")
