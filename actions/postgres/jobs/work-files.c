@@ -11,6 +11,7 @@
 #include "actions/agent/jobs/place.h"
 #include "actions/postgres/formats/hba.h"
 #include "actions/postgres/formats/text.h"
+#include "actions/postgres/jobs/config/includes.h"
 #include "actions/postgres/jobs/config/work-limits.h"
 #include "actions/postgres/jobs/wal/work-restore.h"
 #include "actions/postgres/jobs/work-local.h"
@@ -168,6 +169,14 @@ static void path_of_conf(const struct work *w, const char *dir, char ret[static 
                 snprintf(ret, PATH_IN_DIR_SIZE, "%s", s->own->config_file);
 }
 
+char *work_read_conf(const struct work *w, const char *dir)
+{
+        char path[PATH_IN_DIR_SIZE];
+
+        path_of_conf(w, dir, path);
+        return includes_read(path);
+}
+
 /* The database that the administrator has in a primary_conninfo of his own, or NULL. */
 static char *dbname_in(const char *path)
 {
@@ -288,16 +297,30 @@ static int write_standby_conf(struct work *w, enum archive_use archive)
         return archive == ARCHIVE_AS_IT_WAS && file_exists(path) ? 0 : write_if_new(w, path, text);
 }
 
-/* Connection strings may hold passwords, and are ours to write in any case. */
-static void tell_removed_targets(const char *text, const char *const *names)
+/* Logs what @text sets @name to, between the words @verb and @where. Two settings may hold a password. */
+static void tell_discarded(const char *text, const char *name, const char *verb, const char *where)
 {
-        for (const char *const *name = names; *name; name++) {
-                _cleanup_(freep)
-                char *value = text_setting_value(text, *name);
+        _cleanup_(freep)
+        char *value = text_setting_value(text, name);
 
-                if (value && strncmp(*name, "recovery_target", strlen("recovery_target")) == 0)
-                        work_log("info", "removing %s = '%s' from postgresql.auto.conf", *name, value);
-        }
+        if (!value || value[0] == '\0' || (strcmp(name, "recovery_target_timeline") == 0 && strcmp(value, "latest") == 0))
+                return;
+        if (strcmp(name, "primary_conninfo") == 0 || strcmp(name, "restore_command") == 0)
+                work_log("info", "%s %s %s", verb, name, where);
+        else
+                work_log("info", "%s %s = '%s' %s", verb, name, value, where);
+}
+
+static void tell_overridden(const struct work *w, const char *dir)
+{
+        static const char *const names[] = { "primary_conninfo", "primary_slot_name", "recovery_target",
+                                             "recovery_target_lsn", "recovery_target_name", "recovery_target_time",
+                                             "recovery_target_timeline", "recovery_target_xid", NULL };
+        _cleanup_(freep)
+        char *text = work_read_conf(w, dir);
+
+        for (const char *const *name = names; *name; name++)
+                tell_discarded(text, *name, "overriding", "in postgresql.conf or a file that it includes");
 }
 
 int work_clean_auto_conf(struct work *w, const char *dir, const char *const *names)
@@ -314,7 +337,8 @@ int work_clean_auto_conf(struct work *w, const char *dir, const char *const *nam
         if (r == -ENOENT)
                 return 0;
         if (r == 0) {
-                tell_removed_targets(text, names);
+                for (const char *const *name = names; *name; name++)
+                        tell_discarded(text, *name, "removing", "from postgresql.auto.conf");
                 clean = text_without_settings(text, names);
                 if (strcmp(clean, text) != 0)
                         r = file_write(path, clean, 0600);
@@ -394,6 +418,7 @@ int work_write_replication_conf(struct work *w, const char *dir, const struct me
         if (file_read(path, &before) == 0)
                 work_keep_limits(before, &b);
         buffer_put_u8(&b, '\0');
+        tell_overridden(w, dir);
         r = write_standby_conf(w, archive);
         if (r == 0)
                 r = write_if_new(w, path, (const char *)b.bytes);

@@ -46,7 +46,10 @@ int work_keep_servers_out(struct work *w);
 /* Ends that for @dir, unless a rewind was cut off, or a copy on its way to its place. */
 void work_let_servers_in(const struct work *w, const char *dir);
 
-/* Takes @names (NULL at the end) out of postgresql.auto.conf in @dir, which is read after our files. */
+/* The postgresql.conf of the database in @dir, as includes_read() returns it. */
+char *work_read_conf(const struct work *w, const char *dir);
+
+/* Takes @names (NULL at the end) out of postgresql.auto.conf in @dir, which is read after our files, and logs them. */
 int work_clean_auto_conf(struct work *w, const char *dir, const char *const *names);
 
 /* Whether a server runs in the data directory that others than this job have started. */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "actions/postgres/formats/text.h"
+#include "actions/postgres/jobs/config/includes.h"
 #include "actions/postgres/jobs/work-files.h"
 #include "actions/postgres/jobs/work-local.h"
 #include "election/base/cleanup.h"
@@ -40,10 +41,8 @@ static int remove_file(struct work *w, const char *name)
 
 static bool sets_target(const char *path)
 {
-        _cleanup_(freep) char *text = NULL;
+        _cleanup_(freep) char *text = includes_read(path);
 
-        if (file_read(path, &text) < 0)
-                return false;
         for (const char *const *name = targets; *name; name++) {
                 _cleanup_(freep) char *value = text_setting_value(text, *name);
 
