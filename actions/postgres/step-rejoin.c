@@ -331,8 +331,13 @@ static enum progress clone_answers(struct agent *a, struct step *s)
         return unless_backup_fails(a, s, stage_known(a, s));
 }
 
+/* A delayed standby may have WAL that it must not replay yet, and streams only after that. */
 static enum progress clone_streams(struct agent *a, struct step *s)
 {
+        if (a->server->view.known && a->server->view.awaits_delay) {
+                a->needs_rewind = false;
+                return STEP_NEXT;
+        }
         return unless_backup_fails(a, s, stage_streaming(a, s));
 }
 

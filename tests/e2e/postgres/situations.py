@@ -4,7 +4,7 @@ import os
 import shutil
 import subprocess
 
-from agents import USER
+from agents import BIN, USER
 from expect import LIMIT
 
 
@@ -25,6 +25,13 @@ def own_folder(path, mode=0o700):
     shutil.chown(path, USER, USER)
     os.chmod(path, mode)
     return path
+
+
+def back_up(w, node, *options):
+    backup = w.dir + "/backup"
+    subprocess.run(node.inside(BIN + "/pg_basebackup", "-h", w.dir, "-p", str(node.port), "-c", "fast", "-N", "-D",
+                               backup, *options), check=True, cwd="/", capture_output=True)
+    return backup
 
 
 def copies(agent):

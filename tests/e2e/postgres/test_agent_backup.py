@@ -5,15 +5,7 @@ import subprocess
 
 import pytest
 
-from agents import BIN
-from postgres.situations import copies, follows
-
-
-def back_up(w, node, *options):
-    backup = w.dir + "/backup"
-    subprocess.run(node.inside(BIN + "/pg_basebackup", "-h", w.dir, "-p", str(node.port), "-c", "fast", "-N", "-D",
-                               backup, *options), check=True, cwd="/", capture_output=True)
-    return backup
+from postgres.situations import back_up, copies, follows
 
 
 def test_backups_are_used_where_they_work(w):

@@ -8,6 +8,7 @@
 
 #include "actions/agent/jobs/place.h"
 #include "actions/agent/jobs/swap.h"
+#include "actions/postgres/jobs/rejoin/delay.h"
 #include "actions/postgres/jobs/rejoin/work-backup.h"
 #include "actions/postgres/jobs/rejoin/work-lost.h"
 #include "actions/postgres/jobs/rejoin/work-ready.h"
@@ -105,6 +106,8 @@ static int make_standby(struct work *w, const struct place *p, const struct outs
         if (r == 0)
                 r = work_include_conf(w, p->made);
         if (r == 0)
+                r = delay_restore(w, p->made);
+        if (r == 0)
                 r = work_write_replication_conf(w, p->made, &w->order.primary, ARCHIVE_ON);
         return r;
 }
@@ -150,6 +153,8 @@ int work_clone(struct work *w)
                 r = work_ready_to_clone(w, false, &s, &o, &parts);
         if (r == 0)
                 r = place_find(w, &p);
+        if (r == 0)
+                r = delay_note(w);
         if (r == 0)
                 r = source_renew_slot(w, &s);
         if (r == 0)

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "actions/agent/jobs/evidence.h"
+#include "actions/postgres/jobs/rejoin/delay.h"
 #include "actions/postgres/jobs/rejoin/work-lost.h"
 #include "actions/postgres/jobs/rejoin/work-wal.h"
 #include "actions/postgres/jobs/wal/work-archive.h"
@@ -121,6 +122,9 @@ static int rewind_marked(struct work *w, bool *ret)
         char mark[PATH_SIZE];
         int r;
 
+        r = delay_note(w);
+        if (r < 0)
+                return r;
         work_state_path(w, WORK_REWIND_MARK, mark);
         r = file_touch(mark);
         if (r < 0)
@@ -131,6 +135,8 @@ static int rewind_marked(struct work *w, bool *ret)
         /* The source may have had none, and then it is gone here. */
         if (r == 0)
                 r = work_mark_standby(w, w->settings->data_dir);
+        if (r == 0)
+                r = delay_restore(w, w->settings->data_dir);
         (void)file_remove(mark); /* what is left of it asks for a copy, which is safe */
         return r;
 }
