@@ -62,7 +62,8 @@ static void take_rights(struct agent *a, const PGresult *result)
 {
         a->server->access.is_wanted |= strcmp(PQgetvalue(result, 0, 0), a->settings.own->dbname) !=
                                                0 ||
-                                       strcmp(PQgetvalue(result, 0, 1), "t") == 0;
+                                       strcmp(PQgetvalue(result, 0, 1), "t") == 0 ||
+                                       strcmp(PQgetvalue(result, 0, 2), "t") == 0;
 }
 
 /* Steps, too, wait for a session that is refused; else there is time. */

@@ -1,6 +1,8 @@
 """What preflight says of a PostgreSQL server, and roles made by nothing but what "failoverctl grants" prints."""
 import subprocess
 
+import pytest
+
 from agents import BIN, USER
 from expect import wait_for
 from postgres.situations import ask, missing
@@ -52,3 +54,41 @@ def test_preflight_finds_what_a_pair_lacks(w):
     one.sql("ALTER ROLE replicator PASSWORD 'another'")
     found = wait_for("the refusal", lambda: missing(two, primary=one.member()))
     assert len(found) == 1 and "cannot connect to db1" in found[0], found
+
+
+@pytest.mark.long
+def test_preflight_lists_what_would_change_with_a_switchover(w):
+    def differences():
+        return [line["text"] for line in ask(two, "preflight", primary=one.member()) if "differs" in line["text"]]
+
+    def change(node, *lines, **settings):
+        with open(node.data + "/pg_hba.conf", "a", encoding="ascii") as file:
+            file.writelines(line + "\n" for line in lines)
+        for setting in settings.items():
+            node.sql("ALTER SYSTEM SET %s = %s" % setting)
+        node.sql("SELECT pg_reload_conf()")
+
+    def expect(*wanted):
+        wait_for("the differences %s" % (wanted,), lambda: len(found := differences()) == len(wanted) and all(
+            any(words in text for text in found) for words in wanted), poll=0.2)
+
+    one, a1, two, _ = w.pair()
+    one.sql("CREATE OR REPLACE FUNCTION failoverd.settings() RETURNS TABLE (name text, value text, address text)"
+            " LANGUAGE sql AS 'SELECT NULL, NULL, NULL WHERE false'")  # as an earlier version has left it
+    one.sql("ALTER ROLE replicator SET lock_timeout = '9s'")
+    change(one, archive_mode="on", archive_command="'true'")
+    a1.run("demote", 1, mode="fast")
+    a1.run("promote", 1)
+    wait_for("today's function", lambda: one.sql("SELECT count(*) > 0 FROM failoverd.settings()") == "t", poll=0.2)
+    w.caught_up(one, two)
+    expect("would not archive WAL")
+
+    ldap = "host all staff 10.2.0.0/16 ldap ldapserver=127.0.0.1 ldapbasedn=x ldapbinddn=x ldapbindpasswd=hidden"
+    shop = "hostssl all shop 10.1.0.0/16 scram-sha-256"
+    change(one, shop + " clientcert=verify-full", ldap, search_path="app, public", statement_timeout="'1min'")
+    change(two, shop, ldap, "host all all 10.3.0.0/16 reject")
+    always = ["would not archive WAL", "clientcert=verify-full", "has a line that db1 lacks: host all all 10.3.0.0"]
+    expect(*always, "but 'app, public' on db1", "statement_timeout is '0' here, but '1min'")
+    assert "hidden" not in one.sql("SELECT * FROM failoverd.settings()")
+    change(two, search_path='"app", public', statement_timeout="60000")
+    expect(*always)

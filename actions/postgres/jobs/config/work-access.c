@@ -62,12 +62,12 @@ void work_put_access_question(struct buffer *b, const struct settings *s)
                 " AND (current_database() = 'template1' OR coalesce("
                 "has_schema_privilege(r.oid, to_regnamespace('failoverd')::oid, 'USAGE') AND "
                 "has_function_privilege(r.oid, to_regprocedure('failoverd.configuration()')::oid, 'EXECUTE'), false))))");
-        /* A database that an earlier version has prepared lacks it, and can be rewound all the same. */
+        /* A database that an earlier version has prepared lacks today's function, and can be rewound all the same. */
         buffer_put_text(
-                b,
-                ", NOT pg_is_in_recovery() AND EXISTS (SELECT FROM pg_proc p JOIN pg_namespace n"
-                " ON n.oid = pronamespace WHERE nspname = 'failoverd'"
-                " HAVING bool_or(proname = 'configuration') AND NOT bool_or(proname = 'settings'))");
+                b, ", NOT pg_is_in_recovery() AND EXISTS (SELECT FROM pg_proc p JOIN pg_namespace n"
+                   " ON n.oid = pronamespace WHERE nspname = 'failoverd'"
+                   " HAVING bool_or(proname = 'configuration') AND NOT bool_or(proname = 'settings'"
+                   " AND strpos(prosrc, '" DIFFERENCES_VERSION "') > 0))");
 }
 
 static void put_function_rights(struct buffer *b, const char *role)

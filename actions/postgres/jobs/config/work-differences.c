@@ -14,22 +14,33 @@ enum column { COLUMN_NAME, COLUMN_VALUE, COLUMN_ADDRESS, COLUMNS };
 
 /*
  * Settings that change what clients get, or what survives. Sizes and paths may rightly differ between machines. What
- * the session or its role has set hides the server's value, and is left out.
+ * the session or its role has set hides the server's value, and is left out. The function itself hides
+ * search_path, so that comes from the files. The probes report default_transaction_read_only on either server.
+ * The remaining options of pg_hba.conf may hold secrets.
  */
 const char differences_sql[] =
         "CREATE OR REPLACE FUNCTION " DIFFERENCES_FUNCTION
         " RETURNS TABLE (name text, value text, address text)"
-        " LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $f$"
-        " SELECT name, setting, '' FROM pg_settings WHERE source IN ('default', 'configuration file', 'command line')"
+        " LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $f$" DIFFERENCES_VERSION
+        " WITH files AS (SELECT * FROM pg_file_settings)"
+        " SELECT name, current_setting(name), '' FROM pg_settings"
+        " WHERE source IN ('default', 'configuration file', 'command line')"
         " AND name IN ('wal_level', 'fsync', 'full_page_writes', 'track_commit_timestamp', 'shared_preload_libraries',"
         " 'session_preload_libraries', 'ssl', 'password_encryption', 'TimeZone', 'DateStyle', 'IntervalStyle',"
         " 'lc_monetary', 'lc_numeric', 'lc_time', 'bytea_output', 'standard_conforming_strings', 'row_security',"
-        " 'default_text_search_config', 'default_transaction_isolation', 'default_toast_compression')"
+        " 'default_text_search_config', 'default_transaction_isolation', 'default_toast_compression',"
+        " 'statement_timeout', 'lock_timeout', 'transaction_timeout', 'idle_in_transaction_session_timeout',"
+        " 'idle_session_timeout')"
+        " UNION ALL SELECT name, coalesce((SELECT f.setting FROM files f WHERE lower(f.name) = s.name"
+        " ORDER BY seqno DESC LIMIT 1), boot_val), '' FROM pg_settings s WHERE name = 'search_path'"
+        " AND NOT EXISTS (SELECT FROM files f WHERE f.name IS NULL)" /* a syntax error hides settings */
         " UNION ALL SELECT '" ARCHIVING "', CASE WHEN current_setting('archive_mode') <> 'off' AND"
         " concat(current_setting('archive_command'), current_setting('archive_library', true)) <> ''"
         " THEN 'on' ELSE 'off' END, ''"
         " UNION ALL SELECT '" HBA "', concat_ws(' ', type, array_to_string(database, ','),"
-        " array_to_string(user_name, ','), address, netmask, auth_method), address FROM pg_hba_file_rules"
+        " array_to_string(user_name, ','), address, netmask, auth_method, (SELECT string_agg(o, ' ')"
+        " FROM unnest(options) o WHERE o ~ '^(clientcert|map|include_realm|krb_realm|pamservice)=')),"
+        " address FROM pg_hba_file_rules"
         " WHERE type LIKE 'host%' AND NOT (database = '{replication}' AND auth_method = 'reject') $f$;\n";
 
 /* It first undoes what work_connect() has set. */

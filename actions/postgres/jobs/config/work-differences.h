@@ -6,6 +6,8 @@
 #include "actions/postgres/jobs/jobs.h"
 
 #define DIFFERENCES_FUNCTION "failoverd.settings()"
+/* Part of the function's body. The primary replaces a function that lacks it. */
+#define DIFFERENCES_VERSION "/* version 2 */"
 
 /* Creates that function. One line, as a single-user server wants it. */
 extern const char differences_sql[];
