@@ -68,17 +68,18 @@ static unsigned version_of_data(const char *data_dir)
 
 static void look_at_programs(struct machine *m, const struct database *d)
 {
-        char path[CONF_VALUE_MAX + 64], usual[64], said[128];
+        char path[CONF_VALUE_MAX + 64], usual[64], install[64], said[128];
         unsigned version = 0;
         int r;
 
         postgres_find_bin_dir("/usr", d->version, usual, sizeof(usual));
         (void)snprintf(path, sizeof(path), "%s/postgres",
                        d->conf->bin_dir[0] ? d->conf->bin_dir : usual);
+        postgres_install_command("/usr", d->version, install, sizeof(install));
         r = ask_version(path, said, sizeof(said));
         if (r == -ENOENT)
-                machine_find(m, MACHINE_WRONG, "%s: %s is missing; run: apt install postgresql-%u",
-                             d->service, path, d->version);
+                machine_find(m, MACHINE_WRONG, "%s: %s is missing; run: %s", d->service, path,
+                             install);
         else if (r < 0 || sscanf(said, "postgres (PostgreSQL) %u", &version) != 1)
                 machine_find(m, MACHINE_UNKNOWN, "%s: cannot find out the version of %s%s%s",
                              d->service, path, r < 0 ? ": " : "", r < 0 ? strerror(-r) : "");

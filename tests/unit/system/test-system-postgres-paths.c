@@ -49,10 +49,33 @@ static void the_rpm_directory_counts_where_debians_is_missing(void **state)
         assert_int_equal(dir_remove(prefix), 0);
 }
 
+static void expect_command(const char *prefix, const char *program, const char *command)
+{
+        char path[256], found[64];
+
+        (void)snprintf(path, sizeof(path), "%s/bin/%s", prefix, program);
+        assert_int_equal(file_touch(path), 0);
+        postgres_install_command(prefix, 17, found, sizeof(found));
+        assert_string_equal(found, command);
+}
+
+static void the_hint_names_dnf_where_apt_is_missing(void **state)
+{
+        char prefix[] = "/tmp/failoverd-paths-XXXXXX";
+
+        (void)state;
+        assert_non_null(mkdtemp(prefix));
+        install(prefix, "/bin");
+        expect_command(prefix, "dnf", "dnf install postgresql17-server");
+        expect_command(prefix, "apt", "apt install postgresql-17");
+        assert_int_equal(dir_remove(prefix), 0);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(the_rpm_directory_counts_where_debians_is_missing),
+                cmocka_unit_test(the_hint_names_dnf_where_apt_is_missing),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -15,18 +15,20 @@
 #include "election/base/cleanup.h"
 #include "election/base/units.h"
 #include "system/files.h"
+#include "system/postgres-paths.h"
 
 #define ROOM_SPARE (UINT64_C(64) << 20) /* beside the database: its log while it is copied */
 
 static int check_programs(struct work *w)
 {
-        char path[PATH_SIZE + 32];
+        unsigned version = w->settings->own->facts->major;
+        char path[PATH_SIZE + 32], command[64];
 
         snprintf(path, sizeof(path), "%s/pg_basebackup", w->settings->bin_dir);
         if (access(path, X_OK) == 0)
                 return 0;
-        return work_fail(w, "%s is missing: install PostgreSQL %u (apt install postgresql-%u)",
-                         path, w->settings->own->facts->major, w->settings->own->facts->major);
+        postgres_install_command("/usr", version, command, sizeof(command));
+        return work_fail(w, "%s is missing: install PostgreSQL %u (%s)", path, version, command);
 }
 
 static int check_version(struct work *w, const struct source *s)

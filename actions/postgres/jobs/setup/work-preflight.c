@@ -14,6 +14,7 @@
 #include "actions/postgres/jobs/work-local.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
+#include "system/postgres-paths.h"
 
 enum {
         COMMAND_SIZE = 2 * PATH_SIZE,
@@ -36,7 +37,7 @@ static bool look_at_programs(const struct work *w)
         unsigned version = w->settings->own->facts->major;
         char path[PATH_SIZE + 32], command[64];
 
-        snprintf(command, sizeof(command), "apt install postgresql-%u", version);
+        postgres_install_command("/usr", version, command, sizeof(command));
         for (size_t i = 0; i < sizeof(programs) / sizeof(programs[0]); i++) {
                 snprintf(path, sizeof(path), "%s/%s", w->settings->bin_dir, programs[i]);
                 if (access(path, X_OK) == 0)
