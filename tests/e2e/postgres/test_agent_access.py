@@ -9,6 +9,7 @@ import pytest
 
 from agents import BIN, USER, clock
 from expect import wait_for
+from postgres.situations import copies
 
 
 def complaints(node, text):
@@ -178,8 +179,8 @@ def test_socket_that_is_gone_is_named(w):
     agent.run("checkpoint", 1)
 
 
-@pytest.mark.needs("openssl")
-def test_members_verify_each_other_and_plain_connections_stay_rejected(w):
+def pair_with_certificates(w):
+    """Returns the options that the agents need for it."""
     one, a1, _ = w.primary()
     two = w.nodes[1]
     for name in ("server", "other"):
@@ -210,3 +211,29 @@ def test_members_verify_each_other_and_plain_connections_stay_rejected(w):
     a2.run("clone", 1, primary=one.member())
     assert one.sql("SELECT DISTINCT client_dn FROM pg_stat_ssl JOIN pg_stat_replication USING (pid)"
                    " WHERE state <> 'startup'") == "/CN=127.0.0.1"
+    return dict(tls, sslrootcert=cert)
+
+
+@pytest.mark.needs("openssl")
+def test_members_verify_each_other_and_plain_connections_stay_rejected(w):
+    pair_with_certificates(w)
+
+
+@pytest.mark.long
+@pytest.mark.needs("openssl")
+def test_a_rewind_uses_the_certificates(w):
+    tls = pair_with_certificates(w)
+    one, two = w.nodes
+    one.agent.send(one.hello(**tls))
+    w.caught_up(one, two)
+    two.agent.run("freeze", 1)
+    one.sql("INSERT INTO t VALUES (1)")
+    one.agent.run("demote", 1, mode="fast")
+    two.agent.hold(2)
+    two.agent.run("promote", 2)
+    one.agent.run("rejoin", 2, primary=two.member(), method="rewind")
+    w.caught_up(two, one)
+    assert one.agent.logged("rewinding to") and not copies(one.agent)
+    assert one.sql("SELECT count(*) FROM t") == "0"
+    assert two.sql("SELECT count(*) FROM pg_hba_file_rules WHERE user_name = '{replicator}'"
+                   " AND options::text ~ 'clientcert' IS NOT TRUE") == "0"

@@ -3,9 +3,13 @@ import os
 import shutil
 import signal
 import subprocess
+from pathlib import Path
+
+import pytest
 
 from agents import BIN, USER, VERSION
 from expect import wait_for
+from postgres.situations import own_folder
 
 
 def test_existing_primary_is_adopted(w):
@@ -168,6 +172,29 @@ def test_distribution_does_not_start_what_is_ours(w):
     os.unlink(conf2)
     two.start_agent()
     wait_for("a start.conf", lambda: os.path.exists(conf2) and content(conf2) == "manual\n")
+
+
+@pytest.mark.long
+def test_the_server_logs_where_debian_had_it(w, monkeypatch):
+    one, agent, _ = w.primary()
+    agent.run("demote", 1, mode="fast")
+    agent.end()
+    known_to_the_distribution(one)
+    conf = Path(one.etc, str(VERSION), "main/postgresql.conf")
+    conf.write_text(conf.read_text() + "hba_file = '{0}/pg_hba.conf'\ninclude '{0}/postgresql.conf'\n".format(one.data))
+    log = Path(own_folder(w.dir + "/log"), "postgresql-%d-main.log" % VERSION)
+    log.write_text("an earlier line\n", encoding="ascii")
+    shutil.chown(log, USER, USER)
+    inside = one.inside
+    monkeypatch.setattr(one, "inside", lambda *command: [
+        "unshare", "-m", "sh", "-euc", 'mount --bind "$0" /var/log/postgresql; exec "$@"', str(log.parent),
+        *inside(*command)])
+    agent = one.start_agent(config_file="/etc/postgresql/%d/main/postgresql.conf" % VERSION)
+    agent.hold(1)
+    agent.run("promote", 1)
+    one.sql("SELECT no_such_column", ok=False)
+    text = log.read_text(encoding="utf-8")
+    assert text.startswith("an earlier line\n") and "no_such_column" in text
 
 
 def test_foreign_cluster_is_never_overwritten(w):

@@ -10,7 +10,7 @@ from expect import now, run, wait_for
 from lab import SERVICE
 from patronis import CONFIGURATION, LOOP, RETRY, SCOPE, TTL
 from postgres.settingslab import SettingsLab
-from synclab import wait_until_told
+from synclab import configure, wait_until_told
 
 pytestmark = [pytest.mark.long, pytest.mark.needs("postgresql-common", "patroni")]
 
@@ -57,6 +57,8 @@ def test_failoverd_takes_over_without_a_restart(sandbox, build):
         servers = [node.postmaster() for node in lab.databases()]
         writer = lab.write_to(primary, 1)
 
+        for node in lab.databases():
+            assert "--restart" not in type_in(node, "failoverctl preflight " + SERVICE)
         type_in(primary, end_sync)
         wait_for("no synchronous standby", lambda: roles() == ["Leader", "Replica"], poll=1)
         type_in(primary, pause)
@@ -69,6 +71,9 @@ def test_failoverd_takes_over_without_a_restart(sandbox, build):
             "SELECT slot_name FROM pg_replication_slots WHERE active") == "failoverd_db2", poll=0.2)
         for node in lab.databases():
             type_in(node, drop_slots)
+        configure(lab, ["replication = sync"])
+        wait_for("a synchronous standby", lambda: primary.sql(
+            "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'quorum'") == standby.name, poll=0.2)
         type_in(primary, change_setting)
         assert [node.sql("SHOW work_mem") for node in lab.databases()] == ["64MB", "64MB"]
 
