@@ -246,6 +246,22 @@ def test_an_upgraded_database_is_adopted_and_so_is_the_old_one_again(lab):
     master.ctl("switchover", SERVICE)
     assert lab.wait_whole()[0].sql("SHOW data_directory") == standby.data_dir + "-new"
 
+    master.ctl("switchover", SERVICE)
+    lab.wait_whole()
+    master.ctl("pause", SERVICE)
+    for node in (master, standby):
+        wait_until_told(node, "paused", "status")
+    as_postgres(master, programs + "/pg_ctl", "-D", new, "stop")
+    stop_master()
+    Path(master.conf).write_text(old[master])
+    adopt()
+    as_postgres(standby, programs + "/pg_ctl", "-D", standby.data_dir + "-new", "stop")
+    standby.stop()
+    Path(standby.conf).write_text(old[standby])
+    standby.start()
+    master.ctl("resume", SERVICE)
+    assert [node.sql("SHOW data_directory") for node in lab.wait_whole()] == [master.data_dir, standby.data_dir]
+
 
 @pytest.mark.long
 @pytest.mark.own_lab
