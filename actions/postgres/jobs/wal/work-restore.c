@@ -190,6 +190,8 @@ int work_end_recovery(struct work *w)
                                "lc_messages=C",
                                "-c",
                                "recovery_target_action=promote",
+                               "-c",
+                               "hot_standby=off", /* with it, PostgreSQL 17 fails in this mode */
                                "template1",
                                NULL,
                                NULL,
@@ -212,9 +214,9 @@ int work_end_recovery(struct work *w)
                 return r;
         if (s->own->config_file[0] != '\0') {
                 snprintf(config, sizeof(config), "config_file=%s", s->own->config_file);
-                args[7] = "-c";
-                args[8] = config;
-                args[9] = "template1";
+                args[9] = "-c";
+                args[10] = config;
+                args[11] = "template1";
         }
         work_log("info", "ending the recovery, and starting a new timeline");
         work_release_stale_locks(w);
