@@ -163,6 +163,26 @@ static enum ctl_exit restart_master(struct ctl *c, const char *master)
         return exit_status;
 }
 
+static bool is_protected(const json_t *service)
+{
+        return ctl_bool(json_object_get(service, "replication"), "protected");
+}
+
+/* A standby that has restarted cannot take over until it is synchronous again. */
+static bool await_protection(struct ctl *c)
+{
+        for (usec_t deadline = ctl_now() + RETURN_TIMEOUT; ctl_now() < deadline;
+             ctl_pause(POLL_INTERVAL)) {
+                struct ctl_answer a;
+                bool is_done = is_protected(ask_service(c, &a));
+
+                ctl_answer_done(&a);
+                if (is_done)
+                        return true;
+        }
+        return false;
+}
+
 static enum ctl_exit restart_each(struct ctl *c, const json_t *service)
 {
         const char *master = ctl_string(service, "holder");
@@ -188,6 +208,9 @@ static enum ctl_exit restart_each(struct ctl *c, const json_t *service)
                 if (exit_status != CTL_YES)
                         return exit_status;
         }
+        if (is_protected(service) && !await_protection(c))
+                return tell(c, master, CTL_TIMED_OUT,
+                            "not restarted, because no standby has become synchronous again");
         return restart_master(c, master);
 }
 
