@@ -137,8 +137,11 @@ void differences_find(struct work *w, PGconn *conn, void (*tell)(const char *tex
         _cleanup_(clearp) PGresult *there = NULL;
         char text[TEXT_SIZE];
 
-        /* Asking for a missing function would fill the server's log. */
-        here = PQexec(conn, "SELECT WHERE to_regprocedure('" DIFFERENCES_FUNCTION "') IS NOT NULL");
+        /* Asking for a missing function would fill the server's log. A delayed standby may have an older one. */
+        here = PQexec(
+                conn,
+                "SELECT FROM pg_catalog.pg_proc WHERE oid = to_regprocedure('" DIFFERENCES_FUNCTION
+                "') AND strpos(prosrc, '" DIFFERENCES_VERSION "') > 0");
         if (!w->order.has_primary || PQntuples(here) == 0)
                 return;
         PQclear(here);
