@@ -27,7 +27,7 @@ def test_diverged_primary_is_rewound(w):
             f.write("restore_command = 'sleep 0.3; false'\n")
     began = clock()
     a1.run("rejoin", 2, primary=two.member(), method="rewind")
-    assert not a1.logged("crashed primary"), "the WAL of the crash is looked for"
+    assert not a1.logged("cannot find the end of the WAL"), "the WAL of the crash is looked for"
     told = [m for m in a1.all("status") if m["received"] > began and (m["state"], m["role"]) == ("starting", "primary")]
     assert not told, "what was rewound is told as the crashed primary: %s" % told[0]
     a1.wait_status(state="running", role="standby", streaming=True, upstream="db-2", timeline=3,
