@@ -153,12 +153,17 @@ bool care_master_serves(const struct failover *f, const struct failover_view *v)
 }
 
 /* The master has closed for a hand-over and waits to hear that we have everything. */
-static bool tell_position(struct failover *f, const struct failover_view *v)
+static bool master_awaits_position(const struct failover_view *v)
 {
         const struct failover_report *master = &v->reports[v->holder];
 
-        if (master->state != FAILOVER_SWITCHING || !master->closed || master->epoch != v->epoch ||
-            own_report(f, v)->database != FAILOVER_DATABASE_RUNNING)
+        return v->lease == FAILOVER_LEASE_THEIRS && master->state == FAILOVER_SWITCHING && master->closed &&
+               master->epoch == v->epoch;
+}
+
+static bool tell_position(struct failover *f, const struct failover_view *v)
+{
+        if (!master_awaits_position(v) || own_report(f, v)->database != FAILOVER_DATABASE_RUNNING)
                 return false;
         if (!instant_reached(f->position_at, v->now)) {
                 f->wake = instant_earlier(f->wake, f->position_at);
@@ -259,7 +264,7 @@ static void drop_outdated(struct failover *f, const struct failover_view *v, boo
                 care_drop(f);
 }
 
-/* The pause behind a rejoin that failed must not delay what comes when the master is gone. */
+/* The pause after a rejoin must not delay a failover or a switchover. */
 static bool must_pause(struct failover *f, const struct failover_view *v, bool ends)
 {
         if (instant_reached(f->care_again, v->now) ||
@@ -358,7 +363,7 @@ void care_look(struct failover *f, const struct failover_view *v)
                 f->frozen_epoch = 0;
         ends = v->lease == FAILOVER_LEASE_FREE || may_freeze_early(f, v);
         drop_outdated(f, v, ends);
-        if (f->care_step != 0 || must_pause(f, v, ends))
+        if (f->care_step != 0 || must_pause(f, v, ends || master_awaits_position(v)))
                 return;
         if (own->database == FAILOVER_DATABASE_UNKNOWN || own->database == FAILOVER_DATABASE_ABSENT)
                 return;

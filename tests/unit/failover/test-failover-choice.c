@@ -213,6 +213,23 @@ static void position_is_asked_for_at_once_and_then_in_turns(void **state)
         failover_free(w.f);
 }
 
+static void switchover_does_not_wait_for_the_pause_after_a_rejoin(void **state)
+{
+        struct world w;
+
+        (void)state;
+        follow(&w, OTHER);
+        w.view.reports[SELF].streaming = false;
+        look(&w);
+        w.view.reports[SELF].streaming = true;
+        end_step(&w, FAILOVER_STEP_REJOIN, true, 0);
+        w.view.reports[OTHER].state = FAILOVER_SWITCHING;
+        w.view.reports[OTHER].closed = true;
+        look(&w);
+        assert_non_null(find_step(&w, FAILOVER_STEP_POSITION));
+        failover_free(w.f);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -224,6 +241,7 @@ int main(void)
                 cmocka_unit_test(pause_grows_with_failures_and_begins_anew_behind_a_success),
                 cmocka_unit_test(standby_that_is_closed_each_time_starts_later_each_time),
                 cmocka_unit_test(position_is_asked_for_at_once_and_then_in_turns),
+                cmocka_unit_test(switchover_does_not_wait_for_the_pause_after_a_rejoin),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
