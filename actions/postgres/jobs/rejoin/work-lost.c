@@ -87,9 +87,35 @@ static struct wal_span span_from(const struct history *h, uint32_t timeline, uin
         return (struct wal_span){ timeline, lsn, WAL_END };
 }
 
+static uint64_t file_begin(const struct search *s, uint64_t lsn)
+{
+        return lsn - lsn % s->work->found->control.segment_size;
+}
+
+/*
+ * Where to read this server's WAL from @lsn on. A server that archives renames the last file of a timeline to .partial
+ * when it is promoted. The first file of the next timeline begins with the same records.
+ */
 static struct wal_span own_span(const struct search *s, uint64_t lsn)
 {
-        return span_from(&s->history, s->timeline, lsn);
+        struct wal_span span = span_from(&s->history, s->timeline, lsn);
+
+        while (span.end != WAL_END && file_begin(s, span.end) <= lsn &&
+               !wal_has_begin(s->work, &span)) {
+                span = span_from(&s->history, s->timeline, span.end);
+                span.begin = lsn;
+        }
+        return span;
+}
+
+/* Where to go on behind @span: at its last file, if only the next timeline has that. */
+static uint64_t after_span(const struct search *s, const struct wal_span *span)
+{
+        uint64_t last = file_begin(s, span->end);
+
+        if (span->end == WAL_END || last <= span->begin)
+                return span->end;
+        return own_span(s, last).timeline == span->timeline ? span->end : last;
 }
 
 /*
@@ -112,7 +138,7 @@ static uint64_t find_fork(const struct search *s, const struct source *source)
         uint64_t lsn = known_from(&s->history, &source->history, source->timeline);
 
         while (lsn != WAL_END) {
-                struct wal_span ours = own_span(s, lsn),
+                struct wal_span ours = span_from(&s->history, s->timeline, lsn),
                                 theirs = span_from(&source->history, source->timeline, lsn);
                 bool is_twin = theirs.end == WAL_END &&
                                work_wrote_timeline(s->work, theirs.timeline);
@@ -157,14 +183,14 @@ static void read_from(struct search *s, uint64_t lsn, const struct wal_reader *r
 
                 if (lsn < c->checkpoint && !wal_has_begin(s->work, &span)) {
                         s->incomplete = "some of the WAL is gone";
-                        lsn = MIN(span.end, lsn - lsn % c->segment_size + c->segment_size);
+                        lsn = MIN(span.end, file_begin(s, lsn) + c->segment_size);
                         continue;
                 }
                 if (!wal_read(s->work, &span, reader))
                         s->incomplete = instant_reached(s->deadline, clock_now())
                                                 ? "reading the WAL took too long"
                                                 : "pg_waldump could not read all WAL";
-                lsn = span.end;
+                lsn = after_span(s, &span);
         }
 }
 
@@ -205,7 +231,7 @@ static void take_change(const struct wal_record *record, void *userdata)
 /* Where the file or the timeline begins that has the byte before @lsn, whichever is later. */
 static uint64_t step_back(const struct search *s, uint64_t lsn)
 {
-        uint64_t begin = lsn - 1 - (lsn - 1) % s->work->found->control.segment_size;
+        uint64_t begin = file_begin(s, lsn - 1);
 
         while (own_span(s, begin).end < lsn)
                 begin = own_span(s, begin).end;

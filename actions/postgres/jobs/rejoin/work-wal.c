@@ -118,10 +118,10 @@ bool wal_keep(struct work *w, const struct wal_span *span, const char *dir)
         find_last((const struct dirent *const *)entries, n, wal, &s);
         n_copied = copy_segments(entries, n, wal, &s, dir);
         if (n_copied == 0)
-                work_log(
-                        "warning",
-                        "cannot save the diverged WAL of this server: %s has no file from %s onward",
-                        wal, s.first);
+                work_log("warning",
+                         "cannot save the diverged WAL of timeline %" PRIu32
+                         ": %s has no file from %s onward",
+                         span->timeline, wal, s.first);
         for (int i = 0; i < n; i++)
                 free(entries[i]);
         free(entries);
