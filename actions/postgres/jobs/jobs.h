@@ -47,6 +47,7 @@ struct details {
         bool promoting; /* and becomes the primary now */
         bool to_target; /* a restored backup is started, and pauses at its recovery target */
         bool without_archive; /* a standby is started that asks no archive for WAL */
+        bool only_looks; /* whether WAL still waits for the archive; the command is not run */
         struct idle_mark idle;
         const struct service_files *on_trial;
 };

@@ -19,6 +19,12 @@ enum {
 #define SILENCE_MAX (60 * USEC_PER_SEC) /* of a command, before it is named */
 #define LOOK_AGAIN USEC_PER_SEC
 #define LOOK_INTERVAL (60 * USEC_PER_SEC)
+#define LOOK_FOR_FILES (3 * USEC_PER_SEC) /* between two tries: an operator may delete them */
+
+static void archive_soon(struct agent *a)
+{
+        task_of(a, &archive_task)->again = a->server->archive.retry_at = INSTANT_NEVER;
+}
 
 static void on_kept(struct agent *a, struct task *t, const struct work_result *result)
 {
@@ -29,7 +35,7 @@ static void on_kept(struct agent *a, struct task *t, const struct work_result *r
         x->n_looks++;
         if (result->ok && x->n_looks < QUICK_LOOKS)
                 t->again = instant_after(clock_now(), LOOK_AGAIN);
-        task_of(a, &archive_task)->again = INSTANT_NEVER;
+        archive_soon(a);
         if (!result->ok)
                 agent_warn(a, x->warning, result->error);
         status_send(a, false);
@@ -40,9 +46,18 @@ static void on_archived(struct agent *a, struct task *t, const struct work_resul
         struct archive *x = &a->server->archive;
         usec_t pause = result->found->wal_waits ? 0 : LOOK_INTERVAL;
 
+        if (x->only_looks && result->found->wal_waits) {
+                t->again = instant_after(clock_now(), LOOK_FOR_FILES);
+                return;
+        }
         x->n_failed = result->ok ? 0 : x->n_failed + 1;
-        if (x->n_failed > 0 && x->n_failed < QUICK_TRIES)
+        x->retry_at = INSTANT_NEVER;
+        if (x->n_failed >= QUICK_TRIES) {
+                x->retry_at = instant_after(clock_now(), LOOK_INTERVAL);
+                pause = LOOK_FOR_FILES;
+        } else if (x->n_failed > 0) {
                 pause = LOOK_AGAIN;
+        }
         t->again = instant_after(clock_now(), pause);
         if (!result->ok || !x->lacks_room)
                 agent_warn(a, x->warning, result->ok ? "" : result->error);
@@ -68,6 +83,14 @@ static void prepare(struct agent *a, struct work_order *order, struct details *d
         details->timeline = a->server->view.timeline;
 }
 
+static void prepare_archive(struct agent *a, struct work_order *order, struct details *details)
+{
+        struct archive *x = &a->server->archive;
+
+        prepare(a, order, details);
+        details->only_looks = x->only_looks = !instant_reached(x->retry_at, clock_now());
+}
+
 static void watch_command(struct agent *a, struct task *t)
 {
         if (t->worker && instant_reached(instant_after(t->begun, SILENCE_MAX), clock_now()))
@@ -82,7 +105,7 @@ static void let_go(struct agent *a)
 
         x->is_kept = x->lacks_room = false;
         x->n_looks = 0;
-        task_of(a, &archive_task)->again = INSTANT_NEVER;
+        archive_soon(a);
 }
 
 const struct task_kind archive_keep_task = {
@@ -101,7 +124,7 @@ const struct task_kind archive_task = {
         .outlives_server = true,
         .watch = watch_command,
         .is_due = may_archive,
-        .prepare = prepare,
+        .prepare = prepare_archive,
         .on_done = on_archived,
 };
 

@@ -9,6 +9,8 @@ struct archive {
         bool lacks_room; /* or cannot be kept for another reason */
         unsigned n_looks; /* at this server */
         unsigned n_failed; /* in a row */
+        struct instant retry_at; /* of a command that has failed */
+        bool only_looks; /* the job, because it began before that */
         char warning[TEXT_SIZE]; /* what an operator should know of it, or empty */
 };
 

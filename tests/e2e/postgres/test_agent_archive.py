@@ -4,6 +4,9 @@ import re
 import shutil
 import signal
 import subprocess
+from pathlib import Path
+
+import pytest
 
 from agents import BIN, USER, free_port
 from expect import wait_for
@@ -172,3 +175,45 @@ def test_archive_that_refuses_wal_of_a_former_primary_is_named(w):
     wait_for("no warning", lambda: a1.status()["reason"] == "" and not unarchived(one))
     wait_for("the end of the other's", lambda: not waiting(two) and not unarchived(two))
     archive_is_complete(w, archive, one)
+
+
+@pytest.mark.long
+def test_warning_has_the_error_and_ends_with_the_files(w):
+    one, a1, two, a2, archive = archiving_pair(w)
+    one.sql("ALTER SYSTEM SET archive_command = 'echo P00 ERROR: no repository; echo HINT: look;"
+            " echo %%p >>%s/tries; false'" % archive)
+    one.sql("SELECT pg_reload_conf()")
+    write_segments(one, 1, 2)
+    w.caught_up(one, two)
+    a1.run("demote", 1, mode="fast")
+    a2.hold(2)
+    a2.run("promote", 2)
+    a1.run("rejoin", 2, primary=two.member())
+    wait_for("a warning", lambda: "archive_command failed: no repository" in a1.status()["reason"])
+    wait_for("the quick tries", lambda: Path(archive, "tries").read_text().count("unarchived") >= 3)
+    shutil.rmtree(one.state + "/unarchived")
+    wait_for("no warning", lambda: a1.status()["reason"] == "")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("n_switches", [0, 1])
+def test_commits_in_a_partial_file_are_reported_as_lost(w, n_switches):
+    """A primary that archives is promoted again after a crash, and so renames the last file of its timeline."""
+    one, a1, two, a2, _ = archiving_pair(w)
+    w.caught_up(one, two)
+    a2.run("freeze", 1)
+    a2.wait_status(frozen=True, streaming=False)
+    write_segments(one, 1, n_switches)
+    one.sql("INSERT INTO t VALUES (10)")
+    os.kill(one.postmaster(), signal.SIGKILL)
+    a1.wait_status(state="crashed")
+    a2.hold(2)
+    a2.run("promote", 2)
+    a1.hold(3)
+    a1.run("promote", 3)
+    one.sql("INSERT INTO t VALUES (11)")
+    assert any(name.endswith(".partial") for name in os.listdir(one.data + "/pg_wal"))
+    a1.run("demote", 3, mode="fast")
+    a1.run("rejoin", 4, primary=two.member())
+    assert [m["tables"] for m in a1.all("lost")] == [{"postgres.public.t": 2 + n_switches}], a1.all("lost")
+    assert not a1.logged("cannot save")

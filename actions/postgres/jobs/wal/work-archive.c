@@ -410,16 +410,22 @@ static char *expand(const char *command, const char *data_dir, const struct plac
         return (char *)b.bytes;
 }
 
-/* The last line that it wrote: why it failed. */
+/* Why it failed: its last error, which hints may follow, or else its last line. */
 static const char *last_words(char *output)
 {
         char *rest = output, *line;
-        const char *last = "no output";
+        const char *last = "no output", *error = NULL;
 
-        while (rest && (line = strsep(&rest, "\n")))
+        while (rest && (line = strsep(&rest, "\n"))) {
+                const char *mark = strstr(line, "ERROR: ");
+
+                line += strspn(line, " \t");
                 if (*line != '\0')
                         last = line;
-        return last;
+                if (mark)
+                        error = mark + strlen("ERROR: ");
+        }
+        return error ? error : last;
 }
 
 /*
@@ -526,13 +532,17 @@ static bool is_any_kept(const struct work *w)
 int work_archive(struct work *w)
 {
         _cleanup_(names_done) struct names l = { 0 };
-        char why[TEXT_SIZE];
+        char why[TEXT_SIZE], top[PATH_SIZE];
         struct places p;
         unsigned n;
         int r;
 
         if (!is_any_kept(w))
                 return 0;
+        if (w->order.details->only_looks) {
+                w->found->wal_waits = true;
+                return 0;
+        }
         r = work_look(w, w->settings->data_dir);
         if (r < 0 || !w->found->has_control)
                 return r;
@@ -550,6 +560,6 @@ int work_archive(struct work *w)
         names_read(p.kept, &l);
         n = count_kept(&l);
         memcpy(why, w->error, sizeof(why));
-        return work_fail(w, "%u WAL files are waiting for the archive in %.100s: %s", n, p.kept,
-                         why);
+        work_state_path(w, KEPT, top);
+        return work_fail(w, "%u WAL files are waiting for the archive in %.100s: %s", n, top, why);
 }
