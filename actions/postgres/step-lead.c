@@ -46,6 +46,9 @@ const struct step_kind step_lead = {
 
 static enum progress adopt_backup(struct agent *a, struct step *s)
 {
+        /* The primary that ran here last has nothing to do with this directory. */
+        if (s->fresh)
+                crash_forget(a);
         return stage_work(a, s, work_adopt_backup);
 }
 

@@ -1,4 +1,5 @@
 """The PostgreSQL agent makes standbys from backups, and copies the primary only if those are of no use."""
+import glob
 import os
 import shutil
 import subprocess
@@ -58,3 +59,20 @@ def test_a_backup_gets_this_nodes_disk_for_its_wal(w):
     agent.run("clone", 1, primary=one.member())
     follows(w, one, two, 1)
     assert os.readlink(two.data + "/pg_wal") == wal and len(copies(agent)) == 1
+
+
+@pytest.mark.long
+def test_an_adopted_backup_is_not_searched_for_the_last_primarys_wal(w):
+    one, agent, _ = w.primary()
+    backup = back_up(w, one)
+    agent.run("demote", 1, mode="fast")
+    os.rename(one.data, one.data + ".before")
+    subprocess.run(["cp", "-a", backup, one.data], check=True)
+    for path in glob.glob(one.data + "/pg_wal/0*"):
+        os.unlink(path)
+    with open(one.data + "/postgresql.auto.conf", "a", encoding="ascii") as file:
+        # Slow, so that the agent sees the recovery.
+        file.write("restore_command = 'sleep 0.3; cp %s.before/pg_wal/%%f %%p'\n" % one.data)
+    agent.hold(2)
+    agent.run("bootstrap", 2, method="follow-adopt")
+    assert not agent.logged("cannot find the end of the WAL")
