@@ -131,6 +131,8 @@ def test_commits_wait_no_longer_for_a_standby_that_is_about_to_restart(lab, data
         relieved, stopped = (next(line for line in server_log(node)[seen[node]:] if words in line) for node, words in
                              ((master, '"synchronous_standby_names"'), (standby, "shutdown request")))
         assert relieved < stopped
+        running = "".join(server_log(master)[seen[master]:]).partition("shutdown request")[0]
+        assert running.count('"synchronous_standby_names"') >= 2, "the master did not wait for a synchronous standby"
     wait_protected(master, [standby])
     wait_for_writes(writer)
     writer.stop()
