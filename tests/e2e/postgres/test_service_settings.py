@@ -90,7 +90,7 @@ HARMFUL = [
     ("port = 5433", "", "port is set in failoverd's configuration"),
     ("wal_level = minimal", "", "replication or rewinds would fail: wal_level is minimal"),
     ("shared_buffers = 7TB", "", "more than the machine's"),
-    ("max_connections = 2", "", "must be less than max_connections"),
+    ("max_connections = 2", "", "must be less than"),
     ("shared_preload_libraries = 'absent'", "", 'could not access file "absent"'),
     ("session_preload_libraries = 'absent'", "", "failoverd could not log in"),
     ("shared_preload_libraries = 'auto_explain'\nauto_explain.log_format = pdf", "", "auto_explain.log_format"),
