@@ -1,6 +1,5 @@
 /* The parts of the status that are there for monitoring: /metrics and check_failoverd read them. */
 #include <inttypes.h>
-#include <string.h>
 #include <sys/statvfs.h>
 
 #include "daemon/api/internal.h"
@@ -28,9 +27,6 @@ static json_t *divergence_json(const struct failover_report *r,
 {
         enum position_relation relation = position_compare(&r->position, &master->position, NULL);
 
-        /* A node may leave the list of stale ones before its next report arrives. */
-        if (strncmp(r->reason, REASON_STALE, strlen(REASON_STALE)) == 0)
-                is_stale = true;
         if (r->conditions & CONDITION_AHEAD)
                 return json_string(is_stale ? REASON_STALE : REASON_AHEAD);
         if (r->n_errant > 0)
