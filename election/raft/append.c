@@ -45,6 +45,7 @@ static void follow(struct raft *r, const struct raft_message *m)
                 r->ack = (struct raft_acknowledgement){ 0 };
         }
         r->contact = r->now;
+        r->n_doublings = 0;
         raft_reset_election_timer(r);
         raft_rest_follow(r, m->pause);
         if (r->vote == NODE_NOBODY) {

@@ -178,6 +178,7 @@ void raft_become_leader(struct raft *r)
         assert(r->role == RAFT_CANDIDATE && raft_persist_has_vote(r));
         r->role = RAFT_LEADER;
         r->leader = r->config.self;
+        r->n_doublings = 0;
         r->rounds_n = 0;
         r->rest.until = r->rest.excused = INSTANT_NEVER;
         r->n_targets = 0;

@@ -16,6 +16,7 @@ enum {
         RAFT_TAIL_BYTES_MAX = 64 << 20, /* bytes of the entries that are kept behind a snapshot */
         RAFT_ROUNDS_MAX = 256, /* rounds whose send time is remembered */
         RAFT_ROUNDS_PER_HEARTBEAT = 8, /* send times are remembered no finer than that */
+        RAFT_DOUBLINGS_MAX = 5, /* of a candidate's election timer */
 };
 
 /* The state that survives a crash as one record. */
@@ -160,6 +161,7 @@ struct raft {
 
         /* Not a leader. */
         struct instant election_deadline;
+        unsigned n_doublings; /* of our timer as a candidate, since there last was a leader */
         struct instant contact; /* last valid append of the leader, plus its pause */
         struct raft_acknowledgement ack;
         struct instant ask_deadline; /* candidates: ask again who has not granted */

@@ -70,6 +70,8 @@ void raft_reset_election_timer(struct raft *r)
 {
         usec_t wait = r->config.election_timeout;
 
+        if (r->role == RAFT_CANDIDATE)
+                wait <<= r->n_doublings;
         wait += random_below(&r->random, wait + 1);
         r->election_deadline = instant_after(r->now, wait);
 }
@@ -88,14 +90,16 @@ void raft_set_term(struct raft *r, uint64_t term)
 void raft_become_follower(struct raft *r, uint64_t term, node_id leader)
 {
         bool led = r->role == RAFT_LEADER;
+        bool had_long_timer = r->role == RAFT_CANDIDATE && r->n_doublings > 0;
 
         r->role = RAFT_FOLLOWER;
         if (led) {
                 r->transfer.target = NODE_NOBODY;
                 r->n_targets = 0;
                 raft_drop_reads(r);
-                raft_reset_election_timer(r);
         }
+        if (led || had_long_timer)
+                raft_reset_election_timer(r);
         if (term != r->term)
                 raft_set_term(r, term);
         r->leader = leader;

@@ -59,17 +59,30 @@ void raft_campaign(struct raft *r, bool by_order)
         raft_note_peer(r, RAFT_NOTE_ELECTION_STARTED, NODE_NOBODY);
 }
 
+/*
+ * An election takes two syncs in a row, the candidate's and a voter's, and each new term starts them
+ * again. So that it ends on slow disks too, a member that is writing its term or vote neither begins
+ * nor supports a new attempt, and a candidate doubles its timer whenever that runs out.
+ */
 void raft_election_timeout(struct raft *r)
 {
+        bool is_writing = !raft_persist_has_vote(r);
+
         if (!raft_may_campaign(r)) { /* nothing to do until somebody leads us again */
                 raft_become_follower(r, r->term, NODE_NOBODY);
                 r->election_deadline = INSTANT_FOREVER;
                 return;
         }
-        if (r->config.pre_vote)
+        if (r->role == RAFT_CANDIDATE && r->n_doublings < RAFT_DOUBLINGS_MAX)
+                r->n_doublings++;
+        if (is_writing) {
+                r->leader = NODE_NOBODY;
+                raft_reset_election_timer(r);
+        } else if (r->config.pre_vote) {
                 raft_start_pre_vote(r);
-        else
+        } else {
                 raft_campaign(r, false);
+        }
 }
 
 void raft_ask_again(struct raft *r)
@@ -134,7 +147,8 @@ static bool outranks_us(const struct raft *r, const struct raft_message *m)
 
 void raft_on_pre_vote(struct raft *r, const struct raft_message *m)
 {
-        bool granted = m->term > r->term && log_is_up_to_date(r, m) && !leader_is_alive(r, m->from);
+        bool granted = m->term > r->term && log_is_up_to_date(r, m) && !leader_is_alive(r, m->from) &&
+                       raft_persist_has_vote(r);
 
         if (!may_take_part(r))
                 return;

@@ -113,6 +113,8 @@ struct group {
         bool attests; /* members drop entries that they do not attest, as the layer above may */
         unsigned loss, duplication, violence; /* per cent */
         uint64_t delay_max, sync_max;
+        uint64_t sync_min;
+        unsigned n_fast_disks; /* the first members, to which sync_min does not apply */
         uint64_t n_sent, n_reads, n_elected;
 };
 
@@ -321,6 +323,8 @@ static void on_persist(struct group *g, struct member *m, const struct raft_pers
         w = &m->writes[m->n_writes++];
         *w = (struct write){ .persist = *p };
         w->done_at = g->now + below(g, g->sync_max);
+        if (g->sync_min > 0 && m > &g->of[g->n_fast_disks])
+                w->done_at += g->sync_min + below(g, g->sync_min + 1);
         if (g->faults && chance(g, 3))
                 w->done_at += below(g, 3 * ELECTION);
         if (m->n_writes > 1 && w->done_at < w[-1].done_at)
@@ -1001,6 +1005,27 @@ static void members_come_and_go_in_one_history(void **state)
         run_seeds(5, 10, true);
 }
 
+/* A sync takes four to eight election timeouts, on all disks or on a bare majority of them. */
+static void slow_disks_delay_an_election_but_do_not_prevent_it(void **state)
+{
+        (void)state;
+        for (uint64_t seed = 1; seed <= 200; seed++) {
+                struct group *g = group_new(seed, seed % 2 ? 3 : 5, false);
+                uint64_t limit = g->now + 300 * ELECTION;
+
+                if (g->pre_vote) { /* as in the product */
+                        heal(g);
+                        g->sync_min = 4 * ELECTION;
+                        g->n_fast_disks = (unsigned)below(g, g->n / 2 + 1);
+                        while (!find_leader(g)) {
+                                REQUIRE(g, g->now < limit);
+                                run(g, g->now + ELECTION, 0);
+                        }
+                }
+                group_done(g);
+        }
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -1009,6 +1034,7 @@ int main(void)
                 cmocka_unit_test(two_and_four_members_stay_one_history),
                 cmocka_unit_test(one_member_is_its_own_quorum),
                 cmocka_unit_test(members_come_and_go_in_one_history),
+                cmocka_unit_test(slow_disks_delay_an_election_but_do_not_prevent_it),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

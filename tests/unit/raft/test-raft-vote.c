@@ -171,6 +171,7 @@ static void term_of_a_refused_pre_vote_is_adopted(void **state)
         assert_int_equal(raft_role(rig.raft), RAFT_FOLLOWER);
         assert_int_equal(rig_effect(&rig, RAFT_PERSIST)->persist.term, 9);
         assert_int_equal(rig_effect(&rig, RAFT_PERSIST)->persist.vote, NODE_NOBODY);
+        rig_persist(&rig);
         rig_timeout(&rig);
         assert_int_equal(rig_sent(&rig, RAFT_PRE_VOTE, 2)->term, 10);
         rig_done(&rig);
@@ -195,6 +196,7 @@ static void who_hears_the_leader_grants_no_pre_vote_for_an_election_timeout(void
         (void)state;
         rig_start(&rig, &(struct rig_setup){ .n_voters = 3, .term = 1 });
         rig_receive(&rig, heartbeat(3, 1));
+        rig_persist(&rig);
         rig_wait(&rig, RIG_ELECTION - 1);
         rig_receive(&rig, pre_vote(2, 2, 0, 0));
         assert_false(rig_sent(&rig, RAFT_PRE_VOTE_REPLY, 2)->granted);
@@ -228,6 +230,7 @@ static void leader_that_asks_for_votes_itself_is_not_protected_from_itself(void 
         (void)state;
         rig_start(&rig, &(struct rig_setup){ .n_voters = 3, .term = 1 });
         rig_receive(&rig, heartbeat(3, 1));
+        rig_persist(&rig);
         rig_receive(&rig, pre_vote(3, 2, 0, 0));
         assert_true(rig_sent(&rig, RAFT_PRE_VOTE_REPLY, 3)->granted);
         rig_done(&rig);
@@ -261,6 +264,7 @@ static void pre_candidate_forgets_its_leader_and_grants_to_others(void **state)
         (void)state;
         rig_start(&rig, &(struct rig_setup){ .n_voters = 3, .term = 1 });
         rig_receive(&rig, heartbeat(3, 1));
+        rig_persist(&rig);
         assert_int_equal(raft_leader(rig.raft), 3);
         rig_feed(&rig, (struct raft_event){ .type = RAFT_EVENT_SUSPECT, .target = 3 });
         assert_int_equal(raft_role(rig.raft), RAFT_PRE_CANDIDATE);
@@ -288,6 +292,7 @@ static void suspicion_of_anybody_but_the_leader_does_nothing(void **state)
         assert_int_equal(raft_role(rig.raft), RAFT_FOLLOWER);
         assert_true(raft_deadline(rig.raft).usec == deadline.usec);
         rig_receive(&rig, heartbeat(3, 1));
+        rig_persist(&rig);
         rig_feed(&rig, (struct raft_event){ .type = RAFT_EVENT_SUSPECT, .target = 2 });
         assert_int_equal(raft_role(rig.raft), RAFT_FOLLOWER);
         assert_int_equal(rig.effects.n, 0);
@@ -553,11 +558,63 @@ static void candidate_that_times_out_asks_again_from_the_start(void **state)
         rig_start(&rig, &(struct rig_setup){ .n_voters = 3 });
         rig_timeout(&rig);
         rig_receive(&rig, reply(RAFT_PRE_VOTE_REPLY, 2, 1, true));
+        rig_persist(&rig);
         rig_attempt(&rig);
         assert_int_equal(raft_role(rig.raft), RAFT_PRE_CANDIDATE);
         assert_int_equal(rig_sent(&rig, RAFT_PRE_VOTE, 2)->term, 2);
-        rig_persist(&rig); /* the vote of the attempt that is over asks nobody */
-        assert_int_equal(rig_n_sent(&rig), 0);
+        assert_null(rig_sent(&rig, RAFT_VOTE, 2)); /* the attempt that is over asks nobody */
+        rig_done(&rig);
+}
+
+static void who_is_writing_its_vote_neither_begins_nor_supports_an_attempt(void **state)
+{
+        struct rig rig;
+
+        (void)state;
+        rig_start(&rig, &(struct rig_setup){ .n_voters = 3 });
+        rig_receive(&rig, vote(2, 1, 0, 0));
+        rig_timeout(&rig);
+        assert_int_equal(raft_role(rig.raft), RAFT_FOLLOWER);
+        rig_receive(&rig, pre_vote(3, 2, 0, 0));
+        assert_false(rig_sent(&rig, RAFT_PRE_VOTE_REPLY, 3)->granted);
+        rig_persist(&rig);
+        rig_receive(&rig, pre_vote(3, 2, 0, 0));
+        assert_true(rig_sent(&rig, RAFT_PRE_VOTE_REPLY, 3)->granted);
+        rig_done(&rig);
+}
+
+/* Wins the pre-vote, and returns how long the member then waits for votes that do not come. */
+static usec_t fail_election(struct rig *rig)
+{
+        uint64_t from;
+
+        rig_receive(rig, reply(RAFT_PRE_VOTE_REPLY, 2, raft_term(rig->raft) + 1, true));
+        rig_persist(rig);
+        from = rig->now;
+        rig_attempt(rig);
+        return rig->now - from;
+}
+
+static void only_a_candidate_waits_longer_and_only_until_there_is_a_leader(void **state)
+{
+        struct rig rig;
+
+        (void)state;
+        rig_start(&rig, &(struct rig_setup){ .n_voters = 3 });
+        rig_attempt(&rig);
+        for (unsigned i = 0; i < 8; i++) {
+                usec_t least = (usec_t)RIG_ELECTION << (i < 5 ? i : 5);
+                usec_t waited = fail_election(&rig);
+
+                assert_in_range(waited, least, 2 * least);
+        }
+        rig_receive(&rig, reply(RAFT_PRE_VOTE_REPLY, 2, 9, true));
+        rig_receive(&rig, reply(RAFT_VOTE_REPLY, 2, 10, false));
+        assert_true(raft_deadline(rig.raft).usec <= rig.now + 2 * RIG_ELECTION);
+        rig_receive(&rig, heartbeat(3, 10));
+        rig_persist(&rig);
+        rig_attempt(&rig);
+        assert_true(fail_election(&rig) <= 2 * RIG_ELECTION);
         rig_done(&rig);
 }
 
@@ -649,6 +706,8 @@ int main(void)
                 cmocka_unit_test(answers_of_strangers_and_echoes_are_not_heard),
                 cmocka_unit_test(member_without_others_leads_when_its_vote_is_on_disk),
                 cmocka_unit_test(candidate_that_times_out_asks_again_from_the_start),
+                cmocka_unit_test(who_is_writing_its_vote_neither_begins_nor_supports_an_attempt),
+                cmocka_unit_test(only_a_candidate_waits_longer_and_only_until_there_is_a_leader),
                 cmocka_unit_test(who_has_not_granted_is_asked_again_each_heartbeat),
                 cmocka_unit_test(of_two_pre_candidates_one_gives_way),
         };
