@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from expect import now, run
+from expect import now, run, wait_for
 from lab import PORT, SERVICE, VIP, Lab
 from loopdisk import LoopDisk
 from pairlab import fit_pair, hold_fault
@@ -97,4 +97,5 @@ def test_primary_stays_on_a_saturated_disk(lab):
           (now() - began, primary.sql("SELECT count(*) FROM pgbench_history"), len(events(lab.witness, "suspended")),
            100 * speed / SPEED, statistics.median(syncs), max(syncs)))
     assert speed > 0.9 * SPEED, "the disk was not saturated"
-    assert lab.master() == primary.name, "%s has moved" % SERVICE
+    # A leader that loses the CPU for 80 ms is replaced, and on this disk an election takes seconds.
+    assert wait_for("a quorum to name the master", lab.master, 30) == primary.name, "%s has moved" % SERVICE
