@@ -173,7 +173,7 @@ def test_members_are_listed(c):
 
 def test_a_ttl_outlives_a_restart_of_all(c):
     """It goes on where it was. If it began again, the key would outlive a later one with a slightly shorter TTL."""
-    ttl = 20
+    ttl = 40
     begun = now()
     index = c.json("set", "ttl/aged", "1", "--ttl", str(ttl))[1]["node"]["modifiedIndex"]
 

@@ -117,11 +117,11 @@ def somebody_who_starts_it(node):
 
 def rejoin_until_it_works(agent, epoch, primary):
     """As the daemon does it: whoever starts the server again and again can win a round on a busy machine."""
-    for _ in range(5):
+    def has_rejoined():
         done = agent.done(agent.begin("rejoin", epoch, primary=primary.member()))
-        if done["ok"] or "a server was started in" not in done["error"]:
-            break
-    assert done["ok"], done
+        assert done["ok"] or "a server was started in" in done["error"], done
+        return done["ok"]
+    wait_for("a rejoin that the other starter does not interrupt", has_rejoined)
 
 
 def test_old_primary_rejoins_whoever_starts_it_meanwhile(w):

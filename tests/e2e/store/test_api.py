@@ -109,17 +109,17 @@ def test_in_order_keys_have_the_index_as_their_name(d):
 
 def test_a_ttl_ends_a_key_and_refresh_prolongs_it(d):
     begun = now()
-    body = key("PUT", "/t", {"value": "1", "ttl": "3"})[2]
-    check_ttl(body["node"]["ttl"], 3, begun)
+    body = key("PUT", "/t", {"value": "1", "ttl": "15"})[2]
+    check_ttl(body["node"]["ttl"], 15, begun)
     check(body["node"]["expiration"].endswith("Z"), "expiration")
     watch = Watch("/t?wait=true")
     begun = now()
-    body = key("PUT", "/t", {"ttl": "4", "refresh": "true", "prevExist": "true"})[2]
-    check_ttl(body["node"]["ttl"], 4, begun)
+    body = key("PUT", "/t", {"ttl": "16", "refresh": "true", "prevExist": "true"})[2]
+    check_ttl(body["node"]["ttl"], 16, begun)
     equal(body["node"]["value"], "1")
     event = watch.read()
     equal(event["action"], "expire", "a refresh wakes nobody")
-    check(now() - begun > 3.8, "it expired before its new TTL")
+    check(now() - begun > 15.8, "it expired before its new TTL")
     watch.close()
     equal(key("GET", "/t")[0], 404)
     body = key("PUT", "/t", {"value": "1", "ttl": "18446744073709551615"})[2]

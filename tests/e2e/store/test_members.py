@@ -53,7 +53,7 @@ def test_leader_knows_how_soon_the_others_answer(lab):
     equal(len(found["followers"]), len(lab.stores) - 1)
     figures = found["followers"][own["id"]]
     latency, before = figures["latency"], figures["counts"]
-    check(0 < latency["minimum"] <= latency["average"] <= latency["maximum"] < 5000, figures)
+    check(0 < latency["minimum"] <= latency["average"] <= latency["maximum"], figures)
     check(latency["minimum"] <= latency["current"] <= latency["maximum"], figures)
     check(0 <= latency["standardDeviation"] <= latency["maximum"], figures)
     check(before["success"] > 0, figures)

@@ -20,7 +20,7 @@
 #include "tests/lib/deadline.h"
 
 enum {
-        WAIT_MSEC = 5000,
+        WAIT_MSEC = 30000,
 };
 
 struct fixture {

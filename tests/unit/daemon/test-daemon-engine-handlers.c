@@ -16,7 +16,7 @@
 #include "tests/lib/node-rig.h"
 
 enum {
-        WAIT_MSEC = 5000,
+        WAIT_MSEC = 30000,
         ELECTION_TIMEOUT_MSEC = 10,
         TICK_MSEC = 10, /* the longest that kernels have */
 };

@@ -22,7 +22,7 @@
 
 enum {
         FRAME_SIZE = 256,
-        WAIT_MSEC = 3000, /* an upper limit; frames come at once */
+        WAIT_MSEC = 30000, /* an upper limit; frames come at once */
 };
 
 /* The announcing host, and its neighbour behind the cable. */

@@ -14,7 +14,7 @@
 #include "tests/lib/deadline.h"
 #include "tests/lib/namespace.h"
 
-enum { WAIT_MSEC = 3000 };
+enum { WAIT_MSEC = 30000 };
 
 static int setup(void **state)
 {

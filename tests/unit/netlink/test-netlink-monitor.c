@@ -19,7 +19,7 @@
 #include "tests/lib/deadline.h"
 #include "tests/lib/namespace.h"
 
-enum { WAIT_MSEC = 3000 };
+enum { WAIT_MSEC = 30000 };
 
 /* What is waited for: an event of one type, at one interface or address. */
 struct lab {

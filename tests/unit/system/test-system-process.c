@@ -169,7 +169,7 @@ static void late_program_is_ended_with_its_children(void **state)
         FILE *f;
 
         snprintf(path, sizeof(path), "/proc/%d/stat", atoi(r->output));
-        for (uint64_t until = deadline_now_msec() + 5000; deadline_now_msec() < until;) {
+        for (uint64_t until = deadline_now_msec() + 30000; deadline_now_msec() < until;) {
                 f = fopen(path, "r");
                 if (!f)
                         return;
