@@ -37,7 +37,10 @@ compile_rest() {
         for fixture in tests/fixtures/*/answers.json; do
                 tests/lib/commit.sh "$(basename "${fixture%/*}")" &>/dev/null
         done
-        command -v clang >/dev/null || return 0
+        if ! command -v clang >/dev/null; then
+                echo 'SKIPPED the build with clang: it is not installed' >"$results/build.log"
+                return 0
+        fi
         # Only clang's warnings are of interest, and those do not depend on optimization.
         compile "$build/clang" CC=clang CFLAGS=-O0 everything && compile "$build" fuzzers
 }
