@@ -29,7 +29,7 @@ STEADY = "cloud  election_timeout = 2s"  # a profile whose leader may be without
 FORM = {"Content-Type": "application/x-www-form-urlencoded"}
 
 
-def ask(address, method, path, form=None, timeout=5.0, port=API):
+def ask(address, method, path, form=None, timeout=LIMIT, port=API):
     """Status, headers and body (as JSON if it is) of one request on a connection of its own."""
     connection = http.client.HTTPConnection(address, port, timeout=timeout)
     try:
@@ -44,7 +44,7 @@ def ask(address, method, path, form=None, timeout=5.0, port=API):
         connection.close()
 
 
-def key(address, method, path, form=None, query="", timeout=5.0):
+def key(address, method, path, form=None, query="", timeout=LIMIT):
     return ask(address, method, "/v2/keys" + path + query, form, timeout)
 
 
