@@ -15,7 +15,7 @@ import threading
 import time
 
 import environment
-from expect import check, kill_pids, now, run, wait_for
+from expect import LIMIT, Failure, check, kill_pids, now, run, wait_for
 
 VIP = "10.77.0.100"
 SERVICE = "orders"
@@ -171,10 +171,9 @@ class Node:
         if self.supervisor:
             kill_pids([self.supervisor.pid], signal.SIGTERM)
             try:
-                self.supervisor.wait(timeout=10)
+                self.supervisor.wait(timeout=LIMIT)
             except subprocess.TimeoutExpired:
-                kill_pids([self.supervisor.pid])
-                self.supervisor.wait()
+                raise Failure("failoverd on %s has not stopped within %d s" % (self.name, LIMIT)) from None
             self.supervisor = None
 
     def pids(self):
