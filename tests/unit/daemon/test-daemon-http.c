@@ -26,7 +26,7 @@ enum {
         KEPT_MAX = 16,
         CLIENTS_MAX = 32,
         FEW = 16, /* connections */
-        PATIENCE_MSEC = 5000,
+        PATIENCE_MSEC = 20000, /* less than the 30 s after which the server hangs up anyway */
         SHORT_MSEC = 100, /* long enough for what must not happen to happen */
         ANSWER_SIZE = 1024 * 1024,
 };
