@@ -505,15 +505,6 @@ class Watch:
         equal(self.chunk(), b"", "the last chunk")
         return body.decode()
 
-    def is_silent(self, seconds=0.3):
-        self.socket.settimeout(seconds)
-        try:
-            return not self.socket.recv(1, socket.MSG_PEEK)
-        except socket.timeout:
-            return True
-        finally:
-            self.socket.settimeout(LIMIT)
-
     def close(self):
         self.file.close()
         self.socket.close()
@@ -554,17 +545,16 @@ def test_a_watch_is_told_what_matches(s):
     s.ask("PUT", r + "/foobar", "value=1")
     s.ask("PUT", r + "/foo/_h", "value=1")
     s.ask("PUT", r + "/foo/_h2/y", "value=1")
-    check(plain.is_silent() and deep.is_silent(0.1), "other names and hidden ones")
     s.ask("PUT", r + "/foo/new/y", "value=1")
-    equal(deep.line(), s.last.body, "one below")
-    check(plain.is_silent(), "a child is not the key")
+    equal(deep.line(), s.last.body, "one below, and neither other names nor hidden ones before it")
     below, missing = Watch(r + "/foo/new/y?wait=true"), Watch(r + "/foo/none?wait=true")
     hidden = Watch(r + "/foo/_h?wait=true")
     above = Watch(r + "?wait=true&recursive=true")
     s.ask("DELETE", r + "/foo?recursive=true")
     for w in (plain, below, hidden, above):
-        equal(w.line(), s.last.body, "the removal of the tree, with the tree's event")
-    check(missing.is_silent(), "what was not in it")
+        equal(w.line(), s.last.body, "the removal of the tree, with the tree's event, and no child before it")
+    s.ask("PUT", r + "/foo/none", "value=1")
+    equal(missing.line(), s.last.body, "what was not in the tree is not told of its removal")
     for w in (plain, deep, below, missing, hidden, above):
         w.close()
 
@@ -580,9 +570,8 @@ def test_a_wait_index_is_inclusive_and_meets_the_history(s):
         w.close()
     w = Watch(s.number(r + "/f?wait=true&waitIndex=@6"))
     s.ask("PUT", r + "/f", "value=5")
-    check(w.is_silent(), "passes over what is earlier")
     s.ask("PUT", r + "/f", "value=6")
-    equal(w.line(), s.last.body)
+    equal(w.line(), s.last.body, "passes over what is earlier")
     w.close()
     w = Watch(r + "/f?wait=true&waitIndex=0")
     s.ask("PUT", r + "/f", "value=7")
@@ -613,7 +602,8 @@ def test_a_stream_sends_every_event(s):
     for i in range(5):
         s.ask("PUT", r + "/%d" % i, "value=1")
         equal(w.chunk().decode(), s.last.body)
-    check(w.is_silent(0.1), "and stays open")
+    s.ask("DELETE", r + "/0")
+    equal(w.chunk().decode(), s.last.body, "and stays open")
     w.close()
 
 
@@ -625,7 +615,8 @@ def test_a_stream_from_the_past_goes_on_with_what_comes(s):
     bodies.append(s.ask("DELETE", r + "/f").body)
     bodies.append(s.ask("PUT", r + "/f", "value=last").body)
     equal([w.chunk().decode() for _ in range(5)], bodies[1:], "neither gap nor repetition")
-    check(w.is_silent(0.1), "nothing else")
+    s.ask("PUT", r + "/next", "value=1")
+    equal(w.chunk().decode(), s.last.body, "nothing else")
     w.close()
     s.ask("PUT", r + "/f", "value=after")
     equal(s.last.status, 200, "a reader that hung up leaves no trace")
