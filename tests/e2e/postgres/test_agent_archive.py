@@ -51,6 +51,17 @@ def unarchived(node):
     return {name for _, _, names in os.walk(node.state + "/unarchived") for name in names if SEGMENT.match(name)}
 
 
+def switch_over(w, old, new, epoch):
+    """Returns the files that @old had not archived when it stopped."""
+    w.caught_up(old, new)
+    old.agent.run("demote", epoch - 1, mode="fast")
+    left = waiting(old)
+    new.agent.hold(epoch)
+    new.agent.run("promote", epoch)
+    old.agent.run("rejoin", epoch, primary=new.member())
+    return left
+
+
 def ids(node):
     return node.sql("SELECT string_agg(id::text, ',' ORDER BY id) FROM t")
 
@@ -90,13 +101,8 @@ def test_switchover_with_a_slow_archive_leaves_no_hole(w):
     one, a1, two, a2, archive = archiving_pair(w)
     open(archive + "/slow", "w").close()
     write_segments(one, 1, 4)
-    w.caught_up(one, two)
-    a1.run("demote", 1, mode="fast")
-    left = waiting(one)
+    left = switch_over(w, one, two, 2)
     assert len(left) > 3, left
-    a2.hold(2)
-    a2.run("promote", 2)
-    a1.run("rejoin", 2, primary=two.member())
     wait_for("the files to be kept", lambda: not waiting(one))
     # The standby has no use for them any more.
     write_segments(two, 100, 2)
@@ -155,11 +161,7 @@ def test_archive_that_refuses_wal_of_a_former_primary_is_named(w):
     one, a1, two, a2, archive = archiving_pair(w)
     open(archive + "/closed", "w").close()
     write_segments(one, 1, 3)
-    w.caught_up(one, two)
-    a1.run("demote", 1, mode="fast")
-    a2.hold(2)
-    a2.run("promote", 2)
-    a1.run("rejoin", 2, primary=two.member())
+    switch_over(w, one, two, 2)
     warning = "WAL files are waiting for the archive in " + one.state
     wait_for("a warning", lambda: warning in a1.status()["reason"])
     assert a1.status()["healthy"] and "archive_command failed" in a1.status()["reason"], a1.status()
@@ -184,11 +186,7 @@ def test_warning_has_the_error_and_ends_with_the_files(w):
             " echo %%p >>%s/tries; false'" % archive)
     one.sql("SELECT pg_reload_conf()")
     write_segments(one, 1, 2)
-    w.caught_up(one, two)
-    a1.run("demote", 1, mode="fast")
-    a2.hold(2)
-    a2.run("promote", 2)
-    a1.run("rejoin", 2, primary=two.member())
+    switch_over(w, one, two, 2)
     wait_for("a warning", lambda: "archive_command failed: no repository" in a1.status()["reason"])
     wait_for("the quick tries", lambda: Path(archive, "tries").read_text().count("unarchived") >= 3)
     shutil.rmtree(one.state + "/unarchived")
