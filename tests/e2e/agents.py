@@ -241,6 +241,18 @@ class Node:
         return processes_in(os.path.dirname(self.data))
 
 
+def ask(node, word, **hello):
+    """What the agent's program says to a person, line by line."""
+    r = subprocess.run(node.inside(node.world.program, word), input=json.dumps({**node.hello(), **hello}),
+                       capture_output=True, text=True, cwd="/", timeout=LIMIT)
+    assert r.returncode == 0, r
+    return [json.loads(line) for line in r.stdout.splitlines()]
+
+
+def missing(node, **hello):
+    return [line["text"] for line in ask(node, "preflight", **hello) if line["verdict"] == "missing"]
+
+
 def closed_at(node, seconds=LIMIT):
     """When the last process was seen. A busy machine may make us look late, never wrong."""
     seen = clock()

@@ -6,8 +6,8 @@ import signal
 import subprocess
 import uuid
 
-from agents import STEP_SECONDS
-from expect import LIMIT, wait_for
+from agents import STEP_SECONDS, ask
+from expect import wait_for
 from mysql.servers import POLL
 
 WRITE = "INSERT INTO test.t SELECT coalesce(max(id), 0) + 1 FROM test.t"
@@ -62,18 +62,6 @@ def evidence_of(node):
 def wait_reason(agent, words, healthy):
     wait_for("the reason: " + words,
              lambda: words in agent.status().get("reason", "") and agent.status()["healthy"] == healthy)
-
-
-def ask(node, word, **hello):
-    """What the agent's program says to a person, line by line."""
-    r = subprocess.run(node.inside(node.world.program, word), input=json.dumps({**node.hello(), **hello}),
-                       capture_output=True, text=True, cwd="/", timeout=LIMIT)
-    assert r.returncode == 0, r
-    return [json.loads(line) for line in r.stdout.splitlines()]
-
-
-def missing(node, **hello):
-    return [line["text"] for line in ask(node, "preflight", **hello) if line["verdict"] == "missing"]
 
 
 def warnings(node):

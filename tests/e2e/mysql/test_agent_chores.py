@@ -3,10 +3,11 @@
 import os
 import signal
 
+from agents import missing
 from expect import wait_for
 from harness.selection import databases
 from mysql.servers import POLL, has_told
-from mysql.steps import insert, missing, numbers_in, switch_over, wait_reason, warnings
+from mysql.steps import insert, numbers_in, switch_over, wait_reason, warnings
 
 on_both_long = databases(long=["mariadb", "mysql"])
 TEN = "(SELECT 0 n" + "".join(" UNION SELECT %d" % n for n in range(1, 10)) + ")"

@@ -7,11 +7,12 @@ import signal
 import subprocess
 from pathlib import Path
 
+from agents import missing
 from expect import wait_for
 from harness.selection import databases
 from mysql.servers import POLL, has_told, on_both, on_mariadb, on_mysql
-from mysql.steps import (add_history, evidence_of, fail_over, insert, kill, missing, numbers_in, switch_over,
-                         wait_reason, warnings)
+from mysql.steps import (add_history, evidence_of, fail_over, insert, kill, numbers_in, switch_over, wait_reason,
+                         warnings)
 
 on_mariadb_long = databases(long=["mariadb"])
 

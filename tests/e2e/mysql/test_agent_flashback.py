@@ -3,8 +3,9 @@
 import random
 import subprocess
 
+from agents import ask
 from mysql.servers import CLIENT, has_told, on_both, on_mariadb, on_mysql
-from mysql.steps import ask, evidence_of, fail_over, numbers_in
+from mysql.steps import evidence_of, fail_over, numbers_in
 
 TABLES = """CREATE TABLE test.wide (id int PRIMARY KEY, n decimal(9, 2), words text, at datetime(3));
 CREATE TABLE test.keyless (n int);

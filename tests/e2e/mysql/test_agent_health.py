@@ -3,10 +3,10 @@
 import os
 import signal
 
-from agents import free_port
+from agents import ask, free_port, missing
 from expect import LIMIT, wait_for
 from mysql.servers import POLL, has_told, on_both, on_mariadb, on_mysql
-from mysql.steps import add_history, ask, keep_writing, missing, wait_reason
+from mysql.steps import add_history, keep_writing, wait_reason
 
 QUICK = {"disk_timeout_usec": 2000000, "health_timeout_usec": 2000000}
 LOOKS = 25  # outlast the deadline of a write

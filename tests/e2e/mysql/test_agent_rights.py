@@ -6,9 +6,10 @@ import re
 import subprocess
 from pathlib import Path
 
+from agents import ask, missing
 from expect import LIMIT, wait_for
 from mysql.servers import POLL, on_both, on_mariadb, on_mysql
-from mysql.steps import ask, hardened, missing
+from mysql.steps import hardened
 
 
 @on_both

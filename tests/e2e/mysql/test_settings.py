@@ -6,10 +6,11 @@ import signal
 
 import pytest
 
+from agents import ask, missing
 from expect import wait_for
 from mysql import settings
 from mysql.servers import POLL, has_told
-from mysql.steps import ask, evidence_of, hardened, missing, switch_over, verify
+from mysql.steps import evidence_of, hardened, switch_over, verify
 from pairwise import combinations
 
 SEED = int(os.environ.get("SEED") or 1)

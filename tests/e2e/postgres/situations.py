@@ -1,23 +1,9 @@
 """Situations and checks that several tests of the PostgreSQL agent share."""
-import json
 import os
 import shutil
 import subprocess
 
 from agents import BIN, USER
-from expect import LIMIT
-
-
-def ask(node, word, **hello):
-    """What the agent's program says to a person, line by line."""
-    r = subprocess.run(node.inside(node.world.program, word), input=json.dumps({**node.hello(), **hello}),
-                       capture_output=True, text=True, cwd="/", timeout=LIMIT)
-    assert r.returncode == 0, r
-    return [json.loads(line) for line in r.stdout.splitlines()]
-
-
-def missing(node, **hello):
-    return [line["text"] for line in ask(node, "preflight", **hello) if line["verdict"] == "missing"]
 
 
 def own_folder(path, mode=0o700):

@@ -3,9 +3,8 @@ import subprocess
 
 import pytest
 
-from agents import BIN, USER
+from agents import BIN, USER, ask, missing
 from expect import wait_for
-from postgres.situations import ask, missing
 
 
 def test_printed_rights_are_enough(w):

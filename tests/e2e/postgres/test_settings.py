@@ -6,11 +6,11 @@ import subprocess
 
 import pytest
 
-from agents import BIN
+from agents import BIN, missing
 from expect import wait_for
 from pairwise import combinations
 from postgres.settings import SETTINGS
-from postgres.situations import copies, missing, own_folder
+from postgres.situations import copies, own_folder
 
 SEED = int(os.environ.get("SEED") or 1)
 CASES = [pytest.param(lines, id=str(n), marks=[pytest.mark.long] if n else [])
