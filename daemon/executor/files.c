@@ -4,11 +4,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <linux/magic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "daemon/base/journal.h"
@@ -196,6 +198,17 @@ void files_write_conf(struct executor *x)
         (void)snprintf(x->conf_path, sizeof(x->conf_path), "%s", x->config->path);
 }
 
+/* Each renewal writes the hold file before it renews the gate. */
+static void warn_of_run_dir_on_disk(const struct executor *x)
+{
+        struct statfs fs;
+
+        if (fstatfs(x->run_fd, &fs) == 0 && fs.f_type != TMPFS_MAGIC && (uint32_t)fs.f_type != RAMFS_MAGIC)
+                (void)log_warning(0, "run_dir %s is not in memory, so a stalled disk can stop a master; "
+                                     "use a directory on a tmpfs, such as /run/failoverd",
+                                  x->conf->node.run_dir);
+}
+
 int files_prepare(struct executor *x)
 {
         int r;
@@ -208,6 +221,7 @@ int files_prepare(struct executor *x)
         r = take_lock(x);
         if (r < 0)
                 return r;
+        warn_of_run_dir_on_disk(x);
         if (prepare_conf(x, CONF_NAME) < 0 || prepare_conf(x, CONF_SPARE) < 0)
                 log_debug("no space for the configuration in %s", x->conf->node.run_dir);
         files_write_conf(x);

@@ -1,4 +1,5 @@
 """What a stopped or killed executor leaves behind, and what the next one adopts."""
+import contextlib
 import json
 import os
 import pathlib
@@ -10,7 +11,9 @@ import pytest
 from agents import clock
 from executor.host import LAB, LONG_TTL, add_address, agent_of_primary, hold, let_run_out, ready_agent, status
 from executor.machine import VIP, has_address, process_start, process_state
-from expect import LIMIT, check, wait_for
+from expect import LIMIT, check, equal, wait_for
+from harness.isolation import tmpfs
+from loopdisk import LoopDisk
 
 
 @pytest.mark.timing
@@ -186,3 +189,14 @@ def test_the_supervisor_starts_it_again(host):
     check([h["epoch"] for h in second.hear("hello")["holds"]] == [5], "adopted")
     check(has_address(), "the address stays")
     host.stop()
+
+
+@pytest.mark.parametrize("is_on_disk", [False, True], ids=["tmpfs", "ext4"])
+def test_a_start_warns_of_a_run_dir_that_is_not_in_memory(host, is_on_disk):
+    path = str(host.dir / "run")
+    with contextlib.closing(LoopDisk(path + ".image", path, 8, "root")) if is_on_disk else tmpfs(path):
+        hold(host.start().accept("engine"))
+        host.wait_logged("held")
+        host.stop()
+        wait_for("the relay to end", lambda: not process_state(host.peers[0].pid))
+    equal(host.logged("is not in memory"), is_on_disk, "whether the log has the warning")
