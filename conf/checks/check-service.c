@@ -16,6 +16,9 @@ enum { ATTEMPTS_MIN = 2, ATTEMPTS_ADVISED = 3 };
 
 #define TTL_MIN_WITHOUT_GATE (500 * USEC_PER_MSEC)
 
+/* Rule S6: as OUTAGE_TIMEOUTS in election/service/suspend.c. */
+enum { OUTAGE_TIMEOUTS = 3 };
+
 /* The proportions of the profile "fast", for a TTL that has no room for a shutdown. */
 enum { SOFT_PART_OF_TTL = 5, HARD_PART_OF_TTL = 20 };
 
@@ -135,6 +138,26 @@ static void warn_of_kernel_lifetime(const struct loading *l, const struct conf_s
                      duration(s->ttl).s);
 }
 
+/* Only a master that can be suspended gains from the wait of rule S6. */
+static void warn_of_short_outages(const struct loading *l, const struct conf_service *s)
+{
+        const struct conf_cluster *c = &l->conf->cluster;
+        usec_t outage = OUTAGE_TIMEOUTS * c->election_timeout;
+        usec_t fitting = s->ttl / OUTAGE_TIMEOUTS / USEC_PER_MSEC * USEC_PER_MSEC;
+        bool is_given = places_find(l->places, c, "election_timeout");
+
+        if (s->ttl >= outage || c->n_members == 1 || s->gate == CONF_GATE_OFF ||
+            s->suspend_timeout == 0 || !conf_service_can_be_gated(s))
+                return;
+        WARN(l, s, "ttl",
+             "ttl: %s is too short for election_timeout = %s: the cluster waits for the master of "
+             "service \"%s\" only after an outage of more than %s, so a shorter one can cause a "
+             "failover; %s election_timeout to at most %s, or set ttl to at least %s",
+             duration(s->ttl).s, duration(c->election_timeout).s, s->name, duration(outage).s,
+             is_given ? "lower" : "set profile = fast, which lowers", duration(fitting).s,
+             duration(outage).s);
+}
+
 static int check_reads_from(const struct loading *l, const struct conf_service *s)
 {
         const struct conf_service *source = conf_service_by_name(l->conf, s->reads_from);
@@ -169,6 +192,7 @@ int check_service(const struct loading *l, const void *block)
         if (r < 0)
                 return r;
         warn_of_kernel_lifetime(l, s);
+        warn_of_short_outages(l, s);
         if (!s->database && !s->observer && s->n_vips == 0 && s->n_elastic_ips == 0)
                 WARN(l, s, NULL,
                      "service \"%s\" has no database, agent or virtual IP, so it does nothing",

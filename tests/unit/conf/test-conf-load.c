@@ -543,7 +543,20 @@ static void what_is_doubtful_is_warned_of(void **state)
         assert_warning(state,
                        CLUSTER("") "} service \"s\" { ttl = 250ms\n vip { address = ::9 "
                                    "interface = lo } }",
+                       1,
+                       "ttl: 250ms is too short for election_timeout = 150ms: the cluster waits for the master of "
+                       "service \"s\" only after an outage of more than 450ms, so a shorter one can cause a failover; "
+                       "set profile = fast, which lowers election_timeout to at most 83ms, or set ttl to at least 450ms");
+        assert_warning(state, CLUSTER("election_timeout = 2s") "} service \"s\" { ttl = 5s " POSTGRES "}", 1,
+                       "ttl: 5s is too short for election_timeout = 2s: the cluster waits for the master of "
+                       "service \"s\" only after an outage of more than 6s, so a shorter one can cause a failover; "
+                       "lower election_timeout to at most 1666ms, or set ttl to at least 6s");
+        assert_warning(state, CLUSTER("election_timeout = 2s") "} service \"s\" { ttl = 5s gate = off " POSTGRES "}",
                        0, NULL);
+        assert_warning(state, CLUSTER("profile = fastest") "} service \"s\" { " POSTGRES "}", 0, NULL);
+        assert_warning(state, CLUSTER("profile = fast") "} service \"s\" { " POSTGRES "}", 0, NULL);
+        assert_warning(state, CLUSTER("profile = cloud") "} service \"s\" { " POSTGRES "}", 0, NULL);
+        assert_warning(state, CLUSTER("profile = fast") "} service \"s\" { ttl = 250ms " POSTGRES "}", 0, NULL);
         assert_warning(state,
                        CLUSTER("profile = fastest") "} service \"s\" { ttl = 250ms " POSTGRES "}", 0,
                        NULL);
