@@ -272,6 +272,28 @@ static bool judge_note(const struct subject *s, const char *reason)
         return true;
 }
 
+/* With gate = off, conf/checks/check-service.c refuses a shorter TTL. */
+enum { TTL_MIN_WITHOUT_GATE_MSEC = 500 };
+
+static void judge_gate(const struct subject *s, const json_t *service, const json_t *node)
+{
+        json_int_t ttl_msec = number_at(service, "ttl_ms");
+        json_t *problem;
+
+        if (is_word(node, "gate", "failing"))
+                problem_add(s, PROBLEM_GATE,
+                            "the kernel on %s refuses to update the gate of service %s", s->node,
+                            s->service);
+        if (!is_word(node, "gate", "unavailable") || ttl_msec >= TTL_MIN_WITHOUT_GATE_MSEC)
+                return;
+        problem = problem_add(
+                s, PROBLEM_GATE,
+                "the kernel on %s does not allow the gate, which service %s needs for ttl = %lldms",
+                s->node, s->service, ttl_msec);
+        problem_advise(problem, "read the journal on that node, or set ttl to at least %dms",
+                       TTL_MIN_WITHOUT_GATE_MSEC);
+}
+
 void problems_of_node(const struct subject *s, const json_t *service, const json_t *node)
 {
         const char *reason = text_at(node, "reason");
@@ -290,10 +312,7 @@ void problems_of_node(const struct subject *s, const json_t *service, const json
                             s->service, s->node, text_at(node, "vips_differ_from"));
         judge_elastic_ip(s, json_object_get(node, "elastic_ip"));
         judge_checks(s, node);
-        if (is_word(node, "gate", "failing"))
-                problem_add(s, PROBLEM_GATE,
-                            "the kernel on %s refuses to update the gate of service %s", s->node,
-                            s->service);
+        judge_gate(s, service, node);
         if (problems_node_has(node, CONDITION_REJOINING)) {
                 problem_add(s, PROBLEM_REJOINING, "%s is rejoining as a standby of %s", s->node,
                             s->service);

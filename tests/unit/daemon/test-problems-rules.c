@@ -125,6 +125,10 @@ static const struct example {
         { "sync_bypassed@a",         .service = "'replication': {'escapes': [{'node': 'a', 'text': 'x'}]}" },
         { "replication_differs",     .service = "'replication': {'differs': true}" },
 
+        { "gate@a",                  .master = "'gate': 'failing'" },
+        { "gate@b",                  .service = "'ttl_ms': 499", .master = "'gate': 'on'", .standby = "'gate': 'unavailable'" },
+        { "",                        .service = "'ttl_ms': 500", .standby = "'gate': 'unavailable'" },
+
         { "address@b",               .standby = "'conditions': ['address'], 'reason': 'x'" },
         { "address@a!",              .service = "'addresses_here': false", .master = "'conditions': ['address'], 'reason': 'x'" },
         { "address@a!",              .service = "'addresses_here': false" },
