@@ -74,7 +74,7 @@ suite.e2e-many-clients      = $(call e2e,store,many_clients)
 suite.e2e-many-services     = $(call e2e,store,many_services)
 suite.e2e-pauses            = $(call e2e,store,pauses) -s
 
-suite.e2e-addresses         = $(call e2e,addresses,failover networks keepalived)
+suite.e2e-addresses         = $(call e2e,addresses,failover networks keepalived short_lease)
 suite.e2e-stop              = $(call e2e,addresses,stop)
 suite.e2e-executor          = tests/e2e/executor
 suite.gate-debian-12        = tests/unit/netlink/test_old_kernel.py -s
