@@ -1,8 +1,9 @@
-"""Random blips of the whole network or of failoverd's disks, mixed with real failures of the master.
+"""Random blips of the whole network or of failoverd's disks on all members, mixed with real failures of the master.
 
 A blip moves nothing and costs no connection. After a real failure another node takes over. Two databases never accept
 writes at the same time. ROUNDS is the number of each, and SEED chooses them."""
 
+import contextlib
 import os
 import random
 import signal
@@ -13,6 +14,7 @@ from expect import kill_pids, now, wait_for
 from failover.test_commits import LABS
 from harness.labs import shared_lab
 from harness.selection import databases
+from matrixlab import MEGABYTES, PowerDisk
 from observer import PATIENT, Watch, unused_numbers
 from pairlab import cut, firewall, fit_pair, hold_fault
 
@@ -30,13 +32,11 @@ def network(lab, _):
 
 
 def disks(lab, _):
-    for node in lab.databases():
-        lab.disks[node][1].freeze()
-    try:
+    with contextlib.ExitStack() as stack:
+        for *_, own in lab.disks.values():  # a node's last disk is failoverd's
+            own.freeze()
+            stack.callback(own.thaw)
         yield
-    finally:
-        for node in lab.databases():
-            lab.disks[node][1].thaw()
 
 
 def power_failure(lab, node):
@@ -99,6 +99,8 @@ def failure(lab, dice):
 def lab(build, database, lab_class):
     """Names lab_class, because that fetches the database's programs."""
     with LABS[database](build, REPLICATION, os.environ.get("PROFILE", "lan")) as lab:
+        image = os.path.join(lab.memory, "witness.disk")
+        lab.disks[lab.witness].append(PowerDisk(image, lab.witness.dir + "/lib", MEGABYTES, "root"))
         yield lab.start_pair()
 
 
