@@ -1,0 +1,77 @@
+"""When the executor refuses to begin or to continue a suspension: rules S1 and S3 of docs/leases.md."""
+import pytest
+
+from agents import clock
+from executor.host import LONG_DEMOTE_HARD, LONG_TTL, heard, status
+from executor.machine import process_start
+from expect import Failure, check, equal, kill_pids, wait_for
+
+pytestmark = pytest.mark.needs("nftables")
+
+EPOCH = 5
+HOLD_ENDS_IN = LONG_TTL // 2 * 10 ** 6
+
+
+def say_hold(engine, epoch, demote_at, **fields):
+    """Leaves the agent the shortest time to freeze the database. Returns whether the hold is accepted."""
+    close_by = demote_at + LONG_DEMOTE_HARD * 10 ** 6
+    engine.say(type="hold", service="orders", epoch=epoch, incarnation=77, demote_at=demote_at, close_by=close_by,
+               valid_until=close_by, suspend_until=demote_at + HOLD_ENDS_IN, **fields)
+    return bool(heard(engine, "ack"))
+
+
+def run_out(host, freezes):
+    """Returns the engine and the agent of a primary whose hold has run out."""
+    host.configure(database=True, vip=False)
+    engine = host.start().accept("engine")
+    agent = host.accept("agent")
+    agent.hear("hello")
+    agent.say(type="hello", protocol=1, agent="test", pid=agent.pid, suspends=True)
+    pid = host.spawn_postmaster()
+    for demote_in in 0.1, 1, 4, 16:  # a slow machine gets a longer hold
+        demote_at = clock() + int(demote_in * 1e6)
+        # Said in advance, so that it cannot be late. The answer for another hold proves nothing.
+        agent.say(type="suspended", demote_at=demote_at if freezes else demote_at - 1)
+        status(agent, pid=pid, start=process_start(pid))
+        engine.hear("status")
+        if say_hold(engine, EPOCH, demote_at):
+            host.wait_logged("suspending the service")
+            return engine, agent
+    raise Failure("no hold is accepted")
+
+
+def suspend(host):
+    engine, agent = run_out(host, freezes=True)
+    wait_for("the suspension", lambda: "gate_stops_members" in (host.dir / "run/orders.hold").read_text())
+    return engine, agent
+
+
+def finish_release(host, engine, agent):
+    kill_pids(host.cluster())
+    status(agent, state="down", role="none", writable=False)
+    engine.hear("closed", epoch=EPOCH, ok=True)
+
+
+def test_a_database_that_is_not_frozen_in_time_is_released(host):
+    engine, agent = run_out(host, freezes=False)
+    host.wait_logged("the suspension ends: the agent has not frozen the database in time")
+    check(not say_hold(engine, EPOCH, clock() + HOLD_ENDS_IN), "a renewal has stopped the release")
+    finish_release(host, engine, agent)
+
+
+@pytest.mark.parametrize("fields", [{}, {"resumes": EPOCH + 2}], ids=["new", "resuming_another"])
+def test_a_hold_that_does_not_follow_the_suspended_one_ends_the_suspension(host, fields):
+    engine, agent = suspend(host)
+    check(not say_hold(engine, EPOCH + 4, clock() + HOLD_ENDS_IN, **fields), "the hold is accepted")
+    host.wait_logged("the suspension ends: another node may have had the lease")
+    finish_release(host, engine, agent)
+    check(not say_hold(engine, EPOCH + 4, clock() + HOLD_ENDS_IN, resumes=EPOCH), "an ended suspension continues")
+    host.wait_logged("the suspension that it continues has ended")
+
+
+def test_an_older_hold_is_refused_and_the_next_one_continues(host):
+    engine, agent = suspend(host)
+    check(not say_hold(engine, EPOCH - 1, clock() + HOLD_ENDS_IN), "an older hold is accepted")
+    check(say_hold(engine, EPOCH + 4, clock() + HOLD_ENDS_IN, resumes=EPOCH), "the next hold is refused")
+    agent.hear("hold", epoch=EPOCH + 4)
+    equal(agent.take("run"), [], "the steps of the agent")
