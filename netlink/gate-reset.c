@@ -14,10 +14,15 @@
         (1U << TCP_ESTABLISHED | 1U << TCP_CLOSE_WAIT | 1U << TCP_FIN_WAIT1 | 1U << TCP_CLOSING |  \
          1U << TCP_LAST_ACK)
 
-struct connections {
+struct gate_client {
+        struct inet_diag_sockid id;
+        uint8_t family;
+};
+
+struct search {
         const struct netlink_gate *gate;
-        struct inet_diag_sockid *list;
-        size_t n, n_max;
+        unsigned scope;
+        struct gate_clients *found;
 };
 
 static struct inet_diag_req_v2 *init_request(struct netlink_message *m, uint16_t type,
@@ -43,28 +48,44 @@ static struct address address_of(uint8_t family, const uint32_t words[static 4])
         return a;
 }
 
-static bool is_stopped_by(const struct netlink_gate *g, const struct inet_diag_msg *found)
+static bool has_port(const struct netlink_gate *g, uint16_t port)
 {
+        for (size_t i = 0; i < g->n_ports; i++)
+                if (g->ports[i] == port)
+                        return true;
+        return false;
+}
+
+static bool is_in_scope(const struct search *s, const struct inet_diag_msg *found)
+{
+        const struct netlink_gate *g = s->gate;
         struct address local = address_of(found->idiag_family, found->id.idiag_src);
         struct address peer = address_of(found->idiag_family, found->id.idiag_dst);
+        bool is_guarded = has_port(g, ntohs(found->id.idiag_sport));
 
         if (gate_addresses_have(&g->vips, &local))
-                return true;
-        return !gate_addresses_have(&g->peers, &peer) &&
+                return is_guarded || (s->scope & GATE_SCOPE_VIPS);
+        return is_guarded && (s->scope & GATE_SCOPE_PORTS) &&
+               !gate_addresses_have(&g->peers, &peer) &&
                (g->local.n == 0 || gate_addresses_have(&g->local, &local));
 }
 
 static int take_connection(const struct nlmsghdr *header, void *userdata)
 {
         const struct inet_diag_msg *found = mnl_nlmsg_get_payload(header);
-        struct connections *c = userdata;
+        const struct search *s = userdata;
+        struct gate_clients *c = s->found;
+        struct address local;
 
         if (mnl_nlmsg_get_payload_len(header) < sizeof(*found))
                 return -EBADMSG;
-        if (is_stopped_by(c->gate, found)) {
-                MUST_GROW(c->list, c->n, c->n_max);
-                c->list[c->n++] = found->id;
-        }
+        if (!is_in_scope(s, found))
+                return 0;
+        MUST_GROW(c->list, c->n, c->n_max);
+        c->list[c->n++] = (struct gate_client){ found->id, found->idiag_family };
+        local = address_of(found->idiag_family, found->id.idiag_src);
+        if (gate_addresses_have(&s->gate->vips, &local))
+                (void)gate_addresses_add(&c->vips, &local); /* as long as the gate's list */
         return 0;
 }
 
@@ -79,34 +100,64 @@ static int destroy(struct netlink_filter *f, uint8_t family, const struct inet_d
         return r == -ENOENT || r == -ESTALE ? 0 : r;
 }
 
-static int reset_port(struct netlink_filter *f, const struct netlink_gate *g, uint8_t family,
-                      uint16_t port)
+/* Port 0 stands for every port. */
+static int find_at_port(struct netlink_filter *f, struct search *s, uint16_t port)
 {
-        struct connections c = { .gate = g };
-        struct netlink_message m;
-        struct inet_diag_req_v2 *request = init_request(&m, SOCK_DIAG_BY_FAMILY, family);
-        int r;
+        static const uint8_t families[] = { AF_INET, AF_INET6 };
+        int r = 0;
 
-        request->idiag_states = STATES_SENDING;
-        request->id.idiag_sport = htons(port);
-        r = netlink_request(f->sockets, &m, take_connection, &c);
-        for (size_t i = 0; r == 0 && i < c.n; i++)
-                r = destroy(f, family, &c.list[i]);
-        free(c.list);
+        for (size_t i = 0; r == 0 && i < sizeof(families); i++) {
+                struct netlink_message m;
+                struct inet_diag_req_v2 *request = init_request(&m, SOCK_DIAG_BY_FAMILY,
+                                                                families[i]);
+
+                request->idiag_states = STATES_SENDING;
+                request->id.idiag_sport = htons(port);
+                r = netlink_request(f->sockets, &m, take_connection, s);
+        }
         return r;
+}
+
+int netlink_gate_find_clients(struct netlink_filter *f, const struct netlink_gate *g,
+                              unsigned scope, struct gate_clients *c)
+{
+        struct search s = { .gate = g, .scope = scope, .found = c };
+        int r = 0;
+
+        if (g->vips.n == 0)
+                s.scope &= GATE_SCOPE_PORTS;
+        if (s.scope & GATE_SCOPE_VIPS)
+                return find_at_port(f, &s, 0);
+        for (size_t i = 0; r == 0 && s.scope != 0 && i < g->n_ports; i++)
+                r = find_at_port(f, &s, g->ports[i]);
+        return r;
+}
+
+int netlink_reset_clients(struct netlink_filter *f, struct gate_clients *c, size_t n_max)
+{
+        for (size_t i = 0; i < n_max && c->n > 0; i++, c->n--) {
+                int r = destroy(f, c->list[c->n - 1].family, &c->list[c->n - 1].id);
+
+                if (r < 0)
+                        return r;
+        }
+        return 0;
+}
+
+void gate_clients_done(struct gate_clients *c)
+{
+        free(c->list);
+        *c = (struct gate_clients){ 0 };
 }
 
 int netlink_gate_reset_clients(struct netlink_filter *f, const struct netlink_gate *g)
 {
-        int r = 0;
+        struct gate_clients c = { 0 };
+        int r = netlink_gate_find_clients(f, g, GATE_SCOPE_PORTS, &c);
 
-        for (size_t i = 0; r == 0 && i < g->n_ports; i++) {
-                if (g->ports[i] == 0) /* the kernel would take it for every port */
-                        continue;
-                r = reset_port(f, g, AF_INET, g->ports[i]);
-                if (r == 0)
-                        r = reset_port(f, g, AF_INET6, g->ports[i]);
-        }
+        if (r == 0)
+                r = netlink_reset_clients(f, &c, SIZE_MAX);
+        gate_clients_done(&c);
         return r;
 }
 

@@ -75,7 +75,7 @@ static bool addresses_equal(const struct gate_addresses *a, const struct gate_ad
 bool netlink_gate_equal(const struct netlink_gate *a, const struct netlink_gate *b)
 {
         return strcmp(a->name, b->name) == 0 && a->n_ports == b->n_ports &&
-               a->keeps_connections == b->keeps_connections &&
+               a->keeps_connections == b->keeps_connections && a->stops_vips == b->stops_vips &&
                memcmp(a->ports, b->ports, a->n_ports * sizeof(a->ports[0])) == 0 &&
                addresses_equal(&a->local, &b->local) && addresses_equal(&a->peers, &b->peers) &&
                addresses_equal(&a->vips, &b->vips);
@@ -141,9 +141,9 @@ static void accept_while_open(struct nft_batch *b, const struct nft_chain *chain
 }
 
 /* Without this rule, neither a reject nor a destroyed socket would reach the client. */
-static void accept_resets(struct nft_batch *b)
+static void accept_resets(struct nft_batch *b, const struct nft_chain *chain)
 {
-        nft_rule(b, &output);
+        nft_rule(b, chain);
         match_meta(b, NFT_META_L4PROTO, IPPROTO_TCP);
         nft_load_field(b, transport(TCP_FLAGS_OFFSET, 1));
         nft_test_bit(b, TH_RST);
@@ -207,9 +207,10 @@ static void put_chain(struct nft_batch *b, const struct netlink_gate *g,
         bool is_input = chain == &input;
 
         nft_add_chain(b, chain);
-        accept_while_open(b, chain);
-        if (!is_input)
-                accept_resets(b);
+        if (!g->stops_vips)
+                accept_while_open(b, chain);
+        if (!is_input || g->stops_vips) /* a client on this machine has the virtual IP as its own */
+                accept_resets(b, chain);
         for (size_t i = 0; i < g->vips.n; i++) {
                 if (is_input && g->keeps_connections && g->n_ports > 0)
                         refuse_new_connections(b, &g->vips.list[i]);
@@ -221,6 +222,8 @@ static void put_chain(struct nft_batch *b, const struct netlink_gate *g,
         }
         if (g->n_ports == 0)
                 return;
+        if (g->stops_vips)
+                accept_while_open(b, chain);
         for (size_t i = 0; i < g->peers.n; i++) {
                 nft_rule(b, chain);
                 match_address(b, is_input ? SOURCE : DESTINATION, &g->peers.list[i]);
@@ -251,7 +254,8 @@ static void put_arp_table(struct nft_batch *b, const struct netlink_gate *g)
         nft_add_table(b, COMMENT);
         nft_add_set(b, &open_arp);
         nft_add_chain(b, &output_arp);
-        accept_while_open(b, &output_arp);
+        if (!g->stops_vips)
+                accept_while_open(b, &output_arp);
         for (size_t i = 0; i < g->vips.n; i++) {
                 const struct address *vip = &g->vips.list[i];
 

@@ -40,6 +40,7 @@ struct netlink_gate {
         struct gate_addresses peers; /* these reach the ports anyway, but not at a virtual IP */
         struct gate_addresses vips; /* no traffic, no ARP, no neighbor advertisement */
         bool keeps_connections; /* established ones wait, instead of being reset */
+        bool stops_vips; /* even while it is open; only resets pass */
 };
 
 /* Both ignore what is in the list already, and return false if the list is full. */
@@ -71,9 +72,36 @@ int netlink_gate_set(struct netlink_filter *f, const struct netlink_gate *g, use
  */
 int netlink_gate_renew(struct netlink_filter *f, const struct netlink_gate *g, usec_t open_for);
 
+/* Which connections behind a gate are meant. They can be combined. */
+enum gate_scope {
+        GATE_SCOPE_PORTS = 1 << 0, /* to the ports, except those that pass a closed gate */
+        GATE_SCOPE_PORTS_AT_VIPS = 1 << 1,
+        GATE_SCOPE_VIPS = 1 << 2, /* all TCP connections of the virtual IPs */
+};
+
+/* Connections that are to be reset. Begin with zeros. */
+struct gate_clients {
+        struct gate_client *list;
+        size_t n, n_max;
+        struct gate_addresses vips; /* the gate's virtual IPs that they use */
+};
+
+void gate_clients_done(struct gate_clients *c);
+
+/* Adds the connections in @scope to @c. */
+int netlink_gate_find_clients(struct netlink_filter *f, const struct netlink_gate *g,
+                              unsigned scope, struct gate_clients *c);
+
 /*
- * Resets the connections that @g stops when it is closed. TCP would otherwise deliver the answers
- * that the gate has dropped as soon as it opens, even if the server has exited. Listeners stay.
+ * Resets up to @n_max of them, and takes those off the list. A client is told only if the machine
+ * has a route to it and, with IPv4, still has the connection's address.
+ */
+int netlink_reset_clients(struct netlink_filter *f, struct gate_clients *c, size_t n_max);
+
+/*
+ * Both in one, for GATE_SCOPE_PORTS: resets the connections that @g stops when it is closed. TCP
+ * would otherwise deliver the answers that the gate has dropped as soon as it opens, even if the
+ * server has exited. Listeners stay.
  */
 int netlink_gate_reset_clients(struct netlink_filter *f, const struct netlink_gate *g);
 

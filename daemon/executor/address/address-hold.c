@@ -1,6 +1,7 @@
 /* The addresses of a service as something that it holds as long as its lease lasts. */
 #include "daemon/executor/address/address.h"
 
+#include <errno.h>
 #include <string.h>
 
 #include "daemon/base/journal.h"
@@ -63,14 +64,48 @@ static void suspend(struct holding *h)
         addresses_look(s);
 }
 
-void addresses_restore_behind_gate(struct service *s)
+/* Whatever fails here only leaves clients waiting. */
+static void lend(struct address_slot *a)
 {
-        for (size_t i = 0; s->addresses.wanted && i < s->addresses.n; i++) {
-                struct address_slot *a = s->addresses.list[i];
+        char problem[REASON_SIZE];
+        struct vip_state state;
 
-                if (a->is_ours && !a->is_foreign)
-                        (void)slot_put(a); /* without it, clients wait instead */
+        (void)slot_fits(a, problem); /* finds the interface */
+        if (netlink_vip_get(slot_netlink(a), &a->vip, &state) < 0 || state.foreign)
+                return;
+        if (!state.present) {
+                a->is_lent = true;
+                (void)netlink_vip_set(slot_netlink(a), &a->vip, 1);
         }
+        (void)slot_connect(a);
+        slot_route(a);
+        a->is_touched = true;
+}
+
+void addresses_lend(struct service *s, const struct gate_addresses *which)
+{
+        for (size_t i = 0; i < s->addresses.n; i++)
+                if (gate_addresses_have(which, &s->addresses.list[i]->vip.address))
+                        lend(s->addresses.list[i]);
+}
+
+int addresses_end_loan(struct service *s)
+{
+        int result = 0;
+
+        for (size_t i = 0; i < s->addresses.n; i++) {
+                struct address_slot *a = s->addresses.list[i];
+                int r;
+
+                if (!a->is_lent)
+                        continue;
+                r = slot_remove(a);
+                slot_unroute(a);
+                a->is_lent = r < 0 && r != -EEXIST; /* that one is somebody else's */
+                if (a->is_lent)
+                        result = r;
+        }
+        return result;
 }
 
 void addresses_resume(struct service *s)

@@ -228,6 +228,7 @@ int addresses_remove(struct service *s, char *ret_error, size_t size)
                 slot_unroute(s->addresses.list[i]);
         if (result == 0) {
                 s->addresses.wanted = false;
+                service_gate_note_removal(s);
                 remember(s);
                 tell(s, false, s->addresses.problem);
         }

@@ -8,6 +8,7 @@
 #include "daemon/executor/holding.h"
 
 struct executor;
+struct gate_addresses;
 struct service;
 
 /* L11: an address is added only if this much is left before it must be gone. */
@@ -49,10 +50,13 @@ int addresses_remove(struct service *s, char *ret_error, size_t size);
 bool addresses_is_foreign(const struct service *s, const struct address *address);
 
 /*
- * Puts back those that have expired while failoverd hung, because the kernel sends no reset from an IPv4 address that is
- * gone. The gate must be closed. Nothing is announced.
+ * The kernel sends a reset only from an address that is here, and only along a route. So this puts back the addresses
+ * in @which, with their routes, for a second at most. The gate must stop them. Nothing is announced.
  */
-void addresses_restore_behind_gate(struct service *s);
+void addresses_lend(struct service *s, const struct gate_addresses *which);
+
+/* Undoes that, and must follow in the same turn of the loop. After an error the gate must stay. */
+int addresses_end_loan(struct service *s);
 
 /* After a suspension: they are put in place and announced again. */
 void addresses_resume(struct service *s);

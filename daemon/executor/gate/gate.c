@@ -18,6 +18,9 @@
 /* A transaction that fails blocks for some 20 ms. */
 #define RETRY_PAUSE USEC_PER_SEC
 
+/* A load balancer can have so many connections that resetting all at once would cost other leases. */
+enum { RESETS_PER_TURN = 256 };
+
 static struct netlink_filter *filter_of(const struct service *s)
 {
         return s->executor->gates.filter;
@@ -30,13 +33,53 @@ static bool is_enabled(const struct service *s)
 
 /* Changing the kernel. */
 
-static int pay_reset(struct service *s)
+/* The next update sets the usual rules again, and corrects the timeout. */
+static int stop_vips(struct service *s)
 {
         struct service_gate *g = &s->gate;
-        int r = g->owes_reset ? netlink_gate_reset_clients(filter_of(s), &g->rules) : 0;
+        struct netlink_gate rules = g->rules;
+        int r;
 
-        g->owes_reset = r < 0;
+        if (!g->is_damaged && (rules.stops_vips || g->open_until.usec == INSTANT_NEVER.usec))
+                return 0;
+        rules.stops_vips = true;
+        r = netlink_gate_set(filter_of(s), &rules, instant_until(g->open_until, clock_now()));
+        if (r == 0)
+                g->rules = rules;
         return r;
+}
+
+/* G5: a virtual IP that is gone comes back for the reset, but only where the gate stops it. */
+static int reset_found(struct service *s, size_t n_max)
+{
+        struct service_gate *g = &s->gate;
+
+        if (g->clients.vips.n > 0 && stop_vips(s) == 0)
+                addresses_lend(s, &g->clients.vips);
+        return netlink_reset_clients(filter_of(s), &g->clients, n_max);
+}
+
+/* Every reset goes through here. What is beyond @n_max stays in the list of clients. */
+static int pay_reset(struct service *s, size_t n_max)
+{
+        struct service_gate *g = &s->gate;
+        int r = 0, r_loan;
+
+        if (s->addresses.wanted) /* they are back */
+                g->owed &= ~(unsigned)GATE_SCOPE_PORTS_AT_VIPS;
+        if (g->clients.n == 0)
+                r = netlink_gate_find_clients(filter_of(s), &g->rules, g->owed, &g->clients);
+        if (r == 0)
+                r = reset_found(s, n_max);
+        r_loan = addresses_end_loan(s);
+        if (r < 0 || g->clients.n == 0)
+                gate_clients_done(&g->clients);
+        /* G4: this one must not stop the renewals, and the release finds its clients again. */
+        if (r < 0 && g->owed != GATE_SCOPE_PORTS_AT_VIPS)
+                return r;
+        if (g->clients.n == 0)
+                g->owed = 0;
+        return r_loan;
 }
 
 static int take_down(struct service *s)
@@ -104,10 +147,8 @@ static int keep_closed(struct service *s, const struct netlink_gate *rules)
                 return r;
         log_event(&(struct log_fields){ .service = s->conf->name, .epoch = s->hold.epoch },
                   "the gate is closed: clients are cut off until the release is verified");
-        g->owes_reset = true; /* so that they do not wait */
-        if (rules->n_ports > 0)
-                addresses_restore_behind_gate(s);
-        return pay_reset(s);
+        g->owed |= GATE_SCOPE_PORTS; /* so that they do not wait */
+        return pay_reset(s, SIZE_MAX);
 }
 
 static int carry_out(struct service *s)
@@ -115,10 +156,15 @@ static int carry_out(struct service *s)
         struct service_gate *g = &s->gate;
         bool is_over = instant_reached(g->closes_at, clock_now());
         struct netlink_gate rules;
-        int r = pay_reset(s);
+        /* A database's clients are reset before its release is reported, and a new hold cannot wait. */
+        int r = pay_reset(s, g->is_held || g->rules.n_ports > 0 ? SIZE_MAX : RESETS_PER_TURN);
 
         if (r < 0)
                 return r;
+        if (g->clients.n > 0) {
+                gates_update_later(s->executor);
+                return 0;
+        }
         if (!g->is_held || !gate_rules_make(s, &rules))
                 return take_down(s);
         /* Not even a reload opens a closed gate. */
@@ -186,6 +232,14 @@ void service_gate_guard_server(struct service *s)
         service_gate_update(s);
 }
 
+void service_gate_note_removal(struct service *s)
+{
+        if (!s->gate.is_present || s->gate.rules.n_ports == 0)
+                return;
+        s->gate.owed |= GATE_SCOPE_PORTS_AT_VIPS;
+        gates_update_soon(s->executor);
+}
+
 /*
  * The next failoverd may be a version that renews no gate, and an operator may run the server by
  * hand. So the gate goes, provided that the agent is there to meet the deadline.
@@ -198,7 +252,7 @@ void service_gate_leave(struct service *s)
 
         if (!g->is_present)
                 return;
-        if ((g->is_held && !is_covered) || pay_reset(s) < 0 || take_down(s) < 0)
+        if ((g->is_held && !is_covered) || pay_reset(s, SIZE_MAX) < 0 || take_down(s) < 0)
                 (void)log_warning(
                         0,
                         "the gate of %s stays in the kernel, and blocks clients after the lease; to use the server without failoverd, run \"failoverd --remove-gates\"",
@@ -229,11 +283,15 @@ static void held(struct holding *h)
 static void let_go(struct holding *h, enum let_go how)
 {
         (void)how;
+        h->service->gate.is_lost = true;
         h->service->gate.keeps_connections = false;
         service_gate_update(h->service);
 }
 
-/* G3: the sockets go before the gate. */
+/*
+ * G3: the sockets go before the gate. An orderly handover has held nothing back, so it spares other
+ * programs' connections, which continue if the address returns.
+ */
 static void released(struct holding *h)
 {
         struct service_gate *g = &h->service->gate;
@@ -241,9 +299,15 @@ static void released(struct holding *h)
         g->is_held = g->guards_server = false;
         g->keeps_connections = g->stops_members = false;
         g->n_listeners = 0;
-        g->owes_reset = g->is_present;
+        if (g->is_present)
+                g->owed |= GATE_SCOPE_PORTS | (g->is_lost ? GATE_SCOPE_VIPS : 0);
+        g->is_lost = false;
         g->retry_at = INSTANT_NEVER;
-        service_gate_update(h->service);
+        /* The addresses of other services may have the same deadline. */
+        if (g->rules.n_ports == 0 && (g->owed & GATE_SCOPE_VIPS))
+                gates_update_soon(h->service->executor);
+        else
+                service_gate_update(h->service);
 }
 
 bool service_gate_is_closed(const struct service *s)

@@ -16,6 +16,7 @@ struct service_gate {
         struct instant closes_at;
         bool keeps_connections; /* it is closed for a suspension */
         bool stops_members; /* the server is frozen, so there is nothing to replicate */
+        bool is_lost; /* the hold does not end in an orderly handover */
         bool guards_server; /* it may have become writable under this hold */
         struct endpoint listeners[GATE_LISTENERS_MAX]; /* the server's, as last reported */
         size_t n_listeners;
@@ -25,7 +26,10 @@ struct service_gate {
         bool is_damaged; /* somebody else may have changed it */
         struct netlink_gate rules;
         struct instant open_until; /* INSTANT_NEVER: it is closed */
-        bool owes_reset; /* of the clients, before anything else is done */
+
+        /* The reset that is owed before anything else is done. */
+        unsigned owed; /* enum gate_scope: whose it is */
+        struct gate_clients clients; /* found, but not yet reset */
 
         int error; /* of the last attempt */
         struct instant retry_at;
@@ -37,6 +41,12 @@ void service_gate_new(struct service *s);
 
 /* G2: call it before a step that may make the server writable. */
 void service_gate_guard_server(struct service *s);
+
+/*
+ * The virtual IPs are gone, so the server can tell their clients nothing. They are reset as soon as
+ * no deadline is due.
+ */
+void service_gate_note_removal(struct service *s);
 
 /* Makes the kernel agree with hold, configuration and members. Cheap if nothing has changed. */
 void service_gate_update(struct service *s);

@@ -50,6 +50,27 @@ static void update_all(struct executor *x)
                 service_gate_update(&x->services[i]);
 }
 
+static void on_turn(evutil_socket_t fd, short what, void *userdata)
+{
+        (void)fd;
+        (void)what;
+        update_all(userdata);
+}
+
+void gates_update_soon(struct executor *x)
+{
+        if (x->gates.turn)
+                event_active(x->gates.turn, EV_TIMEOUT, 0);
+}
+
+/* A timer, because an event that activates itself would keep the loop from reading anything. */
+void gates_update_later(struct executor *x)
+{
+        if (x->gates.turn)
+                (void)event_add(x->gates.turn,
+                                &(struct timeval){ 0 }); /* or gates_check() does it */
+}
+
 static void on_changed(evutil_socket_t fd, short what, void *userdata)
 {
         struct executor *x = userdata;
@@ -82,13 +103,16 @@ static int watch(struct executor *x)
         if (fd < 0)
                 return fd;
         all->changed = event_new(x->base, fd, EV_READ | EV_PERSIST, on_changed, x);
-        return all->changed && event_add(all->changed, NULL) == 0 ? 0 : -ENOMEM;
+        all->turn = event_new(x->base, -1, 0, on_turn, x);
+        return all->changed && all->turn && event_add(all->changed, NULL) == 0 ? 0 : -ENOMEM;
 }
 
 static void disconnect(struct gates *all)
 {
         if (all->changed)
                 event_free(TAKE_PTR(all->changed));
+        if (all->turn)
+                event_free(TAKE_PTR(all->turn));
         netlink_filter_free(TAKE_PTR(all->filter));
 }
 
@@ -149,6 +173,8 @@ void gates_close(struct executor *x)
 {
         for (size_t i = 0; x->is_stopping && i < x->n_services; i++)
                 service_gate_leave(&x->services[i]);
+        for (size_t i = 0; i < x->n_services; i++)
+                gate_clients_done(&x->services[i].gate.clients);
         disconnect(&x->gates);
 }
 

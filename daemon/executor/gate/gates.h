@@ -10,6 +10,7 @@ struct executor;
 struct gates {
         struct netlink_filter *filter; /* NULL: the kernel has none */
         struct event *changed;
+        struct event *turn;
         char prefix[GATE_PREFIX_SIZE];
         bool is_available;
         int sweep_error; /* a table may be left that blocks clients */
@@ -26,6 +27,12 @@ void gates_configure(struct executor *x);
 
 /* Call it periodically. It follows the members and the servers' listeners, and retries. */
 void gates_check(struct executor *x);
+
+/* Updates the gates after all deadlines that are due, but before new messages are read. */
+void gates_update_soon(struct executor *x);
+
+/* The same, but after those messages. */
+void gates_update_later(struct executor *x);
 
 void gates_close(struct executor *x);
 

@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <stdio.h>
 
+#include "daemon/base/journal.h"
 #include "daemon/executor/agent/agent-hello.h"
 #include "daemon/executor/internal.h"
 
@@ -25,6 +26,12 @@ void gate_rules_take_listeners(struct service *s, const json_t *list)
                 if (text && endpoint_parse(text, 0, &e) == 0 && e.port != 0)
                         g->listeners[n++] = e;
         }
+        /* The agent reports no more than that, so there may be others. */
+        if (n == GATE_LISTENERS_MAX && g->n_listeners < n)
+                (void)log_warning(
+                        0,
+                        "the gate may not guard all ports of %s: it knows only the configured port and the first %zu of the server's listening sockets",
+                        s->conf->name, n);
         if (n > 0)
                 g->n_listeners = n;
 }

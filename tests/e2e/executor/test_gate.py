@@ -1,6 +1,9 @@
 """When the executor sets, renews and removes the kernel's gate. The unit tests show what its rules do."""
+import contextlib
+import ctypes
 import os
 import re
+import select
 import signal
 import socket
 import subprocess
@@ -8,7 +11,8 @@ import subprocess
 import pytest
 
 from agents import clock
-from executor.host import catch_up, heard, hold, let_run_out, pass_instant, ready_agent, run, status
+from executor.host import LONG_TTL, add_address, catch_up, heard, hold, let_run_out, pass_instant, ready_agent, run
+from executor.host import status
 from executor.machine import VIP, has_address, ip
 from expect import LIMIT, check, equal, wait_for
 
@@ -16,6 +20,9 @@ pytestmark = pytest.mark.needs("nftables")
 
 PORT = 54329
 OWN, SECOND = "10.99.0.1", "127.0.0.9"
+NEAR, FAR = "10.99.0.50", "10.98.0.50"  # clients; only a route leads to the second
+VIP6, NEAR6 = "fd99::100", "fd99::50"
+CLONE_NEWNET = 0x40000000
 
 
 def nft(*words, text=None):
@@ -47,6 +54,52 @@ def server(host):
     """Stands for the database's listener."""
     with socket.create_server(("", PORT), backlog=1024) as listener:
         yield listener
+
+
+@pytest.fixture
+def connect(host):
+    """Connects from another machine at the end of the cable. Returns the client's socket and the server's."""
+    libc = ctypes.CDLL(None)
+    with contextlib.ExitStack() as stack:
+        def enter(namespace):
+            equal(libc.setns(namespace.fileno(), CLONE_NEWNET), 0, "the result of setns()")
+
+        def connection(source=NEAR, address=VIP, port=PORT):
+            family = socket.AF_INET6 if ":" in address else socket.AF_INET
+            with socket.create_server((address, port), family=family) as listener:
+                enter(there)
+                try:
+                    client = stack.enter_context(socket.create_connection((address, port), LIMIT, (source, 0)))
+                finally:
+                    enter(here)
+                return client, stack.enter_context(listener.accept()[0])
+
+        here = stack.enter_context(open("/proc/thread-self/ns/net", "rb"))
+        equal(libc.unshare(CLONE_NEWNET), 0, "the result of unshare()")
+        there = stack.enter_context(open("/proc/thread-self/ns/net", "rb"))
+        enter(here)
+        ip("link", "set", "v1", "netns", f"/proc/{os.getpid()}/fd/{there.fileno()}")
+        ip("addr", "add", "fd99::1/64", "dev", "v0", "nodad")
+        enter(there)
+        try:
+            ip("link", "set", "v1", "up")
+            for address in f"{NEAR}/24", f"{FAR}/32":
+                ip("addr", "add", address, "dev", "v1")
+            ip("addr", "add", f"{NEAR6}/64", "dev", "v1", "nodad")
+        finally:
+            enter(here)
+        yield connection
+
+
+def assert_reset(client):
+    """The client only waits, and gets no byte before the reset."""
+    with pytest.raises(ConnectionResetError):
+        client.recv(100)
+
+
+def assert_works(client, backend):
+    backend.sendall(b"x")
+    equal(client.recv(1), b"x", "what the client gets")
 
 
 def begin(host, **fields):
@@ -153,6 +206,109 @@ def test_a_waiting_client_is_reset_even_if_its_virtual_ip_has_expired(host, serv
         client.recv(100)
     catch_up(engine)
     check(not has_address(), "the address has stayed")
+
+
+@pytest.mark.parametrize("end", ["switchover", "lost lease"])
+def test_waiting_clients_of_the_virtual_ip_are_reset_before_the_server_ends(host, connect, end):
+    """A hung server has not read the request. If it is killed first, its one reset has no address to come from."""
+    engine, agent = begin(host)
+    promote(engine, agent)
+    add_address(engine)
+    client, _ = connect()
+    direct, other_port = connect(address=OWN), connect(port=PORT + 1)
+    client.sendall(b"commit")
+    with socket.create_server((VIP, PORT)), socket.create_connection((VIP, PORT), LIMIT) as local:
+        if end == "switchover":
+            run(engine, "address_remove", number=2)
+        else:
+            let_run_out(engine)
+        assert_reset(client)
+        assert_reset(local)
+    catch_up(engine)
+    check(not has_address(), "the address has stayed")
+    assert_works(*direct)
+    if end == "switchover":  # which is called off
+        add_address(engine)
+        assert_works(*other_port)
+    else:
+        status(agent, state="down", role="none", writable=False)
+        assert_reset(other_port[0])
+
+
+def serve_addresses(host):
+    host.conf.write_text(host.conf.read_text().replace(
+        f'"{VIP}/24" }}',
+        f'"{VIP}/24" routes = {{ "{FAR}/32 via {NEAR}" }} }} vip {{ address = "{VIP6}/64" }}'))
+    engine = host.start().accept("engine")
+    hold(engine)
+    add_address(engine)
+    return engine
+
+
+def suspend(engine):
+    for seconds in 0.25, 1, 4, 16:  # a hold that has expired on its way is refused
+        heard(engine, "ack")
+        demote_at = clock() + int(seconds * 1e6)
+        engine.say(type="hold", service="orders", epoch=5, incarnation=77, demote_at=demote_at,
+                   close_by=demote_at + 60_000_000, suspend_until=demote_at + LONG_TTL * 1_000_000)
+        if heard(engine, "ack"):
+            break
+    wait_for("the suspension", lambda: not has_address())
+    catch_up(engine)
+
+
+@pytest.mark.parametrize("end", ["suspension", "suspension without neighbors", "lost lease"])
+def test_addresses_alone_reset_their_clients_when_the_lease_is_lost(host, connect, end):
+    engine = serve_addresses(host)
+    connections = [connect(), connect(FAR), connect(NEAR6, VIP6)]
+    direct = connect(address=OWN)
+    if end == "lost lease":
+        let_run_out(engine)
+    else:
+        suspend(engine)
+        for _, backend in connections:
+            backend.sendall(b"held back")
+        if end != "suspension":
+            ip("neigh", "flush", "dev", "v0")
+        engine.say(type="release", service="orders", epoch=5)
+    for client, _ in connections:
+        assert_reset(client)
+    wait_for("the gate to go", lambda: not tables())
+    check(not has_address() and VIP6 not in ip("addr") and FAR not in ip("route"), "something has stayed")
+    assert_works(*direct)
+
+
+def test_more_clients_than_one_turn_resets(host, connect):
+    engine = serve_addresses(host)
+    connections = [connect() for _ in range(300)]
+    let_run_out(engine)
+    for client, _ in connections:
+        assert_reset(client)
+    wait_for("the gate to go", lambda: not tables())
+
+
+def test_addresses_alone_keep_their_connections_while_the_lease_is_not_lost(host, connect):
+    engine = serve_addresses(host)
+    connections = [connect(), connect(NEAR6, VIP6)]
+    suspend(engine)
+    hold(engine)
+    reload(host, engine, "debug", "info")
+    host.stop()
+    engine = host.start().accept("engine")
+    run(engine, "address_remove", number=2)  # a switchover, and back
+    engine.hear("done", id=2, ok=True)
+    engine.say(type="release", service="orders", epoch=5)
+    hold(engine, epoch=7)
+    run(engine, "address_add", number=3, epoch=7)
+    engine.hear("done", id=3, ok=True)
+    check(not select.select([client for client, _ in connections], [], [], 0)[0], "a client was reset")
+    for connection in connections:
+        assert_works(*connection)
+
+
+def test_a_list_of_listeners_that_may_be_cut_is_reported(host):
+    promote(*begin(host, listeners=[f"{OWN}:{PORT + n}" for n in range(8)]))
+    host.wait_logged("the gate may not guard all ports")
 
 
 def test_it_guards_what_the_server_listens_on_and_spares_a_neighbor(host, server):

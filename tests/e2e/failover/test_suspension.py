@@ -2,12 +2,13 @@
 
 import contextlib
 import os
+import subprocess
 import sys
 
 import pytest
 
 import marialab
-from expect import kill_pids, now, run, wait_for
+from expect import LIMIT, kill_pids, now, run, wait_for
 from harness.labs import shared_lab
 from harness.selection import databases
 from lab import PORT, SERVICE, VIP, Writer
@@ -29,6 +30,17 @@ with socket.socket(socket.AF_UNIX if where.startswith("/") else socket.AF_INET) 
         client.connect(where if where.startswith("/") else (where, port))
     except OSError as error:
         print(type(error).__name__)
+"""
+
+WAIT = """
+import socket, sys
+with socket.create_connection((sys.argv[1], int(sys.argv[2]))) as client:
+    print("connected", flush=True)
+    try:
+        while client.recv(1000):
+            pass
+    except ConnectionResetError:
+        print("reset")
 """
 
 
@@ -70,6 +82,19 @@ def port_of(node):
 
 def connect(namespace, node, where):
     return run("ip", "netns", "exec", namespace, sys.executable, "-ISc", CONNECT, where, port_of(node)).strip()
+
+
+@contextlib.contextmanager
+def waiting_client(lab, node):
+    """A client of the virtual IP that sends nothing, so only the old master can tell it. It must be reset."""
+    with subprocess.Popen(["ip", "netns", "exec", lab.client, sys.executable, "-ISc", WAIT, VIP, port_of(node)],
+                          stdout=subprocess.PIPE, text=True) as client:
+        try:
+            assert client.stdout.readline() == "connected\n"
+            yield
+            assert client.communicate(timeout=LIMIT)[0] == "reset\n"
+        finally:
+            client.kill()
 
 
 def sockets_to(node, peer):
@@ -131,7 +156,7 @@ def test_master_that_is_replaced_acknowledges_nothing_on_any_path(lab):
     writers, by_vip = sessions(lab, primary, paths), session(lab, lab.client, primary, VIP)
     new, known, since = lab.write_to(standby, unused_numbers()), events(lab.witness, "suspended"), now()
     journal = Journal(primary)
-    with cut_off(lab, primary):
+    with waiting_client(lab, primary), cut_off(lab, primary):
         assert connect(lab.client, primary, primary.address) == "ConnectionRefusedError"
         wait_for("a write on the new master", new.last_ack)
         assert connect(primary.namespace, primary, primary.socket) == "FileNotFoundError"
@@ -142,6 +167,15 @@ def test_master_that_is_replaced_acknowledges_nothing_on_any_path(lab):
     assert last_suspension(lab, known)["details"] == {"continued": False}
     assert "another step is running" not in journal.text(), "the first rejoin was refused"
     assert not os.path.exists(primary.socket + ".suspended")
+
+
+@pytest.mark.long
+@databases("postgres", long=["mariadb", "mysql"])
+def test_switchover_resets_a_client_that_waits(lab):
+    primary, standby = fit_pair(lab)
+    with waiting_client(lab, primary):
+        primary.ctl("switchover", SERVICE)
+    assert lab.wait_whole()[0] is standby
 
 
 @databases("postgres", long=["mariadb", "mysql"])
