@@ -7,6 +7,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "election/base/backoff.h"
 #include "election/base/memory.h"
 #include "election/raft/raft-internal.h"
 
@@ -71,7 +72,7 @@ void raft_reset_election_timer(struct raft *r)
         usec_t wait = r->config.election_timeout;
 
         if (r->role == RAFT_CANDIDATE)
-                wait <<= r->n_doublings;
+                wait = backoff_nth(r->n_doublings, wait, wait << RAFT_DOUBLINGS_MAX);
         wait += random_below(&r->random, wait + 1);
         r->election_deadline = instant_after(r->now, wait);
 }
