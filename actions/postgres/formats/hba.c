@@ -16,12 +16,6 @@ struct rule {
         size_t n_method;
 };
 
-static const char *next_line(const char *line)
-{
-        line += strcspn(line, "\n");
-        return line + (*line == '\n');
-}
-
 static bool parse_rule(const char *line, struct rule *ret)
 {
         _cleanup_(freep) char *copy = must_copy(line, strcspn(line, "\r\n"));
@@ -77,7 +71,7 @@ static bool is_for_member(const struct rule *r, const char *block,
                         return true;
         if (!is(r->user, members->user) && strstr(block, members->user))
                 return false; /* otherwise replication_user has changed */
-        for (const char *line = block; *line; line = next_line(line))
+        for (const char *line = block; *line; line = text_next_line(line))
                 if (parse_rule(line, &other) && has_our_form(&other) && is_alike(r, &other) &&
                     !is(r->database, other.database))
                         return true;
@@ -106,7 +100,7 @@ static bool demands_tls(const char *text)
         bool has_tls = false, has_plain = false;
         struct rule r;
 
-        for (const char *line = text; *line; line = next_line(line)) {
+        for (const char *line = text; *line; line = text_next_line(line)) {
                 if (!parse_rule(line, &r))
                         continue;
                 if (rejects_all_without_tls(&r))
@@ -126,7 +120,7 @@ static void take_model(const char *block, const struct hba_members *members, str
         bool has_model = false;
         struct rule r;
 
-        for (const char *line = block; *line; line = next_line(line)) {
+        for (const char *line = block; *line; line = text_next_line(line)) {
                 if (!parse_rule(line, &r) || !is_for_member(&r, block, members) ||
                     !is(r.database, wanted.database) ||
                     (has_model && !is(r.address, wanted.address)))
@@ -158,9 +152,9 @@ static void put_other_lines(struct buffer *b, const char *block, const struct hb
 {
         struct rule r;
 
-        for (const char *line = block; *line; line = next_line(line))
+        for (const char *line = block; *line; line = text_next_line(line))
                 if (!parse_rule(line, &r) || !is_for_member(&r, block, members))
-                        buffer_put(b, line, (size_t)(next_line(line) - line));
+                        buffer_put(b, line, (size_t)(text_next_line(line) - line));
 }
 
 char *hba_with_members(const char *text, const struct hba_members *members)

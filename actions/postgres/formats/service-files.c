@@ -64,12 +64,6 @@ bool service_files_trespass(const struct service_files *files, char *ret, size_t
 
 /* Blocks. */
 
-static const char *next_line(const char *line)
-{
-        line += strcspn(line, "\n");
-        return line + (*line == '\n');
-}
-
 static char *without_block(const char *text)
 {
         const char *from = strstr(text, SERVICE_BEGIN);
@@ -78,7 +72,7 @@ static char *without_block(const char *text)
 
         if (to) {
                 buffer_put(&b, text, (size_t)(from - text));
-                text = next_line(to);
+                text = text_next_line(to);
         }
         buffer_put(&b, text, strlen(text) + 1);
         return (char *)b.bytes;
@@ -119,7 +113,7 @@ char *service_files_put_hba(const char *text, const char *lines)
         _cleanup_(freep) char *rest = without_block(text);
         const char *members = strstr(rest, HBA_END);
 
-        return with_block_at(rest, members ? (size_t)(next_line(members) - rest) : 0, lines);
+        return with_block_at(rest, members ? (size_t)(text_next_line(members) - rest) : 0, lines);
 }
 
 /* Complaints. */
@@ -144,7 +138,7 @@ static void quote_hba_line(struct buffer *b, const char *context, const char *hb
         if (!number)
                 return;
         for (unsigned long n = strtoul(number, NULL, 10); n > 1 && *hba; n--)
-                hba = next_line(hba);
+                hba = text_next_line(hba);
         buffer_put_text(b, ", in pg_hba.conf: ");
         put_line(b, hba);
 }
@@ -154,7 +148,7 @@ char *service_files_complaint(const char *log, const char *hba)
         const char *cause = NULL, *context = "", *fatal = NULL;
         struct buffer b = { 0 };
 
-        for (const char *line = log; *line && !fatal; line = next_line(line)) {
+        for (const char *line = log; *line && !fatal; line = text_next_line(line)) {
                 const char *words = behind(line, "LOG:  ");
 
                 fatal = behind(line, "FATAL:  ");

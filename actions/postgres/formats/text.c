@@ -27,6 +27,12 @@ static char *take(struct buffer *b)
         return (char *)b->bytes;
 }
 
+const char *text_next_line(const char *line)
+{
+        line += strcspn(line, "\n");
+        return line + (*line == '\n');
+}
+
 void text_conninfo_put(struct buffer *b, const char *keyword, const char *value)
 {
         if (b->n > 0)

@@ -15,6 +15,9 @@ enum {
         SLOT_NAME_SIZE = 64, /* NAMEDATALEN, with the final NUL */
 };
 
+/* The start of the line after @line, or the end of the text. */
+const char *text_next_line(const char *line);
+
 /* Appends keyword='value' to a connection string, with a blank before it if it is not the first. */
 void text_conninfo_put(struct buffer *b, const char *keyword, const char *value);
 

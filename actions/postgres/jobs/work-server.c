@@ -99,7 +99,7 @@ static int open_log(struct work *w, char path[static PATH_SIZE])
         struct stat st;
 
         work_state_path(w, SERVER_LOG_OWN, path);
-        if (stat(path, &st) == 0 && st.st_size > SERVER_LOG_SIZE_MAX && server_log_rotate(w) < 0)
+        if (stat(path, &st) == 0 && st.st_size > OWN_LOG_SIZE_MAX && server_log_rotate(w) < 0)
                 w->error[0] = '\0'; /* it grows on */
         server_log_path(w, path);
         return open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);

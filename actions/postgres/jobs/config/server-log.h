@@ -9,8 +9,6 @@
 /* In the state directory, unless the distribution has a log for this server. */
 #define SERVER_LOG_OWN "postmaster.log"
 
-enum { SERVER_LOG_SIZE_MAX = OWN_LOG_SIZE_MAX };
-
 void server_log_path(const struct work *w, char ret[static PATH_SIZE]);
 
 /* Puts into @ret why the server ended, by what stands behind @from in the log at @path. */

@@ -182,6 +182,7 @@ int work_tell_recovered(struct work *w)
 int work_end_recovery(struct work *w)
 {
         const struct settings *s = w->settings;
+        const bool has_config = s->own->config_file[0] != '\0';
         char config[PATH_SIZE + 32];
         const char *args[] = { "--single",
                                "-D",
@@ -192,9 +193,9 @@ int work_end_recovery(struct work *w)
                                "recovery_target_action=promote",
                                "-c",
                                "hot_standby=off", /* with it, PostgreSQL 17 fails in this mode */
+                               has_config ? "-c" : "template1", /* the database comes last */
+                               has_config ? config : NULL,
                                "template1",
-                               NULL,
-                               NULL,
                                NULL };
         int r, marked;
 
@@ -212,12 +213,7 @@ int work_end_recovery(struct work *w)
                 r = remove_file(w, "standby.signal");
         if (r < 0)
                 return r;
-        if (s->own->config_file[0] != '\0') {
-                snprintf(config, sizeof(config), "config_file=%s", s->own->config_file);
-                args[9] = "-c";
-                args[10] = config;
-                args[11] = "template1";
-        }
+        snprintf(config, sizeof(config), "config_file=%s", s->own->config_file);
         work_log("info", "ending the recovery, and starting a new timeline");
         work_release_stale_locks(w);
         r = work_run(w, "postgres", args, "", NULL);
