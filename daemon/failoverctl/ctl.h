@@ -294,6 +294,8 @@ const char *ctl_string(const json_t *o, const char *key);
 int64_t ctl_number(const json_t *o, const char *key);
 bool ctl_bool(const json_t *o, const char *key);
 bool ctl_has(const json_t *o, const char *key); /* and it is not null */
+/* The entry of @list whose @key is @value, or NULL. */
+const json_t *ctl_find(const json_t *list, const char *key, const char *value);
 
 /* Says to standard error why @a is no good; returns the exit status for it. */
 enum ctl_exit ctl_complain(struct ctl *c, const struct ctl_answer *a);

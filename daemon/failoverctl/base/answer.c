@@ -1,4 +1,6 @@
 /* A member's answer: its fields, and the message and exit status if it is an error. */
+#include <string.h>
+
 #include "daemon/failoverctl/ctl.h"
 
 void ctl_answer_done(struct ctl_answer *a)
@@ -34,6 +36,17 @@ bool ctl_has(const json_t *o, const char *key)
         const json_t *value = json_object_get(o, key);
 
         return value && !json_is_null(value);
+}
+
+const json_t *ctl_find(const json_t *list, const char *key, const char *value)
+{
+        const json_t *entry;
+        size_t i;
+
+        json_array_foreach(list, i, entry)
+                if (strcmp(ctl_string(entry, key), value) == 0)
+                        return entry;
+        return NULL;
 }
 
 /* What was answered, or the same form of it where nobody did. */

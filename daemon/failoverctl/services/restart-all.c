@@ -12,23 +12,12 @@
 #define RESTART_TIMEOUT (3600 * USEC_PER_SEC) /* of one node, with its checkpoint */
 #define RETURN_TIMEOUT (60 * USEC_PER_SEC) /* until a restarted standby is fit again */
 
-static const json_t *find_named(const json_t *list, const char *key, const char *name)
-{
-        const json_t *entry;
-        size_t i;
-
-        json_array_foreach(list, i, entry)
-                if (strcmp(ctl_string(entry, key), name) == 0)
-                        return entry;
-        return NULL;
-}
-
 /* NULL if the member here does not answer, or has no such service. It lives as long as @ret_answer. */
 static const json_t *ask_service(struct ctl *c, struct ctl_answer *ret_answer)
 {
         ctl_ask_one(c, 0, &(struct ctl_question){ .path = "/v1/status" }, ret_answer);
-        return find_named(json_object_get(ret_answer->body, "services"), "name",
-                          c->options.arguments[0]);
+        return ctl_find(json_object_get(ret_answer->body, "services"), "name",
+                        c->options.arguments[0]);
 }
 
 static enum ctl_exit tell(const struct ctl *c, const char *node, enum ctl_exit exit_status,
@@ -53,7 +42,7 @@ static bool look(struct ctl *c, const json_t *service, const char *name, usec_t 
                  enum ctl_exit *ret)
 {
         const json_t *restart = json_object_get(service, "restart");
-        const json_t *node = find_named(json_object_get(service, "nodes"), "node", name);
+        const json_t *node = ctl_find(json_object_get(service, "nodes"), "node", name);
         const char *stage = ctl_string(restart, "stage");
         bool is_back = ctl_bool(node, "healthy") &&
                        (ctl_bool(node, "streaming") ||
@@ -126,8 +115,8 @@ static bool still_awaits_limit(struct ctl *c, const char *name, usec_t since)
         while (!is_known && ctl_now() < deadline) {
                 usec_t passed = ctl_now() - since;
                 struct ctl_answer a;
-                const json_t *node = find_named(json_object_get(ask_service(c, &a), "nodes"),
-                                                "node", name);
+                const json_t *node = ctl_find(json_object_get(ask_service(c, &a), "nodes"), "node",
+                                              name);
                 const json_t *probe = json_object_get(json_object_get(node, "proofs"), "settings");
 
                 is_known = ctl_bool(node, "streaming") &&
@@ -146,7 +135,7 @@ static enum ctl_exit restart_master(struct ctl *c, const char *master)
         struct ctl_answer a;
         const json_t *service = ask_service(c, &a);
         const json_t *nodes = json_object_get(service, "nodes"), *node;
-        const json_t *before = find_named(nodes, "node", master);
+        const json_t *before = ctl_find(nodes, "node", master);
         bool may_lower = ctl_has(before, "settings") && awaits_limit(before);
         enum ctl_exit exit_status = restart_one(c, master);
         usec_t since = ctl_now();

@@ -179,7 +179,7 @@ void top_draw_members(const struct top *t, struct sheet *s)
                 sheet_cell(s, CTL_PLAIN, 18, ctl_string(member, "address"));
                 sheet_cell(s, CTL_PLAIN, 9, ctl_string(member, "role"));
                 sheet_cell(s, trouble ? CTL_RED : CTL_GREEN, 15, trouble ? trouble : "up");
-                draw_certificate(top_find(tls, "name", ctl_string(member, "name")), s);
+                draw_certificate(ctl_find(tls, "name", ctl_string(member, "name")), s);
                 sheet_end_line(s);
         }
 }

@@ -93,7 +93,7 @@ static void draw_obstacle(const struct top *t, struct sheet *s)
 static void draw_switchover(const struct top *t, struct sheet *s)
 {
         const json_t *service = top_service(t);
-        const json_t *node = top_find(json_object_get(service, "nodes"), "node", t->order.target);
+        const json_t *node = ctl_find(json_object_get(service, "nodes"), "node", t->order.target);
         char lag[32];
 
         sheet_put(s, CTL_BOLD, "Switch %s over from %s to %s?", t->order.service,

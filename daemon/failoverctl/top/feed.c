@@ -12,20 +12,9 @@
 #define RETURN_INTERVAL (3 * USEC_PER_SEC)
 #define REFUSAL_REST (60 * USEC_PER_SEC)
 
-const json_t *top_find(const json_t *list, const char *key, const char *value)
-{
-        const json_t *entry;
-        size_t i;
-
-        json_array_foreach(list, i, entry)
-                if (strcmp(ctl_string(entry, key), value) == 0)
-                        return entry;
-        return NULL;
-}
-
 const json_t *top_service(const struct top *t)
 {
-        return top_find(json_object_get(t->feed.status, "services"), "name", t->service);
+        return ctl_find(json_object_get(t->feed.status, "services"), "name", t->service);
 }
 
 static const json_t *blinding_of(const json_t *status)

@@ -40,7 +40,7 @@ static void draw_master(const json_t *service, struct sheet *s)
 {
         sheet_cell(s, CTL_DIM, LABEL_WIDTH, "Service");
         sheet_put(s, CTL_BOLD, "%s: ", ctl_string(service, "name"));
-        if (is_suspended(top_find(json_object_get(service, "nodes"), "node",
+        if (is_suspended(ctl_find(json_object_get(service, "nodes"), "node",
                                   ctl_string(service, "holder"))))
                 sheet_put(s, CTL_RED, "master %s is suspended", ctl_string(service, "holder"));
         else if (ctl_has(service, "holder"))
@@ -144,7 +144,7 @@ static void draw_sites(const json_t *service, struct sheet *s)
         json_array_foreach(nodes, i, first) {
                 const char *site = ctl_string(first, "site");
 
-                if (top_find(nodes, "site", site) != first)
+                if (ctl_find(nodes, "site", site) != first)
                         continue;
                 sheet_cell(s, CTL_DIM, width, site[0] ? site : "Nodes");
                 json_array_foreach(nodes, k, node) {

@@ -88,7 +88,7 @@ static void draw_prospect(const json_t *service, struct sheet *s)
 {
         const json_t *prospect = json_object_get(service, "can_failover");
         const json_t *loss = json_object_get(service, "possible_loss");
-        const json_t *node = top_find(json_object_get(service, "nodes"), "node",
+        const json_t *node = ctl_find(json_object_get(service, "nodes"), "node",
                                       ctl_string(loss, "node"));
         const char *lost = "";
         char amount[32];

@@ -28,7 +28,7 @@ static void draw_step(const json_t *step, struct sheet *s)
 /* A takeover begins when the lease is free. Clients have also waited for its expiry. */
 static void describe_change(const json_t *change, char *ret, size_t size)
 {
-        const json_t *expiry = top_find(json_object_get(change, "steps"), "name", "lease_expiry");
+        const json_t *expiry = ctl_find(json_object_get(change, "steps"), "name", "lease_expiry");
         char waited[32], took[32];
 
         (void)snprintf(

@@ -56,8 +56,6 @@ void top_feed_done(struct top_feed *f);
 bool top_feed_is_old(const struct top_feed *f);
 /* The problem that keeps the member from judging the cluster, or NULL. */
 const json_t *top_feed_blinding(const struct top_feed *f);
-/* The entry of @list whose @key is @value, or NULL. */
-const json_t *top_find(const json_t *list, const char *key, const char *value);
 /* The service that is selected or open, or NULL. */
 const json_t *top_service(const struct top *t);
 
