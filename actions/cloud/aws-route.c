@@ -100,7 +100,8 @@ static int prove(struct cloud *c)
         for (size_t i = 0; r == 0 && (table = table_id(c, i)); i++) {
                 if (!is_at(find_by(c->seen, "routeTableId", table), "vpcId",
                            text_at(interface, "vpcId")))
-                        return cloud_say(c, -EACCES, "%s belongs to another VPC than this node",
+                        return cloud_say(c, -EACCES,
+                                         "%s belongs to another VPC, not to that of this node",
                                          table);
                 r = aws_dry_run(c, lead_here(c, table));
                 if (r == 0 && c->settings.release && route_in(c, table))

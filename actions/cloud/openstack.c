@@ -236,7 +236,8 @@ static int prove(struct cloud *c)
 
         if (r == 0)
                 r = try_in_vain(c);
-        return r < 0 ? r : cloud_say(c, 0, "it may be updated: a test request was not forbidden");
+        return r < 0 ? r
+                     : cloud_say(c, 0, "failoverd may update it: a test request was not refused");
 }
 
 const struct provider provider_openstack = {

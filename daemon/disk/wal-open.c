@@ -544,7 +544,7 @@ static int check_presence(struct recovery *rec)
                 return complain_damage(rec, SEGMENT_PREFIX "*", 0, "all segments are missing");
         if (!rec->has_meta && rec->w->identity.node == NODE_NOBODY)
                 return complain(rec, -ENOENT,
-                                "%s holds no log, and this node is not a founding member of the "
+                                "%s holds no log, and this node is not an initial member of the "
                                 "cluster: it must join first",
                                 rec->dir);
         return 0;

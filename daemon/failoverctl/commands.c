@@ -53,7 +53,8 @@ static const struct ctl_command commands[] = {
           "until the master has also confirmed the end of the pause." },
         { "resume", "SERVICE", "end a pause",
           1, 1, CTL_OPTION_MASTER_OFF, false, true, ctl_resume_service,
-          "If you use --master-is-off while a kept master is running but cut off, there will be two masters." },
+          "After pause --keep-master, use --master-is-off only if the master really is off. If it is running\n"
+          "but cut off, there will be two masters." },
         { "why-not", "SERVICE [NODE]", "show which nodes could take over, and why others could not",
           1, 2, 0, false, true, ctl_why_not,
           "Exit status with NODE: 0 it could take over, 1 it could not." },
@@ -85,17 +86,17 @@ static const struct ctl_command commands[] = {
           "database that is here. Waits until this node is the master, or prints what failed." },
         { "promote", "SERVICE", "make a standby cluster accept writes",
           1, 1, CTL_OPTION_YES, false, true, ctl_promote,
-          "Is refused while the leader streams from its upstream. Asks for confirmation; --yes skips the question.\n"
+          "Refused while the leader streams from its upstream. Asks for confirmation; --yes skips the question.\n"
           "Exit status: 0 the service accepts writes, 4 refused, 5 timed out." },
         { "secede", "SERVICE", "make the last surviving node the master, in a cluster of its own",
           1, 1, CTL_OPTION_YES, false, true, ctl_secede,
           "Removes all other members without a quorum, and ends a pause. If one of them still runs, there will\n"
-          "be two masters. Prints what is given up, and asks for confirmation; --yes skips the question." },
+          "be two masters. Prints what will be lost, and asks for confirmation; --yes skips the question." },
         { "restore", "SERVICE [--open]", "recover a restored PostgreSQL backup to a point in time",
           1, 1, CTL_OPTION_OPEN | CTL_OPTION_YES, false, true, ctl_restore,
           "Pause the service, stop the master's database, and put the backup with its recovery settings in\n"
           "place. The command recovers it to the target, where you can inspect it. --open then makes it the\n"
-          "master and resumes the service; the standbys give up all later data. It asks first; --yes skips that." },
+          "master and resumes the service; the standbys lose all later data. It asks first; --yes skips that." },
         { "clone", "SERVICE", "make this node a standby by cloning the master's database",
           1, 1, 0, false, true, ctl_clone,
           "Waits until the local database streams from the master, or prints what failed." },

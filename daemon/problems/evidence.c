@@ -18,7 +18,7 @@ static const struct piece
                          { PROBLEM_MEMBER_UNREACHABLE, PROBLEM_MEMBER_SILENT, PROBLEM_CODES } },
         certificates = { "certificates", "the certificates of this member and its peers are valid",
                          { PROBLEM_CERTIFICATE, PROBLEM_CODES } },
-        fence_device = { "fence_device", "the fence device of this member tells the others its power state",
+        fence_device = { "fence_device", "the other members can read this member's power state from its fence device",
                          { PROBLEM_FENCE_DEVICE, PROBLEM_CODES } },
         report       = { "report",       "this node reports the state of the service",
                          { PROBLEM_NODE_SILENT, PROBLEM_CODES } },
@@ -26,7 +26,7 @@ static const struct piece
                          { PROBLEM_STANDBY_STALLED, PROBLEM_STANDBY_LAGS, PROBLEM_DIVERGED, PROBLEM_NOT_STREAMING, PROBLEM_DATABASE_DOWN, PROBLEM_CODES } },
         held         = { "addresses",    "the addresses of the service are on this node",
                          { PROBLEM_ADDRESS, PROBLEM_ELASTIC_IP, PROBLEM_MASTER_NOT_SERVING, PROBLEM_ADDRESSES_DIFFER, PROBLEM_CODES } },
-        holdable     = { "addresses",    "nothing is known to keep this node from taking the addresses",
+        holdable     = { "addresses",    "no known problem keeps this node from taking the addresses",
                          { PROBLEM_ADDRESS, PROBLEM_ELASTIC_IP, PROBLEM_ADDRESS_STRAY, PROBLEM_ADDRESSES_DIFFER, PROBLEM_CODES } },
         movable      = { "elastic_ip",   "a test shows that the cloud would move the elastic IPs to this node",
                          { PROBLEM_ELASTIC_IP, PROBLEM_CODES } },
@@ -132,7 +132,8 @@ static void add_elastic(const struct subject *s, const json_t *problems, const j
         if (is_true(elastic, "proved") || find_problem(s, problems, &movable))
                 add_piece(s, problems, &movable, age_ms);
         else if (elastic)
-                add_unproved(s, movable.kind, "this node has not tested its rights in the cloud");
+                add_unproved(s, movable.kind,
+                             "this node has not tested its permissions in the cloud");
 }
 
 static void add_node(const struct subject *s, const json_t *problems, const json_t *service,
@@ -143,7 +144,7 @@ static void add_node(const struct subject *s, const json_t *problems, const json
 
         if (problems_node_is_silent(service, node)) {
                 add(s, &(struct entry){ report.kind, "missing",
-                                        "nothing recent is known of this node", age_ms });
+                                        "there is no recent report from this node", age_ms });
                 return;
         }
         add_piece(s, problems, &report, age_ms);

@@ -11,10 +11,11 @@ static void judge_test(const struct subject *s, const json_t *test)
                                       "%s cannot use the fence device of %s: %s", by, s->node,
                                       text_at(test, "text"));
         else if (is_word(test, "result", "wrong"))
-                problem = problem_add(s, PROBLEM_FENCE_DEVICE,
-                                      "the fence device of %s tells %s that the machine is off, "
-                                      "but it is running",
-                                      s->node, by);
+                problem = problem_add(
+                        s, PROBLEM_FENCE_DEVICE,
+                        "the fence device of %s reports to %s that the machine is off, "
+                        "but it is running",
+                        s->node, by);
         else if (is_word(test, "result", "missing"))
                 problem = problem_add(s, PROBLEM_FENCE_DEVICE,
                                       "%s has no recent test of the fence device of %s", by,

@@ -161,7 +161,7 @@ static void add_not_serving(const struct subject *s, const json_t *node, const c
                             colon_before(reason), reason);
         else if (is_word(node, "state", "switching") && is_true(node, "may_write"))
                 problem_add(s, PROBLEM_HANDOVER_PENDING,
-                            "%s is preparing to hand over service %s, and is still writable%s%s",
+                            "%s is preparing a switchover of service %s, and is still writable%s%s",
                             s->node, s->service, colon_before(reason), reason);
         else
                 problem_add(s, PROBLEM_MASTER_NOT_SERVING,

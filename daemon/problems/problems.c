@@ -42,7 +42,7 @@ static const struct {
 
         [PROBLEM_DATABASE_ABSENT]     = { "database_absent",     BY_ROLE,  "clone it from the master" },
         [PROBLEM_DATABASE_DOWN]       = { "database_down",       BY_ROLE,  "if this lasts, read the journal and the database's log on that node" },
-        [PROBLEM_DATABASE_UNHEALTHY]  = { "database_unhealthy",  BY_ROLE,  "unless the text names a remedy, read the database's log on that node" },
+        [PROBLEM_DATABASE_UNHEALTHY]  = { "database_unhealthy",  BY_ROLE,  "unless the message says what to do, read the database's log on that node" },
         [PROBLEM_DATABASE_WARNING]    = { "database_warning",    WARNING,  "correct this before the next failover" },
         [PROBLEM_DATABASE_NOTE]       = { "database_note",       NOTICE,   "correct this when it is convenient" },
         [PROBLEM_DATABASE_OUTDATED]   = { "database_outdated",   WARNING,  "restart it with failoverctl on that node" },
@@ -75,7 +75,7 @@ static const struct {
         [PROBLEM_SETTINGS_INVALID]    = { "settings_invalid",    WARNING,  "correct the database's configuration there before its next restart or promotion" },
         [PROBLEM_SETTINGS_NOT_APPLIED] = { "settings_not_applied", WARNING, "remove the cause there, or change the settings with \"failoverctl settings\"" },
         [PROBLEM_CREDENTIALS_FAIL]    = { "credentials_fail",    WARNING,  "correct the account on the master, or the password file on that node" },
-        [PROBLEM_REPLAY_STALLED]      = { "replay_stalled",      WARNING,  "resume it, or end the session that is in its way" },
+        [PROBLEM_REPLAY_STALLED]      = { "replay_stalled",      WARNING,  "resume the replay, or end the session that blocks it" },
         [PROBLEM_CANNOT_PROMOTE]      = { "cannot_promote",      WARNING,  "run \"failoverctl preflight\" there" },
         [PROBLEM_STANDBY_STALLED]     = { "standby_stalled",     WARNING,  "check the network, and read the database's log on that node" },
         [PROBLEM_STANDBY_CLOSED]      = { "standby_closed",      WARNING,  "check the standby's firewall, listen address and access rules, and the password file on the master" },

@@ -14,7 +14,7 @@ static const struct {
         [PROOF_REPLAY]      = { PROBLEM_REPLAY_STALLED,   "does not apply what it receives", "applies what it receives" },
         [PROOF_PROMOTION]   = { PROBLEM_CANNOT_PROMOTE,   "is not ready for a promotion", "could be promoted" },
         [PROOF_STANDBYS]    = { PROBLEM_STANDBY_CLOSED,   "could not follow a standby after a switchover", "can log in to its standbys" },
-        [PROOF_RECEIVER]    = { PROBLEM_STANDBY_STALLED,  "hears nothing from the master", "hears from the master" },
+        [PROOF_RECEIVER]    = { PROBLEM_STANDBY_STALLED,  "receives nothing from the master", "receives data or keepalives from the master" },
 };
 
 static const struct {

@@ -44,7 +44,7 @@ const char *failover_state_phrase(enum failover_state s)
                 [FAILOVER_CAMPAIGNING] = "is requesting the lease",
                 [FAILOVER_PROMOTING] = "has the lease and is taking over",
                 [FAILOVER_MASTER] = "is the master",
-                [FAILOVER_SWITCHING] = "is handing over to another node",
+                [FAILOVER_SWITCHING] = "is switching over to another node",
                 [FAILOVER_RESTARTING] = "is restarting its database under the lease",
                 [FAILOVER_DEMOTING] = "is shutting the service down",
                 [FAILOVER_RELEASING] = "has shut the service down and is releasing the lease",

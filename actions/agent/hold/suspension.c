@@ -118,7 +118,7 @@ static void tell_frozen(struct agent *a)
         s->told_for = a->hold.demote_at;
         (void)link_send(a->link, json_pack("{s:s, s:I}", "type", "suspended", "demote_at",
                                            (json_int_t)s->told_for.usec));
-        agent_log(a, "warning", "the server is frozen: the hold was not renewed in time");
+        agent_log(a, "warning", "the server is frozen: the lease was not renewed in time");
 }
 
 static void go_on_freezing(struct agent *a)

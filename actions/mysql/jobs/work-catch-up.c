@@ -150,7 +150,7 @@ int work_catch_up(struct work *w)
         /* Also after a failed wait, which does not stop the switchover. */
         if (differences_has(w, here, target))
                 return work_fail(
-                        w, REFUSED "verify has found other data on %s: clone it, then verify again",
+                        w, REFUSED "verify found different data on %s: clone it, then verify again",
                         target->name);
         if (!there)
                 return refuse_login(w, r);

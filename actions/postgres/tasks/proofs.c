@@ -93,7 +93,8 @@ static void judge_receiver(struct agent *a, const struct view *v)
         else if (v->sender_is_silent)
                 proof_fail(a, PROOF_RECEIVER, "its WAL receiver gets neither WAL nor keepalives");
         else
-                proof_pass(a, PROOF_RECEIVER, "this standby hears from the master");
+                proof_pass(a, PROOF_RECEIVER,
+                           "this standby receives data or keepalives from the master");
 }
 
 static void judge_replay(struct agent *a, const struct view *v)

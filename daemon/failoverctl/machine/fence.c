@@ -110,7 +110,7 @@ const char *ctl_check_fence(const struct conf *conf, const struct conf_fence *f,
         case FENCE_STATUS_OFF:
                 words_print(ret_text, size,
                             "the fence device of %s reports that the power is off; if %s is "
-                            "running, the options name another machine",
+                            "running, its options point to the wrong machine",
                             f->name, f->name);
                 return "warn";
         default:

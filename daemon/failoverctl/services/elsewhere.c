@@ -71,7 +71,8 @@ bool ctl_may_be_first(const struct ctl *c, const json_t *service, const char *he
                         "it, run\nthis command there instead.\n",
                         ctl_string(other, "node"));
         else
-                fputs("failoverctl: the database here would replace the service's. All data that it lacks is given up.\n",
+                fputs("failoverctl: this node's database would replace the service's database. Any data that it lacks\n"
+                      "would be lost.\n",
                       stderr);
         if (!isatty(STDIN_FILENO)) {
                 fputs("failoverctl: to use the database here anyway, repeat with --yes\n", stderr);

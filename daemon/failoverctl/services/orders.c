@@ -777,8 +777,8 @@ enum ctl_exit ctl_promote(struct ctl *c)
         struct waiting w = { .c = c, .service = c->options.arguments[0] };
         enum ctl_exit exit_status;
 
-        if (!is_confirmed(c, "Commits that have not arrived here are given up. Is the old primary off, and will it stay off?",
-                          "this gives up all commits that have not arrived here, and the old primary must stay off"))
+        if (!is_confirmed(c, "Commits that have not arrived here will be lost. Is the old primary off, and will it stay off?",
+                          "this loses all commits that have not arrived here, and the old primary must stay off"))
                 return CTL_REFUSED;
         w.began = ctl_now();
         w.timeout = c->options.timeout ? c->options.timeout : SETUP_TIMEOUT;
@@ -793,7 +793,7 @@ static void tell_given_up(const json_t *status, const json_t *service)
         const json_t *own = node_of(service, here), *member;
         size_t i;
 
-        printf("%s is to be the only member of the cluster, and the master of %s. This gives up:\n- the members", here,
+        printf("%s will be the only member of the cluster, and the master of %s. You will lose:\n- the members", here,
                ctl_string(service, "name"));
         json_array_foreach(json_object_get(status, "members"), i, member)
                 if (strcmp(ctl_string(member, "name"), here) != 0)
@@ -946,7 +946,7 @@ enum ctl_exit ctl_secede(struct ctl *c)
         w.began = ctl_now();
         if (!is_master_gone(&w))
                 return print_end(&w, CTL_REFUSED,
-                                 "this database still replicates from the master; power that off, and try again");
+                                 "this database still replicates from the master; power the master off, and try again");
         w.before = result_number(&w);
         exit_status = post(&w, "/v1/secede");
         return exit_status == CTL_YES ? take_over_alone(&w) : exit_status;

@@ -50,7 +50,7 @@ static bool look(struct ctl *c, const json_t *service, const char *name, usec_t 
 
         if (strcmp(ctl_string(restart, "node"), name) != 0)
                 *ret = tell(c, name, CTL_NO,
-                            "no answer; is failoverd up there, and of this version?");
+                            "no answer; check that failoverd runs there and has the same version");
         else if (strcmp(stage, "failed") == 0)
                 *ret = tell(c, name, CTL_NO, ctl_string(restart, "text"));
         else if (strcmp(stage, "ok") == 0 && is_back)
@@ -180,7 +180,7 @@ static enum ctl_exit restart_each(struct ctl *c, const json_t *service)
 
         if (!ctl_bool(service, "database") || master[0] == '\0') {
                 fprintf(stderr,
-                        "failoverctl: %s is no database service with a master; see \"failoverctl status\"\n",
+                        "failoverctl: %s is not a database service, or has no master; see \"failoverctl status\"\n",
                         c->options.arguments[0]);
                 return CTL_REFUSED;
         }

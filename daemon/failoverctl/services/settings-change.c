@@ -109,7 +109,7 @@ static enum ctl_exit wait_for_verdicts(struct ctl *c, const char *key, int64_t r
                 if (waited >= limit) {
                         fprintf(stderr, "failoverctl: timed out; %s\n",
                                 strcmp(key, "current") == 0
-                                        ? "the settings are stored, and \"failoverctl status\" shows who lacks them"
+                                        ? "the settings are stored, and \"failoverctl status\" shows which nodes have not applied them"
                                         : "not every member has checked the settings, and nothing was changed");
                         return CTL_TIMED_OUT;
                 }
@@ -138,7 +138,7 @@ static enum ctl_exit tell_trials(const struct ctl *c, const json_t *settings)
         fprintf(stderr, "failoverctl: %snothing was changed\n",
                 has_failed
                         ? ""
-                        : "no database node can check the settings; are they all of an earlier version? ");
+                        : "no database node can check the settings; do they all run an earlier version? ");
         return CTL_REFUSED;
 }
 

@@ -69,7 +69,7 @@ def test_crash_with_a_table_without_transactions_takes_a_clone(w):
     wait_for("half of the statement", lambda: "User sleep" in one.sql("SHOW PROCESSLIST"), poll=POLL)
     fail_over(one, a1, two, a2)
     a1.run("rejoin", 2, primary=two.member())
-    assert has_told(a1, "a crash may have torn test.old (MyISAM): making a new copy")
+    assert has_told(a1, "a crash may have corrupted test.old (MyISAM): making a new copy")
     assert one.sql("SELECT count(*) FROM test.old") == "0"
     wait_reason(a2, "test.old (MyISAM)", healthy=True)
 
@@ -184,4 +184,4 @@ def test_master_that_crashed_with_such_a_table_may_go_on(w):
     os.kill(one.server(), signal.SIGKILL)
     a1.wait_status(state="crashed")
     a1.run("restart", 1)
-    assert has_told(a1, "a crash may have torn test.old (Aria); run: failoverctl verify test")
+    assert has_told(a1, "a crash may have corrupted test.old (Aria); run: failoverctl verify test")

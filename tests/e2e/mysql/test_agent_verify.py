@@ -53,9 +53,9 @@ def test_status_warns_of_a_difference_until_verify_finds_none(w):
     w.caught_up(one, two)
     two.write_by_hand("UPDATE test.f SET x = 1234568")
     assert verify(one)[0] == "differs `test`.`f` has different rows on db-2 than on db1"
-    wait_reason(a1, "verify has found that db-2 has other data than db1", healthy=True)
+    wait_reason(a1, "verify found different data on db-2 and db1", healthy=True)
     error = a1.run("checkpoint", 1, ok=False, target=two.name)["error"]
-    assert error.startswith("refused: verify has found other data on db-2"), error
+    assert error.startswith("refused: verify found different data on db-2"), error
     two.write_by_hand("UPDATE test.f SET x = 1234567")
     assert verify(one) == ["ok 7 of 7 tables are the same on db-2 as on db1"]
     wait_for("the end of the warning", lambda: "verify" not in a1.status()["reason"])
@@ -85,7 +85,7 @@ def test_difference_outlasts_a_change_of_master(w):
     assert verify(one)[0] == "differs `test`.`t` has different rows on db-2 than on db1"
     switch_over(one, three, 2)
     error = three.agent.run("checkpoint", 2, ok=False, target=two.name)["error"]
-    assert error.startswith("refused: verify has found other data on db-2"), error
+    assert error.startswith("refused: verify found different data on db-2"), error
     three.agent.run("checkpoint", 2, target=one.name)
 
     two.agent.run("rejoin", 2, primary=three.member())

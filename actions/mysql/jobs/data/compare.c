@@ -228,7 +228,7 @@ static int compare_idle(const struct scan *s, bool *ret_same)
                 return r;
         return work_fail(
                 s->pair->work,
-                "its checksums differ, but the master is busy and the rows take too long to read to lock them");
+                "its checksums differ, but the master is busy and reading the rows would lock them for too long");
 }
 
 /* Each pause is as long as the work before it, so that the servers are left alone half of the time. */

@@ -79,8 +79,8 @@ int differences_describe(struct work *w, MYSQL *m, char ret[static TEXT_SIZE])
         for (MYSQL_ROW row; result && (row = mysql_fetch_row(result));)
                 if (counts(w->settings, row[0], row[1]))
                         snprintf(ret, TEXT_SIZE,
-                                 "verify has found that %.40s has other data than %.40s: "
-                                 "clone the wrong one, then run failoverctl verify %.40s",
+                                 "verify found different data on %.40s and %.40s: "
+                                 "clone the node that is wrong, then run failoverctl verify %.40s",
                                  row[0], row[1], w->settings->service);
         return unless_table_is_missing(w, m, r);
 }

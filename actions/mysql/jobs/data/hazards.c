@@ -115,7 +115,7 @@ void hazards_describe_tables(const struct work *w, const struct dialect *d,
                 snprintf(ret, TEXT_SIZE, "%s: %s; " CONVERT,
                          d->clones_only_innodb
                                  ? "no standby can be cloned with tables outside InnoDB"
-                                 : "a crash can tear tables without transactions",
+                                 : "a crash can corrupt non-transactional tables",
                          tables);
 }
 
@@ -212,7 +212,7 @@ int hazards_refuse_torn(struct work *w)
         if (!file_exists(path))
                 return 0;
         w->diverged = true;
-        return work_fail(w, "a crash may have torn %s",
+        return work_fail(w, "a crash may have corrupted %s",
                          file_read(path, &tables) == 0 ? tables : "a table");
 }
 

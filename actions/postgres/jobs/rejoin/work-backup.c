@@ -37,7 +37,8 @@ static int check_identity(struct work *w, const struct source *source, const cha
         if (r == 0 && w->found->absent)
                 r = work_fail(w, "clone_command has left no database in $PGDATA");
         else if (r == 0 && strcmp(w->found->control.system_id, source->system_id) != 0)
-                r = work_fail(w, "clone_command has restored another database than that of %s",
+                r = work_fail(w,
+                              "clone_command has restored a different database from the one on %s",
                               w->order.primary.name);
         *w->found = before;
         return r;
@@ -85,7 +86,7 @@ static int restore(struct work *w, const struct source *source, const struct pla
                 return work_fail(w, "the last clone has never streamed");
         if (parts->n > 0 && !parts->list[0].is_wal)
                 return work_fail(
-                        w, "clone_command cannot restore tablespaces beside the existing ones");
+                        w, "clone_command cannot restore tablespaces alongside the existing ones");
         work_log("info", "restoring a backup into %s with clone_command", p->made);
         r = run_command(w, p->made);
         if (r == 0)

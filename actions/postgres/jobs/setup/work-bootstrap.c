@@ -315,7 +315,7 @@ static int adopt_standby(struct work *w)
         if (!w->order.details->may_be_standby)
                 return work_fail(w, "the database is a standby, and lacks all commits that it has not received; "
                                     "if its primary is lost for good, repeat with --adopt --yes");
-        work_log("warning", "adopting a standby: all commits that it has not received are given up");
+        work_log("warning", "adopting a standby: all commits that it has not received are lost");
         return work_write_replication_conf(w, w->settings->data_dir, NULL, ARCHIVE_AS_IT_WAS);
 }
 

@@ -260,8 +260,8 @@ static unsigned keep_all(struct work *w, const struct places *p, const struct hi
         if (n_kept > 0)
                 work_log(
                         "info",
-                        "%u WAL files that this server wrote as the primary are not archived yet: they are kept in %s",
-                        n_kept, p->kept);
+                        "keeping %u WAL file%s in %s: written by this server as the primary, and not archived yet",
+                        n_kept, n_kept == 1 ? "" : "s", p->kept);
         return n_lost;
 }
 
@@ -291,9 +291,9 @@ void archive_save(struct work *w, const struct source *s)
 
         if (n_lost > 0)
                 work_log("error",
-                         "%s: the archive will lack %u WAL files, "
+                         "%s: the archive will lack %u WAL file%s, "
                          "and no recovery can get past the gap; take a new base backup",
-                         w->error, n_lost);
+                         w->error, n_lost, n_lost == 1 ? "" : "s");
         w->error[0] = '\0';
 }
 
@@ -561,5 +561,6 @@ int work_archive(struct work *w)
         n = count_kept(&l);
         memcpy(why, w->error, sizeof(why));
         work_state_path(w, KEPT, top);
-        return work_fail(w, "%u WAL files are waiting for the archive in %.100s: %s", n, top, why);
+        return work_fail(w, "%u WAL %s waiting for the archive in %.100s: %s", n,
+                         n == 1 ? "file is" : "files are", top, why);
 }

@@ -152,9 +152,8 @@ int restore_prepare(struct work *w)
                 work_log("info", "recovering to %s = '%s'", *name, value);
         }
         if (r == 0 && !w->found->has_target)
-                work_log(
-                        "info",
-                        "no recovery target is set, so the database opens with all WAL in the archive");
+                work_log("info",
+                         "no recovery target is set, so recovery replays all WAL in the archive");
         return r;
 }
 
