@@ -283,6 +283,7 @@ struct node_contact {
         struct instant heard[MEMBERS_MAX + 1]; /* by id */
         struct instant last;
         bool is_lost; /* there is no leader */
+        struct instant regained; /* after the last outage */
         struct instant grace_until; /* masters have until then to answer */
 };
 
@@ -564,6 +565,8 @@ void node_drain_resign(struct node *n);
 void node_hint_take(struct node *n, node_id about, enum gossip_evidence evidence);
 /* @from lives: a message or a connection has come. */
 void node_hint_heard(struct node *n, node_id from);
+/* Whether the holder is silent, and its lease about to expire. With a short TTL, gossip takes longer. */
+bool node_hint_misses(const struct node *n, size_t service);
 /* Whether the holder of @l seems to be gone. */
 bool node_hint_doubts(const struct node *n, const struct store_lease *l);
 

@@ -196,13 +196,14 @@ static bool may_freeze_early(struct failover *f, const struct failover_view *v)
         const struct failover_report *own = own_report(f, v);
 
         if (v->lease != FAILOVER_LEASE_THEIRS || !f->config.automatic ||
-            own->database != FAILOVER_DATABASE_RUNNING || own->role != FAILOVER_ROLE_STANDBY ||
-            !(v->doubted || master_gives_up(f, v)))
+            own->database != FAILOVER_DATABASE_RUNNING || own->role != FAILOVER_ROLE_STANDBY)
                 return false;
-        if (!own->streaming || instant_reached(v->closed_by, v->now))
-                return true;
-        f->wake = instant_earlier(f->wake, v->closed_by);
-        return false;
+        if (!instant_reached(v->closed_by, v->now)) {
+                f->wake = instant_earlier(f->wake, v->closed_by);
+                if (own->streaming)
+                        return false;
+        }
+        return v->doubted || master_gives_up(f, v);
 }
 
 static void freeze_early(struct failover *f, const struct failover_view *v)

@@ -66,6 +66,16 @@ void node_hint_heard(struct node *n, node_id from)
                 end_doubt(n, d);
 }
 
+bool node_hint_misses(const struct node *n, size_t service)
+{
+        const struct node_service *s = &n->services[service];
+        struct instant heard = n->contact.heard[s->view.holder];
+
+        return instant_reached(s->view.closed_by, n->now) &&
+               instant_reached(instant_after(heard, s->config.chain.demote), n->now) &&
+               raft_leader(n->raft) != NODE_NOBODY && !node_suspend_awaits(n, service);
+}
+
 bool node_hint_doubts(const struct node *n, const struct store_lease *l)
 {
         const struct node_doubt *d = &n->doubts[l->holder];

@@ -160,9 +160,13 @@ static struct instant closed_by(const struct node *n, const struct node_service 
 {
         const struct node_service_config *c = &s->config;
         struct lease_chain chain = node_lease_chain(c, l->ttl);
+        struct instant demote_at = instant_after(l->noted, chain.demote);
+        struct instant closed = instant_after(demote_at, c->failover.demote_soft);
 
-        return instant_later(instant_after(l->noted, chain.demote + c->failover.demote_soft),
-                             instant_after(n->leader_since, c->renew + n->config.heartbeat));
+        /* If all its processes hang, its server acknowledges commits until the gate closes. */
+        if (s->view.reports[l->holder].gate == GATE_ON)
+                closed = instant_later(closed, lease_gate_closes_at(l->ttl, demote_at, instant_after(l->noted, chain.end)));
+        return instant_later(closed, instant_after(n->leader_since, c->renew + n->config.heartbeat));
 }
 
 void node_service_refresh(struct node *n, size_t service)
@@ -198,8 +202,9 @@ void node_service_refresh(struct node *n, size_t service)
                 v->reserved_for = l->reserved_for;
                 v->has_recorded = node_lease_position(n, l, &v->recorded);
                 v->recorded_at = l->noted;
-                v->doubted = v->lease == FAILOVER_LEASE_THEIRS && node_hint_doubts(n, l);
                 v->closed_by = closed_by(n, s, l);
+                v->doubted = v->lease == FAILOVER_LEASE_THEIRS &&
+                             (node_hint_doubts(n, l) || node_hint_misses(n, service));
                 if (l->state != STORE_LEASE_FREE)
                         s->over_at = instant_after(l->noted, l->ttl);
         }

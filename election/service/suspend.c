@@ -59,19 +59,23 @@ void node_suspend_look(struct node *n)
         struct instant last = is_lost ? instant_later(majority_heard(n), c->last) : n->now;
 
         if (c->is_lost && c->last.usec != INSTANT_NEVER.usec &&
-            instant_until(last, c->last) > OUTAGE_TIMEOUTS * timeout)
+            instant_until(last, c->last) > OUTAGE_TIMEOUTS * timeout) {
+                c->regained = n->now;
                 c->grace_until = instant_after(n->now, GRACE + 2 * timeout);
+        }
         c->last = last;
         c->is_lost = is_lost;
 }
 
-/* S6. A master without a gate has shut down by now. */
+/* S6. A master without a gate has shut down by now, and one that serves again needs no more time. */
 bool node_suspend_awaits(const struct node *n, size_t service)
 {
         const struct failover_view *v = &n->services[service].view;
+        const struct failover_report *r = &v->reports[v->holder];
 
-        return !instant_reached(n->contact.grace_until, n->now) &&
-               v->reports[v->holder].gate == GATE_ON;
+        if (r->state == FAILOVER_MASTER && instant_until(r->heard, n->contact.regained) > 0)
+                return false;
+        return r->gate == GATE_ON && !instant_reached(n->contact.grace_until, n->now);
 }
 
 void node_suspend_ended(struct node *n, const struct node_service *s,

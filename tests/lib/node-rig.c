@@ -29,21 +29,22 @@ static void configure_service(struct bench *b, unsigned i, const struct bench_se
 {
         struct node_service_config *c = &b->services[i];
         unsigned n = setup->n_candidates ? setup->n_candidates : 2;
+        usec_t ttl = setup->ttl ? setup->ttl : BENCH_TTL;
 
         (void)snprintf(c->name, sizeof(c->name), "service%u", i);
-        c->ttl = BENCH_TTL;
-        c->renew = BENCH_RENEW;
-        c->chain = lease_chain_of(BENCH_TTL, BENCH_TTL / 6, BENCH_TTL / 15);
+        c->ttl = ttl;
+        c->renew = ttl / (BENCH_TTL / BENCH_RENEW);
+        c->chain = lease_chain_of(ttl, ttl / 6, ttl / 15);
         c->failover = (struct failover_config){ .has_database = setup->has_database,
                                                 .has_address = !setup->no_resources,
                                                 .automatic = !setup->manual,
                                                 .health_failover = true,
                                                 .max_loss = UINT64_MAX,
-                                                .ttl = BENCH_TTL,
-                                                .report_interval = BENCH_RENEW,
+                                                .ttl = ttl,
+                                                .report_interval = c->renew,
                                                 .suspend_timeout = setup->suspend_timeout,
-                                                .demote_soft = BENCH_TTL / 6,
-                                                .demote_hard = BENCH_TTL / 15 };
+                                                .demote_soft = ttl / 6,
+                                                .demote_hard = ttl / 15 };
         c->is_for_all = setup->follows;
         for (node_id id = 1; id <= n; id++)
                 c->failover.members[c->failover.n_members++] = id;

@@ -95,6 +95,7 @@ struct bench_setup {
         bool follows; /* whoever is a full member may hold the services */
         bool has_disks; /* each machine has an incarnation of its own */
         bool rests;
+        usec_t ttl; /* 0: BENCH_TTL */
         usec_t suspend_timeout;
         uint64_t snapshot_bytes;
         usec_t snapshot_age;

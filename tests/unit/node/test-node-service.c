@@ -310,6 +310,48 @@ static void hint_has_the_standby_ready_when_the_lease_is_free(void **state)
         bench_done(&b);
 }
 
+static void silence_has_the_standby_ready_once_the_master_has_closed(void **state)
+{
+        struct instant frozen, expired;
+        struct bench b;
+
+        (void)state;
+        start_databases(&b);
+        bench_feed(&b, 1, (struct node_event){ .type = NODE_HANDS_GATE, .gate = GATE_ON });
+        bench_wait(&b, BENCH_TTL);
+        bench_stop(&b, 1);
+        bench_forget(&b);
+        bench_master(&b, 2);
+        frozen = when(&b, 2, NODE_NOTE_STEP_STARTED, FAILOVER_STEP_FREEZE);
+        expired = when(&b, 2, NODE_NOTE_LEASE_EXPIRED, FAILOVER_STEP_NONE);
+        assert_int_equal(expired.usec - frozen.usec, 44 * USEC_PER_MSEC); /* the gate closes at 2956 ms */
+        bench_done(&b);
+}
+
+static void master_that_has_answered_after_an_outage_gets_no_more_grace(void **state)
+{
+        const usec_t ttl = 3 * USEC_PER_SEC / 2;
+        struct bench b;
+
+        (void)state;
+        bench_start(&b, &(struct bench_setup){ .ttl = ttl });
+        bench_lead(&b, 3);
+        bench_master(&b, 1);
+        bench_feed(&b, 1, (struct node_event){ .type = NODE_HANDS_GATE, .gate = GATE_ON });
+        bench_wait(&b, ttl);
+        for (node_id id = 1; id <= 3; id++)
+                bench_isolate(&b, id, true);
+        bench_wait(&b, ttl / 2);
+        for (node_id id = 1; id <= 3; id++)
+                bench_isolate(&b, id, false);
+        bench_wait(&b, ttl / 2);
+        assert_int_equal(bench_view(&b, 1).state, FAILOVER_MASTER);
+        bench_stop(&b, 1);
+        bench_wait(&b, ttl + 2 * BENCH_ELECTION);
+        assert_int_equal(bench_lease(&b, 3)->holder, 2);
+        bench_done(&b);
+}
+
 static void paused_service_is_not_taken_over(void **state)
 {
         struct bench b;
@@ -534,6 +576,8 @@ int main(void)
                         order_that_the_master_refuses_does_not_stand_in_the_way_of_the_next),
                 cmocka_unit_test(dead_master_is_replaced_and_rejoins),
                 cmocka_unit_test(hint_has_the_standby_ready_when_the_lease_is_free),
+                cmocka_unit_test(silence_has_the_standby_ready_once_the_master_has_closed),
+                cmocka_unit_test(master_that_has_answered_after_an_outage_gets_no_more_grace),
                 cmocka_unit_test(paused_service_is_not_taken_over),
                 cmocka_unit_test(kept_master_is_replaced_only_after_it_has_confirmed_the_resume),
                 cmocka_unit_test(kept_master_is_replaced_when_it_is_said_to_be_off),
