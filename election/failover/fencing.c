@@ -225,13 +225,26 @@ void fencing_step_ended(struct failover *f, const struct failover_view *v, const
         }
 }
 
-/* F6: a failover to the node that is already waiting is the operator's word that the other is off. */
+static void cancel_attempt(struct failover *f)
+{
+        struct fencing_promotion *p = &f->fencing.promotion;
+
+        if (p->step != 0)
+                failover_add(f, FAILOVER_CANCEL)->id = p->step;
+        p->step = 0;
+}
+
+/*
+ * F6: a failover to the node that is already waiting is the operator's word that the other is off.
+ * The first attempt always runs to its end: a script may have raced with the automatic takeover.
+ */
 static void take_operators_word(struct failover *f, const struct failover_view *v)
 {
         struct fencing_promotion *p = &f->fencing.promotion;
 
         if (p->n_failures == 0 || p->settled == p->victim || !order_forces(v, f->config.self))
                 return;
+        cancel_attempt(f);
         p->settled = p->victim;
         failover_text(add_result(f, false), "continues: the operator has confirmed that %s is off",
                       failover_member(&f->config, p->victim));
@@ -244,9 +257,9 @@ static bool go_on(struct failover *f, const struct failover_view *v)
 
         if (p->n_failures > 0 && v->drain != FAILOVER_DRAIN_NONE)
                 return happen(f, v, MASTER_STEPS_FAILED, "this node is being drained");
+        take_operators_word(f, v);
         if (p->step != 0)
                 return false;
-        take_operators_word(f, v);
         if (!must_power_off(f, v))
                 return claim(f, v);
         attempt(f, v);
@@ -259,9 +272,9 @@ static void end_promotion(struct failover *f, const struct failover_view *v)
 
         if (p->is_held_back)
                 f->waits[0] = '\0';
-        if (p->step != 0)
-                failover_add(f, FAILOVER_CANCEL)->id = p->step;
-        if (p->n_failures > 0 && f->state == FAILOVER_MASTER && order_forces(v, f->config.self))
+        cancel_attempt(f);
+        if (p->victim != NODE_NOBODY && f->state == FAILOVER_MASTER &&
+            order_forces(v, f->config.self))
                 end_order(f, v, OUTCOME_DONE, "%s", "");
         f->fencing.promotion = (struct fencing_promotion){ 0 };
 }

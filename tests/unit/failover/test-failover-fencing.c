@@ -160,6 +160,41 @@ static void a_successor_that_waits_tries_again_until_the_operator_decides(void *
         failover_free(w.f);
 }
 
+static void the_operator_ends_a_retry_that_is_running(void **state)
+{
+        struct world w;
+
+        (void)state;
+        fail_once(&w, true);
+        pass(&w, TTL);
+        commit(&w);
+        assert_non_null(find_step(&w, FAILOVER_STEP_POWER_OFF));
+
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, EPOCH, 1, 6 };
+        look(&w);
+        assert_non_null(find(&w, FAILOVER_CANCEL));
+        commit(&w);
+        assert_true(promotes(&w));
+        failover_free(w.f);
+}
+
+static void a_failover_during_the_first_attempt_waits_for_it_and_succeeds(void **state)
+{
+        struct world w;
+
+        (void)state;
+        begin(&w, (struct fencing_policy){ FENCING_UNVERIFIED, true, .devices = node_set_of(OLD) },
+              FENCING_END_NONE);
+        acquire(&w);
+        commit(&w);
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, EPOCH, 1, 6 };
+        end_step(&w, FAILOVER_STEP_POWER_OFF, true, 0);
+        commit(&w);
+        end_step(&w, FAILOVER_STEP_ADDRESS_ADD, true, 0);
+        assert_true(find(&w, FAILOVER_END_ORDER)->ok);
+        failover_free(w.f);
+}
+
 static void an_old_master_that_reports_gets_a_ttl_to_verify_its_release(void **state)
 {
         struct world w;
@@ -225,6 +260,8 @@ int main(void)
                 cmocka_unit_test(the_policy_says_who_is_powered_off),
                 cmocka_unit_test(a_failed_device_leaves_it_to_the_lease),
                 cmocka_unit_test(a_successor_that_waits_tries_again_until_the_operator_decides),
+                cmocka_unit_test(the_operator_ends_a_retry_that_is_running),
+                cmocka_unit_test(a_failover_during_the_first_attempt_waits_for_it_and_succeeds),
                 cmocka_unit_test(an_old_master_that_reports_gets_a_ttl_to_verify_its_release),
                 cmocka_unit_test(a_new_process_releases_before_it_records_that),
                 cmocka_unit_test(a_standby_records_a_master_that_does_not_know_fencing),
