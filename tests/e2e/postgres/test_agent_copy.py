@@ -101,6 +101,26 @@ def test_mount_point_and_the_disk_of_the_wal_stay(w):
     assert not copies(a2) and not leftovers(wal, two.data)
 
 
+def test_clone_on_overlayfs_is_refused_before_the_copy(w):
+    one, _, two, a2 = w.pair()
+    a2.run("demote", 1, mode="fast")
+    a2.end()
+    layers = own_folder(os.path.join(w.dir, "layers"))
+    mount_disk(w, layers)
+    upper, work = own_folder(layers + "/upper"), own_folder(layers + "/work")
+    os.rename(two.data, two.data + ".image")
+    subprocess.run(["mount", "-t", "overlay", "-o", "lowerdir=%s.image,upperdir=%s,workdir=%s,redirect_dir=off"
+                    % (two.data, upper, work), "overlay", own_folder(two.data)], check=True)
+    try:
+        a2 = two.start_agent()
+        a2.wait_status(state="down")
+        done = a2.run("clone", 1, primary=one.member(), ok=False)
+        assert "lower layer of overlayfs" in done["error"], done
+        assert not copies(a2)
+    finally:
+        subprocess.run(["umount", "-l", two.data], check=True)
+
+
 def test_copy_takes_its_place_where_names_cannot_be_exchanged(w, build):
     """As on OpenZFS before 2.2; and it goes on where it was cut off."""
     two = w.nodes[1]

@@ -159,6 +159,8 @@ int work_clone(struct work *w)
                 r = source_renew_slot(w, &s);
         if (r == 0)
                 r = place_clear(w, &p);
+        if (r == 0)
+                r = place_check(w, &p);
         if (r == 0 && (r = parts_clear(&parts)) < 0)
                 r = work_fail_errno(w, r, "cannot remove the remains of an earlier clone");
         if (r == 0)
