@@ -237,7 +237,7 @@ static void judge_database(const struct subject *s, const json_t *service, const
 static void judge_unmanaged(const struct subject *s, const json_t *service, const json_t *node,
                             const char *reason)
 {
-        if (reason[0])
+        if (reason[0] && !is_word(node, "state", "promoting"))
                 problem_add(s, PROBLEM_DATABASE_UNHEALTHY, "the database on %s: %s", s->node,
                             reason);
         else if (s->is_master && is_word(node, "role", "standby"))

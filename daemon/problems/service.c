@@ -190,7 +190,8 @@ static void judge_settings(const struct subject *s, const json_t *service, const
                     colon_before(why), why);
 }
 
-static void judge_nodes(const struct subject *s, const json_t *service, const struct subject *here)
+static void judge_nodes(const struct subject *s, const json_t *status, const json_t *service,
+                        const struct subject *here)
 {
         const json_t *node, *own = NULL;
         bool has_faulty_standby = false;
@@ -200,7 +201,16 @@ static void judge_nodes(const struct subject *s, const json_t *service, const st
                 const struct subject n = on_node(s, service, text_at(node, "node"));
                 size_t n_before = json_array_size(s->list);
 
-                problems_of_node(&n, service, node);
+                if (problems_node_is_silent(service, node) &&
+                    problems_member_is_off(status, n.node))
+                        problem_advise(problem_add(&n, PROBLEM_NODE_SILENT,
+                                                   "%s is powered off, and cannot run service %s",
+                                                   n.node, s->service),
+                                       "power it on; \"failoverctl history %s\" shows whether "
+                                       "failoverd has powered it off",
+                                       s->service);
+                else
+                        problems_of_node(&n, service, node);
                 if (strcmp(n.node, here->node) == 0)
                         own = node;
                 has_faulty_standby |= !n.is_master && has_fault_from(s->list, n_before);
@@ -235,7 +245,7 @@ void problems_of_service(json_t *list, const json_t *status, const json_t *servi
                             here.node, s.service);
                 return;
         }
-        judge_nodes(&s, service, &here);
+        judge_nodes(&s, status, service, &here);
         problems_of_fencing(&s, status, service);
         problems_of_replication(&s, json_object_get(service, "replication"));
         problems_excuse_planned_work(&s, service);

@@ -64,6 +64,7 @@ static const struct example {
         { "watchdog@w",              .witness = "'watchdog': {'usable': false, 'reason': 'x'}" },
         { "watchdog@w",              .witness = "'watchdog': {'usable': true, 'unguarded': 'orders'}" },
         { "",                        .standby = "'conditions': ['barred', 'no_watchdog'], 'reason': 'x'" },
+        { "master_not_serving@a!",   .service = "'database': false", .master = "'state': 'promoting', 'reason': 'powers off b'" },
         { "evidence_pending@w?",     .witness = DEVICE("pending") },
         { "fence_device@a",          .status = MEMBER("a", DEVICE("failed")), .service = FENCING("'on_failure': 'promote'") },
         { "fence_device@a cannot_fail_over!", .status = MEMBER("a", DEVICE("failed")), .service = FENCING("'on_failure': 'wait'") },
@@ -419,7 +420,9 @@ static void a_replaced_master_that_is_silent_may_still_write(void **state)
 
         (void)state;
         assert_true(first_problem_says(&e, "text", "may still accept writes"));
-        e.standby = "'age_ms': 3001";
+        e.status = MEMBER("b", DEVICE("off"));
+        assert_true(first_problem_says(&e, "text", "b is powered off"));
+        e = (struct example){ .standby = "'age_ms': 3001" };
         assert_false(first_problem_says(&e, "text", "may still accept writes"));
 }
 
