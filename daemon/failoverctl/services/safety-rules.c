@@ -126,8 +126,8 @@ static const struct rule rules[] = {
 
         { CRASH | SILENT, LOSS, DATABASE | PROMISED, "no_commit", NULL, NULL,
           "no acknowledged commit" },
-        { CRASH | SILENT, LOSS, DATABASE | IN_FORCE, "unreplicated", NULL, "runbook.md#cannot_fail_over",
-          "commits that the new master lacks, if you force a failover: no synchronous standby can take over" },
+        { CRASH | SILENT, LOSS, DATABASE | IN_FORCE | NO_SUCCESSOR, "unreplicated", NULL, "runbook.md#cannot_fail_over",
+          "commits that a standby lacks, but only if you force a failover to it" },
         { CRASH | SILENT, LOSS, DATABASE | SYNC, "unreplicated", NULL, "replication.md#check-that-you-are-protected",
           "commits that no standby has, since synchronous replication is not in force ({lag})" },
         { CRASH | DEAD, LOSS, DATABASE, "unreplicated", NULL, "replication.md",

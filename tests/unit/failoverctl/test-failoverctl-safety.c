@@ -186,8 +186,7 @@ static void a_standby_that_cannot_take_over_leaves_sync_in_force(void **state)
 {
         (void)state;
         assert_text("'replication': {'mode': 'sync', 'protected': true}, " NOBODY, "loss",
-                    "commits that the new master lacks, if you force a failover: "
-                    "no synchronous standby can take over");
+                    "commits that a standby lacks, but only if you force a failover to it");
         assert_text("'replication': {'mode': 'sync', 'protected': true, 'escapes': [{}]}", "loss",
                     "commits that no standby has, since synchronous replication is not in force "
                     "(b last lagged by 2.0 KiB)");
