@@ -11,6 +11,7 @@
 #include "conf/complaint.h"
 #include "conf/options.h"
 #include "election/base/memory.h"
+#include "election/base/words.h"
 
 enum {
         VALUE_SHOWN_MAX = 80, /* characters of a value in a sentence */
@@ -263,7 +264,11 @@ static void compare_service(const struct conf *now, const struct conf *next,
 
         (void)snprintf(where, sizeof(where), "service \"%s\"", a->name); /* fits */
         if (!b) {
+                /* To a standby that still runs the service, a master without it has failed. */
                 add(ret, BY_ALL, "%s was removed", where);
+                words_print(
+                        ret->list[ret->n - 1].advice, sizeof(ret->list->advice),
+                        "systemctl restart failoverd on all members, this service's master last");
                 return;
         }
         compare_options(&p, "service");

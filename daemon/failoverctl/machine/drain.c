@@ -9,6 +9,7 @@
 
 #include "daemon/failoverctl/ctl.h"
 #include "daemon/failoverctl/machine/manager.h"
+#include "daemon/problems/problems.h"
 
 #define DRAIN_TIMEOUT (60 * USEC_PER_SEC)
 #define DRAIN_TIMEOUT_MAX (3600 * USEC_PER_SEC)
@@ -249,11 +250,40 @@ bool ctl_restart_needs_drain(const json_t *status)
         return needs;
 }
 
+static bool has_standby(const json_t *service)
+{
+        const json_t *node;
+        size_t i;
+
+        json_array_foreach(json_object_get(service, "nodes"), i, node)
+                if (strcmp(ctl_string(node, "node"), ctl_string(service, "holder")) != 0 &&
+                    !problems_node_is_silent(service, node))
+                        return true;
+        return false;
+}
+
+bool ctl_restart_abandons_service(const json_t *status, const struct conf *next)
+{
+        const json_t *service;
+        size_t i;
+
+        json_array_foreach(json_object_get(status, "services"), i, service) {
+                const struct conf_service *s = conf_service_by_name(next,
+                                                                    ctl_string(service, "name"));
+
+                if (strcmp(ctl_string(service, "holder"), ctl_string(status, "node")) == 0 &&
+                    !(s && conf_service_has_member(s, next->self)) &&
+                    !ctl_bool(service, "paused") && has_standby(service))
+                        return true;
+        }
+        return false;
+}
+
 /* Says what a restart does with the services, and returns whether they are to move. */
 static bool plan_restart(struct draining *d)
 {
+        const char *why = NULL;
         struct ctl_answer a;
-        bool moves;
 
         if (d->c->is_config_refused) {
                 puts("failoverd would refuse to start with this configuration, so its services "
@@ -265,12 +295,17 @@ static bool plan_restart(struct draining *d)
                     &(struct ctl_question){
                             .method = CTL_GET, .path = "/v1/status", .timeout = ABSENCE_MAX },
                     &a);
-        moves = ctl_restart_needs_drain(a.body);
+        if (d->c->conf && ctl_restart_abandons_service(a.body, d->c->conf))
+                why = "this node would no longer run a service of which it is the master";
+        else if (ctl_restart_needs_drain(a.body))
+                why = "a lease is too short for a restart";
         ctl_answer_done(&a);
         d->is_stop = false;
-        puts(moves ? "a lease is too short for a restart, so the services are switched over first"
-                   : "failoverd is only restarting: services stay here");
-        return moves;
+        if (why)
+                printf("%s, so the services are switched over first\n", why);
+        else
+                puts("failoverd is only restarting: services stay here");
+        return why != NULL;
 }
 
 enum ctl_exit ctl_drain(struct ctl *c)

@@ -44,11 +44,38 @@ static void a_restart_moves_nothing_against_the_operator(void **state)
                                 service("b", 3000, "manual", false)));
 }
 
+static bool abandons(const struct conf *next, int standby_age_ms)
+{
+        json_auto_t *status = json_pack("{s:s, s:[{s:s, s:s, s:i, s:[{s:s, s:b, s:i}]}]}", "node",
+                                        "a", "services", "name", "web", "holder", "a", "ttl_ms",
+                                        3000, "nodes", "node", "b", "known", 1, "age_ms",
+                                        standby_age_ms);
+
+        assert_non_null(status);
+        return ctl_restart_abandons_service(status, next);
+}
+
+static void a_master_hands_over_a_service_that_it_would_no_longer_run(void **state)
+{
+        char name[] = "web";
+        struct conf_service web = { .name = name, .members = { 1, 2 }, .n_members = 2 };
+        struct conf next = { .self = 1, .services = { &web }, .n_services = 1 };
+
+        (void)state;
+        assert_false(abandons(&next, 0));
+        next.self = 3;
+        assert_true(abandons(&next, 0));
+        next.n_services = 0;
+        assert_true(abandons(&next, 0));
+        assert_false(abandons(&next, 3001)); /* the standby has dropped it already */
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(only_the_master_of_a_short_lease_switches_over),
                 cmocka_unit_test(a_restart_moves_nothing_against_the_operator),
+                cmocka_unit_test(a_master_hands_over_a_service_that_it_would_no_longer_run),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
