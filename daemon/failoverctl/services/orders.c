@@ -147,6 +147,13 @@ static const char *trouble_of(const json_t *node)
                        : "";
 }
 
+static const char *state_of(const json_t *service, const json_t *node)
+{
+        if (!ctl_bool(node, "known"))
+                return "unknown";
+        return problems_node_is_silent(service, node) ? "silent" : ctl_state_words(ctl_string(node, "state"));
+}
+
 /* A line whenever the states of the nodes have changed. */
 static void show_progress(struct waiting *w, const json_t *service)
 {
@@ -158,8 +165,7 @@ static void show_progress(struct waiting *w, const json_t *service)
                 size_t n = strlen(states);
 
                 (void)snprintf(states + n, sizeof(states) - n, "%s%s %s%s%s", n > 0 ? ", " : "",
-                               ctl_string(node, "node"),
-                               ctl_bool(node, "known") ? ctl_state_words(ctl_string(node, "state")) : "unknown",
+                               ctl_string(node, "node"), state_of(service, node),
                                *trouble_of(node) ? ": " : "", trouble_of(node));
         }
         if (!states[0] || strcmp(states, w->seen) == 0)
@@ -422,17 +428,36 @@ bool ctl_is_confirmed(const struct ctl *c, const char *question, const char *ris
 
 #define LOSS "this can lose data that the new master does not have"
 
+/* A failover to a node that waits for a fence device states that the old master is off (F6). */
+static bool confirms_failover(struct ctl *c)
+{
+        const char *name = c->options.arguments[0], *to = c->options.to, *victim;
+        char question[512], risk[256] = LOSS;
+        struct waiting w = { .c = c };
+        const json_t *service;
+        struct ctl_answer a;
+
+        (void)snprintf(question, sizeof(question), "Make %s the master of %s, and lose all data that it does not have?",
+                       to, name);
+        get_status(&w, &a);
+        service = service_of(a.body, name);
+        victim = ctl_string(json_object_get(service, "fencing"), "powering_off");
+        if (victim[0] && strcmp(ctl_string(service, "holder"), to) == 0) {
+                (void)snprintf(risk, sizeof(risk), "unless %s is off, this can make two masters", victim);
+                (void)snprintf(question, sizeof(question), "Have you made sure that %s is off? If it is not, %s can "
+                               "have two masters.", victim, name);
+        }
+        ctl_answer_done(&a);
+        return ctl_is_confirmed(c, question, risk);
+}
+
 enum ctl_exit ctl_failover(struct ctl *c)
 {
-        char question[256];
-
         if (!c->options.to) {
                 fputs("failoverctl: name the new master with --to NODE\n", stderr);
                 return CTL_USAGE;
         }
-        (void)snprintf(question, sizeof(question), "Make %s the master of %s, and lose all data that it does not have?",
-                       c->options.to, c->options.arguments[0]);
-        return ctl_is_confirmed(c, question, LOSS) ? move(c, "failover") : CTL_REFUSED;
+        return c->options.yes || confirms_failover(c) ? move(c, "failover") : CTL_REFUSED;
 }
 
 /* Scripts are warned, not asked. */
