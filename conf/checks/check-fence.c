@@ -53,6 +53,10 @@ static int check_option(const struct loading *l, const struct conf_fence *f, siz
                               "options: %.*s is a secret; move it into the file that secrets_file "
                               "names",
                               (int)n, option);
+        if (strncmp(option, "action=", strlen("action=")) == 0)
+                WARN(l, f, "options",
+                     "options: failoverd sets the action, and cannot use this device until you "
+                     "remove that entry");
         return 0;
 }
 

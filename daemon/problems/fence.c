@@ -24,7 +24,9 @@ static void judge_test(const struct subject *s, const json_t *test)
                 problem_add(s, PROBLEM_EVIDENCE_PENDING,
                             "%s has yet to test the fence device of %s", by, s->node);
         if (problem)
-                problem_advise(problem, "check the fence block on %s, and reload there", by);
+                problem_advise(problem,
+                               "check the fence block and its secrets_file on %s, and reload there",
+                               by);
 }
 
 void problems_of_fence_device(const struct subject *s, const json_t *member)

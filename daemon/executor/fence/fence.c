@@ -118,7 +118,8 @@ static void describe(const struct run_end *end, char ret[static FENCE_TEXT_SIZE]
         if (n > 0)
                 words_print(ret, FENCE_TEXT_SIZE, "%.*s", (int)n, end->output);
         else
-                words_print(ret, FENCE_TEXT_SIZE, "%s", end->reason);
+                words_print(ret, FENCE_TEXT_SIZE, "%s%s", end->reason[0] ? "fence agent: " : "",
+                            end->reason);
 }
 
 static void on_ended(const struct run_end *end, void *userdata)

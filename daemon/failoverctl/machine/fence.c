@@ -86,11 +86,14 @@ static int ask(const struct conf *conf, const struct conf_fence *f,
                 r = agent_program_find_own(&conf->node, "fence", &c.program);
         if (r == 0)
                 r = run(&c);
-        if (r < 0) {
-                words_print(ret_why, FENCE_TEXT_SIZE, "%s",
-                            r == -ETIMEDOUT ? "no answer within its timeout" : strerror(-r));
+        if (r == -ETIMEDOUT)
+                words_print(ret_why, FENCE_TEXT_SIZE,
+                            "%s got no answer within %g s; check the address in its options",
+                            f->agent, (double)f->timeout / USEC_PER_SEC);
+        else if (r < 0)
+                words_print(ret_why, FENCE_TEXT_SIZE, "%s", strerror(-r));
+        if (r < 0)
                 return r;
-        }
         n = pread(output, ret_why, FENCE_TEXT_SIZE - 1, 0);
         ret_why[n > 0 ? n : 0] = '\0';
         ret_why[strcspn(ret_why, "\n")] = '\0';

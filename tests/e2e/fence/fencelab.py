@@ -3,6 +3,7 @@
 import os
 import shutil
 import signal
+import subprocess
 import sys
 import threading
 
@@ -111,7 +112,8 @@ class Redfish:
 import http.server, json, os, sys, time
 class Relay(http.server.BaseHTTPRequestHandler):
     def do_PUT(self):
-        if json.loads(self.rfile.read(int(self.headers["Content-Length"])))["power_state"] == "Off":
+        if json.loads(self.rfile.read(int(self.headers["Content-Length"])))["power_state"] == "Off" \\
+                and not os.path.getsize(sys.argv[2] + "/fault"):
             open(sys.argv[2] + "/off", "w").close()
             while os.path.exists(sys.argv[2] + "/off"):
                 time.sleep(0.05)
@@ -186,6 +188,11 @@ class FenceLab(AddressLab):
     def set_password(self, password):
         write(self.dir + "/secrets", "# of the device\npassword=%s\n" % password)
         os.chmod(self.dir + "/secrets", 0o600)
+
+    def run_agent(self, action):
+        lines = [*self.device.options, "password=" + PASSWORD, "action=" + action]
+        subprocess.run(["ip", "netns", "exec", self.client, "env", "-i", "PATH=" + os.environ["PATH"],
+                        self.device.agent], input="\n".join(lines), text=True, check=True)
 
     def configuration(self, node):
         return super().configuration(node) + ('''fence "db1" {

@@ -7,8 +7,9 @@ import pytest
 
 from expect import check, equal, kill_pids, run, wait_for
 from fence.fencelab import PASSWORD, SUSHY, FenceLab, Ipmi, Redfish, Script
-from lab import SERVICE
+from lab import SERVICE, VIP
 from safety import predicts
+from scripts.scriptlab import write
 
 REAL = [pytest.mark.long, pytest.mark.needs("fence-agents")]
 IPMI = pytest.param(Ipmi, marks=[*REAL, pytest.mark.needs("ipmitool", "openipmi")])
@@ -60,10 +61,11 @@ def test_only_an_unverified_master_is_powered_off(lab):
     equal([e["details"] for e in wait_for_takeover(lab)], [{"member": "db1", "ok": True}], "the history")
     equal((lab.db1.pids(), lab.supply.other_had_address), ([], False), "db1's processes, and db2's address before")
     lab.wait_device("off")
+    lab.wait_problem("node_silent", "db1 is powered off")
     check_no_secret_shows(lab, PASSWORD)
 
 
-@pytest.mark.parametrize("kind", [IPMI])
+@pytest.mark.parametrize("kind", [IPMI, REDFISH])
 def test_with_a_wrong_password_the_successor_waits_for_the_operator(lab):
     lab.set_password("mistyped")
     lab.use("  on_fence_failure = wait")
@@ -72,7 +74,10 @@ def test_with_a_wrong_password_the_successor_waits_for_the_operator(lab):
     lab.wait_problem("fence_failed")
     check(not lab.db2.has_address() and lab.supply.is_on(), "db2 did not wait")
     lab.db1.die()
-    lab.db2.ctl("failover", SERVICE, "--to", "db2", "--yes")
+    said = lab.db2.ctl("failover", SERVICE, "--to", "db2", check=False)
+    check("unless db1 is off, this can make two masters" in said, said)
+    said = lab.db2.ctl("failover", SERVICE, "--to", "db2", "--yes")
+    check("db1 master" not in said, said)
     check(lab.db2.has_address(), "db2 is not the master")
 
 
@@ -83,7 +88,7 @@ def test_a_silent_device_delays_the_failover_by_its_timeout(lab):
     kill_pids([lab.device.server.process.pid], signal.SIGSTOP)
     lab.freeze_db1()
     event, = wait_for_takeover(lab)
-    check("could not power off db1, and continues: it ran longer than 5 s" in event["text"], event["text"])
+    check("could not power off db1, and continues: fence agent: it ran longer than 5 s" in event["text"], event["text"])
     metrics = run(*lab.db2.inside("curl", "-sf", "--noproxy", "*", "http://127.0.0.1:4001/metrics")).split("\n")
     check(any('action="power_off"' in line and "failures" in line and line.endswith(" 1") for line in metrics),
           "the failure is not counted")
@@ -102,9 +107,10 @@ def test_a_device_that_does_not_switch_has_failed_and_the_old_master_can_end_the
     lab.wait_master(lab.db2)
 
 
-@pytest.mark.parametrize("kind", [IPMI])
+@pytest.mark.parametrize("kind", [IPMI, REDFISH])
 def test_a_device_that_calls_a_running_machine_off_is_reported_and_believed(lab):
     lab.supply.lie("off")
+    lab.run_agent("off")
     lab.db2.ctl("reload")
     lab.wait_problem("fence_device", "is off, but it is running")
     predicts(lab.db2, "kernel_hung", "fence_unproved")
@@ -119,3 +125,18 @@ def test_options_that_the_agent_does_not_know_switch_nothing(lab):
     lab.use("")
     equal(lab.wait_device("failed")["text"], "the agent has no option acton", "the test")
     check(lab.supply.is_on(), "db1 is off")
+
+
+@pytest.mark.parametrize("kind", [pytest.param(Script, marks=pytest.mark.long)])
+def test_a_service_that_is_removed_as_advised_powers_nothing_off(lab):
+    for node in (lab.witness, lab.db2, lab.db1):
+        write(node.conf, lab.configuration(node).replace('service "%s"' % SERVICE, 'service "other"').replace(
+            VIP, "10.77.0.199"))
+        said = node.ctl("reload", check=False)
+        check("this service's master last" in said, said)
+        node.stop()
+        node.start()
+        wait_for(node.name + " to have caught up again", lambda: node.log().count("has caught up with the") > 1)
+    wait_for("the address to go", lambda: not lab.db1.has_address(), poll=0.2)
+    lab.wait_whole()
+    check(lab.supply.is_on() and not lab.db2.has_address(), "db2 has taken over")
