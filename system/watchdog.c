@@ -60,6 +60,7 @@ bool watchdog_find(const char *name, struct watchdog_device *ret,
         }
         d.is_running = says(d.path, "state", "active");
         d.is_softdog = says(d.path, "identity", "Software Watchdog");
+        d.has_reset = says(d.path, "bootstatus", "32"); /* WDIOF_CARDRESET */
         *ret = d;
         return true;
 }

@@ -17,6 +17,7 @@ struct watchdog_device {
         char path[WATCHDOG_PATH_SIZE];
         bool is_running; /* for whichever program */
         bool is_softdog; /* a timer of the kernel, which hangs with the kernel */
+        bool has_reset; /* the machine, before this boot; few drivers can tell */
 };
 
 /*

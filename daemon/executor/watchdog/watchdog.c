@@ -27,11 +27,15 @@ static struct feeding_times times_of(const struct executor *x)
 /* The first reason stands until the next start. */
 static void give_up(struct watchdog *w, const char *verb, int error)
 {
+        const char *why = strerror(-error);
+
+        if (w->fd < 0 && error == -EBUSY)
+                why = "another program is using it";
+        else if (w->fd < 0 && error == -EACCES)
+                why = "it must belong to root";
         if (w->why_unusable[0] == '\0')
                 words_print(w->why_unusable, sizeof(w->why_unusable), "cannot %s %s: %s", verb,
-                            w->device.path,
-                            error == -EBUSY && w->fd < 0 ? "another program is using it"
-                                                         : strerror(-error));
+                            w->device.path, why);
 }
 
 /* A link in run_dir names the device while it runs, so that a successor knows it is ours to stop. */
@@ -293,6 +297,9 @@ void watchdog_begin(struct executor *x)
         }
         if (!is_wanted)
                 return;
+        if (w->device.has_reset)
+                (void)log_warning(0, "this machine last booted because the watchdog %s reset it",
+                                  w->device.path);
         delay_service_manager(&x->conf->watchdog);
         w->timer = evtimer_new(x->base, on_timer, x);
         if (!w->timer)
