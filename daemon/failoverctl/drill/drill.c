@@ -167,7 +167,9 @@ static bool lock(struct drill *d, uint64_t *ret_index)
                        (d->length + LOCK_MARGIN) / USEC_PER_SEC);
         ctl_ask_one(d->c, 0, &(struct ctl_question){ .method = CTL_PUT, .path = url }, &a);
         if (ctl_number(a.body, "errorCode") == CTL_ERROR_KEY_EXISTS)
-                return drill_fail(d, "another drill is running, or has just ended; try again soon");
+                return drill_fail(d,
+                                  "another drill is running, or was interrupted; its lock expires "
+                                  "5 s after its planned end");
         if (!ctl_is_good(&a))
                 return drill_fail(d, "cannot write to the store: %s", trouble_of(&a));
         *ret_index = (uint64_t)ctl_number(json_object_get(a.body, "node"), "modifiedIndex");

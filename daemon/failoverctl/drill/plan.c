@@ -139,8 +139,9 @@ static bool is_spared_by(struct drill *d, const struct drill_service *s, const c
                 return true;
         return drill_fail(d,
                           "in a failover of %s, %s would power off %s, and the drill with it; set "
-                          "\"fencing = off\" on all nodes for the drill",
-                          s->conf->name, member, d->here);
+                          "\"fencing = %s\" on all nodes for the drill",
+                          s->conf->name, member, d->here,
+                          d->fault == DRILL_CRASH ? "unverified" : "off");
 }
 
 static bool stays_powered(struct drill *d, const struct drill_service *s, const json_t *status)
