@@ -354,6 +354,7 @@ bool failover_is_rejoining(const struct failover *f, const struct failover_view 
         return f->config.has_database && f->state == FAILOVER_STANDBY && v->lease == FAILOVER_LEASE_THEIRS &&
                f->apart_since.usec != INSTANT_NEVER.usec && f->care_failures == 0 && !v->paused &&
                own->database != FAILOVER_DATABASE_ABSENT && own->role != FAILOVER_ROLE_PRIMARY &&
+               rank_is_fresh(&f->config, v, v->holder) &&
                !instant_reached(instant_after(f->apart_since, REJOIN_QUIET), v->now);
 }
 
