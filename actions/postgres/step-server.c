@@ -151,7 +151,7 @@ static enum progress restart_verify(struct agent *a, struct step *s)
         a->promoting = false;
         if (!hold_covers(a, s->epoch, 0))
                 return step_fail(s, "the hold expired while the server was starting");
-        return STEP_DONE;
+        return a->health.hung ? STEP_WAIT : STEP_DONE; /* until it answers, or the step's limit */
 }
 
 static step_stage *const restart_stages[] = {

@@ -114,3 +114,16 @@ def test_freeze_takes_the_place_of_a_rejoin_that_has_not_closed_the_server(w):
         os.kill(one.postmaster(), signal.SIGCONT)
     a2.run("unfreeze", 1, primary=one.member())
     w.caught_up(one, two)
+
+
+def test_restart_is_not_done_while_the_server_hangs(w):
+    """Its open sessions still answer. The engine would ask for one restart after the other."""
+    one, agent, _ = w.primary()
+    os.kill(one.postmaster(), signal.SIGSTOP)
+    try:
+        agent.wait_status(state="hung")
+        agent.run("restart", 1, seconds=1, ok=False)
+    finally:
+        os.kill(one.postmaster(), signal.SIGCONT)
+    agent.run("restart", 1)
+    assert agent.status()["state"] == "running"
