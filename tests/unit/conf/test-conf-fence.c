@@ -70,11 +70,31 @@ static void readers_address_fences_only_if_told_to(void **state)
         conf_free(conf);
 }
 
+static void an_action_among_the_options_is_a_warning(void **state)
+{
+        struct conf_complaint complaint = { 0 };
+        char path[TEMPDIR_PATH_SIZE];
+        struct conf *conf = NULL;
+        struct tempdir dir;
+        bool is_warned = false;
+
+        (void)state;
+        tempdir_make(&dir);
+        tempdir_write_text(&dir, "a.conf", OPTION("action=off"));
+        assert_int_equal(conf_load(tempdir_path(&dir, "a.conf", path), &conf, &complaint), 0);
+        tempdir_remove(&dir);
+        for (size_t i = 0; i < conf->n_warnings; i++)
+                is_warned |= strstr(conf->warnings[i].text, "failoverd sets the action") != NULL;
+        assert_true(is_warned);
+        conf_free(conf);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(mistakes_are_named_with_their_line),
                 cmocka_unit_test(readers_address_fences_only_if_told_to),
+                cmocka_unit_test(an_action_among_the_options_is_a_warning),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

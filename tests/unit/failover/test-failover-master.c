@@ -1473,6 +1473,9 @@ static void rejoin_is_no_matter_for_complaint_at_first(void **state)
         w.view.reports[1].streaming = false;
         look(&w);
         assert_true(failover_is_rejoining(w.f, &w.view));
+        w.view.reports[2].known = false; /* it is cut off from the master */
+        assert_false(failover_is_rejoining(w.f, &w.view));
+        w.view.reports[2].known = true;
         end_step(&w, FAILOVER_STEP_REJOIN, false, 0);
         assert_false(failover_is_rejoining(w.f, &w.view));
         failover_free(w.f);
@@ -1500,6 +1503,8 @@ static void rejoin_after_a_mastership_is_timed_afresh(void **state)
         w.view.reports[1] = standby(NODE_NOBODY, 5000);
         end_step(&w, FAILOVER_STEP_DEMOTE, true, 0);
         assert_int_equal(failover_state(w.f), FAILOVER_STANDBY);
+        w.view.reports[2] = primary(30, 5000);
+        w.view.reports[2].heard = w.view.now;
         assert_true(failover_is_rejoining(w.f, &w.view));
         failover_free(w.f);
 }
