@@ -271,9 +271,11 @@ bool ctl_restart_abandons_service(const json_t *status, const struct conf *next)
                 const struct conf_service *s = conf_service_by_name(next,
                                                                     ctl_string(service, "name"));
 
-                if (strcmp(ctl_string(service, "holder"), ctl_string(status, "node")) == 0 &&
-                    !(s && conf_service_has_member(s, next->self)) &&
-                    !ctl_bool(service, "paused") && has_standby(service))
+                if (strcmp(ctl_string(service, "holder"), ctl_string(status, "node")) != 0)
+                        continue;
+                /* A standby that has already dropped this node from "members" seems silent to it. */
+                if (s ? !conf_service_has_member(s, next->self)
+                      : !ctl_bool(service, "paused") && has_standby(service))
                         return true;
         }
         return false;
@@ -295,12 +297,12 @@ static bool plan_restart(struct draining *d)
                     &(struct ctl_question){
                             .method = CTL_GET, .path = "/v1/status", .timeout = ABSENCE_MAX },
                     &a);
-        if (d->c->conf && ctl_restart_abandons_service(a.body, d->c->conf))
+        d->is_stop = d->c->conf && ctl_restart_abandons_service(a.body, d->c->conf);
+        if (d->is_stop)
                 why = "this node would no longer run a service of which it is the master";
         else if (ctl_restart_needs_drain(a.body))
                 why = "a lease is too short for a restart";
         ctl_answer_done(&a);
-        d->is_stop = false;
         if (why)
                 printf("%s, so the services are switched over first\n", why);
         else

@@ -64,7 +64,7 @@ static void a_master_hands_over_a_service_that_it_would_no_longer_run(void **sta
         (void)state;
         assert_false(abandons(&next, 0));
         next.self = 3;
-        assert_true(abandons(&next, 0));
+        assert_true(abandons(&next, 3001));
         next.n_services = 0;
         assert_true(abandons(&next, 0));
         assert_false(abandons(&next, 3001)); /* the standby has dropped it already */
