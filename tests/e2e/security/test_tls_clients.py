@@ -44,7 +44,8 @@ def test_haproxy_finds_the_master(lab):
     proxy = lab.add(Machine, "proxy", 20)
     replace(proxy.dir + "/conf", "global\n log stdout format raw daemon\n"
             "defaults\n log global\n option log-health-checks\n"
-            "frontend front\n bind :5432\n default_backend primary\n" + example(lab, "HAProxy"))
+            "frontend front\n bind :5432\n default_backend primary\n" +
+            example(lab, "HAProxy").replace("orders", SERVICE))
     proxy.spawn("haproxy", "-db", "-f", proxy.dir + "/conf")
     for verdict in ("n1 succeeded.*code: 200", "n2 failed.*code: 503"):
         wait_for(verdict, lambda v=verdict: re.search(v, proxy.log()), poll=0.1)
