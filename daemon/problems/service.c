@@ -203,12 +203,14 @@ static void judge_nodes(const struct subject *s, const json_t *status, const jso
 
                 if (problems_node_is_silent(service, node) &&
                     problems_member_is_off(status, n.node))
-                        problem_advise(problem_add(&n, PROBLEM_NODE_SILENT,
-                                                   "%s is powered off, and cannot run service %s",
-                                                   n.node, s->service),
-                                       "power it on; \"failoverctl history %s\" shows whether "
-                                       "failoverd has powered it off",
-                                       s->service);
+                        problem_advise(
+                                problem_add(
+                                        &n, PROBLEM_NODE_SILENT,
+                                        "%s is powered off according to its fence device, and does not report on service %s",
+                                        n.node, s->service),
+                                "power it on; \"failoverctl history %s\" shows whether "
+                                "failoverd has powered it off",
+                                s->service);
                 else
                         problems_of_node(&n, service, node);
                 if (strcmp(n.node, here->node) == 0)
