@@ -35,6 +35,14 @@ static struct instant instant_at(const json_t *test, const char *key)
         return at;
 }
 
+/* A device that has called a running machine off is not believed when that machine falls silent. */
+static bool is_wrong(const struct engine *e, node_id id, const json_t *test)
+{
+        return node_faults_of(e->node, e->conf->self)->devices[id].state == NODE_DEVICE_WRONG ||
+               node_ran_through(e->node, id, instant_at(test, "began"),
+                                instant_after(instant_at(test, "at"), STRAGGLERS));
+}
+
 static enum node_device_state state_of(const struct engine *e, node_id id, const json_t *test)
 {
         const char *state = message_get_string(test, "state");
@@ -44,10 +52,7 @@ static enum node_device_state state_of(const struct engine *e, node_id id, const
         if (instant_reached(instant_at(test, "until"), clock_now()))
                 return NODE_DEVICE_MISSING;
         if (strcmp(state, "off") == 0)
-                return node_ran_through(e->node, id, instant_at(test, "began"),
-                                        instant_after(instant_at(test, "at"), STRAGGLERS))
-                               ? NODE_DEVICE_WRONG
-                               : NODE_DEVICE_OFF;
+                return is_wrong(e, id, test) ? NODE_DEVICE_WRONG : NODE_DEVICE_OFF;
         if (strcmp(state, "on") == 0)
                 return NODE_DEVICE_ON;
         return strcmp(state, "failed") == 0 ? NODE_DEVICE_FAILED : NODE_DEVICE_PENDING;

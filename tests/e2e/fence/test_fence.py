@@ -2,6 +2,7 @@
 
 import os
 import signal
+import time
 
 import pytest
 
@@ -117,6 +118,10 @@ def test_a_device_that_calls_a_running_machine_off_is_reported_and_believed(lab)
     lab.freeze_db1()
     equal([e["details"]["ok"] for e in wait_for_takeover(lab)], [True], "the history")
     check(lab.db1.pids(), "db1 is off after all")
+    since = time.monotonic()
+    wait_for("another test of the device", poll=0.5, condition=lambda: lab.wait_device("wrong")["age_ms"] < (
+        time.monotonic() - since - 5) * 1000)
+    lab.wait_problem("node_silent", "db1 has not reported")
 
 
 @pytest.mark.parametrize("kind", [IPMI])
