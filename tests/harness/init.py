@@ -15,10 +15,9 @@ def is_isolated():
     return ISOLATED in os.environ
 
 
-def hide_shared_memory(command):
-    """Mounts an empty /dev/shm, unless the sources, the build or the temporary folder are there."""
-    if not any("/dev/shm" in word for word in (os.getcwd(), os.environ.get("TMPDIR", ""), *command)):
-        subprocess.run(["mount", "-t", "tmpfs", "-o", "mode=1777", "tmpfs", "/dev/shm"], check=True)
+def needs_shared_memory():
+    """Whether the sources, the build or the temporary folder are in /dev/shm, where a new mount would hide them."""
+    return any("/dev/shm" in word for word in (os.getcwd(), os.environ.get("TMPDIR", ""), *sys.argv))
 
 
 def run_as_init(command):
@@ -37,6 +36,7 @@ def run_as_init(command):
 
 if __name__ == "__main__":
     if os.getpid() == 1:
-        hide_shared_memory(sys.argv[1:])
+        if not needs_shared_memory():
+            subprocess.run(["mount", "-t", "tmpfs", "-o", "mode=1777", "tmpfs", "/dev/shm"], check=True)
         sys.exit(run_as_init(sys.argv[1:]))
     os.execvp(UNSHARE[0], [*UNSHARE, sys.executable, *sys.argv])

@@ -128,6 +128,7 @@ def sandbox(on_disk=False):
     temporary folder. Whatever was started in the sandbox is killed when it ends."""
     if not init.is_isolated():
         pytest.skip("needs root")
-    with temporary_folder(on_disk) as folder, tmpfs("/run/netns"), tmpfs("/dev/shm"), private_network(), \
+    shared_memory = contextlib.nullcontext() if init.needs_shared_memory() else tmpfs("/dev/shm")
+    with temporary_folder(on_disk) as folder, tmpfs("/run/netns"), shared_memory, private_network(), \
             no_proxies(), no_leftover_processes():
         yield folder
