@@ -23,7 +23,8 @@ void problem_escalate(json_t *problem);
 
 void problems_of_cluster(json_t *list, const json_t *status);
 void problems_of_service(json_t *list, const json_t *status, const json_t *service);
-void problems_of_node(const struct subject *s, const json_t *service, const json_t *node);
+void problems_of_node(const struct subject *s, const json_t *status, const json_t *service,
+                      const json_t *node);
 /* @whose is a phrase such as "failoverd's". */
 void problems_of_disk_space(const struct subject *s, const json_t *disk, const char *whose);
 /* Returns whether one of the node's failed proofs says the same as @reason. */

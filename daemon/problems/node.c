@@ -30,17 +30,27 @@ bool problems_node_is_silent(const json_t *service, const json_t *node)
         return !is_true(node, "known") || number_at(node, "age_ms") > number_at(service, "ttl_ms");
 }
 
-static void add_silence(const struct subject *s, const json_t *service, const json_t *node)
+static void add_silence(const struct subject *s, const json_t *service, const json_t *node,
+                        bool is_off)
 {
         double seconds = (double)number_at(node, "age_ms") / 1000;
 
         if (s->is_master && is_true(service, "master_kept"))
                 problem_advise(
                         problem_add(
-                                s, PROBLEM_NODE_SILENT,
-                                "%s does not report on service %s: it is either down, or still serves under --keep-master",
-                                s->node, s->service),
+                                s, PROBLEM_NODE_SILENT, "%s does not report on service %s: %s",
+                                s->node, s->service,
+                                is_off ? "it is powered off according to its fence device"
+                                       : "it is either down, or still serves under --keep-master"),
                         "bring that machine back, because a failover would lose the commits that no standby has received");
+        else if (is_off)
+                problem_advise(
+                        problem_add(
+                                s, PROBLEM_NODE_SILENT,
+                                "%s is powered off according to its fence device, and does not report on service %s",
+                                s->node, s->service),
+                        "power it on; \"failoverctl history %s\" shows whether failoverd has powered it off",
+                        s->service);
         else if (!is_true(node, "known"))
                 problem_add(s, PROBLEM_NODE_SILENT, "%s has never reported on service %s", s->node,
                             s->service);
@@ -306,12 +316,13 @@ static void judge_gate(const struct subject *s, const json_t *service, const jso
                        TTL_MIN_WITHOUT_GATE_MSEC);
 }
 
-void problems_of_node(const struct subject *s, const json_t *service, const json_t *node)
+void problems_of_node(const struct subject *s, const json_t *status, const json_t *service,
+                      const json_t *node)
 {
         const char *reason = text_at(node, "reason");
 
         if (problems_node_is_silent(service, node)) {
-                add_silence(s, service, node);
+                add_silence(s, service, node, problems_member_is_off(status, s->node));
                 return;
         }
         if (is_word(node, "state", "suspended")) {

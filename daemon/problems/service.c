@@ -201,18 +201,7 @@ static void judge_nodes(const struct subject *s, const json_t *status, const jso
                 const struct subject n = on_node(s, service, text_at(node, "node"));
                 size_t n_before = json_array_size(s->list);
 
-                if (problems_node_is_silent(service, node) &&
-                    problems_member_is_off(status, n.node))
-                        problem_advise(
-                                problem_add(
-                                        &n, PROBLEM_NODE_SILENT,
-                                        "%s is powered off according to its fence device, and does not report on service %s",
-                                        n.node, s->service),
-                                "power it on; \"failoverctl history %s\" shows whether "
-                                "failoverd has powered it off",
-                                s->service);
-                else
-                        problems_of_node(&n, service, node);
+                problems_of_node(&n, status, service, node);
                 if (strcmp(n.node, here->node) == 0)
                         own = node;
                 has_faulty_standby |= !n.is_master && has_fault_from(s->list, n_before);

@@ -426,6 +426,20 @@ static void a_replaced_master_that_is_silent_may_still_write(void **state)
         assert_false(first_problem_says(&e, "text", "may still accept writes"));
 }
 
+static void a_kept_master_that_is_off_must_be_brought_back(void **state)
+{
+        const struct example e = { .status = MEMBER("a", DEVICE("off")),
+                                   .service = "'master_kept': true",
+                                   .master = "'age_ms': 3001" };
+        json_auto_t *problems = problems_in(&e);
+        const json_t *silence = json_array_get(problems, 1); /* after the pause */
+
+        (void)state;
+        assert_non_null(strstr(json_string_value(json_object_get(silence, "text")), "powered off"));
+        assert_non_null(
+                strstr(json_string_value(json_object_get(silence, "advice")), "would lose"));
+}
+
 static void an_empty_status_is_not_well(void **state)
 {
         json_t *problems = problems_find(NULL);
@@ -626,6 +640,7 @@ int main(void)
                 cmocka_unit_test(evidence_tells_what_is_shown_and_what_is_not),
                 cmocka_unit_test(the_network_is_not_blamed_for_hung_disks),
                 cmocka_unit_test(a_replaced_master_that_is_silent_may_still_write),
+                cmocka_unit_test(a_kept_master_that_is_off_must_be_brought_back),
                 cmocka_unit_test(an_empty_status_is_not_well),
                 cmocka_unit_test(each_code_has_a_heading_in_the_runbook),
                 cmocka_unit_test(alerts_name_only_codes_that_exist),
