@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <linux/watchdog.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 
@@ -12,10 +13,11 @@
 
 enum { DEVICES_MAX = 32 }; /* MAX_DOGS of the kernel */
 
-/* Whether sysfs has the line @value in the file @attribute of the device at @path. */
-static bool says(const char *path, const char *attribute, const char *value)
+/* Reads the first line of the sysfs file @attribute of the device at @path. */
+static bool read_attribute(const char *path, const char *attribute,
+                           char ret[static WATCHDOG_PATH_SIZE])
 {
-        char name[2 * WATCHDOG_PATH_SIZE], line[WATCHDOG_PATH_SIZE];
+        char name[2 * WATCHDOG_PATH_SIZE];
         FILE *file;
         bool is_read;
 
@@ -23,12 +25,27 @@ static bool says(const char *path, const char *attribute, const char *value)
         file = fopen(name, "re");
         if (!file)
                 return false;
-        is_read = fgets(line, sizeof(line), file) != NULL;
+        is_read = fgets(ret, WATCHDOG_PATH_SIZE, file) != NULL;
         (void)fclose(file); /* only read from */
-        if (!is_read)
-                return false;
-        line[strcspn(line, "\n")] = '\0';
-        return strcmp(line, value) == 0;
+        if (is_read)
+                ret[strcspn(ret, "\n")] = '\0';
+        return is_read;
+}
+
+static bool says(const char *path, const char *attribute, const char *value)
+{
+        char line[WATCHDOG_PATH_SIZE];
+
+        return read_attribute(path, attribute, line) && strcmp(line, value) == 0;
+}
+
+/* A driver may set further bits, such as the one for overheating. */
+static bool has_caused_last_boot(const char *path)
+{
+        char line[WATCHDOG_PATH_SIZE];
+
+        return read_attribute(path, "bootstatus", line) &&
+               (strtoul(line, NULL, 10) & WDIOF_CARDRESET) != 0;
 }
 
 static bool find_identity(const char *identity, char ret[static WATCHDOG_PATH_SIZE])
@@ -60,7 +77,7 @@ bool watchdog_find(const char *name, struct watchdog_device *ret,
         }
         d.is_running = says(d.path, "state", "active");
         d.is_softdog = says(d.path, "identity", "Software Watchdog");
-        d.has_reset = says(d.path, "bootstatus", "32"); /* WDIOF_CARDRESET */
+        d.has_reset = has_caused_last_boot(d.path);
         *ret = d;
         return true;
 }
