@@ -169,7 +169,8 @@ static bool lock(struct drill *d, uint64_t *ret_index)
         if (ctl_number(a.body, "errorCode") == CTL_ERROR_KEY_EXISTS)
                 return drill_fail(d,
                                   "another drill is running, or was interrupted; its lock expires "
-                                  "5 s after its planned end");
+                                  "%" PRIu64 " s after its planned end",
+                                  LOCK_MARGIN / USEC_PER_SEC);
         if (!ctl_is_good(&a))
                 return drill_fail(d, "cannot write to the store: %s", trouble_of(&a));
         *ret_index = (uint64_t)ctl_number(json_object_get(a.body, "node"), "modifiedIndex");

@@ -133,7 +133,7 @@ static enum ctl_exit print_end(const struct reloading *r)
                 ctl_print_colored(r->c, stderr, CTL_RED, "refused");
                 fprintf(stderr, ", nothing has changed: %s\n", r->error);
         } else if (json_array_size(r->changes) == 0) {
-                puts("reloaded; no option has changed, and the secrets were read again");
+                puts("reloaded; no option has changed, and any files with secrets were read again");
         }
         return r->error ? CTL_NO : CTL_YES;
 }

@@ -443,9 +443,10 @@ static bool confirms_failover(struct ctl *c)
         service = service_of(a.body, name);
         victim = ctl_string(json_object_get(service, "fencing"), "powering_off");
         if (victim[0] && strcmp(ctl_string(service, "holder"), to) == 0) {
-                (void)snprintf(risk, sizeof(risk), "unless %s is off, this can make two masters", victim);
-                (void)snprintf(question, sizeof(question), "Have you made sure that %s is off? If it is not, %s can "
-                               "have two masters.", victim, name);
+                (void)snprintf(risk, sizeof(risk), "unless %s is off, this can make two masters; also, " LOSS,
+                               victim);
+                (void)snprintf(question, sizeof(question), "Unless %s is off, %s can have two masters. Is it off, and "
+                               "do you accept the loss of all data that %s does not have?", victim, name, to);
         }
         ctl_answer_done(&a);
         return ctl_is_confirmed(c, question, risk);
