@@ -263,6 +263,7 @@ struct node_space {
 /* See NODE_ORDER_DRAIN. */
 struct node_drain {
         enum failover_drain drain;
+        uint64_t spared;
         uint64_t id;
         struct instant began;
         struct instant until; /* all should be closed by then */
@@ -558,6 +559,7 @@ void node_space_hand_over(struct node *n);
 
 /* service/drain.c */
 void node_drain_begin(struct node *n, const struct node_event *event);
+enum failover_drain node_drain_of(const struct node *n, size_t service);
 void node_drain_look(struct node *n);
 struct instant node_drain_deadline(const struct node *n);
 /* If we lead, somebody else shall. */

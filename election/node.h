@@ -186,7 +186,8 @@ enum node_order {
         NODE_ORDER_RESTART, /* the database of @target, or the one here, whatever it is */
         /*
          * This node gives away all that it is master of and the leadership of the log, and takes nothing
-         * over: @drain, for at most @length. node_drain_view() tells how it goes.
+         * over: @drain, for at most @length. Services in @spared are left alone. node_drain_view() tells
+         * how it goes.
          */
         NODE_ORDER_DRAIN,
         NODE_ORDER_SECEDE, /* all other members are lost: this node goes on as the only one */
@@ -216,6 +217,7 @@ struct node_event {
         enum failover_bootstrap bootstrap;
         uint64_t due; /* of a switchover, by the wall clock; 0: now */
         enum failover_drain drain;
+        uint64_t spared; /* a bit for each service */
         usec_t length;
         uint64_t epoch;
         uint64_t id;
@@ -506,6 +508,7 @@ void node_service_view(const struct node *n, size_t service, struct instant now,
 /* The last drain of this node. */
 struct node_drain_view {
         enum failover_drain drain; /* as it is now: it ends by itself */
+        uint64_t spared;
         uint64_t id; /* grows with each; 0: there was none */
         bool is_settled; /* all that can be given away is */
 };

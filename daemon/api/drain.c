@@ -3,6 +3,7 @@
 
 #include "daemon/api/handlers.h"
 #include "election/base/units.h"
+#include "election/base/words.h"
 #include "system/clock.h"
 
 #define WITHIN_DEFAULT (60 * USEC_PER_SEC)
@@ -52,7 +53,8 @@ static void reply_progress(const struct api *a, struct http_request *r, int stat
         struct instant now = clock_now();
 
         for (size_t i = 0; i < a->conf->n_services; i++)
-                (void)json_array_append_new(services, service_json(a, i, now));
+                if (!(drain.spared & UINT64_C(1) << i))
+                        (void)json_array_append_new(services, service_json(a, i, now));
         api_reply_json(r, status,
                        json_pack("{s:o, s:s, s:b, s:o, s:o}", "number", api_json_u64(drain.id),
                                  "drain", drain_name(drain.drain), "settled", drain.is_settled,
@@ -85,6 +87,29 @@ static bool take_within(struct http_request *r, const char *text, usec_t *ret)
         return true;
 }
 
+/* @list names the only services to drain, with commas between them. */
+static bool take_services(const struct api *a, struct http_request *r, const char *list,
+                          uint64_t *ret_spared)
+{
+        if (!list)
+                return true;
+        *ret_spared = UINT64_MAX;
+        do {
+                size_t length = strcspn(list, ",");
+                char name[NAME_SIZE + 1]; /* a name that is cut matches none */
+                struct api_target target;
+
+                words_print(name, sizeof(name), "%.*s", (int)length, list);
+                if (!api_find_service(a, name, &target)) {
+                        api_reply_error(r, HTTP_NOTFOUND, API_UNKNOWN_SERVICE, name);
+                        return false;
+                }
+                *ret_spared &= ~(UINT64_C(1) << target.service);
+                list += length;
+        } while (*list++ == ',');
+        return true;
+}
+
 static void begin(struct api *a, struct http_request *r, const struct form *form)
 {
         const char *stop = form_value(form, "stop");
@@ -93,7 +118,8 @@ static void begin(struct api *a, struct http_request *r, const struct form *form
                                       .length = WITHIN_DEFAULT };
         struct call *c;
 
-        if (!take_within(r, form_value(form, "within_ms"), &order.length))
+        if (!take_within(r, form_value(form, "within_ms"), &order.length) ||
+            !take_services(a, r, form_value(form, "services"), &order.spared))
                 return;
         if (stop && strcmp(stop, "true") == 0)
                 order.drain = FAILOVER_DRAIN_STOP;

@@ -108,6 +108,7 @@ struct engine_order {
         enum failover_bootstrap bootstrap;
         uint64_t due;
         enum failover_drain drain;
+        uint64_t spared;
         usec_t length;
 };
 uint64_t engine_order(struct engine *e, const struct engine_order *order, engine_answer *answer,

@@ -84,6 +84,7 @@ uint64_t engine_order(struct engine *e, const struct engine_order *order, engine
                                     .bootstrap = order->bootstrap,
                                     .due = order->due,
                                     .drain = order->drain,
+                                    .spared = order->spared,
                                     .length = order->length };
 
         return submit(e, &event, answer_cb, userdata);

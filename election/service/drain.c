@@ -2,6 +2,8 @@
  * A node that is drained: each of its services gives itself away (see failover/), then the leadership
  * of the log goes, so that nobody has to miss us before another one is elected.
  */
+#include <assert.h>
+
 #include "election/node-internal.h"
 
 enum {
@@ -25,6 +27,7 @@ static void change(struct node *n, enum failover_drain drain)
 void node_drain_begin(struct node *n, const struct node_event *event)
 {
         n->drain.id++;
+        n->drain.spared = event->spared;
         n->drain.began = n->now;
         n->drain.until = instant_after(n->now, event->length);
         n->drain.ends_at = instant_after(n->drain.until, NOT_STOPPED);
@@ -32,6 +35,13 @@ void node_drain_begin(struct node *n, const struct node_event *event)
         n->drain.n_handed_over = 0;
         n->drain.is_settled = false;
         change(n, event->drain);
+}
+
+enum failover_drain node_drain_of(const struct node *n, size_t service)
+{
+        static_assert(SERVICES_MAX <= 64, "a bit for each service");
+
+        return n->drain.spared & UINT64_C(1) << service ? FAILOVER_DRAIN_NONE : n->drain.drain;
 }
 
 /* Whoever the lease was given to asks for it now, which a change of the leader would delay. */
@@ -129,7 +139,7 @@ void node_drain_look(struct node *n)
                 return;
         }
         for (size_t i = 0; i < n->config.n_services; i++)
-                if (!is_settled(n, &n->services[i]))
+                if (node_drain_of(n, i) != FAILOVER_DRAIN_NONE && !is_settled(n, &n->services[i]))
                         return;
         if (!n->drain.is_settled && has_resigned(n)) {
                 n->drain.is_settled = true;
@@ -149,6 +159,7 @@ struct instant node_drain_deadline(const struct node *n)
 struct node_drain_view node_drain_view(const struct node *n)
 {
         return (struct node_drain_view){ .drain = n->drain.drain,
+                                         .spared = n->drain.spared,
                                          .id = n->drain.id,
                                          .is_settled = n->drain.is_settled };
 }

@@ -98,7 +98,7 @@ static void own_report(struct node *n, struct node_service *s)
                 .outdated = d->outdated,
                 .disk = d->disk,
                 .closed = failover_is_closed(s->failover),
-                .drained = n->drain.drain != FAILOVER_DRAIN_NONE ||
+                .drained = node_drain_of(n, (size_t)(s - n->services)) != FAILOVER_DRAIN_NONE ||
                            failover_hands_over(s->failover) || s->address_problem[0] != '\0',
                 .round = d->streaming ? 0 : failover_frozen_round(s->failover, &s->view),
                 /* After a start the hands may hold a lease that the log here has not come to. */
@@ -181,7 +181,7 @@ void node_service_refresh(struct node *n, size_t service)
         struct failover_view *v = &s->view;
 
         v->now = n->now;
-        v->drain = n->drain.drain;
+        v->drain = node_drain_of(n, service);
         v->drain_id = n->drain.id;
         v->drain_until = n->drain.until;
         v->lease = node_lease_state(n, service);

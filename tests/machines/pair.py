@@ -216,9 +216,9 @@ class Pair(Network):
         equal(after.name, primary.name, "the master")
         equal(self.errors(since), [], "what the client complained about")
 
-    def check_handed_over(self, old: Machine):
+    def check_handed_over(self, old: Machine, service=SERVICE):
         """The last change of the master had not to wait for a lease."""
-        lines = self.witness.run("failoverctl", "history", SERVICE).splitlines()
+        lines = self.witness.run("failoverctl", "history", service).splitlines()
         last = [line for line in lines if line.split()[1] == "epoch"][-1]
         check(last.endswith("handed over by " + old.name), "the last change was " + last)
 

@@ -18,6 +18,9 @@ HANDLER = """gossip {
         handler "route" { events = "user:route"  user = "root"  command = "read a; ip address add $a/32 dev lo" }
 }
 """
+ADDRESS_SERVICES = """service "mail" { vip { address = "10.0.0.101/24" } }
+service "web" { vip { address = "10.0.0.102/24" } }
+"""
 
 
 def change(machine, old, new):
@@ -121,6 +124,29 @@ def test_typo_hands_over(pair):
     primary.write(CONFIGURATION, pair.configurations[primary])
     after, _ = pair.judge(since, moves=1)
     equal(after.name, standby.name, "the master")
+
+
+def test_restart_hands_over_only_the_services_that_are_removed(pair):
+    primary, standby = pair.wait_whole()
+
+    def restart_with(machine, extra):
+        machine.write(CONFIGURATION, pair.configurations[machine] + extra)
+        machine.run("systemctl", "restart", "failoverd")
+        pair.wait_whole()
+
+    def place(service, machine):
+        machine.run("failoverctl", "switchover", service, "--to", machine.name, check=False)
+        return machine.name in machine.run("failoverctl", "who-is-master", service, check=False).split()
+
+    for machine in (pair.witness, standby, primary):
+        restart_with(machine, ADDRESS_SERVICES)
+    for service in ("mail", "web"):
+        wait_for(service + " to be beside the primary", lambda: place(service, primary), poll=0.5)
+    pair.moves_nothing(lambda: restart_with(primary, ""))
+    for service in ("mail", "web"):
+        pair.check_handed_over(primary, service)
+    for machine in (pair.witness, standby):
+        restart_with(machine, "")
 
 
 def test_priority_counts_beside_a_busy_database(pair):

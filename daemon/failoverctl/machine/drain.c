@@ -10,6 +10,7 @@
 #include "daemon/failoverctl/ctl.h"
 #include "daemon/failoverctl/machine/manager.h"
 #include "daemon/problems/problems.h"
+#include "election/base/words.h"
 
 #define DRAIN_TIMEOUT (60 * USEC_PER_SEC)
 #define DRAIN_TIMEOUT_MAX (3600 * USEC_PER_SEC)
@@ -27,6 +28,7 @@ struct draining {
         usec_t timeout; /* of all */
         int64_t number; /* of this drain */
         json_t *held; /* names of the services that were here, as an array */
+        char only[CTL_SERVICE_LIST_SIZE]; /* the services to drain; empty: all */
         bool is_stop; /* what cannot move is shut down */
         bool is_shutdown; /* nobody needs a standby here */
 };
@@ -195,12 +197,14 @@ static enum ctl_exit drain(struct draining *d)
 {
         enum ctl_exit exit_status = CTL_YES;
         struct ctl_answer a;
-        char url[128];
+        char url[CTL_URL_SIZE];
 
         /* The core is through with it a little earlier than we, who want to say how it ended. */
         (void)snprintf(url, sizeof(url), "/v1/drain?within_ms=%" PRIu64 "%s",
                        (d->timeout - d->timeout / 10) / USEC_PER_MSEC,
                        d->is_stop ? "&stop=true" : "");
+        if (d->only[0])
+                ctl_url_add(url, "services", d->only);
         ask_here(d, CTL_POST, url, &a);
         if (a.status == 202) {
                 d->number = ctl_number(a.body, "number");
@@ -262,30 +266,37 @@ static bool has_standby(const json_t *service)
         return false;
 }
 
-bool ctl_restart_abandons_service(const json_t *status, const struct conf *next)
+static bool is_abandoned(const json_t *service, const struct conf *next)
+{
+        const struct conf_service *s = conf_service_by_name(next, ctl_string(service, "name"));
+
+        /* A standby that has already dropped this node from "members" seems silent to it. */
+        return s ? !conf_service_has_member(s, next->self)
+                 : !ctl_bool(service, "paused") && has_standby(service);
+}
+
+void ctl_list_abandoned(const json_t *status, const struct conf *next,
+                        char ret[static CTL_SERVICE_LIST_SIZE])
 {
         const json_t *service;
         size_t i;
 
+        ret[0] = '\0';
         json_array_foreach(json_object_get(status, "services"), i, service) {
-                const struct conf_service *s = conf_service_by_name(next,
-                                                                    ctl_string(service, "name"));
+                size_t n = strlen(ret);
 
-                if (strcmp(ctl_string(service, "holder"), ctl_string(status, "node")) != 0)
-                        continue;
-                /* A standby that has already dropped this node from "members" seems silent to it. */
-                if (s ? !conf_service_has_member(s, next->self)
-                      : !ctl_bool(service, "paused") && has_standby(service))
-                        return true;
+                if (strcmp(ctl_string(service, "holder"), ctl_string(status, "node")) == 0 &&
+                    is_abandoned(service, next))
+                        words_print(ret + n, CTL_SERVICE_LIST_SIZE - n, "%s%s", n > 0 ? "," : "",
+                                    ctl_string(service, "name"));
         }
-        return false;
 }
 
 /* Says what a restart does with the services, and returns whether they are to move. */
 static bool plan_restart(struct draining *d)
 {
-        const char *why = NULL;
         struct ctl_answer a;
+        bool has_short_lease;
 
         if (d->c->is_config_refused) {
                 puts("failoverd would refuse to start with this configuration, so its services "
@@ -297,17 +308,22 @@ static bool plan_restart(struct draining *d)
                     &(struct ctl_question){
                             .method = CTL_GET, .path = "/v1/status", .timeout = ABSENCE_MAX },
                     &a);
-        d->is_stop = d->c->conf && ctl_restart_abandons_service(a.body, d->c->conf);
-        if (d->is_stop)
-                why = "this node would no longer run a service of which it is the master";
-        else if (ctl_restart_needs_drain(a.body))
-                why = "a lease is too short for a restart";
+        if (d->c->conf)
+                ctl_list_abandoned(a.body, d->c->conf, d->only);
+        has_short_lease = ctl_restart_needs_drain(a.body);
         ctl_answer_done(&a);
-        if (why)
-                printf("%s, so the services are switched over first\n", why);
-        else
+        d->is_stop = d->only[0] != '\0';
+        if (has_short_lease) {
+                d->only[0] = '\0';
+                printf("a lease is too short for a restart, so the services are switched over%s first\n",
+                       d->is_stop ? " or shut down" : "");
+        } else if (d->is_stop) {
+                printf("the new configuration no longer runs these services here, so they are switched over or shut down first: %s\n",
+                       d->only);
+        } else {
                 puts("failoverd is only restarting: services stay here");
-        return why != NULL;
+        }
+        return has_short_lease || d->is_stop;
 }
 
 enum ctl_exit ctl_drain(struct ctl *c)

@@ -12,8 +12,12 @@
  */
 bool ctl_restart_needs_drain(const json_t *status);
 
+enum { CTL_SERVICE_LIST_SIZE = SERVICES_MAX * NAME_SIZE };
+
 /*
- * Whether that member holds a lease that it would not renew with the configuration @next. A standby
- * would then take over without a verified release, and might power the member off.
+ * Lists the services whose leases that member holds but would not renew with the configuration
+ * @next, with commas between them. A standby would take such a service over without a verified
+ * release, and might power the member off.
  */
-bool ctl_restart_abandons_service(const json_t *status, const struct conf *next);
+void ctl_list_abandoned(const json_t *status, const struct conf *next,
+                        char ret[static CTL_SERVICE_LIST_SIZE]);

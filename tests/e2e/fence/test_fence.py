@@ -76,7 +76,7 @@ def test_with_a_wrong_password_the_successor_waits_for_the_operator(lab):
     check(not lab.db2.has_address() and lab.supply.is_on(), "db2 did not wait")
     lab.db1.die()
     said = lab.db2.ctl("failover", SERVICE, "--to", "db2", check=False)
-    check("unless db1 is off, this can make two masters" in said, said)
+    check("unless db1 is off, this can make two masters" in said and "can lose data" in said, said)
     said = lab.db2.ctl("failover", SERVICE, "--to", "db2", "--yes")
     check("db1 master" not in said, said)
     check(lab.db2.has_address(), "db2 is not the master")
@@ -133,7 +133,8 @@ def test_options_that_the_agent_does_not_know_switch_nothing(lab):
 
 
 @pytest.mark.parametrize("kind", [pytest.param(Script, marks=pytest.mark.long)])
-def test_a_service_that_is_removed_as_advised_powers_nothing_off(lab):
+def test_reload_advises_removing_a_service_from_its_master_last(lab):
+    """tests/machines/test_unit.py tries the opposite order, which needs systemd."""
     for node in (lab.witness, lab.db2, lab.db1):
         write(node.conf, lab.configuration(node).replace('service "%s"' % SERVICE, 'service "other"').replace(
             VIP, "10.77.0.199"))
@@ -144,4 +145,3 @@ def test_a_service_that_is_removed_as_advised_powers_nothing_off(lab):
         wait_for(node.name + " to have caught up again", lambda: node.log().count("has caught up with the") > 1)
     wait_for("the address to go", lambda: not lab.db1.has_address(), poll=0.2)
     lab.wait_whole()
-    check(lab.supply.is_on() and not lab.db2.has_address(), "db2 has taken over")

@@ -50,9 +50,13 @@ static bool abandons(const struct conf *next, int standby_age_ms)
                                         "a", "services", "name", "web", "holder", "a", "ttl_ms",
                                         3000, "nodes", "node", "b", "known", 1, "age_ms",
                                         standby_age_ms);
+        char list[CTL_SERVICE_LIST_SIZE];
 
         assert_non_null(status);
-        return ctl_restart_abandons_service(status, next);
+        ctl_list_abandoned(status, next, list);
+        if (list[0])
+                assert_string_equal(list, "web");
+        return list[0] != '\0';
 }
 
 static void a_master_hands_over_a_service_that_it_would_no_longer_run(void **state)
