@@ -158,6 +158,8 @@ struct failover_sync {
 /* See suspension.c. */
 struct failover_suspension {
         uint64_t epoch; /* that is suspended */
+        struct instant began; /* when clients were cut off; a stalled process notices that later */
+        bool is_noticed_late; /* only after the gate had closed by itself */
         struct instant campaign_at; /* the next request for a free lease */
 };
 

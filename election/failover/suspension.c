@@ -23,7 +23,10 @@ bool suspension_begins(const struct failover *f, const struct failover_view *v)
 void suspension_begin(struct failover *f, const struct failover_view *v)
 {
         plan_drop(f);
-        f->suspension = (struct failover_suspension){ .epoch = v->epoch };
+        f->suspension = (struct failover_suspension){ .epoch = v->epoch,
+                                                      .began = v->demote_at,
+                                                      .is_noticed_late = instant_reached(
+                                                              v->valid_until, v->now) };
         f->deadline = v->tenure.suspend_until;
 }
 
@@ -52,9 +55,13 @@ void suspension_ended(struct failover *f, const struct failover_view *v,
         struct failover_effect *e = failover_add(f, FAILOVER_SUSPENSION);
 
         e->ok = moved->to == FAILOVER_MASTER;
-        e->took = instant_until(v->now, f->since);
+        e->took = instant_until(v->now, f->suspension.began);
         if (e->ok)
-                failover_text(e, "the master was suspended without its lease, and has continued");
+                failover_text(
+                        e, "the master was suspended without its lease, and has continued%s",
+                        f->suspension.is_noticed_late
+                                ? "; failoverd had stalled, so the gate may have reset connections"
+                                : "");
         else
                 failover_text(e, "the master was suspended, then shut down: %s", moved->text);
 }

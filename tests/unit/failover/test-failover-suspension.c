@@ -1,4 +1,6 @@
 /* When a master is suspended, when it continues, and when it gives up. */
+#include <string.h>
+
 #include "tests/lib/failover-rig.h"
 
 #define TIMEOUT (30 * USEC_PER_SEC)
@@ -27,6 +29,7 @@ static void hold(struct world *w, uint64_t epoch, uint64_t resumes)
         v->holder = 1;
         v->epoch = epoch;
         v->demote_at = instant_after(v->now, 2 * USEC_PER_SEC);
+        v->valid_until = instant_after(v->demote_at, USEC_PER_SEC / 2);
         v->tenure = (struct failover_tenure){ .epoch = epoch,
                                               .resumes = resumes,
                                               .suspend_until = instant_after(v->demote_at, TIMEOUT),
@@ -103,6 +106,19 @@ static void renewal_ends_the_suspension_without_a_step(void **state)
         hold(w, EPOCH, 0);
         assert_continues(w);
         assert_int_equal(find(w, FAILOVER_SUSPENSION)->took, 5 * USEC_PER_SEC);
+        assert_null(strstr(find(w, FAILOVER_SUSPENSION)->text, "stalled"));
+}
+
+static void suspension_includes_the_time_for_which_the_process_stalled(void **state)
+{
+        struct world *w = *state;
+
+        pass(w, 8 * USEC_PER_SEC);
+        assert_int_equal(failover_state(w->f), FAILOVER_SUSPENDED);
+        hold(w, EPOCH, 0);
+        assert_continues(w);
+        assert_int_equal(find(w, FAILOVER_SUSPENSION)->took, 6 * USEC_PER_SEC);
+        assert_non_null(strstr(find(w, FAILOVER_SUSPENSION)->text, "may have reset connections"));
 }
 
 static void hands_that_cannot_suspend_mean_a_shutdown(void **state)
@@ -207,6 +223,7 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 TEST(renewal_ends_the_suspension_without_a_step),
+                TEST(suspension_includes_the_time_for_which_the_process_stalled),
                 TEST(hands_that_cannot_suspend_mean_a_shutdown),
                 TEST(lease_that_is_taken_early_means_a_shutdown),
                 TEST(free_lease_is_requested_even_in_a_pause_but_not_without_hands),
