@@ -635,22 +635,26 @@ void gossiper_members_changed(struct gossiper *g)
 {
         const struct conf *conf = g->conf;
         const char *names[GOSSIP_CLOSE_MAX];
-        struct endpoint seeds[GOSSIP_SEEDS_MAX];
+        struct endpoint homes[GOSSIP_CLOSE_MAX], seeds[GOSSIP_SEEDS_MAX];
         size_t n = 0, n_names = 0;
 
         for (size_t i = 0; i < conf->cluster.n_members; i++) {
                 const struct conf_member *m = conf->cluster.members[i];
+                const struct endpoint home = { m->address, m->gossip_port };
 
-                if (n_names < GOSSIP_CLOSE_MAX)
+                if (n_names < GOSSIP_CLOSE_MAX) {
+                        homes[n_names] = home;
                         names[n_names++] = m->name;
+                }
                 if (m->id != conf->self)
-                        seeds[n++] = (struct endpoint){ m->address, m->gossip_port };
+                        seeds[n++] = home;
         }
         for (size_t i = 0; i < g->n_seeds && n < GOSSIP_SEEDS_MAX; i++)
                 seeds[n++] = g->seeds[i];
         for (size_t i = 0; i < g->memory.n && n < GOSSIP_SEEDS_MAX; i++)
                 seeds[n++] = g->memory.members[i];
-        feed(g, &(struct gossip_event){ .type = GOSSIP_CLOSE, .names = names, .n_names = n_names });
+        feed(g, &(struct gossip_event){ .type = GOSSIP_CLOSE, .names = names, .n_names = n_names,
+                                        .endpoints = homes, .n_endpoints = n_names });
         feed(g,
              &(struct gossip_event){ .type = GOSSIP_SEEDS, .endpoints = seeds, .n_endpoints = n });
 }

@@ -117,7 +117,8 @@ enum gossip_event_type {
         /* by @endpoints; answered with how many were contacted. @replay: and hears old events */
         GOSSIP_JOIN,
         GOSSIP_SEEDS, /* from now on @endpoints are where we look for members that we miss */
-        GOSSIP_CLOSE, /* from now on the members @names are watched closely */
+        /* from now on the members @names are watched closely; @endpoints, if any, is where each belongs */
+        GOSSIP_CLOSE,
         GOSSIP_LEAVE, /* for good; answered when everybody was told */
         GOSSIP_FORCE_LEAVE, /* the failed member @name has left; with @prune it is forgotten */
         GOSSIP_TAGS, /* from now on ours are @tags */

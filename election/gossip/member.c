@@ -229,12 +229,27 @@ static bool is_as_known(const struct member *m, const struct message_node *a)
                raw_equal(a->versions, (struct raw){ m->versions, VERSIONS_SIZE });
 }
 
+static struct endpoint endpoint_of(const struct message_node *a)
+{
+        struct endpoint at = { .port = a->port };
+
+        (void)message_address(a->address, &at.address); /* it was looked at */
+        return at;
+}
+
+/* A name is free once its owner has left. The cluster's member list can also give it a new place. */
+static bool may_move(const struct gossip *g, const struct member *m, const struct message_node *a)
+{
+        const struct endpoint to = endpoint_of(a);
+
+        return m->state == NODE_LEFT || (m != g->self && watch_is_home(g, m, &to));
+}
+
 /* Two members have one name: the one that we know first stays. */
 static void conflict(struct gossip *g, struct member *m, const struct message_node *a)
 {
-        struct endpoint other = { .port = a->port };
+        const struct endpoint other = endpoint_of(a);
 
-        (void)message_address(a->address, &other.address); /* it was looked at */
         gossip_note(g, m == g->self ? GOSSIP_NOTE_OUR_NAME : GOSSIP_NOTE_CONFLICT, a->node, &other);
         if (m == g->self)
                 query_ask_about_us(g);
@@ -246,8 +261,7 @@ static void take_over(struct member *m, const struct message_node *a)
 
         memcpy(m->address, a->address.bytes, a->address.n);
         m->n_address = a->address.n;
-        (void)message_address(a->address, &m->endpoint.address); /* it was looked at */
-        m->endpoint.port = a->port;
+        m->endpoint = endpoint_of(a);
         memcpy(m->versions, a->versions.bytes, VERSIONS_SIZE);
         member_set_meta(m, a->meta);
         m->incarnation = a->incarnation;
@@ -268,7 +282,7 @@ static void about_us(struct gossip *g, const struct message_node *a)
 void member_alive(struct gossip *g, const struct message_node *a, struct raw bytes)
 {
         struct member *m = member_find(g, a->node);
-        bool was_reachable, has_left, has_new_tags;
+        bool was_reachable, moves, has_new_tags;
 
         if (a->incarnation == 0 || (m == g->self && m && has_said_goodbye(g)))
                 return;
@@ -276,8 +290,8 @@ void member_alive(struct gossip *g, const struct message_node *a, struct raw byt
                 m = member_add(g, a->node);
         if (!m)
                 return;
-        has_left = m->is_listed && m->state == NODE_LEFT;
-        if (m->is_listed && is_elsewhere(m, a) && !has_left) {
+        moves = m->is_listed && is_elsewhere(m, a);
+        if (moves && !may_move(g, m, a)) {
                 conflict(g, m, a);
                 return;
         }
@@ -285,7 +299,7 @@ void member_alive(struct gossip *g, const struct message_node *a, struct raw byt
                 about_us(g, a);
                 return;
         }
-        if (m->is_listed && a->incarnation <= m->incarnation && !(has_left && is_elsewhere(m, a)))
+        if (m->is_listed && a->incarnation <= m->incarnation && !moves)
                 return;
         member_end_suspicion(g, m);
         was_reachable = member_is_reachable(m);

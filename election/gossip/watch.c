@@ -57,9 +57,19 @@ void watch_set_close(struct gossip *g, const struct gossip_event *event)
         struct watches *w = &g->watches;
 
         w->n_close = 0;
-        for (size_t i = 0; i < event->n_names && w->n_close < GOSSIP_CLOSE_MAX; i++)
+        for (size_t i = 0; i < event->n_names && w->n_close < GOSSIP_CLOSE_MAX; i++) {
+                w->homes[i] = i < event->n_endpoints ? event->endpoints[i] : (struct endpoint){ 0 };
                 (void)strncpy(w->close[w->n_close++], event->names[i], GOSSIP_NAME_SIZE - 1);
+        }
         w->is_old = true;
+}
+
+bool watch_is_home(const struct gossip *g, const struct member *m, const struct endpoint *at)
+{
+        for (size_t i = 0; i < g->watches.n_close; i++)
+                if (strcmp(g->watches.close[i], m->name) == 0)
+                        return endpoint_equal(&g->watches.homes[i], at);
+        return false;
 }
 
 void watch_choose_anew(struct gossip *g)

@@ -28,6 +28,7 @@ struct watch {
 struct watches {
         char close[GOSSIP_CLOSE_MAX]
                   [GOSSIP_NAME_SIZE]; /* who may be dead sooner than serf allows */
+        struct endpoint homes[GOSSIP_CLOSE_MAX]; /* of each of those; port 0: unknown */
         size_t n_close;
         bool is_old; /* those below must be chosen anew */
         struct instant chosen_at;
@@ -37,6 +38,8 @@ struct watches {
 
 /* Who may be dead sooner than serf allows. */
 void watch_set_close(struct gossip *g, const struct gossip_event *event);
+/* Whether @m is close, and the cluster's member list has it @at that place. */
+bool watch_is_home(const struct gossip *g, const struct member *m, const struct endpoint *at);
 /* Members have come, gone or changed: whom we watch is chosen again soon. */
 void watch_choose_anew(struct gossip *g);
 /* Nobody is watched until then: one of them is about to be freed. */

@@ -295,6 +295,8 @@ def test_member_follows_the_list_to_another_address(lab):
         store.move(address)
         wait_whole(lab)
         equal(key(store.address, "GET", "/moved/" + store.name)[2]["node"]["value"], "at once")
+        wait_for("gossip to follow", lambda a=address: all(
+            a + ":" in s.ctl("members", "--status", "alive") for s in lab.stores), poll=0.2)
 
 
 def test_command_that_a_moved_member_advises_works_there(lab):

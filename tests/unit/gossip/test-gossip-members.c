@@ -118,6 +118,26 @@ static void the_first_owner_of_a_name_keeps_it(void **state)
         assert_int_equal(gossip_rig_effect(r, GOSSIP_NOTE)->note, GOSSIP_NOTE_CONFLICT);
 }
 
+static void a_member_moves_to_its_address_in_the_member_list(void **state)
+{
+        struct gossip_rig *r = *state;
+        struct endpoint elsewhere = gossip_rig_at(77);
+        struct message m = { .type = MESSAGE_ALIVE,
+                             .node = { .node = raw_of("n2"),
+                                       .incarnation = 1,
+                                       .address = { (uint8_t *)&elsewhere.address.v4, 4 },
+                                       .port = elsewhere.port,
+                                       .versions = { gossip_rig_versions, VERSIONS_SIZE } } };
+        struct gossip_member n2;
+
+        gossip_rig_feed(r, &(struct gossip_event){ .type = GOSSIP_CLOSE, .names = (const char *const[]){ "n2" }, .n_names = 1,
+                                                   .endpoints = &elsewhere, .n_endpoints = 1 });
+        gossip_rig_hear(r, 77, &m);
+        gossip_rig_hear_alive(r, 2, 6); /* old news from the former address */
+        assert_true(gossip_member_by_name(r->gossip, "n2", &n2));
+        assert_true(endpoint_equal(&n2.endpoint, &elsewhere));
+}
+
 /* The majority of the pool knows somebody else by our name. */
 static void whoever_has_the_name_of_another_one_stops(void **state)
 {
@@ -663,6 +683,8 @@ int main(void)
                 cmocka_unit_test_setup_teardown(the_highest_incarnation_cannot_be_refuted, setup,
                                                 teardown),
                 cmocka_unit_test_setup_teardown(the_first_owner_of_a_name_keeps_it, setup,
+                                                teardown),
+                cmocka_unit_test_setup_teardown(a_member_moves_to_its_address_in_the_member_list, setup,
                                                 teardown),
                 cmocka_unit_test_setup_teardown(whoever_has_the_name_of_another_one_stops, setup,
                                                 teardown),
