@@ -121,6 +121,7 @@ static int adopt(struct agent *a, const struct sighting *p, bool foreign)
         w->pid = p->pid;
         w->foreign = foreign;
         w->phase = p->phase;
+        w->port = p->port;
         w->is_stopping = p->is_stopping;
         w->state = WATCH_ALIVE;
         w->crashed = false;
@@ -201,6 +202,7 @@ void watch_look(struct agent *a)
         }
         if (r == 0 && p.pid == w->pid) {
                 w->phase = p.phase;
+                w->port = p.port;
                 w->is_stopping = p.is_stopping;
         }
         w->stopped = proc_is_stopped(w->pid);
@@ -279,4 +281,9 @@ int watch_init(struct agent *a)
         if (w->state == WATCH_NONE && cluster_is_orphaned(a->database->signs, w->data_dir))
                 watch_reap(a);
         return 0;
+}
+
+bool watch_sees_other_port(const struct agent *a)
+{
+        return a->watch.port != 0 && a->watch.port != a->settings.port;
 }

@@ -25,6 +25,7 @@ struct sighting {
         bool is_single_user; /* it serves only the program that has started it */
         bool is_stopping;
         int phase; /* how far it is, in the database's own counting */
+        uint16_t port; /* on which it listens; 0: unknown */
 };
 
 struct watch {
@@ -36,6 +37,7 @@ struct watch {
         struct event *ended;
         struct event *reaper;
         int phase; /* of the sighting */
+        uint16_t port; /* of the sighting */
         bool is_stopping;
         bool foreign;
         bool stopped; /* by a signal */
@@ -62,3 +64,6 @@ void watch_signal(struct agent *a, int signal);
 void watch_kill(struct agent *a);
 /* Begins to make sure that nothing is left, if that is not so already. */
 void watch_reap(struct agent *a);
+
+/* Whether the server listens on a port other than the configured one, so that we cannot ask it. */
+bool watch_sees_other_port(const struct agent *a);

@@ -82,6 +82,9 @@ static void describe_reason(const struct agent *a, struct status *s)
                 a->server->logical.warning, a->server->programs_warning,
         };
 
+        if (s->reason[0] == '\0' && !a->server->view.known && watch_sees_other_port(a))
+                snprintf(s->reason, sizeof(s->reason), PIDFILE_OTHER_PORT, a->watch.port,
+                         a->settings.port);
         for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]) && s->reason[0] == '\0'; i++)
                 snprintf(s->reason, sizeof(s->reason), "%s", reasons[i]);
 }

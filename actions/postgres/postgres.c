@@ -87,7 +87,8 @@ static int find(const struct agent *a, struct sighting *ret)
         *ret = (struct sighting){ .pid = p.pid,
                                   .is_single_user = p.single_user,
                                   .is_stopping = p.state == PIDFILE_STOPPING,
-                                  .phase = (int)p.state };
+                                  .phase = (int)p.state,
+                                  .port = p.port };
         return 0;
 }
 

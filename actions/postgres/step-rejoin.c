@@ -172,7 +172,8 @@ static enum progress try_harder(struct agent *a, struct step *s, unsigned attemp
         if (attempts <= s->notes->attempts || attempts > ATTEMPTS_MAX || s->notes->cloned ||
             (attempts == ATTEMPTS_MAX && !may_copy(a, s)))
                 return STEP_FAILED;
-        agent_log(a, "warning", "%s: %s", s->error, attempts == 1 ? "rewinding" : "cloning");
+        agent_log(a, "warning", "%s: %s", s->error,
+                  attempts > 1 ? "cloning" : s->notes->details.rewind ? "rewinding" : "checking whether it has diverged");
         s->notes->attempts = attempts;
         s->notes->explaining = false;
         s->notes->details.force = true;

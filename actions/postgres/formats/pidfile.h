@@ -25,3 +25,7 @@ struct pidfile {
 
 /* Parses the text of the file. Lines at its end may be missing, since they come with time. */
 int pidfile_parse(const char *text, struct pidfile *ret);
+
+/* Takes the port in the file and the configured one. */
+#define PIDFILE_OTHER_PORT                                                                         \
+        "the server listens on port %u, but the option \"port\" in failoverd's configuration is %u"

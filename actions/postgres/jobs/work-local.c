@@ -2,11 +2,14 @@
 #include "actions/postgres/jobs/work-local.h"
 
 #include <errno.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "actions/postgres/formats/pidfile.h"
 #include "actions/postgres/formats/text.h"
 #include "election/base/cleanup.h"
+#include "system/files.h"
 
 struct login {
         const char *name, *options, *dbname;
@@ -17,12 +20,27 @@ static void clearp(PGresult **r)
         PQclear(*r);
 }
 
+/* libpq names only the socket that it misses. Returns @error. */
+static int blame_other_port(struct work *w, int error)
+{
+        _cleanup_(freep) char *text = NULL;
+        char path[PATH_SIZE];
+        struct pidfile p;
+
+        work_path(w, "postmaster.pid", path);
+        if (file_read(path, &text) >= 0 && pidfile_parse(text, &p) >= 0 && p.port != 0 &&
+            p.port != w->settings->port && kill(p.pid, 0) == 0)
+                (void)work_fail(w, PIDFILE_OTHER_PORT, p.port, w->settings->port);
+        return error;
+}
+
 static int connect_as(struct work *w, const struct login *login, enum refusal *ret_refusal,
                       PGconn **ret)
 {
         const struct settings *s = w->settings;
         _cleanup_(buffer_done) struct buffer b = { 0 };
         char port[8];
+        int r;
 
         snprintf(port, sizeof(port), "%u", s->port);
         text_conninfo_put(&b, "host", s->own->socket_dir);
@@ -32,10 +50,12 @@ static int connect_as(struct work *w, const struct login *login, enum refusal *r
         text_conninfo_put(&b, "application_name", login->name);
         buffer_put_u8(&b, '\0');
         if (login->dbname)
-                return work_connect(w, "the server", (const char *)b.bytes, login->dbname,
-                                    ret_refusal, ret);
-        return work_connect_any(w, "the server", (const char *)b.bytes, w->settings->own->dbname,
-                                ret_refusal, ret);
+                r = work_connect(w, "the server", (const char *)b.bytes, login->dbname, ret_refusal,
+                                 ret);
+        else
+                r = work_connect_any(w, "the server", (const char *)b.bytes,
+                                     w->settings->own->dbname, ret_refusal, ret);
+        return r < 0 ? blame_other_port(w, r) : r;
 }
 
 int work_connect_locally(struct work *w, const char *dbname, enum refusal *ret_refusal,

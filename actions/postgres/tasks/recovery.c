@@ -149,7 +149,8 @@ static bool is_of_interest(const struct agent *a)
 {
         const struct view *v = &a->server->view;
 
-        if (a->watch.state != WATCH_ALIVE || a->watch.foreign || a->closing.active)
+        if (a->watch.state != WATCH_ALIVE || a->watch.foreign || a->closing.active ||
+            watch_sees_other_port(a))
                 return false;
         return !v->known || a->promoting || (v->in_recovery && v->has_archive && !v->streaming);
 }

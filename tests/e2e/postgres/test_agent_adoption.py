@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from agents import BIN, USER, VERSION
+from agents import BIN, USER, VERSION, free_port, missing
 from expect import wait_for
 from postgres.situations import own_folder
 
@@ -39,6 +39,20 @@ def test_existing_primary_is_adopted(w):
     a2 = two.start_agent()
     a2.run("clone", 1, primary=node.member())
     a2.wait_status(state="running", role="standby", streaming=True, upstream="db1")
+
+
+def test_server_on_another_port_is_named(w):
+    node, port = w.nodes[0], free_port()
+    run = dict(user=USER, group=USER, extra_groups=[], check=True, cwd="/", stdout=subprocess.DEVNULL)
+    subprocess.run([BIN + "/initdb", "-D", node.data, "--auth=peer"], **run)
+    with open(node.data + "/postgresql.conf", "a") as f:
+        f.write("port = %d\nunix_socket_directories = '%s'\n" % (port, w.dir))
+    subprocess.run([BIN + "/pg_ctl", "-w", "-D", node.data, "-l", node.state + "/log", "start"], **run)
+    words = 'listens on port %d, but the option "port"' % port
+    assert words in str(missing(node))
+    agent = node.start_agent()
+    wait_for("the status to name the port", lambda: words in (agent.status() or {}).get("reason", ""))
+    assert words in agent.run("bootstrap", 1, method="adopt", ok=False)["error"]
 
 
 def move_configuration(node):

@@ -301,9 +301,12 @@ static int wait_for_copy(struct work *w)
 static int clone_if_allowed(struct work *w)
 {
         if (!w->order.details->clone) {
+                char why[sizeof(w->error)];
+
                 w->diverged = true;
-                return w->error[0] ? -EIO
-                                          : work_fail(w, "a new clone is needed, but not allowed");
+                memcpy(why, w->error, sizeof(why));
+                return work_fail(w, "%s; to replace its data, run \"failoverctl clone %s\"",
+                                 why[0] ? why : "a new clone is needed, but not allowed", w->settings->service);
         }
         if (wait_for_copy(w) < 0)
                 return -EIO;
