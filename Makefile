@@ -216,7 +216,8 @@ install: all
 	install -D -m 644 packaging/failoverd.sysusers $(DESTDIR)/usr/lib/sysusers.d/failoverd.conf
 	install -D -m 644 packaging/failoverd.catalog $(DESTDIR)/usr/lib/systemd/catalog/failoverd.catalog
 	install -D -m 640 conf/failoverd.conf $(DESTDIR)/usr/share/doc/failoverd/failoverd.conf.sample
-	install -m 644 docs/*.md docs/*.png $(DESTDIR)/usr/share/doc/failoverd/
+	install -m 644 README.md docs/*.md docs/*.png $(DESTDIR)/usr/share/doc/failoverd/
+	sed -i -f packaging/installed-links.sed $(DESTDIR)/usr/share/doc/failoverd/*.md
 	install -D -m 644 -t $(DESTDIR)/usr/share/doc/failoverd/examples docs/examples/*.conf docs/examples/*.cnf docs/examples/agent.py
 	install -m 755 docs/examples/cloud-command.sh docs/examples/redis-guard.py docs/examples/pgbouncer-hook $(DESTDIR)/usr/share/doc/failoverd/examples/
 

@@ -85,6 +85,13 @@ def test_package_has_all_files(package):
           "the unit names what was installed elsewhere")
 
 
+def test_links_of_the_installed_manual_work(package):
+    folder = package.root + "/usr/share/doc/failoverd"
+    links = set(run("grep", "-hoP", r"\]\(\K(?!https?:)[^)#]+", *glob.glob(folder + "/*.md")).split())
+    check({"README.md", "runbook.md"} <= links, "the links were not found")
+    equal([link for link in links if not os.path.exists(os.path.join(folder, link))], [], "dead links")
+
+
 def test_package_starts_without_a_configuration(package):
     check(not os.path.exists(package.root + "/etc/failoverd/failoverd.conf"), "there is one")
 
