@@ -182,7 +182,8 @@ static int check_identity(struct recovery *rec, const char *file, uint64_t clust
                 return complain(rec, -EINVAL,
                                 "%s/%s belongs to cluster %016" PRIx64
                                 ", this is cluster %016" PRIx64
-                                ". Use another data directory, or empty this one if nothing of that cluster is needed",
+                                ". A cluster cannot be renamed: if you have changed its name, change it back. Otherwise use "
+                                "another data directory, or empty this one if nothing of that cluster is needed",
                                 rec->dir, file, cluster_id, own->cluster_id);
         if (node != own->node)
                 return complain(rec, -EINVAL,

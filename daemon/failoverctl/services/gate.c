@@ -15,7 +15,7 @@ static void print_note(const json_t *service, enum gate_state state, const char 
                 if (gate_state_by_name(ctl_string(node, "gate")) == state)
                         printf("%s%s", n++ == 0 ? "  no gate on " : ", ", ctl_string(node, "node"));
         if (n > 0)
-                printf(" (%s): if all of failoverd hangs there, clients are not cut off in time\n",
+                printf(" (%s): a master that cannot renew its lease is shut down instead of suspended; if all of failoverd hangs there, clients are not cut off in time\n",
                        why);
 }
 
