@@ -186,9 +186,10 @@ static void look_at_all(struct service *s, usec_t budget)
         tell(s, present, problem);
 }
 
+/* An address lives for at least a second in the kernel. A short lease seldom or never has that much left. */
 void addresses_look(struct service *s)
 {
-        look_at_all(s, USEC_PER_SEC);
+        look_at_all(s, s->conf->ttl < 2 * USEC_PER_SEC ? ADDRESS_BUDGET : USEC_PER_SEC);
 }
 
 int addresses_add(struct service *s, char *ret_error, size_t size)
