@@ -24,6 +24,7 @@ static const char *const advices[EFFECTS] = {
         [BY_STANDBY] = ("systemctl restart failoverd, while another member is the master "
                         "(failoverctl switchover)"),
         [BY_ALL] = "systemctl restart failoverd on all members, one at a time",
+        [BY_STOP] = "stop failoverd and the database on all members, then start failoverd again",
         [BY_MEMBER] = "failoverctl member update",
 };
 

@@ -45,6 +45,7 @@ const char *const conf_effects[EFFECTS] = {
         [BY_RESTART] = "restart",
         [BY_STANDBY] = "restart as standby",
         [BY_ALL]     = "restart of all",
+        [BY_STOP]    = "stop of all",
         [BY_MEMBER]  = "member update",
 };
 
@@ -229,7 +230,7 @@ const struct conf_option conf_options[] = {
           .meaning = "The major version. With 0, it is read from PG_VERSION in the data directory." },
         { "postgres", "user", &type_name, POSTGRES(database.user), BY_STANDBY, .defaults = { "postgres" },
           .meaning = "The system user that owns the database. The database must have a superuser with the same name." },
-        { "postgres", "port", &type_port, POSTGRES(database.port), BY_STANDBY, .defaults = { "5432" },
+        { "postgres", "port", &type_port, POSTGRES(database.port), BY_STOP, .defaults = { "5432" },
           .meaning = "The port of the database." },
         { "postgres", "bin_dir", &type_path, POSTGRES(bin_dir), BY_STANDBY, .defaults = { "" },
           .computed = "/usr/lib/postgresql/VERSION/bin or /usr/pgsql-VERSION/bin",
@@ -286,7 +287,7 @@ const struct conf_option conf_options[] = {
           .meaning = "The data directory of the database." },
         { "mysql", "user", &type_name, MYSQL(database.user), BY_STANDBY, .defaults = { "mysql" },
           .meaning = "The system user that owns the database. The server must accept an account with the same name through its socket." },
-        { "mysql", "port", &type_port, MYSQL(database.port), BY_STANDBY, .defaults = { "3306" },
+        { "mysql", "port", &type_port, MYSQL(database.port), BY_STOP, .defaults = { "3306" },
           .meaning = "The port of the database." },
         { "mysql", "bin_dir", &type_path, MYSQL(bin_dir), BY_STANDBY, .defaults = { "" },
           .computed = "the usual system directories",

@@ -14,6 +14,7 @@ enum conf_effect {
         BY_RESTART, /* of failoverd here, which moves nothing */
         BY_STANDBY, /* the same, while another member is the master */
         BY_ALL, /* the same, of all members, one after the other */
+        BY_STOP, /* failoverd and the database are stopped on all members at one time */
         BY_MEMBER, /* "failoverctl member": the cluster keeps the list itself */
         EFFECTS,
 };

@@ -94,7 +94,7 @@ static const struct {
           "postgres of service \"orders\" was removed", BY_ALL },
         { "\"/pg\"", "\"/pg\" fall = 5", "postgres of service \"orders\": fall = 5 instead of 3", BY_RELOAD },
         { "\"/pg\"", "\"/pg\" port = 5433",
-          "postgres of service \"orders\": port = 5433 instead of 5432", BY_STANDBY },
+          "postgres of service \"orders\": port = 5433 instead of 5432", BY_STOP },
         { "node \"db1\" { }", "node \"db1\" { log_level = debug }",
           "node: log_level = debug instead of info", BY_RELOAD },
         { "node \"db1\" { }", "node \"db1\" { run_dir = \"/run/x\" }",
