@@ -75,7 +75,7 @@ static const struct {
         [PROBLEM_COMMIT_FAILS]        = { "commit_fails",        CRITICAL, "read the database's log on that node" },
         [PROBLEM_SETTINGS_INVALID]    = { "settings_invalid",    WARNING,  "correct the database's configuration there before its next restart or promotion" },
         [PROBLEM_SETTINGS_NOT_APPLIED] = { "settings_not_applied", WARNING, "remove the cause there, or change the settings with \"failoverctl settings\"" },
-        [PROBLEM_CREDENTIALS_FAIL]    = { "credentials_fail",    WARNING,  "if the master accepts other logins, correct the account there, or the password file on that node" },
+        [PROBLEM_CREDENTIALS_FAIL]    = { "credentials_fail",    WARNING,  "if the master accepts other logins, correct the account and its access rules there, or the password file on that node" },
         [PROBLEM_REPLAY_STALLED]      = { "replay_stalled",      WARNING,  "resume the replay, or end the session that blocks it" },
         [PROBLEM_CANNOT_PROMOTE]      = { "cannot_promote",      WARNING,  "run \"failoverctl preflight\" there" },
         [PROBLEM_STANDBY_STALLED]     = { "standby_stalled",     WARNING,  "check the network, and read the database's log on that node" },

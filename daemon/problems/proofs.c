@@ -10,7 +10,7 @@ static const struct {
 } kinds[PROOF_KINDS] = {
         [PROOF_COMMIT]      = { PROBLEM_COMMIT_FAILS,     "fails a test commit",          "completes commits" },
         [PROOF_SETTINGS]    = { PROBLEM_SETTINGS_INVALID, "has unusable settings",       "has settings that load" },
-        [PROOF_CREDENTIALS] = { PROBLEM_CREDENTIALS_FAIL, "could not rejoin the master",  "can log in to the master" },
+        [PROOF_CREDENTIALS] = { PROBLEM_CREDENTIALS_FAIL, "would be unable to rejoin the master", "can log in to the master" },
         [PROOF_REPLAY]      = { PROBLEM_REPLAY_STALLED,   "does not apply what it receives", "applies what it receives" },
         [PROOF_PROMOTION]   = { PROBLEM_CANNOT_PROMOTE,   "is not ready for a promotion", "could be promoted" },
         [PROOF_STANDBYS]    = { PROBLEM_STANDBY_CLOSED,   "could not follow a standby after a switchover", "can log in to its standbys" },

@@ -143,21 +143,26 @@ static bool has_rejoining_node(const json_t *service)
         return false;
 }
 
-/* Not in manual mode or with a single node. A pause or a missing master is a problem already. */
-static bool should_fail_over(const json_t *service)
+/*
+ * Not in manual mode, or if the service is meant to have a single node. No configuration has automatic
+ * mode with two members, so one was removed. A pause or a missing master is a problem already.
+ */
+static bool should_fail_over(const json_t *status, const json_t *service)
 {
         return is_word(service, "mode", "automatic") && !is_true(service, "paused") &&
                has_text(service, "holder") &&
-               json_array_size(json_object_get(service, "nodes")) > 1;
+               (json_array_size(json_object_get(service, "nodes")) > 1 ||
+                json_array_size(json_object_get(status, "members")) == 2);
 }
 
 /* With @is_explained, the list already says what is wrong with a standby. */
-static void judge_failover(const struct subject *s, const json_t *service, bool is_explained)
+static void judge_failover(const struct subject *s, const json_t *status, const json_t *service,
+                           bool is_explained)
 {
         const json_t *prospect = json_object_get(service, "can_failover");
         bool lacks_standby = number_at(prospect, "candidates") == 0;
 
-        if (!is_false(prospect, "possible") || !should_fail_over(service))
+        if (!is_false(prospect, "possible") || !should_fail_over(status, service))
                 return;
         if (lacks_standby && has_rejoining_node(service))
                 return;
@@ -208,7 +213,7 @@ static void judge_nodes(const struct subject *s, const json_t *status, const jso
                 judge_settings(&n, service, node);
         }
         judge_addresses_here(here, service, own);
-        judge_failover(s, service, has_faulty_standby);
+        judge_failover(s, status, service, has_faulty_standby);
 }
 
 /* With a leader and an up-to-date log, that is the only reason not to know about a failover. */
