@@ -665,7 +665,7 @@ def test_only_its_own_directory_will_do(lab):
     store.kill()
     # Another cluster's.
     store.configure(cluster="another")
-    refuses(store, "belongs to cluster ", "Use another data directory")
+    refuses(store, "belongs to cluster ", "change it back", "use another data directory")
     store.configure()
     # Another member's.
     with store.kept():
