@@ -382,12 +382,22 @@ static void compare_members(const struct conf *now, const struct conf *next,
         }
 }
 
+static bool names_differ(const struct conf *a, const struct conf *b)
+{
+        return strcmp(a->node.name, b->node.name) != 0 ||
+               strcmp(a->cluster.name, b->cluster.name) != 0;
+}
+
+bool conf_is_renamed(const struct conf *now, const struct conf *next)
+{
+        return names_differ(now, next) && strcmp(now->node.data_dir, next->node.data_dir) == 0;
+}
+
 int conf_compare(const struct conf *now, const struct conf *next, struct conf_changes *ret)
 {
         struct pair p = { .now = now, .next = next, .changes = ret };
 
-        if (strcmp(now->node.name, next->node.name) != 0 ||
-            strcmp(now->cluster.name, next->cluster.name) != 0)
+        if (names_differ(now, next))
                 return -EINVAL;
         p.a = &now->node;
         p.b = &next->node;

@@ -519,6 +519,9 @@ void conf_changes_done(struct conf_changes *c);
  */
 int conf_compare(const struct conf *now, const struct conf *next, struct conf_changes *ret);
 
+/* Whether @next gives the data directory to another node or cluster, so that a start would fail. */
+bool conf_is_renamed(const struct conf *now, const struct conf *next);
+
 /* Where a member is by the list that the cluster itself keeps. */
 struct conf_place {
         char name[NAME_SIZE];

@@ -85,6 +85,8 @@ static json_t *load_and_report(const struct executor *x)
 
         if (conf_load(path ? path : x->config->path, &files, &complaint) < 0)
                 return report_on(x, x->conf, place_of(&complaint));
+        if (conf_is_renamed(x->conf, files))
+                return report_on(x, x->conf, json_string("the name of the node or the cluster"));
         return report_on(x, files, NULL);
 }
 

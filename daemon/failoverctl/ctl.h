@@ -417,6 +417,8 @@ enum ctl_exit ctl_safety(struct ctl *c);
 enum ctl_exit ctl_plugin(struct ctl *c);
 enum ctl_exit ctl_plugin_misused(void);
 enum ctl_exit ctl_config(struct ctl *c);
+/* Whether failoverd last ran here under other names than those in @conf. If so, @ret has a text. */
+bool ctl_is_renamed(const struct conf *conf, struct conf_complaint *ret);
 enum ctl_exit ctl_reload(struct ctl *c);
 enum ctl_exit ctl_auth(struct ctl *c);
 enum ctl_exit ctl_user(struct ctl *c);

@@ -1,6 +1,8 @@
 /* config: the files as the daemon reads them, also when no daemon runs. */
 #include <errno.h>
+#include <limits.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "daemon/executor/agent/agent-program.h"
 #include "daemon/executor/member-list.h"
@@ -107,6 +109,37 @@ static void warn_of_moved_members(struct conf *conf, const char *path)
         conf_changes_done(&changes);
 }
 
+bool ctl_is_renamed(const struct conf *conf, struct conf_complaint *ret)
+{
+        _cleanup_(conf_freep) struct conf *last = NULL;
+        char path[PATH_MAX];
+
+        (void)snprintf(path, sizeof(path), "%s/raft/meta", conf->node.data_dir); /* fits */
+        if (access(path, F_OK) < 0)
+                return false;
+        (void)snprintf(path, sizeof(path), "%s/failoverd.conf", conf->node.run_dir); /* fits */
+        if (conf_load(path, &last, ret) < 0 || !conf_is_renamed(last, conf))
+                return false;
+        *ret = (struct conf_complaint){ .line = 0 };
+        (void)snprintf(ret->text, sizeof(ret->text),
+                       "the data directory belongs to node \"%s\" of cluster \"%s\", and neither can be renamed; "
+                       "change the name back",
+                       last->node.name, last->cluster.name); /* fits */
+        return true;
+}
+
+/* Why failoverd would not work on this machine, although the files load. */
+static bool is_unfit(const struct machine *m, const char *path, struct conf_complaint *ret)
+{
+        if (m->is_tls_unusable)
+                (void)snprintf(ret->text, sizeof(ret->text),
+                               "the TLS files are unusable; correct them before failoverd starts or restarts");
+        else if (!ctl_is_renamed(m->conf, ret))
+                return false;
+        (void)snprintf(ret->file, sizeof(ret->file), "%s", path); /* may be cut */
+        return true;
+}
+
 /* @here: the file is this machine's, and not one that is only looked at. */
 static enum ctl_exit check(struct ctl *c, const char *path, bool here)
 {
@@ -120,12 +153,7 @@ static enum ctl_exit check(struct ctl *c, const char *path, bool here)
         if (r == 0 && here) {
                 machine.conf = conf;
                 machine_look(&machine);
-        }
-        if (machine.is_tls_unusable) {
-                r = -EINVAL;
-                (void)snprintf(error.file, sizeof(error.file), "%s", path); /* may be cut */
-                (void)snprintf(error.text, sizeof(error.text),
-                               "the TLS files are unusable; correct them before failoverd starts or restarts");
+                r = is_unfit(&machine, path, &error) ? -EINVAL : 0;
         }
         if (c->options.json) {
                 print_result_json(conf, r < 0 ? &error : NULL, &machine);

@@ -295,10 +295,11 @@ void ctl_list_abandoned(const json_t *status, const struct conf *next,
 /* Says what a restart does with the services, and returns whether they are to move. */
 static bool plan_restart(struct draining *d)
 {
+        struct conf_complaint ignored;
         struct ctl_answer a;
         bool has_short_lease;
 
-        if (d->c->is_config_refused) {
+        if (d->c->is_config_refused || (d->c->conf && ctl_is_renamed(d->c->conf, &ignored))) {
                 puts("failoverd would refuse to start with this configuration, so its services "
                      "are switched over first");
                 return true;
@@ -321,7 +322,7 @@ static bool plan_restart(struct draining *d)
                 printf("the new configuration no longer runs these services here, so they are switched over or shut down first: %s\n",
                        d->only);
         } else {
-                puts("failoverd is only restarting: services stay here");
+                puts("failoverd is only restarting: services stay here, unless they are suspended");
         }
         return has_short_lease || d->is_stop;
 }

@@ -264,6 +264,18 @@ def test_orders_are_possible_with_a_broken_file(lab):
         write(lab.db1, before)
 
 
+def test_renamed_cluster_is_reported_before_a_restart_fails(lab):
+    node, before = lab.db1, read(lab.db1)
+    try:
+        change(node, 'cluster "', 'cluster "new-')
+        check("neither can be renamed" in node.ctl("config", "check", check=False), "config check accepts it")
+        wait_for("the others to say so", lambda: "[config_invalid]" in lab.witness.ctl("status", check=False), poll=0.1)
+    finally:
+        write(node, before)
+    node.ctl("config", "check")
+    wait_for("the report to end", lambda: "[config_invalid]" not in lab.witness.ctl("status", check=False), poll=0.1)
+
+
 @pytest.mark.own_lab
 def test_changed_port_is_found_and_mended_by_the_command_that_is_told(lab):
     node, before = lab.db1, read(lab.db1)
