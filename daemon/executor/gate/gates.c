@@ -9,11 +9,21 @@
 #include "daemon/base/journal.h"
 #include "daemon/executor/internal.h"
 
+/*
+ * Containers on one host share the boot id. A table that names another member and our run_dir is from
+ * a copied ruleset, because no other failoverd here can use that directory.
+ */
 static bool concerns_us(const char *name, void *userdata)
 {
         const struct executor *x = userdata;
+        char prefix[GATE_PREFIX_SIZE];
 
-        return gate_name_concerns(name, x->gates.prefix);
+        for (size_t i = 0; i < x->conf->cluster.n_members; i++) {
+                gate_name_prefix(x->conf, x->conf->cluster.members[i]->name, x->boot_id, prefix);
+                if (gate_name_concerns(name, prefix))
+                        return true;
+        }
+        return false;
 }
 
 static bool is_left_over(const char *name, void *userdata)
@@ -146,7 +156,7 @@ static void connect_to_kernel(struct executor *x)
 
 void gates_open(struct executor *x)
 {
-        gate_name_prefix(x->conf, x->boot_id, x->gates.prefix);
+        gate_name_prefix(x->conf, x->conf->node.name, x->boot_id, x->gates.prefix);
         connect_to_kernel(x);
 }
 

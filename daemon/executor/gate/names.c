@@ -11,10 +11,10 @@
 
 enum { BOOT_END = sizeof("failoverd-########") - 1 };
 
-void gate_name_prefix(const struct conf *conf, const char *boot_id,
+void gate_name_prefix(const struct conf *conf, const char *node, const char *boot_id,
                       char ret[static GATE_PREFIX_SIZE])
 {
-        const char *const parts[] = { conf->cluster.name, conf->node.name, conf->node.run_dir };
+        const char *const parts[] = { conf->cluster.name, node, conf->node.run_dir };
         uint32_t owner = 0;
 
         for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)

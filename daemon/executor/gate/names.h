@@ -10,8 +10,8 @@
 
 enum { GATE_PREFIX_SIZE = sizeof("failoverd-01234567-01234567-") };
 
-/* All that comes before SERVICE. */
-void gate_name_prefix(const struct conf *conf, const char *boot_id,
+/* All that comes before SERVICE, in the tables of the member @node. */
+void gate_name_prefix(const struct conf *conf, const char *node, const char *boot_id,
                       char ret[static GATE_PREFIX_SIZE]);
 
 /* Whether it is the name of any failoverd's gate. */

@@ -364,6 +364,18 @@ def test_a_flushed_or_outdated_ruleset_is_corrected(host, server):
     equal(tables(), {"failoverd-mine"}, "the tables after --remove-gates")
 
 
+def test_the_gate_of_another_member_with_the_same_boot_id_is_removed(host, server):
+    """Containers on one host share it."""
+    engine, agent = begin(host)
+    promote(engine, agent)
+    saved, (theirs,) = ruleset(), tables()
+    host.stop()
+    host.conf.write_text(host.conf.read_text().replace('node "db1"', 'node "db2"'))
+    host.start().accept("engine")
+    nft("-f", "-", text=saved)
+    wait_for("it to go", lambda: theirs not in tables())
+
+
 def test_a_stop_removes_it_and_a_kill_does_not(host, server):
     """An older version, or an operator who runs the server by hand, would find it closed."""
     engine, agent = begin(host)
