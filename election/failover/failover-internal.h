@@ -161,6 +161,7 @@ struct failover_suspension {
         struct instant began; /* when clients were cut off; a stalled process notices that later */
         bool is_noticed_late; /* only after the gate had closed by itself */
         struct instant campaign_at; /* the next request for a free lease */
+        struct instant settles_at; /* TCP backs off for about as long as the outage has lasted */
 };
 
 /* See fencing.c. */

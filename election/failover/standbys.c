@@ -117,6 +117,10 @@ static void watch(struct failover *f, const struct failover_view *v, node_id nod
                    v->reports[node].database != FAILOVER_DATABASE_UNKNOWN) {
                 s->until = instant_earlier(s->until, instant_after(v->now, RECONNECT_GRACE));
         }
+        /* After a suspension, a connection that stands still is most likely waiting to retransmit. */
+        if (follows(f, v, node) && node_set_has(v->sync.order.standbys, node) &&
+            !instant_reached(f->suspension.settles_at, v->now))
+                s->until = patience_ends(f, v);
         if (!instant_reached(s->until, v->now)) {
                 f->wake = instant_earlier(f->wake, s->until);
         } else if (s->keeps_up) {

@@ -42,6 +42,8 @@ void suspension_resume(struct failover *f, const struct failover_view *v)
         assert(v->lease == FAILOVER_LEASE_OURS && continues(f, v));
         /* What went wrong with the network may have counted against this node. */
         f->unaddressed_until = f->unhealthy_until = INSTANT_NEVER;
+        f->suspension.settles_at = instant_after(v->now,
+                                                 instant_until(v->now, f->suspension.began));
         if (v->epoch == f->suspension.epoch)
                 return;
         f->sync.resumed_epoch = v->epoch;

@@ -192,6 +192,39 @@ static void the_store_comes_first_and_only_a_live_database_goes_on_alone(void **
         failover_free(w.f);
 }
 
+/* The master has written more, and db2 is still connected but has received none of it. */
+static bool writes_after(struct world *w, usec_t length)
+{
+        w->view.now = instant_after(w->view.now, length);
+        w->view.reports[1].position.lsn = 700;
+        w->view.reports[1].heard = w->view.reports[2].heard = w->view.now;
+        return writes(w);
+}
+
+static void a_standby_gets_time_to_retransmit_after_a_suspension(void **state)
+{
+        struct failover_config c = config;
+        struct world w;
+
+        (void)state;
+        c.suspend_timeout = 30 * USEC_PER_SEC;
+        promote_and_choose_the_second(&w, &c);
+        answer(&w);
+        w.view.demote_at = w.view.now;
+        w.view.tenure = (struct failover_tenure){ .epoch = w.view.epoch,
+                                                  .suspend_until = INSTANT_FOREVER,
+                                                  .hands_answer = true };
+        look(&w);
+        assert_int_equal(failover_state(w.f), FAILOVER_SUSPENDED);
+        w.view.demote_at = INSTANT_FOREVER;
+        assert_false(writes_after(&w, 10 * USEC_PER_SEC));
+        assert_int_equal(failover_state(w.f), FAILOVER_MASTER);
+
+        assert_false(writes_after(&w, 9 * USEC_PER_SEC));
+        assert_true(writes_after(&w, c.ttl));
+        failover_free(w.f);
+}
+
 static void a_never_promoted_standby_needs_an_operator_or_was_the_master(void **state)
 {
         struct failover_view v = after_the_master();
@@ -432,6 +465,7 @@ int main(void)
                 cmocka_unit_test(a_standby_restarts_when_commits_no_longer_wait_for_it),
                 cmocka_unit_test(a_restart_does_not_wait_in_vain),
                 cmocka_unit_test(a_leaving_standby_is_not_restarted_when_the_master_is_lost),
+                cmocka_unit_test(a_standby_gets_time_to_retransmit_after_a_suspension),
                 cmocka_unit_test(only_a_final_position_vouches),
                 cmocka_unit_test(a_never_promoted_standby_needs_an_operator_or_was_the_master),
                 cmocka_unit_test(
