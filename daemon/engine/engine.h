@@ -59,6 +59,8 @@ struct node *engine_node(const struct engine *e);
 json_t *engine_checks_json(const struct engine *e, size_t service);
 /* NULL: it is off. */
 struct gossiper *engine_gossiper(const struct engine *e);
+/* Whether gossip is off until the next start, although the configuration wants it. */
+bool engine_has_lost_gossip(const struct engine *e);
 
 /* The same on all members, however each of them is configured. */
 uint64_t engine_cluster_id(const struct engine *e);

@@ -46,6 +46,8 @@ static void on_gossip(void *userdata, const struct gossip_effect *effect)
                 hint(e, effect);
         else if (effect->type == GOSSIP_CHANGED)
                 say_change(effect);
+        else if (effect->type == GOSSIP_EXPELLED)
+                e->has_lost_gossip = true;
         engine_handlers_heard(e, effect);
 }
 
@@ -74,6 +76,7 @@ void engine_gossip_start(struct engine *e)
         r = gossiper_new(e->base, e->conf, on_gossip, e, &e->gossip);
         if (r < 0) {
                 (void)log_warning(r, "gossip is off: failures are still detected, but later");
+                e->has_lost_gossip = true;
                 return;
         }
         engine_handlers_joined(e);
@@ -115,6 +118,11 @@ void engine_gossip_vouch(struct engine *e, node_id id)
                               &(struct gossip_event){ .type = GOSSIP_VOUCHED,
                                                       .name = m->name,
                                                       .within = node_rest_interval(e->node) });
+}
+
+bool engine_has_lost_gossip(const struct engine *e)
+{
+        return e->has_lost_gossip;
 }
 
 struct gossiper *engine_gossiper(const struct engine *e)

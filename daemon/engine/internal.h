@@ -82,6 +82,7 @@ struct engine {
         const struct engine_api *calls; /* of the API */
         struct api *api;
         struct gossiper *gossip; /* NULL: it is off */
+        bool has_lost_gossip; /* it is off, although the configuration wants it */
         struct instant vouched_at[MEMBERS_MAX + 1]; /* by id */
         struct gossip_rpc *gossip_rpc; /* NULL: it is off */
         struct node *node;

@@ -155,6 +155,10 @@ void problems_of_cluster(json_t *list, const json_t *status)
         }
         judge_certificates(&s, status);
         judge_files(&s, json_object_get(status, "files"));
+        if (is_true(status, "gossip_lost"))
+                problem_advise(
+                        problem_add(&s, PROBLEM_MEMBER_SILENT, "gossip has stopped on %s", s.node),
+                        "read the journal there for the cause, remove it, and restart failoverd");
         if (!has_text(raft, "leader"))
                 add_no_quorum(&s, status);
         json_array_foreach(json_object_get(status, "members"), i, member)

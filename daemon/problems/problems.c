@@ -38,7 +38,7 @@ static const struct {
         [PROBLEM_MASTER_NOT_SERVING]  = { "master_not_serving",  CRITICAL, "if this lasts, read the journal on that node" },
         [PROBLEM_HANDOVER_PENDING]    = { "handover_pending",    WARNING,  "if this lasts, read the journal on that node" },
         [PROBLEM_PAUSED]              = { "paused",              WARNING,  "resume it when the maintenance is over" },
-        [PROBLEM_CANNOT_FAIL_OVER]    = { "cannot_fail_over",    CRITICAL, "repair the standby or bring back the missing member" },
+        [PROBLEM_CANNOT_FAIL_OVER]    = { "cannot_fail_over",    CRITICAL, "make a standby ready, or bring back the missing member; \"failoverctl why-not\" has the details" },
         [PROBLEM_NODE_SILENT]         = { "node_silent",         BY_ROLE,  "check that failoverd is up there and has this service" },
 
         [PROBLEM_DATABASE_ABSENT]     = { "database_absent",     BY_ROLE,  "clone it from the master" },

@@ -84,6 +84,18 @@ static void add_full(const struct subject *s, enum proof_kind kind, const char *
                 problem_escalate(problem);
 }
 
+static void add_failure(const struct subject *s, enum proof_kind kind, const char *text)
+{
+        json_t *problem = problem_add(s, kinds[kind].code, "the database on %s %s%s%s", s->node,
+                                      kinds[kind].failure, colon_before(text), text);
+
+        if (kind == PROOF_CREDENTIALS && strstr(text, "pg_hba.conf"))
+                problem_advise(problem,
+                               "copy failoverd's block from pg_hba.conf on %s to the top of the "
+                               "master's pg_hba.conf, and reload PostgreSQL on the master",
+                               s->node);
+}
+
 static bool is_up(const json_t *service, const json_t *node)
 {
         return !problems_node_is_silent(service, node) && is_true(node, "healthy");
@@ -121,8 +133,7 @@ bool problems_of_failed_proofs(const struct subject *s, const json_t *service, c
                 else if (is_true(proof, "server_full"))
                         add_full(s, kind, text);
                 else
-                        problem_add(s, kinds[kind].code, "the database on %s %s%s%s", s->node,
-                                    kinds[kind].failure, colon_before(text), text);
+                        add_failure(s, kind, text);
                 has_said_reason |= strcmp(text, reason) == 0;
         }
         return has_said_reason;

@@ -302,6 +302,8 @@ void api_add_vitals(struct api *a, json_t *status, struct instant now)
             json_boolean(node_history_is_pending(engine_node(a->engine))));
         set(status, "disk", disk_json(a));
         set(status, "files", json_deep_copy(engine_files(a->engine)));
+        if (engine_has_lost_gossip(a->engine))
+                set(status, "gossip_lost", json_true());
         add_to_raft(a, json_object_get(status, "raft"));
         json_array_foreach(json_object_get(status, "members"), i, o) {
                 node_id id = a->conf->cluster.members[i]->id;

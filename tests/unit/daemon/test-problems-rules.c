@@ -74,6 +74,7 @@ static const struct example {
         { "not_voting@a",            .service = "'can_failover': {'possible': null}", .standby = "'known': false" },
         { "member_unreachable@w",    .witness = "'connected': false, 'up': false" },
         { "member_silent@w cannot_fail_over!", .witness = "'up': false", .service = "'can_failover': {'possible': false}" },
+        { "member_silent@a",         .status = "'gossip_lost': true" },
         { "config_invalid@a",        .status = "'files': {'error': 'x'}" },
         { "members_differ@a",        .status = "'files': {'error': null, 'differences': [{'text': 'x', 'command': 'y'}]}" },
         { "config_invalid@w",        .witness = "'config_invalid': true" },
