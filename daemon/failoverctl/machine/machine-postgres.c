@@ -14,6 +14,8 @@
 
 #define DATABASE_SPARE (UINT64_C(1) << 30) /* its log may grow by that while a standby is away */
 
+enum { PASSFILE_FIELDS = 5 }; /* host, port, database, user, password */
+
 struct database {
         const char *service;
         const struct conf_postgres *conf;
@@ -128,25 +130,40 @@ static bool reads_passfile(const struct passwd *user, const struct stat *st)
                        : st->st_gid == user->pw_gid && (st->st_mode & S_IRGRP) != 0;
 }
 
-/* The first line whose password ends with a blank, as it may by a slip; 0: none. */
-static unsigned find_blank_at_end(const char *path)
+/* A likely mistake that libpq accepts in silence, or NULL. */
+static const char *doubt_password(const char *line)
+{
+        size_t n = strcspn(line, "\r\n"), n_fields = 1;
+
+        for (size_t i = 0; i < n; i += line[i] == '\\' ? 2 : 1)
+                n_fields += line[i] == ':';
+        if (line[0] == '#' || n_fields == 1)
+                return NULL;
+        if (n_fields > PASSFILE_FIELDS)
+                return "a colon cuts the password short; write \\: for a colon that is part of a field";
+        return strchr(" \t", line[n - 1])
+                       ? "the password ends with white space; remove it unless it is intended"
+                       : NULL;
+}
+
+static void look_at_passwords(struct machine *m, const char *service, const char *path)
 {
         FILE *file = fopen(path, "re");
-        unsigned line = 0, found = 0;
+        const char *doubt = NULL;
+        unsigned line = 0;
         size_t n_max = 0;
         char *text = NULL;
 
-        while (file && found == 0 && getline(&text, &n_max, file) >= 0) {
-                size_t n = strcspn(text, "\r\n");
-
-                line++;
-                if (n > 0 && text[0] != '#' && strchr(" \t", text[n - 1]) && strchr(text, ':'))
-                        found = line;
-        }
+        for (; file && !doubt && getline(&text, &n_max, file) >= 0; line++)
+                doubt = doubt_password(text);
         free(text);
         if (file)
                 (void)fclose(file); /* read only */
-        return found;
+        if (doubt)
+                machine_find(m, MACHINE_UNKNOWN, "%s: passfile %s:%u: %s", service, path, line,
+                             doubt);
+        else
+                machine_find(m, MACHINE_GOOD, "%s: passfile %s is usable", service, path);
 }
 
 static void look_at_passfile(struct machine *m, const struct database *d)
@@ -166,13 +183,8 @@ static void look_at_passfile(struct machine *m, const struct database *d)
                         "chmod 600 %s",
                         d->service, path, d->conf->database.user, d->conf->database.user, path,
                         path);
-        else if (find_blank_at_end(path) > 0)
-                machine_find(m, MACHINE_UNKNOWN,
-                             "%s: passfile %s:%u: the password ends with white space; remove it "
-                             "unless it is intended",
-                             d->service, path, find_blank_at_end(path));
         else
-                machine_find(m, MACHINE_GOOD, "%s: passfile %s is usable", d->service, path);
+                look_at_passwords(m, d->service, path);
 }
 
 void machine_look_at_database(struct machine *m, const struct conf_service *s)

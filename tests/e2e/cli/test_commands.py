@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import shutil
 import signal
 import socket
 
@@ -103,6 +104,20 @@ def test_keys_by_command(d):
     equal(d.ctl("rm", "ctl", "--recursive")[0], 0)
     equal(d.ctl("get", "ctl/a")[0], 1)
     equal(d.ctl_json("set", "ctl", "x")[1]["action"], "set")
+
+
+@pytest.mark.needs("postgresql-common")
+@pytest.mark.parametrize("password, words", [(r"a\:b\\", " is usable"), ("a:b", ":2: a colon cuts the password short"),
+                                             (r"a\\:b", ":2: a colon"), ("ab ", ":2: the password ends with white")])
+def test_slips_in_a_password_file_are_named(d, password, words):
+    passfile, conf = pathlib.Path(d.dir, "pgpass"), pathlib.Path(d.dir, "passfile.conf")
+    passfile.write_text("# a:b:c:d:e:f\n*:*:*:failoverd:%s\r\n" % password)
+    passfile.chmod(0o600)
+    shutil.chown(passfile, "postgres")
+    conf.write_text('node "a" { }\ncluster "t" { member "a" { address = "%s" } }\n'
+                    'service "y" { postgres { data_dir = "%s/pg" passfile = "%s" } }\n' % (NODE, d.dir, passfile))
+    out = "".join(d.ctl("-c", str(conf), "config", "check")[1:])
+    check(str(passfile) + words in out, out)
 
 
 def test_the_configuration_is_checked_without_a_daemon(d):
