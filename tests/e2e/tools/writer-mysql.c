@@ -19,8 +19,8 @@
 #include <time.h>
 #include <unistd.h>
 
-/* A first connection is given up so soon, each further one after twice the time. */
-#define CONNECT_USEC 30000
+/* TCP would repeat a lost SYN only after a second. This is the resolution of a measured outage. */
+#define HANDSHAKE_USEC 20000
 
 struct writer {
         const char *host;
@@ -29,7 +29,6 @@ struct writer {
         MYSQL *connection;
         uint64_t next;
         uint64_t attempt_usec;
-        uint64_t connect_usec;
         bool failing;
 };
 
@@ -89,9 +88,13 @@ static bool connect_to(struct writer *w, uint64_t deadline)
                 return false;
         waits = mysql_real_connect_start(&connected, w->connection, w->host, "app", NULL, "test",
                                          w->port, w->socket, 0);
-        while (waits != 0)
+        while (waits != 0) {
+                uint64_t until = (waits & MYSQL_WAIT_WRITE) ? now_usec() + HANDSHAKE_USEC
+                                                            : deadline;
+
                 waits = mysql_real_connect_cont(&connected, w->connection,
-                                                wait_for(w, waits, deadline));
+                                                wait_for(w, waits, until));
+        }
         if (!connected)
                 give_up(w);
         return connected;
@@ -117,13 +120,8 @@ static void attempt(struct writer *w)
         uint64_t deadline = now_usec() + w->attempt_usec;
         char sql[128];
 
-        if (!w->connection && !connect_to(w, now_usec() + w->connect_usec)) {
-                w->connect_usec *= 2;
-                if (w->connect_usec > w->attempt_usec)
-                        w->connect_usec = w->attempt_usec;
+        if (!w->connection && !connect_to(w, deadline))
                 return;
-        }
-        w->connect_usec = CONNECT_USEC;
         (void)snprintf(sql, sizeof(sql), "INSERT INTO ledger (n) VALUES (%llu)",
                        (unsigned long long)w->next);
         if (run(w, sql, deadline)) {
@@ -137,7 +135,7 @@ static void attempt(struct writer *w)
 
 int main(int argc, char **argv)
 {
-        struct writer w = { .attempt_usec = 150000, .connect_usec = CONNECT_USEC, .next = 1 };
+        struct writer w = { .attempt_usec = 150000, .next = 1 };
         unsigned long interval = 5;
         int option;
 

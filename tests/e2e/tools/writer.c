@@ -20,15 +20,14 @@
 #include <time.h>
 #include <unistd.h>
 
-/* A first connection is given up so soon, each further one after twice the time. */
-#define CONNECT_USEC 30000
+/* TCP would repeat a lost SYN only after a second. This is the resolution of a measured outage. */
+#define HANDSHAKE_USEC 20000
 
 struct writer {
         const char *conninfo;
         PGconn *connection;
         uint64_t next;
         uint64_t attempt_usec;
-        uint64_t connect_usec;
         bool failing;
 };
 
@@ -82,8 +81,10 @@ static bool connect_to(struct writer *w, uint64_t deadline)
         if (!w->connection)
                 return false;
         while (PQstatus(w->connection) != CONNECTION_BAD) {
+                bool is_handshake = PQstatus(w->connection) == CONNECTION_STARTED;
+
                 if (!wait_socket(w->connection, status == PGRES_POLLING_READING ? POLLIN : POLLOUT,
-                                 deadline))
+                                 is_handshake ? now_usec() + HANDSHAKE_USEC : deadline))
                         break;
                 status = PQconnectPoll(w->connection);
                 if (status == PGRES_POLLING_OK)
@@ -137,13 +138,8 @@ static void attempt(struct writer *w)
         uint64_t deadline = now_usec() + w->attempt_usec;
         char sql[128];
 
-        if (!w->connection && !connect_to(w, now_usec() + w->connect_usec)) {
-                w->connect_usec *= 2;
-                if (w->connect_usec > w->attempt_usec)
-                        w->connect_usec = w->attempt_usec;
+        if (!w->connection && !connect_to(w, deadline))
                 return;
-        }
-        w->connect_usec = CONNECT_USEC;
         (void)snprintf(sql, sizeof(sql), "INSERT INTO ledger (n) VALUES (%llu)",
                        (unsigned long long)w->next);
         if (run(w, sql, deadline)) {
@@ -157,7 +153,7 @@ static void attempt(struct writer *w)
 
 int main(int argc, char **argv)
 {
-        struct writer w = { .attempt_usec = 150000, .connect_usec = CONNECT_USEC, .next = 1 };
+        struct writer w = { .attempt_usec = 150000, .next = 1 };
         unsigned long interval = 5;
         int option;
 
