@@ -223,8 +223,10 @@ bool place_keep(struct work *w, const struct place *p, int (*remove)(const char 
 {
         if (!w->settings->keep_diverged || !file_exists(p->replaced))
                 return false;
-        if (remove(p->old) == 0 && rename(p->replaced, p->old) == 0)
+        if (remove(p->old) == 0 && rename(p->replaced, p->old) == 0) {
+                work_log("info", "the previous content of %s is kept in %s", p->data, p->old);
                 return true;
+        }
         work_log("info", "the previous content of %s was not kept: %s", p->data, strerror(errno));
         return false;
 }

@@ -145,7 +145,7 @@ static void quote_hba_line(struct buffer *b, const char *context, const char *hb
 
 char *service_files_complaint(const char *log, const char *hba)
 {
-        const char *cause = NULL, *context = "", *fatal = NULL;
+        const char *cause = NULL, *context = "", *hint = NULL, *fatal = NULL;
         struct buffer b = { 0 };
 
         for (const char *line = log; *line && !fatal; line = text_next_line(line)) {
@@ -155,6 +155,9 @@ char *service_files_complaint(const char *log, const char *hba)
                 if (words) {
                         cause = words;
                         context = "";
+                        hint = NULL;
+                } else if (behind(line, "HINT:  ")) {
+                        hint = behind(line, "HINT:  ");
                 } else if (behind(line, "CONTEXT:  ")) {
                         context = line;
                 }
@@ -165,6 +168,10 @@ char *service_files_complaint(const char *log, const char *hba)
              (behind(fatal, "could not load ") && *context != '\0'))) {
                 put_line(&b, cause);
                 quote_hba_line(&b, context, hba);
+                if (hint) {
+                        buffer_put_text(&b, ". ");
+                        put_line(&b, hint);
+                }
         } else {
                 const char *plain = strstr(log, "postgres: ");
 

@@ -7,6 +7,7 @@
 #include "daemon/failoverctl/machine/manager.h"
 #include "daemon/problems/problems.h"
 #include "election/base/status/outcome.h"
+#include "system/clock.h"
 
 #define MOVE_TIMEOUT (90 * USEC_PER_SEC) /* longer than the order itself lives */
 #define SETUP_TIMEOUT (24 * 3600 * USEC_PER_SEC)
@@ -406,9 +407,13 @@ static enum ctl_exit move(struct ctl *c, const char *verb)
 
 enum ctl_exit ctl_switchover(struct ctl *c)
 {
-        if (c->options.at != 0)
-                return send_order(c, "switchover", "will switch over at that time; \"failoverctl cancel\" withdraws this");
-        return move(c, "switchover");
+        char at[WALL_TEXT_SIZE], done[WALL_TEXT_SIZE + 64];
+
+        if (c->options.at == 0)
+                return move(c, "switchover");
+        (void)snprintf(done, sizeof(done), "will switch over at %s; \"failoverctl cancel\" withdraws this",
+                       clock_print_wall((uint64_t)c->options.at * USEC_PER_SEC, at)); /* fits */
+        return send_order(c, "switchover", done);
 }
 
 bool ctl_is_confirmed(const struct ctl *c, const char *question, const char *risk)

@@ -1,4 +1,5 @@
 """Settings that differ or wait for a restart, a restart of all members, and a switchover at a set time."""
+import re
 from datetime import datetime, timedelta, timezone
 
 import pytest
@@ -59,7 +60,7 @@ def test_a_scheduled_switchover_is_shown_and_can_be_cancelled(lab):
     _, standby = lab.wait_whole()
     assert "--at takes a time" in lab.witness.ctl("switchover", SERVICE, "--at", "2030-02-30 02:00", check=False)
     assert "that time has passed" in schedule(-60, check=False)
-    schedule(3600)
+    assert re.search(r"will switch over at \d{4}-\d\d-\d\dT[\d:.]+Z;", schedule(3600))
     assert "switchover to %s scheduled for" % standby.name in lab.witness.ctl("status", check=False)
     lab.witness.ctl("cancel", SERVICE)
     assert "scheduled_switchover" not in service(lab.witness)

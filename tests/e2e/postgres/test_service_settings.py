@@ -61,6 +61,7 @@ def test_one_change_reaches_all_databases_and_a_stale_one_none(lab):
     before = files(lab.db1.data_dir, lab.db2.data_dir)
     assert "have changed since" in settings(lab.db2, "load", "/dev/stdin", text=stale, exits=REFUSED)
     assert 'invalid value for parameter "work_mem"' in settings(lab.db1, "set", "work_mem=lots", exits=REFUSED)
+    assert "Valid units" in settings(lab.db1, "set", "work_mem=8mb", exits=REFUSED)
     assert files(lab.db1.data_dir, lab.db2.data_dir) == before
 
 

@@ -69,7 +69,7 @@ static void the_cause_is_told_and_not_its_summary(void **state)
         expect(service_files_complaint("1 LOG:  skipping\n1 LOG:  bad value\n1 HINT:  x\n"
                                        "1 FATAL:  configuration file \"f\" contains errors\n",
                                        ""),
-               "bad value");
+               "bad value. x");
         expect(service_files_complaint("LOG:  bad method\nCONTEXT:  line 2 of configuration file\n"
                                        "FATAL:  could not load pg_hba.conf\nLOG:  shut down\n",
                                        "one\ntwo\nthree"),

@@ -30,7 +30,8 @@ static const char *print_grants(const struct work *w, char *ret, size_t size)
         bool is_elsewhere = w->order.has_primary &&
                             strcmp(w->order.primary.name, w->settings->node) != 0;
 
-        snprintf(ret, size, "failoverctl grants %s | runuser -u %s -- psql -p %u%s%s",
+        snprintf(ret, size,
+                 "failoverctl grants %s | runuser -u %s -- psql -v ON_ERROR_STOP=1 -p %u%s%s",
                  w->settings->service, w->settings->user, w->settings->port,
                  is_elsewhere ? " # on " : "", is_elsewhere ? w->order.primary.name : "");
         return ret;
