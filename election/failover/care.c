@@ -225,6 +225,13 @@ static void close_for_upgrade(struct failover *f, const struct failover_view *v)
         f->effects[f->n_effects - 1].mode = FAILOVER_MODE_FAST;
 }
 
+/* Short at first, in case the attempt hangs. It grows so that the clone of a large database can finish. */
+static usec_t rejoin_limit(const struct failover *f, const struct failover_view *v)
+{
+        return failover_is_stale(f, v) ? FAILOVER_CLONE_LIMIT
+                                       : backoff_nth(f->care_failures, FAILOVER_REJOIN_LIMIT, FAILOVER_CLONE_LIMIT);
+}
+
 /* A standby that froze too early goes on as soon as the master is seen, whatever it reports. */
 static void follow_master(struct failover *f, const struct failover_view *v)
 {
@@ -246,8 +253,7 @@ static void follow_master(struct failover *f, const struct failover_view *v)
                 f->wake = instant_earlier(f->wake, f->rejoin_at);
                 return;
         }
-        care_run(f, v, FAILOVER_STEP_REJOIN, failover_is_stale(f, v) ? FAILOVER_CLONE_LIMIT : FAILOVER_REJOIN_LIMIT,
-                 v->holder);
+        care_run(f, v, FAILOVER_STEP_REJOIN, rejoin_limit(f, v), v->holder);
 }
 
 /*

@@ -216,6 +216,23 @@ static void pause_grows_with_failures_and_begins_anew_behind_a_success(void **st
         failover_free(w.f);
 }
 
+static void a_clone_of_several_hours_finishes_after_a_few_attempts(void **state)
+{
+        const usec_t needed = 5 * 3600 * USEC_PER_SEC;
+        struct world w;
+
+        (void)state;
+        follow(&w, NODE_NOBODY);
+        for (unsigned n = 0;
+             instant_until(find_step(&w, FAILOVER_STEP_REJOIN)->deadline, w.view.now) < needed;
+             n++) {
+                assert_true(n < 5);
+                end_step(&w, FAILOVER_STEP_REJOIN, false, 0);
+                (void)pause_before_next(&w);
+        }
+        failover_free(w.f);
+}
+
 /* An agent takes its standby for a primary, whenever it runs. Closing that never waits. */
 static void standby_that_is_closed_each_time_starts_later_each_time(void **state)
 {
@@ -292,6 +309,7 @@ int main(void)
                 cmocka_unit_test(only_a_master_that_was_cut_off_is_waited_for),
                 cmocka_unit_test(last_master_whose_database_does_not_start_is_not_waited_for),
                 cmocka_unit_test(standby_of_a_former_master_follows_the_new_one),
+                cmocka_unit_test(a_clone_of_several_hours_finishes_after_a_few_attempts),
                 cmocka_unit_test(pause_grows_with_failures_and_begins_anew_behind_a_success),
                 cmocka_unit_test(standby_that_is_closed_each_time_starts_later_each_time),
                 cmocka_unit_test(position_is_asked_for_at_once_and_then_in_turns),
