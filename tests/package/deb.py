@@ -16,7 +16,8 @@ def plain_environment():
 
 
 def make(*words, wrapper=()):
-    return run("nice", *wrapper, "make", *words, cwd=ROOT, env=plain_environment(), timeout=BUILD_LIMIT)
+    priority = [] if "FAILOVERD_TEST_ALL_BUILT" in os.environ else ["nice"]  # with little to compile, it would starve
+    return run(*priority, *wrapper, "make", *words, cwd=ROOT, env=plain_environment(), timeout=BUILD_LIMIT)
 
 
 def build_package(build, version=None, wrapper=()):
