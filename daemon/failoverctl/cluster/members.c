@@ -113,6 +113,9 @@ static enum ctl_exit change(struct ctl *c, const struct ctl_question *q, const c
         ctl_ask(c, q, &a);
         if (a.status / 100 != 2) {
                 exit_status = ctl_complain(c, &a);
+                if (!c->options.json && strstr(ctl_string(a.body, "message"), "peerURL exists"))
+                        fputs("failoverctl: another member has that address and port; \"failoverctl member list\" shows which\n",
+                              stderr);
         } else if (c->options.json) {
                 json_t *o = a.body ? json_incref(a.body) : json_pack("{s:s}", "id", who);
 

@@ -129,7 +129,7 @@ static const struct rule rules[] = {
         { CRASH | SILENT, LOSS, DATABASE | IN_FORCE | NO_SUCCESSOR, "unreplicated", NULL, "runbook.md#cannot_fail_over",
           "commits that a standby lacks, but only if you force a failover to it" },
         { CRASH | SILENT, LOSS, DATABASE | SYNC, "unreplicated", NULL, "replication.md#check-that-you-are-protected",
-          "commits that no standby has, since synchronous replication is not in force ({lag})" },
+          "commits that no standby has, because synchronous replication does not protect them now ({lag})" },
         { CRASH | DEAD, LOSS, DATABASE, "unreplicated", NULL, "replication.md",
           "commits that no standby has ({lag})" },
         { SILENT, LOSS, DATABASE, "unreplicated", NULL, "replication.md",

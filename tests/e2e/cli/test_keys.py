@@ -169,6 +169,8 @@ def test_members_are_listed(c):
     equal(c.ctl("member")[0], 2)
     equal(c.ctl("member", "burn")[0], 2)
     equal(c.ctl("member", "add", "m4")[0], 2)
+    status, _, err = c.ctl("member", "add", "m4", "10.89.0.2:7002")
+    check(status != 0 and "another member has that address" in err, err)
 
 
 def test_a_ttl_outlives_a_restart_of_all(c):

@@ -187,9 +187,10 @@ static void a_standby_that_cannot_take_over_leaves_sync_in_force(void **state)
         (void)state;
         assert_text("'replication': {'mode': 'sync', 'protected': true}, " NOBODY, "loss",
                     "commits that a standby lacks, but only if you force a failover to it");
-        assert_text("'replication': {'mode': 'sync', 'protected': true, 'escapes': [{}]}", "loss",
-                    "commits that no standby has, since synchronous replication is not in force "
-                    "(b last lagged by 2.0 KiB)");
+        assert_text(
+                "'replication': {'mode': 'sync', 'protected': true, 'escapes': [{}]}", "loss",
+                "commits that no standby has, because synchronous replication does not protect them now "
+                "(b last lagged by 2.0 KiB)");
 }
 
 int main(void)
