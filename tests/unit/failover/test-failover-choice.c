@@ -218,7 +218,7 @@ static void pause_grows_with_failures_and_begins_anew_behind_a_success(void **st
 
 static void a_clone_of_several_hours_finishes_after_a_few_attempts(void **state)
 {
-        const usec_t needed = 5 * 3600 * USEC_PER_SEC;
+        const usec_t needed = USEC_PER_SEC * 3600 * 5;
         struct world w;
 
         (void)state;
