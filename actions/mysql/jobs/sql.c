@@ -133,6 +133,11 @@ int sql_probe_member(struct work *w, const struct member *m, MYSQL **ret)
         return connect_member(w, m, PROBE_CONNECT_SECONDS, ret);
 }
 
+bool sql_is_out_of_reach(const char *error)
+{
+        return strstr(error, "Can't connect to") || strstr(error, "Lost connection");
+}
+
 bool sql_wants_tls(const char *error)
 {
         return strstr(error, "require_secure_transport");

@@ -49,6 +49,8 @@ int sql_probe_member(struct work *w, const struct member *m, MYSQL **ret);
 
 /* Whether that has failed with @error because the server takes no connection without TLS. */
 bool sql_wants_tls(const char *error);
+/* Whether it says that no server answered, as opposed to a refused login. */
+bool sql_is_out_of_reach(const char *error);
 
 /* Runs one statement and forgets its rows. Returns 0, or fails the job with the server's words. */
 int sql_run(struct work *w, MYSQL *m, const char *format, ...)

@@ -87,6 +87,8 @@ def test_preflight_finds_what_a_pair_lacks(w):
         file.write("another\n")
     found = missing(two, primary=one.member())
     assert len(found) == 1 and "cannot connect to db1: Access denied" in found[0], found  # the other is no master
+    found = ask(two, "preflight", primary=one.member())
+    assert sum("failoverctl grants test" in str(line) for line in found) == 1, found
 
 
 @on_both

@@ -19,11 +19,6 @@ enum {
 };
 
 /* The words of the library, which are always English. */
-static bool is_out_of_reach(const char *error)
-{
-        return strstr(error, "Can't connect to") || strstr(error, "Lost connection");
-}
-
 /* A password cannot be tried against a policy without changing an account, so this only names the policy. */
 static void tell_policy(struct work *w, const struct dialect *d)
 {
@@ -55,7 +50,7 @@ static void tell_failure(struct work *w, const struct dialect *d, const struct m
         enum verdict verdict = is_primary ? VERDICT_MISSING : VERDICT_WARNING;
         char command[TEXT_SIZE];
 
-        if (is_out_of_reach(w->error))
+        if (sql_is_out_of_reach(w->error))
                 advice_find(verdict, NULL, "%s; %s", w->error,
                             is_primary
                                     ? "check its bind_address, and firewalls between the machines"
@@ -65,7 +60,7 @@ static void tell_failure(struct work *w, const struct dialect *d, const struct m
                             "%s has require_secure_transport, but members connect without TLS: "
                             "turn it off, and set REQUIRE SSL on client accounts instead",
                             m->name);
-        else if (w->order.has_primary)
+        else if (is_primary)
                 advice_find_failure(w, verdict, preflight_grants(w, d, command, sizeof(command)));
         else
                 advice_find(verdict, NULL, "%s; bootstrap and clone create the account", w->error);

@@ -255,7 +255,9 @@ static bool look_at_server(struct work *w, const struct dialect *d, bool runs_ev
         }
         if (sql_connect_here(w, &m) < 0)
                 advice_find_failure(w, VERDICT_MISSING,
-                                    preflight_grants(w, d, command, sizeof(command)));
+                                    sql_is_out_of_reach(w->error)
+                                            ? NULL
+                                            : preflight_grants(w, d, command, sizeof(command)));
         else
                 look_at_running(w, m, runs_events);
         return true;
