@@ -24,7 +24,9 @@ static const char *const advices[EFFECTS] = {
         [BY_STANDBY] = ("systemctl restart failoverd, while another member is the master "
                         "(failoverctl switchover)"),
         [BY_ALL] = "systemctl restart failoverd on all members, one at a time",
-        [BY_STOP] = "stop failoverd and the database on all members, then start failoverd again",
+        [BY_STOP] =
+                ("systemctl restart failoverd if the database already uses the new value; otherwise "
+                 "stop failoverd and the database on all members, then start failoverd again"),
         [BY_MEMBER] = "failoverctl member update",
 };
 

@@ -305,8 +305,9 @@ static int clone_if_allowed(struct work *w)
 
                 w->diverged = true;
                 memcpy(why, w->error, sizeof(why));
-                return work_fail(w, "%s; to replace its data, run \"failoverctl clone %s\"",
-                                 why[0] ? why : "a new clone is needed, but not allowed", w->settings->service);
+                return work_fail(w, "%s; see \"failoverctl lost %s\", then replace its data with \"failoverctl clone %s\"",
+                                 why[0] ? why : "a new clone is needed, but not allowed", w->settings->service,
+                                 w->settings->service);
         }
         if (wait_for_copy(w) < 0)
                 return -EIO;
