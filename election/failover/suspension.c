@@ -58,12 +58,19 @@ void suspension_ended(struct failover *f, const struct failover_view *v,
 
         e->ok = moved->to == FAILOVER_MASTER;
         e->took = instant_until(v->now, f->suspension.began);
-        if (e->ok)
+        /* If the executor and the agent stalled too, nobody froze the server. */
+        if (f->suspension.is_noticed_late && e->ok)
+                failover_text(e,
+                              "failoverd stalled beyond its lease, and the master has continued; "
+                              "the gate may have reset connections");
+        else if (f->suspension.is_noticed_late)
                 failover_text(
-                        e, "the master was suspended without its lease, and has continued%s",
-                        f->suspension.is_noticed_late
-                                ? "; failoverd had stalled, so the gate may have reset connections"
-                                : "");
+                        e,
+                        "failoverd stalled beyond its lease, so local clients may have kept writing "
+                        "until the shutdown: %s",
+                        moved->text);
+        else if (e->ok)
+                failover_text(e, "the master was suspended without its lease, and has continued");
         else
                 failover_text(e, "the master was suspended, then shut down: %s", moved->text);
 }

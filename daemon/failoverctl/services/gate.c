@@ -40,7 +40,8 @@ bool ctl_check_gate(const struct conf_service *service, char *ret, size_t size)
         if (service->gate == CONF_GATE_OFF) {
                 (void)snprintf(
                         ret, size,
-                        "the gate is off: if all of failoverd hangs here, clients are not cut off in time");
+                        "the gate is off: a master that cannot renew its lease is shut down instead of suspended; "
+                        "if all of failoverd hangs here, clients are not cut off in time");
                 return false;
         }
         r = probe();

@@ -121,6 +121,19 @@ static void suspension_includes_the_time_for_which_the_process_stalled(void **st
         assert_non_null(strstr(find(w, FAILOVER_SUSPENSION)->text, "may have reset connections"));
 }
 
+static void a_stall_is_not_reported_as_a_frozen_server(void **state)
+{
+        struct world *w = *state;
+
+        pass(w, 8 * USEC_PER_SEC);
+        w->view.lease = FAILOVER_LEASE_THEIRS;
+        w->view.holder = 2;
+        w->view.epoch = EPOCH + 1;
+        assert_gives_up(w);
+        assert_non_null(strstr(find(w, FAILOVER_SUSPENSION)->text, "may have kept writing"));
+        assert_null(strstr(find(w, FAILOVER_SUSPENSION)->text, "was suspended"));
+}
+
 static void hands_that_cannot_suspend_mean_a_shutdown(void **state)
 {
         struct world *w = *state;
@@ -224,6 +237,7 @@ int main(void)
         const struct CMUnitTest tests[] = {
                 TEST(renewal_ends_the_suspension_without_a_step),
                 TEST(suspension_includes_the_time_for_which_the_process_stalled),
+                TEST(a_stall_is_not_reported_as_a_frozen_server),
                 TEST(hands_that_cannot_suspend_mean_a_shutdown),
                 TEST(lease_that_is_taken_early_means_a_shutdown),
                 TEST(free_lease_is_requested_even_in_a_pause_but_not_without_hands),
