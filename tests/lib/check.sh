@@ -72,6 +72,7 @@ run() {
                 echo '0 passed, 1 failed'
                 exit 1
         fi
+        [ "$(id -u)" -eq 0 ] || echo 'Not root: all tests of clusters will be skipped.'
         "compile_$tier" || return
 
         # Without root the workers would share one network, and with it their ports.

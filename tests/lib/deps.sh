@@ -83,6 +83,7 @@ report_without_apt()
         echo "This system has no apt. Install these with its own package manager (libraries go by their" >&2
         echo "pkg-config names and need their development files; modules are Python's):" >&2
         echo "$missing" >&2
+        case $missing in *initdb*) echo "If PostgreSQL is installed, set PG_BIN to the folder that has initdb." >&2 ;; esac
         return 1
 }
 
