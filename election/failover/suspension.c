@@ -66,7 +66,7 @@ void suspension_ended(struct failover *f, const struct failover_view *v,
         else if (f->suspension.is_noticed_late)
                 failover_text(
                         e,
-                        "failoverd stalled beyond its lease, so local clients may have kept writing "
+                        "failoverd stalled beyond its lease, so some clients may have kept writing "
                         "until the shutdown: %s",
                         moved->text);
         else if (e->ok)

@@ -305,7 +305,7 @@ static int clone_if_allowed(struct work *w)
 
                 w->diverged = true;
                 memcpy(why, w->error, sizeof(why));
-                return work_fail(w, "%s; see \"failoverctl lost %s\", then replace its data with \"failoverctl clone %s\"",
+                return work_fail(w, "%s; see \"failoverctl lost %s\", then run \"failoverctl clone %s\"",
                                  why[0] ? why : "a new clone is needed, but not allowed", w->settings->service,
                                  w->settings->service);
         }
