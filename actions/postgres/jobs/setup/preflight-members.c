@@ -58,7 +58,7 @@ static void tell_failure(struct work *w, const struct member *m, enum refusal re
 {
         bool is_primary = w->order.has_primary && strcmp(m->name, w->order.primary.name) == 0;
         enum verdict verdict = is_primary ? VERDICT_MISSING : VERDICT_WARNING;
-        char command[TEXT_SIZE];
+        char command[2 * TEXT_SIZE];
 
         if (refusal == REFUSAL_NONE)
                 advice_find(verdict, NULL, "%s; %scheck its listen_addresses and the firewall",
@@ -80,7 +80,7 @@ static void tell_rights(struct work *w, const struct member *m, PGconn *there)
         const char *user = w->settings->replication_user;
         _cleanup_(buffer_done) struct buffer question = { 0 };
         _cleanup_(clearp) PGresult *result = NULL;
-        char command[TEXT_SIZE];
+        char command[2 * TEXT_SIZE];
 
         work_put_access_question(&question, w->settings);
         buffer_put_u8(&question, '\0');
