@@ -27,6 +27,12 @@ def build_folder(config):
     return os.path.join(config.rootpath, config.option.build)
 
 
+def pytest_configure(config):
+    if config.option.build != "build" and not os.path.isdir(build_folder(config)):
+        raise pytest.UsageError('--build: {0} is no folder; run "make BUILD={0} everything" first'
+                                .format(config.option.build))
+
+
 @pytest.fixture(scope="session")
 def build(pytestconfig):
     """The absolute path of the folder with the programs."""

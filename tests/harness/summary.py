@@ -27,4 +27,6 @@ def pytest_sessionfinish(session):
     if session.exitstatus == pytest.ExitCode.OK and tests("skipped") and not tests("passed"):
         terminal.write_line("No test ran: all were skipped.")
         session.exitstatus = pytest.ExitCode.NO_TESTS_COLLECTED
+    if session.exitstatus == pytest.ExitCode.INTERRUPTED:
+        terminal.write_line("The run was interrupted, so not all tests are counted.")
     terminal.write_line("%d passed, %d failed" % (len(tests("passed") - failed), len(failed)))

@@ -1,6 +1,6 @@
-# Stories for the pure cores: make scenarios, make scenarios REWRITE=1, STORIES="tests/scenarios/x.txt".
+# Stories for the pure cores: make scenarios, make scenarios, with REWRITE=1, TESTS="a b" or STORIES="tests/scenarios/x.txt".
 
-STORIES ?= $(sort $(wildcard tests/scenarios/*.txt))
+STORIES ?= $(sort $(wildcard $(patsubst %,tests/scenarios/*%*.txt,$(subst _,-,$(or $(TESTS),?)))))
 
 .PHONY: scenarios
 
@@ -12,4 +12,4 @@ $(BUILD)/scenarios: $(patsubst %.c,$(BUILD)/%.o,$(wildcard tests/scenarios/*.c))
 everything: $(BUILD)/scenarios
 
 scenarios: $(BUILD)/scenarios
-	$(Q)$< $(if $(REWRITE),--rewrite) $(STORIES)
+	$(Q)$< $(if $(REWRITE),--rewrite) $(or $(STORIES),$(error No file in tests/scenarios has "$(TESTS)" in its name))

@@ -1,0 +1,46 @@
+"""Mistakes in starting the tests end in a clear message, and never look like a pass."""
+
+import os
+import subprocess
+import sys
+
+import pytest
+
+pytestmark = pytest.mark.quick
+
+PRINT_TMPDIR = "import environment, tempfile; environment.clean(); print(tempfile.gettempdir())"
+
+
+def start(config, *command, **variables):
+    """Its exit status and all its output."""
+    done = subprocess.run(command, cwd=config.rootpath, env={**os.environ, **variables}, text=True, check=False,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    return done.returncode, done.stdout
+
+
+def test_tmpdir_is_used_only_if_servers_can_reach_it(pytestconfig, tmp_path):
+    def used(folder):
+        return start(pytestconfig, sys.executable, "-c", PRINT_TMPDIR, PYTHONPATH="tests/e2e", TMPDIR=folder)
+
+    tmp_path.chmod(0o700)
+    assert used(str(tmp_path)) == (0, "/tmp\n")
+    assert used("/var/tmp") == (0, "/var/tmp\n")
+
+
+def test_mistyped_unit_test_fails(pytestconfig, build):
+    status, output = start(pytestconfig, os.path.join(build, "unit", "test-raft-vote"), UNIT_TEST="no_such_test")
+    assert status == 2 and "UNIT_TEST names no test" in output
+
+
+def test_missing_build_folder_is_refused(pytestconfig):
+    status, output = start(pytestconfig, sys.executable, "-m", "pytest", "--build=/nonexistent", "tests/scenarios")
+    assert status == pytest.ExitCode.USAGE_ERROR and "/nonexistent is no folder" in output
+
+
+def test_interrupted_run_says_that_its_count_is_partial(pytestconfig, tmp_path):
+    test = tmp_path / "test_interrupted.py"
+    test.write_text("def test_first(): pass\ndef test_second(): raise KeyboardInterrupt\n")
+    status, output = start(pytestconfig, sys.executable, "-m", "pytest", "-p", "harness.summary", str(test),
+                           PYTHONPATH="tests")
+    assert status == pytest.ExitCode.INTERRUPTED
+    assert output.endswith("not all tests are counted.\n1 passed, 0 failed\n")
