@@ -23,6 +23,7 @@ void care_run(struct failover *f, const struct failover_view *v, enum failover_s
         f->care_kind = step;
         f->care_epoch = v->epoch;
         f->care_peer = peer;
+        f->care_began = v->now;
         f->care_step = failover_run(f, step, instant_after(v->now, limit), peer);
 }
 
@@ -34,6 +35,7 @@ void care_drop(struct failover *f)
         f->care_kind = FAILOVER_STEP_NONE;
         f->care_again = INSTANT_NEVER;
         f->care_failures = 0;
+        f->care_longest = 0;
         restart_fail(f, "superseded by other work");
 }
 
@@ -70,10 +72,13 @@ void care_step_ended(struct failover *f, const struct failover_view *v, bool ok,
                 if (kind == FAILOVER_STEP_START && v->holder == f->config.self)
                         f->yielded = FAILOVER_CAUSE_UNHEALTHY; /* so that nobody waits for it */
                 f->care_failures++;
+                if (instant_until(v->now, f->care_began) > f->care_longest)
+                        f->care_longest = instant_until(v->now, f->care_began);
                 f->care_again = instant_after(v->now, pause_after(f->care_failures));
                 return;
         }
         f->care_failures = 0;
+        f->care_longest = 0;
         /* The status that shows what a rejoin achieved arrives behind the end of the step. */
         f->care_again = kind == FAILOVER_STEP_REJOIN ? instant_after(v->now, CARE_PAUSE)
                                                      : INSTANT_NEVER;
@@ -228,8 +233,11 @@ static void close_for_upgrade(struct failover *f, const struct failover_view *v)
 /* Short at first, in case the attempt hangs. It grows so that the clone of a large database can finish. */
 static usec_t rejoin_limit(const struct failover *f, const struct failover_view *v)
 {
-        return failover_is_stale(f, v) ? FAILOVER_CLONE_LIMIT
-                                       : backoff_nth(f->care_failures, FAILOVER_REJOIN_LIMIT, FAILOVER_CLONE_LIMIT);
+        usec_t limit = 2 * f->care_longest;
+
+        if (failover_is_stale(f, v) || limit > FAILOVER_CLONE_LIMIT)
+                return FAILOVER_CLONE_LIMIT;
+        return limit > FAILOVER_REJOIN_LIMIT ? limit : FAILOVER_REJOIN_LIMIT;
 }
 
 /* A standby that froze too early goes on as soon as the master is seen, whatever it reports. */

@@ -247,6 +247,8 @@ struct failover {
         struct instant care_again; /* not before, */
         enum failover_step care_paused; /* because of this one */
         unsigned care_failures;
+        usec_t care_longest; /* of the steps that have failed in a row */
+        struct instant care_began;
         struct instant position_at; /* the next question how far it is comes then at the earliest */
         /* one that was closed is started for its master then at the earliest */
         struct instant rejoin_at;

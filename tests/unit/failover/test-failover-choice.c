@@ -216,6 +216,27 @@ static void pause_grows_with_failures_and_begins_anew_behind_a_success(void **st
         failover_free(w.f);
 }
 
+static usec_t rejoin_limit(struct world *w)
+{
+        return instant_until(find_step(w, FAILOVER_STEP_REJOIN)->deadline, w->view.now);
+}
+
+static void quick_failures_do_not_give_a_rejoin_more_time(void **state)
+{
+        struct world w;
+        usec_t first;
+
+        (void)state;
+        follow(&w, NODE_NOBODY);
+        first = rejoin_limit(&w);
+        for (unsigned n = 0; n < 8; n++) {
+                end_step(&w, FAILOVER_STEP_REJOIN, false, 0);
+                (void)pause_before_next(&w);
+        }
+        assert_int_equal(rejoin_limit(&w), first);
+        failover_free(w.f);
+}
+
 static void a_clone_of_several_hours_finishes_after_a_few_attempts(void **state)
 {
         const usec_t needed = USEC_PER_SEC * 3600 * 5;
@@ -223,10 +244,9 @@ static void a_clone_of_several_hours_finishes_after_a_few_attempts(void **state)
 
         (void)state;
         follow(&w, NODE_NOBODY);
-        for (unsigned n = 0;
-             instant_until(find_step(&w, FAILOVER_STEP_REJOIN)->deadline, w.view.now) < needed;
-             n++) {
+        for (unsigned n = 0; rejoin_limit(&w) < needed; n++) {
                 assert_true(n < 5);
+                w.view.now = instant_after(w.view.now, rejoin_limit(&w));
                 end_step(&w, FAILOVER_STEP_REJOIN, false, 0);
                 (void)pause_before_next(&w);
         }
@@ -309,6 +329,7 @@ int main(void)
                 cmocka_unit_test(only_a_master_that_was_cut_off_is_waited_for),
                 cmocka_unit_test(last_master_whose_database_does_not_start_is_not_waited_for),
                 cmocka_unit_test(standby_of_a_former_master_follows_the_new_one),
+                cmocka_unit_test(quick_failures_do_not_give_a_rejoin_more_time),
                 cmocka_unit_test(a_clone_of_several_hours_finishes_after_a_few_attempts),
                 cmocka_unit_test(pause_grows_with_failures_and_begins_anew_behind_a_success),
                 cmocka_unit_test(standby_that_is_closed_each_time_starts_later_each_time),
