@@ -18,7 +18,6 @@ enum {
         ID_SIZE = 40,
 };
 
-/* The words of the library, which are always English. */
 /* A password cannot be tried against a policy without changing an account, so this only names the policy. */
 static void tell_policy(struct work *w, const struct dialect *d)
 {
