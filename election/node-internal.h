@@ -527,6 +527,8 @@ void node_suspend_look(struct node *n);
 bool node_suspend_awaits(const struct node *n, size_t service);
 void node_suspend_ended(struct node *n, const struct node_service *s,
                         const struct failover_effect *f);
+/* What the history should say of the suspension of @s if this process ended now. */
+struct history_event node_suspend_cut_short(const struct node *n, const struct node_service *s);
 
 /* node-expiry.c */
 void node_expiry_look(struct node *n);

@@ -389,6 +389,13 @@ struct instant node_deadline(const struct node *n);
 void node_history_add(struct node *n, const struct history_event *event);
 /* Whether the store still lacks an event that was added. */
 bool node_history_is_pending(const struct node *n);
+/*
+ * Visits the events that would be lost if this process ended now: those that the store still lacks,
+ * and the end of each suspension. An event is valid during its visit only.
+ */
+void node_history_visit_unwritten(const struct node *n,
+                                  void (*visit)(const struct history_event *event, void *userdata),
+                                  void *userdata);
 
 const struct raft *node_raft(const struct node *n);
 /* For reads, and to add, take and remove watchers. */

@@ -208,6 +208,7 @@ static void carry_out(struct engine *e, const struct node_effect *effect)
                 break;
         case NODE_NOTE:
                 journal(e, &effect->note);
+                engine_marks_noted(e, &effect->note);
                 engine_checks_noted(e, &effect->note);
                 e->calls->noted(e->api, &effect->note);
                 engine_handlers_noted(e, &effect->note);
@@ -586,6 +587,8 @@ static void on_hello(struct engine *e, json_t *message)
         r = engine_node_start(e, adopted, n);
         if (r == 0)
                 r = start_peers(e);
+        if (r == 0)
+                engine_marks_resume(e, message); /* before we promise anything */
         engine_start_forget(e);
         if (r == 0)
                 r = e->calls->open(e, &e->api);
@@ -594,7 +597,6 @@ static void on_hello(struct engine *e, json_t *message)
                 stop(e, EXIT_FAILURE);
                 return;
         }
-        engine_marks_tell(e); /* replaces those of an earlier version before we promise anything */
         engine_gossip_start(e);
         (void)link_send(e->link, json_pack("{s:s}", "type", "ready"));
         (void)evtimer_add(e->alive, &second); /* without it nobody expects to hear us */
@@ -774,6 +776,8 @@ int engine_main(struct conf *conf, const struct engine_api *api)
                 memory_end(0); /* not every part of the start says so */
         if (r == 0 && event_base_dispatch(e.base) < 0)
                 r = log_error(-EIO, "the event loop failed");
+        if (e.api)
+                engine_marks_tell(&e);
         done(&e);
         return r < 0 ? EXIT_FAILURE : e.exit_status;
 }

@@ -78,6 +78,7 @@ struct engine {
         struct instant expiry_warning_due; /* of our certificate */
         struct marks marks; /* when our log was received */
         bool keeps_marks; /* the executor takes them */
+        bool has_told_events; /* the executor keeps events that the history lacked */
         unsigned n_seconds; /* since they were given to it */
         const struct engine_api *calls; /* of the API */
         struct api *api;
@@ -152,8 +153,15 @@ int engine_node_start(struct engine *e, const struct node_adopted *adopted, size
 
 /* marks.c: what the executor's hello says of the age of our log, and what it is told of it. */
 void engine_marks_read(struct engine *e, const json_t *hello);
+/* Once the node has started. Replaces what an earlier engine has left with the executor. */
+void engine_marks_resume(struct engine *e, const json_t *hello);
 void engine_marks_tell(struct engine *e);
+void engine_marks_noted(struct engine *e, const struct node_note *note);
 void engine_marks_second(struct engine *e);
+
+/* unwritten.c: the events that the history still lacks, as a JSON array. */
+json_t *engine_unwritten_pack(const struct engine *e);
+void engine_unwritten_restore(struct engine *e, const json_t *list);
 /* Releases what was read at the start. */
 void engine_start_forget(struct engine *e);
 

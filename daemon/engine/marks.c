@@ -44,13 +44,24 @@ void engine_marks_read(struct engine *e, const json_t *hello)
         }
 }
 
+void engine_marks_resume(struct engine *e, const json_t *hello)
+{
+        const json_t *received = json_object_get(hello, "received");
+
+        if (is_of_our_log(e, received))
+                engine_unwritten_restore(e, json_object_get(received, "events"));
+        engine_marks_tell(e);
+}
+
 void engine_marks_tell(struct engine *e)
 {
-        json_t *list;
+        json_t *list, *events;
 
         if (!e->keeps_marks)
                 return;
         e->n_seconds = 0;
+        events = engine_unwritten_pack(e);
+        e->has_told_events = json_array_size(events) > 0;
         list = json_array();
         for (size_t i = 0; i < e->marks.n; i++) {
                 (void)json_array_append_new(list, json_integer((json_int_t)e->marks.list[i].index));
@@ -59,14 +70,23 @@ void engine_marks_tell(struct engine *e)
         }
         /* Without it ages begin anew. */
         (void)link_send(e->link,
-                        json_pack("{s:s, s:I, s:I, s:o}", "type", "received", "cluster_id",
+                        json_pack("{s:s, s:I, s:I, s:o, s:o}", "type", "received", "cluster_id",
                                   (json_int_t)(e->cluster_id & INT64_MAX), "incarnation",
-                                  (json_int_t)(e->disk_incarnation & INT64_MAX), KEY, list));
+                                  (json_int_t)(e->disk_incarnation & INT64_MAX), KEY, list,
+                                  "events", events));
+}
+
+void engine_marks_noted(struct engine *e, const struct node_note *note)
+{
+        if (note->type == NODE_NOTE_MOVED &&
+            (note->state_from == FAILOVER_SUSPENDED || note->state_to == FAILOVER_SUSPENDED))
+                engine_marks_tell(e);
 }
 
 void engine_marks_second(struct engine *e)
 {
         marks_add(&e->marks, raft_index_committed(node_raft(e->node)), clock_now());
-        if (++e->n_seconds >= TELL_SECONDS)
+        if (++e->n_seconds >= TELL_SECONDS || e->has_told_events ||
+            node_history_is_pending(e->node))
                 engine_marks_tell(e);
 }

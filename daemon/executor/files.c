@@ -228,7 +228,7 @@ int files_prepare(struct executor *x)
         return prepare_data(x);
 }
 
-int files_write_note(const struct executor *x, const char *name, json_t *content, size_t flags)
+int files_write_note(const struct executor *x, const char *name, json_t *content, size_t flags, mode_t mode)
 {
         char *text = content ? json_dumps(content, flags) : NULL;
         char name_new[NOTE_NAME_SIZE + 4];
@@ -238,7 +238,7 @@ int files_write_note(const struct executor *x, const char *name, json_t *content
         if (!text)
                 return -ENOMEM;
         (void)snprintf(name_new, sizeof(name_new), "%s.new", name); /* fits */
-        fd = openat(x->run_fd, name_new, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0644);
+        fd = openat(x->run_fd, name_new, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, mode);
         r = fd < 0 ? -errno : write_all(fd, text, strlen(text));
         if (fd >= 0 && close(fd) < 0 && r == 0)
                 r = -errno;
@@ -252,7 +252,7 @@ void files_write_members(struct executor *x)
 {
         int r = files_write_note(x, "members",
                                  json_pack("{s:s, s:O}", "cluster", x->conf->cluster.name, "members", x->members),
-                                 JSON_INDENT(2));
+                                 JSON_INDENT(2), 0644);
 
         if (r < 0)
                 (void)log_warning(r, "cannot write %s/members", x->conf->node.run_dir);
@@ -264,7 +264,7 @@ void files_write_received(const struct executor *x)
 {
         int r = files_write_note(x, RECEIVED_NAME,
                                  json_pack("{s:s, s:O}", "boot_id", x->boot_id, "received", x->received),
-                                 JSON_COMPACT);
+                                 JSON_COMPACT, 0600); /* it can hold events of the history */
 
         if (r < 0) /* ages begin anew */
                 log_debug("cannot write %s/" RECEIVED_NAME, x->conf->node.run_dir);

@@ -20,7 +20,8 @@ enum { NOTE_NAME_SIZE = NAME_SIZE + 16 };
  * Writes @content, which it takes over, into the file @name of run_dir: as a whole, or not at all. No fsync: it is
  * worth nothing after a crash of the machine. Returns 0 or a negative errno; NULL counts as -ENOMEM. @flags are jansson's.
  */
-int files_write_note(const struct executor *x, const char *name, json_t *content, size_t flags);
+int files_write_note(const struct executor *x, const char *name, json_t *content, size_t flags,
+                     mode_t mode);
 
 /*
  * Writes the configuration that is in force to where the engine reads it, which is not the file of the

@@ -43,7 +43,7 @@ void hold_file_write(struct service *s)
         int r;
 
         print_name(s, name);
-        r = files_write_note(s->executor, name, content_of(s), JSON_COMPACT);
+        r = files_write_note(s->executor, name, content_of(s), JSON_COMPACT, 0644);
         if (r == 0)
                 s->has_hold_file = true;
         else

@@ -16,6 +16,8 @@ enum { ID_SIZE = 32 };
 
 struct node_history_entry {
         struct node_history_entry *next;
+        char service[NAME_SIZE]; /* empty for an event of the cluster */
+        char kind[NAME_SIZE];
         char directory[HISTORY_PATH_SIZE + NAME_SIZE]; /* of its kind */
         char id[ID_SIZE];
         char *value;
@@ -61,6 +63,9 @@ void node_history_add(struct node *n, const struct history_event *event)
                 whole.wall = n->wall;
         *entry = (struct node_history_entry){ .value = history_event_print(&whole),
                                               .write_at = n->now };
+        (void)snprintf(entry->service, sizeof(entry->service), "%s",
+                       event->service ? event->service : "");
+        (void)snprintf(entry->kind, sizeof(entry->kind), "%s", event->kind);
         history_directory(event->service, kinds);
         (void)snprintf(entry->directory, sizeof(entry->directory), "%s/%s", kinds, event->kind);
         (void)snprintf(entry->id, sizeof(entry->id), "%" PRIu64 "-%08" PRIx32, whole.wall,
@@ -132,6 +137,29 @@ void node_history_look(struct node *n)
 bool node_history_is_pending(const struct node *n)
 {
         return n->history != NULL;
+}
+
+void node_history_visit_unwritten(const struct node *n,
+                                  void (*visit)(const struct history_event *event, void *userdata),
+                                  void *userdata)
+{
+        struct history_event event;
+
+        for (size_t i = 0; i < n->config.n_services; i++)
+                if (node_is_suspended(&n->services[i])) {
+                        event = node_suspend_cut_short(n, &n->services[i]);
+                        visit(&event, userdata);
+                }
+        for (const struct node_history_entry *entry = n->history; entry; entry = entry->next) {
+                char *value = must_copy(entry->value, strlen(entry->value) + 1);
+
+                if (history_event_parse(value, &event)) {
+                        event.service = entry->service[0] ? entry->service : NULL;
+                        event.kind = entry->kind;
+                        visit(&event, userdata);
+                }
+                free(value);
+        }
 }
 
 struct instant node_history_deadline(const struct node *n)

@@ -84,15 +84,30 @@ bool node_suspend_awaits(const struct node *n, size_t service)
                !instant_reached(n->contact.grace_until, n->now);
 }
 
+static struct history_event event_of(const struct node *n, const struct node_service *s,
+                                     usec_t took, bool has_continued, const char *text)
+{
+        return (struct history_event){ .service = s->config.name,
+                                       .kind = "suspended",
+                                       .node = node_name(n, n->config.self),
+                                       .wall = n->wall > took ? n->wall - took : 0,
+                                       .took = took,
+                                       .text = text,
+                                       .details = has_continued ? "{\"continued\":true}"
+                                                                : "{\"continued\":false}" };
+}
+
 void node_suspend_ended(struct node *n, const struct node_service *s,
                         const struct failover_effect *f)
 {
-        node_history_add(n,
-                         &(struct history_event){ .service = s->config.name,
-                                                  .kind = "suspended",
-                                                  .wall = n->wall > f->took ? n->wall - f->took : 0,
-                                                  .took = f->took,
-                                                  .text = f->text,
-                                                  .details = f->ok ? "{\"continued\":true}"
-                                                                   : "{\"continued\":false}" });
+        struct history_event event = event_of(n, s, f->took, f->ok, f->text);
+
+        node_history_add(n, &event);
+}
+
+/* By rule S5, the executor shuts the master down when the engine ends. */
+struct history_event node_suspend_cut_short(const struct node *n, const struct node_service *s)
+{
+        return event_of(n, s, instant_until(n->now, failover_since(s->failover)), false,
+                        "the master was suspended, then shut down: failoverd ended on that node");
 }

@@ -211,20 +211,24 @@ def test_expired_lease_that_nobody_has_taken_is_taken_again(lab):
         node["timeline"] for node in before["nodes"] if node["node"] == primary.name)
 
 
-@pytest.mark.parametrize("end", ["timeout", *(pytest.param(role, marks=pytest.mark.long)
-                                              for role in ("engine", "agent", "executor"))])
+@pytest.mark.parametrize("end", ["timeout", "restart", *(pytest.param(role, marks=pytest.mark.long)
+                                                         for role in ("engine", "agent", "executor"))])
 @databases("postgres", long=["mariadb", "mysql"])
 def test_suspension_that_cannot_go_on_ends_in_a_shutdown(lab, end):
     primary, _ = fit_pair(lab)
     configure(lab, [*TIMES, "suspend_timeout = %s" % ("3s" if end == "timeout" else "5min")])
     lab.outlast_lease(primary, terms=0.2)
-    server = primary.postmaster()
+    server, known = primary.postmaster(), events(lab.witness, "suspended")
     with cut_off(lab, primary):
-        if end != "timeout":
+        if end == "restart":
+            primary.stop()
+            primary.start()
+        elif end != "timeout":
             kill_pids(primary.processes(end))
         wait_for("the server to end", lambda: server not in primary.database_pids(), poll=0.1)
         wait_for("the virtual IP to go", lambda: not primary.has_address(), poll=0.1)
     lab.wait_whole()
+    assert last_suspension(lab, known)["details"] == {"continued": False}
     assert not os.path.exists(primary.socket + ".suspended")
     configure(lab, TIMES)
 
