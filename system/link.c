@@ -21,7 +21,8 @@ struct link {
         bool owns_fd; /* both are one socket, which ends with the conversation */
         struct event *readable;
         struct event *writable;
-        struct evbuffer *in;
+        char *in; /* LINK_LINE_MAX bytes: what has been read and is no whole line yet */
+        size_t n_in;
         struct evbuffer *out;
         const struct link_events *events;
         void *userdata;
@@ -84,8 +85,7 @@ static void link_destroy(struct link *l)
                 event_free(l->readable);
         if (l->writable)
                 event_free(l->writable);
-        if (l->in)
-                evbuffer_free(l->in);
+        free(l->in);
         if (l->out)
                 evbuffer_free(l->out);
         if (l->owns_fd)
@@ -135,33 +135,32 @@ static void handle_line(struct link *l, const char *line, size_t n)
 
 static void handle_lines(struct link *l)
 {
-        size_t n;
-        char *line;
+        const char *line = l->in, *end;
 
-        while (!l->is_over && !l->freed && (line = evbuffer_readln(l->in, &n, EVBUFFER_EOL_LF))) {
-                if (n < LINK_LINE_MAX)
-                        handle_line(l, line, n);
-                else
-                        tell_closed(l, -EBADMSG);
-                free(line);
+        while (!l->is_over && !l->freed && (end = memchr(line, '\n', l->n_in))) {
+                handle_line(l, line, (size_t)(end - line));
+                l->n_in -= (size_t)(end + 1 - line);
+                line = end + 1;
         }
-        if (!l->is_over && !l->freed && evbuffer_get_length(l->in) >= LINK_LINE_MAX)
+        memmove(l->in, line, l->n_in);
+        if (!l->is_over && !l->freed && l->n_in == LINK_LINE_MAX)
                 tell_closed(l, -EBADMSG);
 }
 
 /* Returns whether more may be there; if not, the owner may have freed it. */
 static bool read_some(struct link *l)
 {
-        int n;
+        ssize_t n = read(l->fd_in, l->in + l->n_in, LINK_LINE_MAX - l->n_in);
 
-        n = evbuffer_read(l->in, l->fd_in, LINK_READ_MAX);
         if (n < 0 && (errno == EAGAIN || errno == EINTR))
                 return false;
         l->in_callback = true;
-        if (n > 0)
+        if (n > 0) {
+                l->n_in += (size_t)n;
                 handle_lines(l);
-        else
+        } else {
                 tell_closed(l, n == 0 || errno == ECONNRESET ? 0 : -errno);
+        }
         l->in_callback = false;
         if (!l->freed)
                 return !l->is_over;
@@ -244,7 +243,7 @@ int link_new_between(struct event_base *base, int fd_in, int fd_out,
         *l = (struct link){
                 .fd_in = fd_in, .fd_out = fd_out, .events = events, .userdata = userdata
         };
-        l->in = evbuffer_new();
+        l->in = malloc(LINK_LINE_MAX);
         l->out = evbuffer_new();
         l->readable = event_new(base, fd_in, EV_READ | EV_PERSIST, on_readable, l);
         l->writable = event_new(base, fd_out, EV_WRITE | EV_PERSIST, on_writable, l);
@@ -275,34 +274,22 @@ int link_new(struct event_base *base, int fd, int priority, const struct link_ev
         return 0;
 }
 
-static int queue_line(struct link *l, const char *line, size_t n)
-{
-        size_t n_queued = evbuffer_get_length(l->out);
-
-        if (n + 1 > LINK_LINE_MAX)
-                return -EMSGSIZE;
-        if (n_queued + n + 1 > LINK_QUEUE_MAX)
-                return -ENOBUFS;
-        if (evbuffer_expand(l->out, n + 1) < 0)
-                return -ENOMEM;
-        if (evbuffer_add(l->out, line, n) < 0 || evbuffer_add(l->out, "\n", 1) < 0)
-                return -ENOMEM;
-        return 0;
-}
-
 int link_send(struct link *l, json_t *message)
 {
-        _cleanup_(freep)
-        char *line = NULL;
+        char line[LINK_LINE_MAX];
+        size_t n = json_dumpb(message, line, sizeof(line), JSON_COMPACT);
         int r;
 
-        line = message ? json_dumps(message, JSON_COMPACT) : NULL;
         json_decref(message);
-        if (!line)
+        if (n == 0)
                 return -ENOMEM;
-        r = queue_line(l, line, strlen(line));
-        if (r < 0)
-                return r;
+        if (n >= sizeof(line))
+                return -EMSGSIZE;
+        line[n++] = '\n';
+        if (evbuffer_get_length(l->out) + n > LINK_QUEUE_MAX)
+                return -ENOBUFS;
+        if (evbuffer_add(l->out, line, n) < 0)
+                return -ENOMEM;
         r = flush_queue(l);
         if (r < 0)
                 return r;

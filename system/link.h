@@ -15,7 +15,6 @@
 enum {
         LINK_LINE_MAX = 64 * 1024, /* bytes of one message with its newline */
         LINK_QUEUE_MAX = 1024 * 1024, /* bytes waiting for the other side to read them */
-        LINK_READ_MAX = 64 * 1024, /* bytes taken in one turn of the loop */
 };
 
 /* The environment variable that tells a child the number of its descriptor. */
