@@ -37,13 +37,31 @@ static json_t *content_of(const struct service *s)
         return NULL;
 }
 
+/*
+ * A renewal changes only digits, and a new file would cost several times as much. No signal can tear
+ * a write within one page, and only our successor reads the file.
+ */
+static bool overwrite(const struct service *s, const char *name, const json_t *content)
+{
+        char text[HOLD_FILE_MAX];
+        size_t n = json_dumpb(content, text, sizeof(text), JSON_COMPACT);
+        int fd = openat(s->executor->run_fd, name, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
+        bool is_done = fd >= 0 && n > 0 && n <= sizeof(text) &&
+                       lseek(fd, 0, SEEK_END) == (off_t)n && pwrite(fd, text, n, 0) == (ssize_t)n;
+
+        return fd >= 0 && close(fd) == 0 && is_done;
+}
+
 void hold_file_write(struct service *s)
 {
+        json_t *content = content_of(s);
         char name[NOTE_NAME_SIZE];
-        int r;
+        int r = 0;
 
         print_name(s, name);
-        r = files_write_note(s->executor, name, content_of(s), JSON_COMPACT, 0644);
+        if (!overwrite(s, name, content))
+                r = files_write_note(s->executor, name, json_incref(content), JSON_COMPACT, 0644);
+        json_decref(content);
         if (r == 0)
                 s->has_hold_file = true;
         else
