@@ -291,7 +291,7 @@ void agent_free(struct agent *a)
         sync_yield(a);
         tasks_done(a);
         a->database->done(a);
-        event_freep(a->health.tick);
+        cadence_done(&a->health.tick);
         event_freep(a->watch.ended);
         event_freep(a->watch.reaper);
         event_freep(a->closing.timer);

@@ -184,6 +184,9 @@ static void carry_out(struct engine *e, const struct node_effect *effect)
                 engine_answered(e, effect);
                 break;
         case NODE_HOLD:
+                hands_tell(e->link, e->conf, effect);
+                cadence_join(&e->alive, e->now);
+                break;
         case NODE_LET_GO:
         case NODE_SYNC:
         case NODE_RUN:
@@ -513,12 +516,10 @@ static void on_ending(evutil_socket_t fd, short what, void *userdata)
         stop(userdata, EXIT_SUCCESS);
 }
 
-static void on_alive(evutil_socket_t fd, short what, void *userdata)
+static void on_alive(void *userdata)
 {
         struct engine *e = userdata;
 
-        (void)fd;
-        (void)what;
         (void)link_send(e->link, json_pack("{s:s}", "type", "alive")); /* or the link ends us */
         e->is_preferred = e->is_preferred || session_prefer();
         engine_tls_refresh(e);
@@ -572,7 +573,6 @@ static int start_peers(struct engine *e)
 /* The executor's first message: from here on the node takes part. */
 static void on_hello(struct engine *e, json_t *message)
 {
-        const struct timeval second = { .tv_sec = 1 };
         struct node_adopted adopted[SERVICES_MAX];
         size_t n = hands_read_holds(e->conf, message, adopted, SERVICES_MAX);
         const struct conf_member *self = conf_member_by_name(e->conf, e->conf->node.name);
@@ -599,7 +599,7 @@ static void on_hello(struct engine *e, json_t *message)
         }
         engine_gossip_start(e);
         (void)link_send(e->link, json_pack("{s:s}", "type", "ready"));
-        (void)evtimer_add(e->alive, &second); /* without it nobody expects to hear us */
+        (void)cadence_start(&e->alive, USEC_PER_SEC); /* without it nobody expects to hear us */
         engine_feed(e, &(struct node_event){ .type = NODE_TIMEOUT });
 }
 
@@ -705,8 +705,8 @@ static int start(struct engine *e)
         e->later = event_new(e->base, -1, 0, on_later, e);
         e->terminate = evsignal_new(e->base, SIGTERM, on_terminate, e);
         e->ending = evtimer_new(e->base, on_ending, e);
-        e->alive = event_new(e->base, -1, EV_PERSIST, on_alive, e);
-        if (!e->timer || !e->turn_end || !e->later || !e->terminate || !e->ending || !e->alive ||
+        if (!e->timer || !e->turn_end || !e->later || !e->terminate || !e->ending ||
+            cadence_init(&e->alive, e->base, on_alive, e) < 0 ||
             evsignal_add(e->terminate, NULL) < 0)
                 return -ENOMEM;
         (void)signal(SIGPIPE, SIG_IGN); /* cannot fail for this signal */
@@ -752,8 +752,7 @@ static void done(struct engine *e)
                 event_free(e->terminate);
         if (e->ending)
                 event_free(e->ending);
-        if (e->alive)
-                event_free(e->alive);
+        cadence_done(&e->alive);
         snapshots_free(e->snapshots);
         node_free(e->node);
         snapshot_reader_free(e->loaded);

@@ -11,6 +11,7 @@
 #include "daemon/peers/peers.h"
 #include "election/describe.h"
 #include "election/snapshot.h"
+#include "system/cadence.h"
 
 struct event;
 struct gossip_effect;
@@ -68,7 +69,7 @@ struct engine {
         struct event *terminate;
         struct event *ending; /* comes when nobody has taken over the leadership in time */
         bool is_ending;
-        struct event *alive; /* tells the executor that the loop runs */
+        struct cadence alive; /* tells the executor that the loop runs */
         bool is_preferred; /* our session has our priority */
         struct link *link;
         struct disk *disk;

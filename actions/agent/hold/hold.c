@@ -92,6 +92,7 @@ void hold_take(struct agent *a, const json_t *message)
         timer_arm(h->timer, h->demote_at);
         acknowledge(a, epoch, true);
         suspension_look(a);
+        cadence_join(&a->health.tick, clock_now());
 }
 
 void hold_release(struct agent *a, const json_t *message)

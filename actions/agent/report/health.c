@@ -1,11 +1,9 @@
 /* Judging the server by what its database's room sees, and asking for that. */
 #include "actions/agent/report/health.h"
 
-#include <errno.h>
 #include <stdio.h>
 
 #include "actions/agent/agent.h"
-#include "system/clock.h"
 
 void health_note(struct agent *a, enum look look, const char *reason)
 {
@@ -40,12 +38,10 @@ void health_forget(struct agent *a)
         a->health = (struct health){ .tick = a->health.tick };
 }
 
-static void on_tick(evutil_socket_t fd, short what, void *userdata)
+static void on_tick(void *userdata)
 {
         struct agent *a = userdata;
 
-        (void)fd;
-        (void)what;
         if (!a->locked)
                 return;
         a->health.has_counted = false;
@@ -68,14 +64,12 @@ static void on_tick(evutil_socket_t fd, short what, void *userdata)
 
 int health_follow(struct agent *a)
 {
-        usec_t interval = a->settings.health_interval;
-        const struct timeval tv = timeval_of(interval);
-
-        return event_add(a->health.tick, &tv) < 0 ? -ENOMEM : 0;
+        return cadence_start(&a->health.tick, a->settings.health_interval);
 }
 
 int health_init(struct agent *a)
 {
-        a->health.tick = event_new(a->base, -1, EV_PERSIST, on_tick, a);
-        return a->health.tick ? health_follow(a) : -ENOMEM;
+        int r = cadence_init(&a->health.tick, a->base, on_tick, a);
+
+        return r < 0 ? r : health_follow(a);
 }

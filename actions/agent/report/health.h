@@ -4,10 +4,10 @@
  */
 #pragma once
 
-#include <event2/event.h>
 #include <stdbool.h>
 
 #include "actions/agent/settings.h"
+#include "system/cadence.h"
 
 struct agent;
 
@@ -19,7 +19,7 @@ enum look {
 };
 
 struct health {
-        struct event *tick;
+        struct cadence tick;
         unsigned good;
         unsigned bad;
         bool has_left_out; /* the status, at the last tick */
