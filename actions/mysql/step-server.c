@@ -100,11 +100,12 @@ static enum progress demote_quiet(struct agent *a, struct step *s)
 
 static enum progress demote_close(struct agent *a, struct step *s)
 {
+        enum progress progress = a->watch.stuck ? STEP_DONE : step_close(a, s, s->mode);
+
         /* The next master need not wait for a look at files that tell nothing new. */
-        if (!s->fresh && a->watch.state == WATCH_NONE &&
-            (a->watch.crashed || a->server->is_flushed))
+        if (a->watch.state == WATCH_NONE && (a->watch.crashed || a->server->is_flushed))
                 return STEP_DONE;
-        return a->watch.stuck ? STEP_DONE : step_close(a, s, s->mode);
+        return progress;
 }
 
 static enum progress demote_verify(struct agent *a, struct step *s)
