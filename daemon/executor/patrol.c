@@ -4,6 +4,7 @@
 #include <errno.h>
 
 #include "daemon/base/journal.h"
+#include "daemon/executor/address/address.h"
 #include "daemon/executor/agent/agent.h"
 #include "daemon/executor/engine-child.h"
 #include "daemon/executor/grip.h"
@@ -69,6 +70,7 @@ static void on_patrol(evutil_socket_t fd, short what, void *userdata)
                 for (size_t j = 0; j < x->services[i].n_agents; j++)
                         agent_check(x->services[i].agents[j], now);
                 grip_check(&x->services[i]);
+                addresses_check(&x->services[i]);
         }
         if (schedule(x, now) < 0) {
                 x->result = log_error(-ENOMEM, "cannot arm a timer");

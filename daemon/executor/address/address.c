@@ -187,9 +187,15 @@ static void look_at_all(struct service *s, usec_t budget)
 }
 
 /* An address lives for at least a second in the kernel. A short lease seldom or never has that much left. */
+/* The kernel's shortest lifetime is a second. Only with a short TTL may that outlast the hold. */
+static usec_t budget_for_lifetime(const struct service *s)
+{
+        return s->conf->ttl < 2 * USEC_PER_SEC ? ADDRESS_BUDGET : USEC_PER_SEC;
+}
+
 void addresses_look(struct service *s)
 {
-        look_at_all(s, s->conf->ttl < 2 * USEC_PER_SEC ? ADDRESS_BUDGET : USEC_PER_SEC);
+        look_at_all(s, budget_for_lifetime(s));
 }
 
 int addresses_add(struct service *s, char *ret_error, size_t size)
@@ -256,6 +262,12 @@ void addresses_refresh(struct service *s)
                         a->is_touched = true;
         }
         addresses_look(s);
+}
+
+void addresses_check(struct service *s)
+{
+        if (grip_allows(s, s->hold.epoch, budget_for_lifetime(s)))
+                addresses_refresh(s);
 }
 
 /* What others do to them. */

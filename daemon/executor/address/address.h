@@ -63,6 +63,8 @@ void addresses_resume(struct service *s);
 
 /* A newer hold: the kernel's lifetimes are renewed. */
 void addresses_refresh(struct service *s);
+/* Between holds: a lifetime is rounded down, and would end before the hold does. */
+void addresses_check(struct service *s);
 
 /* Tells the engine whether they are in place, and what is in the way of that. */
 void addresses_report(struct service *s);

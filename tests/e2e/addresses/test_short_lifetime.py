@@ -1,5 +1,7 @@
 """A virtual IP is restored even if the whole lease is shorter than the kernel's shortest lifetime for an address."""
 
+import subprocess
+
 import pytest
 
 from addresses.holders import ADDRESS, HolderLab, has_address
@@ -19,13 +21,21 @@ def test_removed_address_is_restored(build, sandbox):
 
 
 def test_address_stays_when_the_ttl_is_lowered(build, sandbox):
-    """The restarted master sends no new hold until the old one nearly ends, so the kernel takes the address."""
+    """The restarted master sends no new hold until the old one nearly ends, which is after the address's lifetime."""
     with HolderLab(build, ttl="3s", profile="fast") as lab:
         lab.start()
         master = lab.wait_whole()
-        lab.ttl = SHORT
-        master.configure()
-        master.end()
-        master.start()
-        started = now()
-        wait_for("the address to outlast the old lease", lambda: now() > started + 3 and has_address(master, ADDRESS))
+        with subprocess.Popen(["ip", "-n", master.name, "monitor", "address"], stdout=subprocess.PIPE,
+                              text=True) as monitor:
+            try:
+                assert ADDRESS in monitor.stdout.readline()  # a renewal, so the monitor is listening
+                lab.ttl = "500ms"
+                master.configure()
+                master.end()
+                master.start()
+                started = now()
+                wait_for("the address to outlast the old lease",
+                         lambda: now() > started + 3 and has_address(master, ADDRESS))
+            finally:
+                monitor.terminate()
+            assert "Deleted" not in monitor.stdout.read()
