@@ -4,7 +4,7 @@
 #include "election/base/buffer.h"
 #include "election/failover/readers.h"
 #include "election/node.h"
-#include "election/service-keys.h"
+#include "election/service/keys.h"
 #include "election/snapshot.h"
 
 enum {

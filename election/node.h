@@ -15,9 +15,9 @@
 #include "election/base/time.h"
 #include "election/failover/failover.h"
 #include "election/gossip/gossip.h"
-#include "election/history.h"
 #include "election/members.h"
 #include "election/raft/raft.h"
+#include "election/service/history-keys.h"
 #include "election/store/store.h"
 
 enum {

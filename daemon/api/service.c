@@ -8,7 +8,7 @@
 #include "election/base/memory.h"
 #include "election/base/status/outcome.h"
 #include "election/base/units.h"
-#include "election/service-keys.h"
+#include "election/service/keys.h"
 #include "system/clock.h"
 
 enum {

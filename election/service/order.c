@@ -9,7 +9,7 @@
 
 #include "election/base/status/outcome.h"
 #include "election/node-internal.h"
-#include "election/service-keys.h"
+#include "election/service/keys.h"
 
 #define SCHEDULE_GRACE (300 * USEC_PER_SEC) /* by which a scheduled switchover may be late */
 #define RESTART_ASKED_TTL (10 * USEC_PER_SEC) /* a node that was away must not restart long afterwards */

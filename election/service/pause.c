@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "election/node-internal.h"
-#include "election/service-keys.h"
+#include "election/service/keys.h"
 
 #define RETRY_INTERVAL USEC_PER_SEC
 

@@ -2,9 +2,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "election/history.h"
 #include "election/node-internal.h"
-#include "election/service-keys.h"
+#include "election/service/history-keys.h"
+#include "election/service/keys.h"
 
 #define ORDER_RETRY (500 * USEC_PER_MSEC) /* a new agent has not heard it */
 

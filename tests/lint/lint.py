@@ -19,7 +19,7 @@ ROOMS = {
     "store": ("election/store", ["store.h"], ["base"]),
     "gossip": ("election/gossip", ["gossip.h", "wire/msgpack.h"], ["base"]),
     "failover": ("election/failover", ["failover.h", "readers.h"], ["base"]),
-    "node": ("election", ["node.h", "describe.h", "history.h", "members.h", "service-keys.h", "snapshot.h"], ["base", "raft", "store", "gossip", "failover"]),
+    "node": ("election", ["node.h", "describe.h", "members.h", "service/history-keys.h", "service/keys.h", "snapshot.h"], ["base", "raft", "store", "gossip", "failover"]),
     "system": ("system", None, ["base"]),
     "netlink": ("netlink", ["netlink.h", "gate.h", "isolation.h"], ["base"]),
     "conf": ("conf", ["conf.h"], ["base", "system"]),

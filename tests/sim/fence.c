@@ -4,7 +4,7 @@
  */
 #include <string.h>
 
-#include "election/service-keys.h"
+#include "election/service/keys.h"
 #include "tests/sim/sim.h"
 
 void fence_plan(struct sim_plan *p)

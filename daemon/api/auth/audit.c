@@ -8,7 +8,7 @@
 #include "daemon/base/journal.h"
 #include "election/base/charset.h"
 #include "election/base/memory.h"
-#include "election/history.h"
+#include "election/service/history-keys.h"
 #include "system/clock.h"
 
 #define MESSAGE_ORDER "5b0c1f6e8d2a4c7fa3e94d17b6082c51"

@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-#include "election/service-keys.h"
+#include "election/service/keys.h"
 
 void tally_note(struct tally *t, const struct node_note *note, struct instant now)
 {

@@ -4,7 +4,7 @@
 
 #include "daemon/api/status/history.h"
 #include "election/base/memory.h"
-#include "election/history.h"
+#include "election/service/history-keys.h"
 
 struct event_row {
         uint64_t wall;

@@ -5,8 +5,8 @@
 
 #include "daemon/api/handlers.h"
 #include "election/base/memory.h"
-#include "election/history.h"
-#include "election/service-keys.h"
+#include "election/service/history-keys.h"
+#include "election/service/keys.h"
 #include "system/clock.h"
 
 enum { RECENT_MAX = 20 }; /* entries */

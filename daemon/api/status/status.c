@@ -8,7 +8,7 @@
 #include "daemon/api/tls.h"
 #include "daemon/problems/problems.h"
 #include "daemon/tls/tls.h"
-#include "election/service-keys.h"
+#include "election/service/keys.h"
 #include "system/clock.h"
 
 static json_t *order_of(const struct api *a, const struct failover_order *order)

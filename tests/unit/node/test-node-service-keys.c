@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "election/base/status/outcome.h"
-#include "election/service-keys.h"
+#include "election/service/keys.h"
 
 static void each_key_has_its_path(void **state)
 {

@@ -1,5 +1,5 @@
 /* Events of the history as keys of the store. */
-#include "election/history.h"
+#include "election/service/history-keys.h"
 
 #include <inttypes.h>
 #include <stdio.h>

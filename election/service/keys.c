@@ -1,5 +1,5 @@
 /* Orders, their results and the history of masters as keys of the store. */
-#include "election/service-keys.h"
+#include "election/service/keys.h"
 
 #include <inttypes.h>
 #include <stdio.h>
