@@ -8,7 +8,7 @@
 
 #include "election/base/buffer.h"
 #include "election/base/charset.h"
-#include "election/store/store.h"
+#include "election/base/records.h"
 
 enum { CHARACTER_BYTES_MAX = 4 };
 

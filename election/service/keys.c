@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "election/store/store.h"
+#include "election/base/records.h"
 
 void service_key_path(enum service_key key, const char *service,
                       char ret[static SERVICE_KEY_PATH_SIZE])
