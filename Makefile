@@ -39,6 +39,7 @@ ROOM_raft        := election/raft
 ROOM_store       := election/store
 ROOM_gossip      := election/gossip
 ROOM_failover    := election/failover
+ROOM_service     := election/service
 ROOM_node        := election
 ROOM_system      := system
 ROOM_netlink     := netlink
@@ -63,7 +64,7 @@ ROOM_failoverctl := daemon/failoverctl
 ROOM_manual      := packaging/manual
 ROOM_sim         := tests/sim
 ROOM_testlib     := tests/lib
-ROOMS := base raft store gossip failover node system netlink conf agent $(DATABASES) cloud fence ground tls disk http peers pool \
+ROOMS := base raft store gossip failover service node system netlink conf agent $(DATABASES) cloud fence ground tls disk http peers pool \
          executor checks engine access problems api daemon failoverctl manual sim testlib
 
 NEEDS_base        := base
@@ -71,7 +72,8 @@ NEEDS_raft        := raft base
 NEEDS_store       := store base
 NEEDS_gossip      := gossip base
 NEEDS_failover    := failover base
-NEEDS_node        := node raft store failover base
+NEEDS_service     := service failover base
+NEEDS_node        := node raft store $(NEEDS_service)
 NEEDS_system      := system base
 NEEDS_netlink     := netlink base
 NEEDS_conf        := conf system base
@@ -194,7 +196,7 @@ everything: all $(UNIT) $(E2E_TOOLS) $(BUILD)/sim $(BUILD)/pool
 unit: $(UNIT)
 	$(Q)$(PYTEST) -q tests/unit -m quick
 
-lint: $(call archives,base raft store gossip failover node api failoverctl) $(patsubst %.c,$(BUILD)/%.o,$(wildcard actions/*/formats/*.c))
+lint: $(call archives,base raft store gossip failover service node api failoverctl) $(patsubst %.c,$(BUILD)/%.o,$(wildcard actions/*/formats/*.c))
 	$(Q)python3 tests/lint/lint.py $(BUILD)
 	$(Q)python3 tests/lint/checkers.py
 

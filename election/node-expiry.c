@@ -238,7 +238,7 @@ static void propose_agreed(struct node *n)
         }
         if (c.n == 0)
                 return;
-        c.origin = (struct store_origin){ n->config.self, n->config.incarnation, ++n->sequence };
+        c.origin = node_origin(n);
         node_propose(n, &c);
 }
 
@@ -248,13 +248,13 @@ static size_t drop_spared(const struct node *n, struct store_expiry *due, size_t
         size_t n_left = 0;
 
         for (size_t i = 0; i < n_due; i++) {
-                size_t service = node_service_find(n, due[i].name);
+                size_t service = service_find(n->services, due[i].name);
 
                 if (due[i].kind == STORE_LEASE_MASTER &&
-                    node_pause_spares(n, due[i].name, due[i].epoch))
+                    service_pause_spares(n->services, due[i].name, due[i].epoch))
                         continue; /* rule K1 */
                 if (due[i].kind != STORE_LEASE_MASTER || service == n->config.n_services ||
-                    !node_suspend_awaits(n, service))
+                    !service_suspend_awaits(n->services, service))
                         due[n_left++] = due[i];
         }
         return n_left;

@@ -2,16 +2,13 @@
 #pragma once
 
 #include "election/base/buffer.h"
-#include "election/failover/readers.h"
 #include "election/node.h"
-#include "election/service/keys.h"
+#include "election/service/backend.h"
 #include "election/snapshot.h"
 
 enum {
         NODE_NOTES_MAX = 8192, /* receipts of entries that are not applied yet */
-        NODE_STAMPS_MAX = 64, /* renewals of one service that are not answered */
         NODE_ATTEST_MAX = 64, /* leases in one question about expiry */
-        NODE_ORDER_TTL_SEC = 60,
         NODE_HOLD_USEC = 1000, /* that something waits at most for more to go out with */
         NODE_ENTRY_COST = 64, /* bytes that an entry of the log counts beside its command */
         NODE_BLOCK_BYTES = 4096, /* in which the log is written */
@@ -27,29 +24,17 @@ struct node_receipt {
         struct instant at;
 };
 
-/* The lease clock when a request for the lease was made (rule L1). */
-struct node_stamp {
-        uint64_t sequence;
-        struct instant at;
+/* How this process has renewed one service's lease. */
+struct node_renewed {
+        struct instant logged_at; /* when a renewal was last proposed for the log */
+        struct instant confirmed[MEMBERS_MAX + 1]; /* by id: the newest stamp of a direct renewal */
 };
 
-/* This process as the holder of one service's lease. */
-struct node_holder {
-        uint64_t epoch; /* of the lease that we hold or held; 0: none */
-        bool over; /* rule L7 or L12: never act on this epoch again */
-        uint64_t old_incarnation; /* adopted, and not renewed by this process yet; else 0 */
-        struct instant valid_until;
-        struct instant demote_at;
-        struct instant close_by;
-        struct instant renew_at;
-        struct instant logged_at; /* when a renewal was last proposed for the log */
-        struct instant
-                hands_asked; /* the oldest hold that the hands have not confirmed; or NEVER */
-        struct instant suspend_until; /* of the last hold */
-        bool hands_suspend; /* as they said last */
-        uint64_t resumes; /* see struct node_hold */
-        struct node_stamp stamps[NODE_STAMPS_MAX]; /* ring by sequence */
-        struct instant confirmed[MEMBERS_MAX + 1]; /* by id: the newest stamp of a direct renewal */
+struct node_renewals {
+        struct node_renewed *services;
+        struct buffer direct; /* those that go out together */
+        struct store_command entry; /* those that go into the log together; room for each service */
+        struct instant logged_at; /* of any service */
 };
 
 /* The newest direct renewal of a service that this member knows. */
@@ -86,66 +71,6 @@ struct node_writes {
         struct instant begun_at; /* and when it was begun */
         uint64_t generation_durable;
         struct instant waiting_since; /* the disk has completed nothing since then */
-};
-
-/* Whether a member is taken for gone, by what is said about it. */
-struct node_doubt {
-        bool stands; /* it was not seen since */
-        struct instant since;
-        struct instant paid_until; /* by the hints that were believed; see service/hint.c */
-};
-
-/* Orders that wait in the store for their time, or for this node. Each is known by the index of its key. */
-struct node_deferred {
-        struct service_schedule schedule;
-        uint64_t schedule_id, schedule_taken; /* 0: there is none */
-        uint64_t restart_id, restart_taken;
-        bool is_restarting; /* and the outcome is to be written into that key */
-};
-
-/* What this process knows of the key kept/SERVICE; see service/pause.c. */
-struct node_pause {
-        bool is_ordered; /* the service is paused with --keep-master */
-        uint64_t version; /* of the key; 0: there is none */
-        uint64_t index_seen; /* of the log, applied when this version was first seen */
-        uint64_t epoch_own; /* that it names, if this process wrote it; else 0 */
-        bool is_withdrawn; /* we have asked to delete this version */
-        struct instant extended_at; /* we last relied on the key */
-        struct instant retry_at;
-};
-
-struct node_service {
-        struct node_service_config config;
-        struct failover *failover; /* NULL where this node is no member of the service */
-        struct failover_view view;
-        struct failover_intruder intruders[MEMBERS_MAX + 1]; /* by node */
-        struct node_holder holder;
-        struct node_pause pause;
-        struct node_database_status status;
-        struct instant status_at; /* it came */
-        struct failover_findings findings;
-        struct instant sync_order_at; /* the database is told again then, unless it has answered */
-        struct node_deferred deferred;
-        struct instant stale_retry_at; /* this node asks again then to be taken off that list */
-        struct {
-                struct readers lag;
-                struct failover_checks checks; /* FAILOVER_UNCHECKED in other services */
-        } readers;
-        bool has_campaigned; /* since the last grant to anybody */
-        bool addresses;
-        char objection[FAILOVER_REASON_SIZE]; /* to the last order; its answer points here */
-        /* how the last attempt failed to start the database, or to make it follow */
-        char why_apart[FAILOVER_REASON_SIZE];
-        struct failover_elastic elastic;
-        enum gate_state gate;
-        /* why this node cannot have them; empty: it can */
-        char address_problem[FAILOVER_REASON_SIZE];
-        bool looked_at; /* nothing has changed since the last look */
-        struct instant report_at;
-        struct instant over_at; /* the end of a lease that is held, by our notes */
-        uint64_t step_started_id;
-        struct instant step_started;
-        enum failover_step step_started_kind;
 };
 
 enum node_request_kind {
@@ -260,17 +185,10 @@ struct node_space {
         struct node_room others[MEMBERS_MAX + 1]; /* by id */
 };
 
-/* See NODE_ORDER_DRAIN. */
-struct node_drain {
-        enum failover_drain drain;
-        uint64_t spared;
-        uint64_t id;
-        struct instant began;
-        struct instant until; /* all should be closed by then */
-        struct instant ends_at; /* nobody has stopped us: as if there had been none */
-        unsigned n_handed_over; /* how often we tried to have somebody else lead, */
-        struct instant hand_over_at; /* and when we try again */
-        bool is_settled;
+/* Giving up the leadership at the end of a drain. */
+struct node_resignation {
+        unsigned n_tries;
+        struct instant again;
 };
 
 /* How far the log of a member has come on its disk, as it has said. */
@@ -280,13 +198,11 @@ struct node_disk {
         struct milestone last;
 };
 
-/* When this node was in contact with a majority; see service/suspend.c. */
+/* When this node was in contact with a majority; see node-outage.c. */
 struct node_contact {
         struct instant heard[MEMBERS_MAX + 1]; /* by id */
         struct instant last;
         bool is_lost; /* there is no leader */
-        struct instant regained; /* after the last outage */
-        struct instant grace_until; /* masters have until then to answer */
 };
 
 struct node {
@@ -298,31 +214,27 @@ struct node {
         uint64_t seen[MEMBERS_MAX + 1]; /* disks, by id; 0: not seen */
         struct node_disk disks[MEMBERS_MAX + 1]; /* by id, ours as well */
         struct instant members_look_at;
-        struct node_doubt doubts[MEMBERS_MAX + 1]; /* by id */
         uint64_t change_index; /* of the change that was proposed last; 0: refused, and why: */
         enum raft_refusal change_refusal;
         struct node_snapshots snapshots;
         struct node_transfer transfers[MEMBERS_MAX + 1];
         struct node_arrival arrival;
-        struct node_service *services;
+        struct service_node *services;
         struct raft *raft;
         struct store *store;
         struct instant now;
-        uint64_t wall;
         struct instant started;
         struct instant leader_known; /* when there was a leader last */
         struct instant leader_since; /* when leader, term or role changed last */
         struct node_contact contact;
         struct node_space space;
-        struct node_drain drain;
-        struct node_history_entry *history; /* what the store does not have yet, oldest first */
+        struct node_resignation resignation;
         uint64_t index_recovered; /* last entry that was in the log at the start */
         struct marks marks; /* when such entries were received */
         uint64_t index_applied;
         uint64_t term_applied; /* of that entry */
         bool current;
         struct instant catch_up_at;
-        uint64_t store_index_seen; /* orders were read at this state of the tree */
         uint64_t sequence;
         struct node_request *requests;
         size_t n_requests; /* that wait */
@@ -342,8 +254,7 @@ struct node {
         struct node_inquiry inquiry;
         struct instant refused_at; /* entries of the leader, with an expiry that we do not attest */
         struct node_promises promises;
-        struct buffer renewals; /* direct ones that go out together */
-        struct instant renewal_logged_at; /* of any service; see node_holder */
+        struct node_renewals renewals;
         uint64_t voters_digest; /* of the member list */
         struct node_presence presences[MEMBERS_MAX + 1]; /* by id */
         struct node_watchdog watchdog; /* our own */
@@ -371,6 +282,8 @@ struct node {
 struct node_effect *node_add(struct node *n, enum node_effect_type type);
 struct node_note *node_note(struct node *n, enum node_note_type type);
 bool node_is_leader(const struct node *n);
+/* For the next command of this process. */
+struct store_origin node_origin(struct node *n);
 void node_woken(struct node *n, const uint64_t *watchers, size_t n_watchers);
 /* Proposes a command at the end of the step, here or by the leader; @sequence is its origin's. */
 void node_propose(struct node *n, const struct store_command *c);
@@ -379,8 +292,6 @@ void node_propose_bytes(struct node *n, const uint8_t *bytes, size_t size, node_
 /* Tells the member that made it that a proposal did not get into the log. */
 void node_refuse_proposal(struct node *n, node_id origin, uint64_t sequence, bool is_full);
 void node_feed_raft(struct node *n, const struct raft_event *event);
-const char *node_name(const struct node *n, node_id id);
-size_t node_service_find(const struct node *n, const char *name); /* n_services: none */
 unsigned node_quorum(const struct node *n);
 /* Begins a message to @to; its bytes are appended to the result until the next node_add(). */
 struct buffer *node_send(struct node *n, node_id to, uint8_t type);
@@ -418,40 +329,23 @@ enum node_extension {
 struct buffer *node_send_extension(struct node *n, node_id to, enum node_extension extension);
 void node_received(struct node *n, node_id from, const uint8_t *bytes, size_t size);
 
-/* service/report.c */
-void node_message_put_report(struct buffer *b, const struct failover_report *r);
-void node_message_get_report(struct reader *r, struct failover_report *ret);
-
-/* service/lease.c */
-/* The deadlines of a lease that was granted for @ttl, whatever the configuration says now. */
-struct lease_chain node_lease_chain(const struct node_service_config *c, usec_t ttl);
-void node_lease_applied(struct node *n, const struct store_result *result);
-/* The store is another one: each service is looked at anew. */
-void node_lease_restored(struct node *n);
-void node_lease_renew(struct node *n);
-/* This node has become master: the hold that it has allows a suspension from now on. */
-void node_lease_allow_suspension(struct node *n, size_t service);
-void node_lease_campaign(struct node *n, size_t service);
-void node_lease_release(struct node *n, size_t service, node_id reserved_for);
-enum failover_lease_state node_lease_state(const struct node *n, size_t service);
-bool node_lease_wanted(const struct node_service *s);
-bool node_lease_hands_answer(const struct node *n, const struct node_service *s);
-struct instant node_lease_deadline(const struct node *n);
-/* A renewal of @s with its current position, and without a sequence. */
-void node_lease_renewal(const struct node_service *s, struct store_renewal *ret);
-/* A majority has confirmed the direct renewal that was sent at @stamped. */
-void node_lease_confirmed(struct node *n, size_t service, struct instant stamped);
-/* The last known position of the master of @l, from the log or from a direct renewal. */
-bool node_lease_position(const struct node *n, const struct store_lease *l,
-                         struct failover_position *ret);
+/* node-backend.c */
+extern const struct service_backend node_backend;
+/* Passes an order, or an event from the executor, to the services as @type. */
+void node_backend_pass(struct node *n, enum service_event_type type,
+                       const struct node_event *event);
+/* A command about leases has been applied. */
+void node_backend_applied(struct node *n, const struct store_result *result);
+void node_backend_members_changed(struct node *n);
 
 /* node-renewal.c */
-/* Stamps a direct renewal. It goes out with node_renewal_send(). */
-void node_renewal_add(struct node *n, size_t service);
-void node_renewal_send(struct node *n);
+/* Sends the renewals that are due. */
+void node_renewal_look(struct node *n);
+/* See renew() in struct service_backend. */
+uint64_t node_renewal_add(struct node *n, const struct service_renewal *r);
+/* The confirmations that we have for @service no longer count. */
+void node_renewal_forget(struct node *n, size_t service);
 void node_renewal_answered(struct node *n, node_id from, struct reader *r);
-/* The newest stamp that a majority of the voters has confirmed, or INSTANT_NEVER (rule D1). */
-struct instant node_renewal_confirmed(const struct node *n, const struct node_holder *h);
 void node_renewal_members_changed(struct node *n);
 
 /* node-promise.c */
@@ -498,37 +392,11 @@ void node_rest_travel_along(struct node *n, size_t service);
 void node_rest_put(const struct raft_message *m, struct buffer *b);
 void node_rest_get(struct raft_message *m, struct reader *r);
 
-/* service/pause.c */
-/* Whether this node is the master, and would continue without a quorum. */
-bool node_pause_keeps(const struct node *n, const struct node_service *s);
-/* Whether the master is to be kept, and has not reported that yet. */
-bool node_pause_is_pending(const struct node *n, const struct node_service *s);
-/* Why the master cannot be kept, or NULL. */
-const char *node_pause_objection(const struct node *n, size_t service);
-/* After the store has changed. @pause is the value of paused/SERVICE, or NULL. */
-void node_pause_read(struct node *n, struct node_service *s, const char *pause);
-void node_pause_look(struct node *n);
-/* Whether the lease of @epoch must not be expired. */
-bool node_pause_spares(const struct node *n, const char *service, uint64_t epoch);
-/* Whether the next renewal must go into the log. */
-bool node_pause_needs_entry(const struct node *n, const struct node_service *s);
-/* Whether the holder may extend its validity from now without asking. Notes that it does. */
-bool node_pause_extends(struct node *n, struct node_service *s);
-
-/* service/suspend.c */
-/* For a hold that begins to end at @demote_at; see struct node_hold. */
-struct instant node_suspend_until(const struct node_service *s, struct instant demote_at);
-/* When the holder must forget its epoch: at the end of its validity, or of its suspension. */
-struct instant node_suspend_end(const struct node_service *s);
-bool node_is_suspended(const struct node_service *s);
+/* node-outage.c */
+/* @from lives: a message or a connection has come. */
+void node_outage_heard(struct node *n, node_id from);
 /* Before the expiries are looked at. */
-void node_suspend_look(struct node *n);
-/* Whether the holder of a lease that is over gets more time to answer. */
-bool node_suspend_awaits(const struct node *n, size_t service);
-void node_suspend_ended(struct node *n, const struct node_service *s,
-                        const struct failover_effect *f);
-/* What the history should say of the suspension of @s if this process ended now. */
-struct history_event node_suspend_cut_short(const struct node *n, const struct node_service *s);
+void node_outage_look(struct node *n);
 
 /* node-expiry.c */
 void node_expiry_look(struct node *n);
@@ -559,22 +427,12 @@ void node_space_look(struct node *n);
 /* If we lead, asks a member that answers and can write to lead instead. Limits its own rate. */
 void node_space_hand_over(struct node *n);
 
-/* service/drain.c */
-void node_drain_begin(struct node *n, const struct node_event *event);
-enum failover_drain node_drain_of(const struct node *n, size_t service);
-void node_drain_look(struct node *n);
-struct instant node_drain_deadline(const struct node *n);
+/* node-resign.c */
 /* If we lead, somebody else shall. */
-void node_drain_resign(struct node *n);
-
-/* service/hint.c */
-void node_hint_take(struct node *n, node_id about, enum gossip_evidence evidence);
-/* @from lives: a message or a connection has come. */
-void node_hint_heard(struct node *n, node_id from);
-/* Whether the holder is silent, and its lease about to expire. With a short TTL, gossip takes longer. */
-bool node_hint_misses(const struct node *n, size_t service);
-/* Whether the holder of @l seems to be gone. */
-bool node_hint_doubts(const struct node *n, const struct store_lease *l);
+void node_resign(struct node *n);
+/* Ends a drain once the services and the leadership have left. */
+void node_resign_look(struct node *n);
+struct instant node_resign_deadline(const struct node *n);
 
 /* node-keep.c */
 /* A copy of @size bytes, with a NUL byte behind them, that lives until the next step. */
@@ -649,72 +507,3 @@ void node_snapshot_written(struct node *n, const struct node_event *event);
 void node_snapshot_installed(struct node *n, uint64_t index);
 void node_snapshot_members_changed(struct node *n);
 void node_snapshot_done(struct node *n);
-
-/* service/service.c */
-void node_service_members_changed(struct node *n);
-void node_service_start(struct node *n);
-void node_service_done(struct node *n);
-/* If @s is an address for readers, judges this node by the database's service. */
-void node_readers_look(struct node *n, struct node_service *s);
-void node_service_look(struct node *n);
-void node_service_report(struct node *n, size_t service);
-/* What was asked of the one before may never get into the log. */
-void node_service_leader_came(struct node *n);
-void node_service_event(struct node *n, size_t service, const struct failover_event *event);
-void node_service_hands(struct node *n, const struct node_event *event);
-void node_service_reported(struct node *n, node_id from, size_t service,
-                           const struct failover_report *report);
-/* Takes over what may change while a service is held: no times, which leases depend on. */
-void node_service_configure(struct node *n, const struct node_service_config *services);
-struct instant node_service_deadline(const struct node *n);
-/* Brings the view of the service up to now. */
-/* The configuration by which this node judges the others. Outside of the service, it goes by what it has heard. */
-struct failover_config node_service_judge(const struct node *n, size_t service);
-void node_service_refresh(struct node *n, size_t service);
-/* Whether @node can be master of the service. */
-bool node_service_has(const struct failover_config *c, node_id node);
-
-/* service/history.c */
-
-void node_history_look(struct node *n);
-struct instant node_history_deadline(const struct node *n);
-void node_history_done(struct node *n);
-
-/* service/sync.c */
-void node_sync_write(struct node *n, const struct node_service *s, struct sync_record record);
-/* Into the view; @key is all zero if the store has none. */
-void node_sync_read(struct node *n, size_t service, const struct store_view *key);
-/* Tells the database what the record says, until it has answered. */
-void node_sync_order(struct node *n, size_t service);
-
-/* service/fencing.c */
-void node_fencing_write(struct node *n, const struct node_service *s,
-                        const struct fencing_record *record);
-/* Into the view; @key is all zero if the store has none. */
-void node_fencing_read(struct node_service *s, const struct store_view *key);
-/* Rule F5: whether another node has announced to power this one off, before it did so for @own. */
-bool node_fencing_comes_second(const struct node *n, const struct node_service *own);
-void node_fencing_follow_members(const struct node *n, struct node_service_config *c);
-void node_fencing_ended(struct node *n, const struct node_service *s,
-                        const struct failover_effect *f);
-
-/* service/order.c */
-
-void node_order_take(struct node *n, const struct node_event *event);
-/* Into the views: what is ordered, and whether the service is paused. */
-void node_order_read_all(struct node *n);
-/* Begins the deferred orders of a service that are due here. */
-void node_order_look(struct node *n, size_t service);
-void node_order_restarted(struct node *n, struct node_service *s, const struct failover_effect *f);
-/* What became of the order that stands in the view. */
-void node_order_ended(struct node *n, const struct node_service *s,
-                      const struct failover_effect *f);
-/* There is another master. */
-void node_order_follows(struct node *n, const struct node_service *s, bool follows);
-void node_order_history(struct node *n, const struct node_service *s,
-                        const struct failover_effect *f);
-
-static inline bool node_service_lacks_watchdog(const struct node *n, const struct node_service *s)
-{
-        return s->config.needs_watchdog && !n->watchdog.is_usable;
-}

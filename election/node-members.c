@@ -50,10 +50,7 @@ __attribute__((format(printf, 1, 2))) static struct decision refuse(const char *
 /* Another machine has this id next: what was heard of the one that had it says nothing of it. */
 static void forget(struct node *n, node_id id)
 {
-        for (size_t k = 0; k < n->config.n_services; k++) {
-                n->services[k].view.reports[id] = (struct failover_report){ 0 };
-                n->services[k].intruders[id] = (struct failover_intruder){ 0 };
-        }
+        service_member_forget(n->services, id);
         n->seen[id] = 0;
         node_presence_restarted(n, id);
         if (id != n->config.self)
@@ -100,7 +97,7 @@ void node_members_changed(struct node *n)
         n->doubts_removal = false;
         n->inquiry.open = false; /* its answers were counted by another list */
         node_snapshot_members_changed(n);
-        node_service_members_changed(n);
+        node_backend_members_changed(n);
         node_add(n, NODE_MEMBERS);
         if (n->members.index != 0)
                 node_note(n, NODE_NOTE_MEMBERS)->index = n->members.index;
@@ -181,7 +178,7 @@ void node_members_seen(struct node *n, node_id id, uint64_t incarnation)
         node_members_tell(n, id);
         node_presence_tell(n, id);
         node_snapshot_seen(n, id);
-        node_hint_heard(n, id);
+        node_outage_heard(n, id);
         if (node_is_member(n, id) || n->members.n == 0)
                 n->seen[id] = incarnation;
 }
@@ -483,9 +480,8 @@ const char *node_members_secede(struct node *n)
                 return NULL;
         if (raft_leader(n->raft) != NODE_NOBODY)
                 return "the cluster has a quorum; use failoverctl failover and failoverctl member remove";
-        for (size_t i = 0; i < n->config.n_services; i++)
-                if (n->services[i].status.streaming && n->services[i].status.upstream != NODE_NOBODY)
-                        return "a database on this node still replicates from another member; power that off, and try again";
+        if (service_any_replicates(n->services))
+                return "a database on this node still replicates from another member; power that off, and try again";
         if (hears_another_member(n))
                 return "another member still answers; power it off, and try again";
         (void)members_add(&next, self); /* the list is empty */

@@ -97,10 +97,10 @@ static void got_report(struct node *n, node_id from, struct reader *r)
         size_t service;
 
         reader_get_string(r, name, sizeof(name));
-        node_message_get_report(r, &report);
-        service = node_service_find(n, name);
+        service_report_get(r, &report);
+        service = service_find(n->services, name);
         if (!r->failed && service < n->config.n_services)
-                node_service_reported(n, from, service, &report);
+                service_reported(n->services, from, service, &report);
 }
 
 struct buffer *node_send_extension(struct node *n, node_id to, enum node_extension extension)
@@ -155,7 +155,7 @@ void node_received(struct node *n, node_id from, const uint8_t *bytes, size_t si
 
         if (from == n->config.self || from < 1 || from > MEMBERS_MAX || !is_heard(n, from, type))
                 return;
-        node_hint_heard(n, from);
+        node_outage_heard(n, from);
         switch (type) {
         case NODE_MESSAGE_RAFT:
                 got_raft(n, from, &r);

@@ -66,8 +66,7 @@ void node_set_watchdog(struct node *n, const struct node_watchdog *watchdog)
 {
         n->watchdog = *watchdog;
         n->presence_at = n->now;
-        for (size_t i = 0; i < n->config.n_services; i++)
-                n->services[i].looked_at = false;
+        service_set_watchdog(n->services, watchdog->is_usable, watchdog->why_unusable);
 }
 
 const struct node_watchdog *node_watchdog_of(const struct node *n, node_id id)
@@ -207,7 +206,7 @@ void node_presence_tell(struct node *n, node_id to)
                 buffer_put_u8(b, n_strays);
         for (size_t i = 0; i < n->config.n_services; i++)
                 if (faults->has_stray_vips[i])
-                        buffer_put_string(b, n->services[i].config.name);
+                        buffer_put_string(b, service_config(n->services, i)->name);
         if (count_devices(faults) > 0)
                 put_devices(b, faults);
         if (n->watchdog.is_on)
@@ -224,7 +223,7 @@ static void get_strays(struct node *n, struct reader *r, struct node_faults *fau
                 reader_get_string(r, name, sizeof(name));
                 if (r->failed)
                         return;
-                service = node_service_find(n, name);
+                service = service_find(n->services, name);
                 if (service < n->config.n_services)
                         faults->has_stray_vips[service] = true;
         }

@@ -105,8 +105,6 @@ static bool has_expiry(const struct node *n, struct node_promise *p)
 
 static void note(struct node *n, struct node_promise *p, const struct store_renewal *renewal)
 {
-        size_t service = node_service_find(n, renewal->service);
-
         assert(renewal->epoch == p->renewal.epoch && instant_reached(p->noted, n->now));
         p->noted = n->now;
         p->renewal.sequence = renewal->sequence;
@@ -115,8 +113,10 @@ static void note(struct node *n, struct node_promise *p, const struct store_rene
                 p->renewal.n_position = renewal->n_position;
         }
         store_lease_note(n->store, renewal->service, renewal->epoch, p->noted);
-        if (service < n->config.n_services)
-                n->services[service].looked_at = false;
+        service_lease_event(n->services,
+                            &(struct service_lease_event){ .result = SERVICE_LEASE_NOTED,
+                                                           .service = renewal->service,
+                                                           .epoch = renewal->epoch });
 }
 
 bool node_promise_make(struct node *n, const struct store_renewal *renewal)
@@ -154,7 +154,7 @@ void node_promise_asked(struct node *n, node_id from, struct reader *r)
                 return;
         node_send_end(n);
         while (again.n > 0 && get_renewal(&again, &renewal))
-                node_rest_travel_along(n, node_service_find(n, renewal.service));
+                node_rest_travel_along(n, service_find(n->services, renewal.service));
         node_rest_renewing(n);
 }
 

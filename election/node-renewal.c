@@ -1,13 +1,18 @@
 /*
- * The holder's side of direct renewals: it sends each renewal to all members, and the lease is
- * extended when a majority of the voters has confirmed it. Neither a disk nor the leader is needed.
+ * How the holder's renewals travel. A direct renewal goes to all members, and the lease is extended
+ * when a majority of the voters has confirmed it: neither a disk nor the leader is needed. A renewal
+ * goes into the log when that is not possible, or not enough.
  */
 #include <assert.h>
 #include <string.h>
 
 #include "election/node-internal.h"
 
-struct instant node_renewal_confirmed(const struct node *n, const struct node_holder *h)
+/* An idle log gets an entry this often, so that a member notices if its disk hangs. */
+#define IDLE_LOG_INTERVAL (5 * USEC_PER_SEC)
+
+/* The newest stamp that a majority of the voters has confirmed, or INSTANT_NEVER (rule D1). */
+static struct instant newest_confirmed(const struct node *n, const struct node_renewed *h)
 {
         const struct raft_members *m = raft_members(n->raft);
         struct instant newest = INSTANT_NEVER;
@@ -24,20 +29,13 @@ struct instant node_renewal_confirmed(const struct node *n, const struct node_ho
         return newest;
 }
 
-static void renewal_at(const struct node_service *s, struct instant stamp,
-                       struct store_renewal *ret)
-{
-        node_lease_renewal(s, ret);
-        ret->sequence = stamp.usec;
-}
-
 /*
  * Our own promise waits for the first answer. A holder that is cut off would otherwise keep
  * promises that nobody needs, and delay the expiry with them when it is back.
  */
 static void count(struct node *n, size_t service, node_id from, struct instant stamp)
 {
-        struct node_holder *h = &n->services[service].holder;
+        struct node_renewed *h = &n->renewals.services[service];
         node_id self = n->config.self;
         struct store_renewal renewal;
         struct instant confirmed;
@@ -45,41 +43,131 @@ static void count(struct node *n, size_t service, node_id from, struct instant s
         assert(instant_reached(stamp, n->now));
         if (from != self)
                 h->confirmed[from] = instant_later(h->confirmed[from], stamp);
-        renewal_at(&n->services[service], stamp, &renewal);
+        service_lease_renewal(n->services, service, &renewal);
+        renewal.sequence = stamp.usec;
         if (node_promise_make(n, &renewal))
                 h->confirmed[self] = instant_later(h->confirmed[self], stamp);
-        confirmed = node_renewal_confirmed(n, h);
+        confirmed = newest_confirmed(n, h);
         if (confirmed.usec != INSTANT_NEVER.usec)
-                node_lease_confirmed(n, service, confirmed);
+                service_lease_confirmed(n->services, service, confirmed);
 }
 
-void node_renewal_add(struct node *n, size_t service)
+static void add_direct(struct node *n, const struct service_renewal *r)
 {
-        struct store_renewal renewal;
+        struct store_renewal renewal = r->record;
 
-        assert(n->services[service].holder.old_incarnation == 0); /* rule L10 */
-        renewal_at(&n->services[service], n->now, &renewal);
-        node_promise_put(&n->renewals, &renewal);
-        node_rest_travel_along(n, service);
+        assert(r->old_incarnation == 0); /* rule L10 */
+        renewal.sequence = n->now.usec;
+        node_promise_put(&n->renewals.direct, &renewal);
+        node_rest_travel_along(n, r->service);
         if (node_quorum(n) == 1)
-                count(n, service, n->config.self, n->now);
+                count(n, r->service, n->config.self, n->now);
 }
 
-void node_renewal_send(struct node *n)
+static void send_direct(struct node *n)
 {
-        if (n->renewals.n == 0)
+        struct buffer *direct = &n->renewals.direct;
+
+        if (direct->n == 0)
                 return;
         for (unsigned i = 0; i < n->members.n; i++) {
                 node_id to = n->members.list[i].id;
 
                 if (to == n->config.self)
                         continue;
-                buffer_put(node_send_extension(n, to, NODE_EXTENSION_RENEW), n->renewals.bytes,
-                           n->renewals.n);
+                buffer_put(node_send_extension(n, to, NODE_EXTENSION_RENEW), direct->bytes,
+                           direct->n);
                 node_send_end(n);
         }
-        buffer_clear(&n->renewals);
+        buffer_clear(direct);
         node_rest_renewing(n);
+}
+
+static bool position_is_logged(const struct node *n, const struct store_renewal *renewal)
+{
+        const struct store_lease *l = store_lease(n->store, renewal->service);
+
+        return renewal->n_position == 0 ||
+               (l && l->n_position == renewal->n_position &&
+                memcmp(l->position, renewal->position, l->n_position) == 0);
+}
+
+/* Whether the previous direct renewal has found no majority. */
+static bool is_unconfirmed(const struct node *n, const struct service_renewal *r)
+{
+        struct instant confirmed = newest_confirmed(n, &n->renewals.services[r->service]);
+
+        return instant_reached(instant_after(confirmed, 2 * r->interval), n->now);
+}
+
+static bool log_is_idle(const struct node *n)
+{
+        struct instant last = instant_later(n->writes.begun_at, n->renewals.logged_at);
+
+        return instant_reached(instant_after(last, IDLE_LOG_INTERVAL), n->now);
+}
+
+/* Whether a direct renewal is logged too. Only the log keeps a position over a power failure. */
+static bool needs_entry(const struct node *n, const struct service_renewal *r)
+{
+        bool has_new_status = instant_reached(n->renewals.services[r->service].logged_at,
+                                              r->position_at);
+
+        return !node_presence_of_all(n) || is_unconfirmed(n, r) || log_is_idle(n) ||
+               r->must_store || (has_new_status && !position_is_logged(n, &r->record));
+}
+
+/* Whether @r can travel with what is in @c: one entry names one earlier process. */
+static bool fits_into(const struct store_command *c, const struct service_renewal *r)
+{
+        return c->n == 0 || r->old_incarnation == 0 || c->old_incarnation == 0 ||
+               r->old_incarnation == c->old_incarnation;
+}
+
+static void propose_entry(struct node *n)
+{
+        struct store_command *c = &n->renewals.entry;
+
+        if (c->n > 0)
+                node_propose(n, c);
+        c->n = 0;
+        c->old_incarnation = 0;
+}
+
+/* An adopted lease names its old process. Returns the sequence of the entry. */
+static uint64_t add_to_entry(struct node *n, const struct service_renewal *r)
+{
+        struct store_command *c = &n->renewals.entry;
+
+        if (!fits_into(c, r))
+                propose_entry(n);
+        if (c->n == 0)
+                c->origin = node_origin(n);
+        if (r->old_incarnation != 0)
+                c->old_incarnation = r->old_incarnation;
+        assert(c->n < n->config.n_services);
+        c->renewals[c->n] = r->record;
+        c->renewals[c->n++].sequence = c->origin.sequence;
+        n->renewals.services[r->service].logged_at = n->renewals.logged_at = n->now;
+        return c->origin.sequence;
+}
+
+uint64_t node_renewal_add(struct node *n, const struct service_renewal *r)
+{
+        bool is_direct = node_renews_directly(n) && r->may_confirm;
+        bool is_logged = !is_direct || needs_entry(n, r);
+
+        if (is_direct)
+                add_direct(n, r);
+        return is_logged && raft_leader(n->raft) != NODE_NOBODY ? add_to_entry(n, r) : 0;
+}
+
+/* All leases of this node that are due travel in one message to each member, and in one entry. */
+void node_renewal_look(struct node *n)
+{
+        service_lease_renew(n->services);
+        send_direct(n);
+        propose_entry(n);
 }
 
 /* Returns n_services if no service is held under @epoch. */
@@ -87,7 +175,8 @@ static size_t service_of(const struct node *n, uint64_t epoch)
 {
         size_t i = 0;
 
-        while (i < n->config.n_services && (epoch == 0 || n->services[i].holder.epoch != epoch))
+        while (i < n->config.n_services &&
+               (epoch == 0 || service_lease_epoch(n->services, i) != epoch))
                 i++;
         return i;
 }
@@ -109,6 +198,13 @@ void node_renewal_answered(struct node *n, node_id from, struct reader *r)
         }
 }
 
+void node_renewal_forget(struct node *n, size_t service)
+{
+        struct node_renewed *h = &n->renewals.services[service];
+
+        memset(h->confirmed, 0, sizeof(h->confirmed));
+}
+
 void node_renewal_members_changed(struct node *n)
 {
         uint64_t digest = members_voters_digest(&n->members);
@@ -117,5 +213,5 @@ void node_renewal_members_changed(struct node *n)
                 return;
         n->voters_digest = digest;
         for (size_t i = 0; i < n->config.n_services; i++)
-                memset(n->services[i].holder.confirmed, 0, sizeof(n->services[i].holder.confirmed));
+                node_renewal_forget(n, i);
 }

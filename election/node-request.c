@@ -288,8 +288,7 @@ static void serve_read(struct node *n, struct node_request *q)
                 if (!n->current) {
                         n->current = true;
                         node_note(n, NODE_NOTE_CURRENT)->index = n->index_applied;
-                        for (size_t i = 0; i < n->config.n_services; i++)
-                                n->services[i].looked_at = false;
+                        service_store_caught_up(n->services);
                 }
         } else if (!q->forgotten) {
                 node_answer(n, q->request, NODE_OK, NULL, NULL);

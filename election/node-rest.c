@@ -12,8 +12,8 @@ usec_t node_rest_interval(const struct node *n)
         usec_t interval = RAFT_REST_TIMEOUTS * n->config.election_timeout;
 
         for (size_t i = 0; i < n->config.n_services; i++)
-                if (n->services[i].config.renew < interval)
-                        interval = n->services[i].config.renew;
+                if (service_config(n->services, i)->renew < interval)
+                        interval = service_config(n->services, i)->renew;
         return interval;
 }
 
@@ -46,17 +46,13 @@ void node_rest_renewing(struct node *n)
 
 void node_rest_travel_along(struct node *n, size_t service)
 {
-        struct node_service *s;
+        usec_t renew;
 
         if (!n->config.rests || service == n->config.n_services)
                 return;
-        s = &n->services[service];
-        node_presence_hurry(n, s->config.renew);
-        if (!s->failover || !instant_reached(s->report_at, instant_after(n->now, s->config.renew)))
-                return;
-        if (s->report_at.usec != instant_after(n->now, s->config.failover.report_interval).usec)
-                node_service_report(n, service); /* unless it has just been sent */
-        s->report_at = instant_after(s->report_at, s->config.renew / JITTER_PART);
+        renew = service_config(n->services, service)->renew;
+        node_presence_hurry(n, renew);
+        service_report_early(n->services, service, renew / JITTER_PART);
 }
 
 /* Earlier versions read a byte behind each message for Raft, and ignore the rest. */

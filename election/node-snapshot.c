@@ -421,14 +421,13 @@ void node_snapshot_installed(struct node *n, uint64_t index)
                 node_woken(n, woken, n_woken);
         n->index_applied = index;
         n->term_applied = n->arrival.snapshot.term;
-        n->store_index_seen = UINT64_MAX;
         s->index = index;
         s->term = n->arrival.snapshot.term;
         s->bytes = n->arrival.snapshot.offset;
         s->bytes_since = 0;
         s->taken_at = n->now;
         node_note(n, NODE_NOTE_SNAPSHOT_INSTALLED)->index = index;
-        node_lease_restored(n);
+        service_store_replaced(n->services);
         node_request_installed(n);
 }
 

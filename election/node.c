@@ -63,18 +63,9 @@ unsigned node_quorum(const struct node *n)
         return raft_members(n->raft)->n_voters / 2 + 1;
 }
 
-const char *node_name(const struct node *n, node_id id)
+struct store_origin node_origin(struct node *n)
 {
-        return id <= MEMBERS_MAX && n->names[id][0] ? n->names[id] : "nobody";
-}
-
-size_t node_service_find(const struct node *n, const char *name)
-{
-        size_t i = 0;
-
-        while (i < n->config.n_services && strcmp(n->services[i].config.name, name) != 0)
-                i++;
-        return i;
+        return (struct store_origin){ n->config.self, n->config.incarnation, ++n->sequence };
 }
 
 void node_propose_bytes(struct node *n, const uint8_t *bytes, size_t size, node_id origin,
@@ -201,6 +192,7 @@ void node_woken(struct node *n, const uint64_t *watchers, size_t n_watchers)
 /* Returns how many keys it looked at beside its own, and watchers it woke. */
 static size_t apply_entry(struct node *n, const struct raft_entry *entry)
 {
+        uint64_t index_before = store_index(n->store);
         struct store_result result;
 
         n->index_applied = entry->index;
@@ -211,13 +203,15 @@ static size_t apply_entry(struct node *n, const struct raft_entry *entry)
                     node_receipt_of(n, entry->index, entry->term), &result);
         if (!result.valid)
                 return 0;
+        if (store_index(n->store) != index_before)
+                service_keys_changed(n->services);
         if (result.n_woken > 0)
                 node_woken(n, result.woken, result.n_woken);
         node_promise_applied(n, &result);
         if (result.type == STORE_KEY)
                 node_request_applied(n, &result);
         else
-                node_lease_applied(n, &result);
+                node_backend_applied(n, &result);
         return result.n_looked_at + result.n_woken;
 }
 
@@ -264,12 +258,7 @@ static void role_changed(struct node *n)
         n->inquiry.open = false;
         n->leader_since = n->now;
         node_request_leader_changed(n);
-        for (size_t i = 0; i < n->config.n_services; i++) {
-                n->services[i].holder.renew_at = n->now; /* not to lose a lease by an election */
-                n->services[i].looked_at = false;
-        }
-        if (raft_leader(n->raft) != NODE_NOBODY)
-                node_service_leader_came(n);
+        service_store_switched(n->services);
 }
 
 /* What a change of the log takes there, whoever writes it: whole blocks. */
@@ -385,7 +374,32 @@ static void configure(struct node *n, const struct node_config *config)
 {
         n->config.snapshot_bytes = config->snapshot_bytes;
         n->config.snapshot_age = config->snapshot_age;
-        node_service_configure(n, config->services);
+        service_configure(n->services, config->services);
+}
+
+static void take_hint(struct node *n, node_id about, enum gossip_evidence evidence)
+{
+        if (about == n->config.self || about < 1 || about > MEMBERS_MAX)
+                return;
+        if (evidence == GOSSIP_IS_WELL)
+                service_hint_well(n->services, about);
+        /* One who is merely late, or suspected by somebody, is no reason to do anything. */
+        if (evidence >= GOSSIP_IS_CONFIRMED && service_hint_gone(n->services, about))
+                node_feed_raft(n, &(struct raft_event){
+                                          .type = RAFT_EVENT_SUSPECT, .now = n->now, .target = about });
+}
+
+static void take_order(struct node *n, const struct node_event *event)
+{
+        if (event->order == NODE_ORDER_SECEDE) {
+                const char *objection = node_members_secede(n);
+
+                node_answer(n, event->request, objection ? NODE_REFUSED : NODE_OK, NULL, objection);
+                return;
+        }
+        if (event->order == NODE_ORDER_DRAIN)
+                n->resignation.n_tries = 0;
+        node_backend_pass(n, SERVICE_EVENT_ORDER, event);
 }
 
 static void take_event(struct node *n, const struct node_event *event)
@@ -410,16 +424,16 @@ static void take_event(struct node *n, const struct node_event *event)
                 node_request_read(n, event->request, NODE_REQUEST_READ);
                 break;
         case NODE_HINT:
-                node_hint_take(n, event->from, event->evidence);
+                take_hint(n, event->from, event->evidence);
                 break;
         case NODE_FORGET:
                 node_request_forget(n, event->request);
                 break;
         case NODE_ORDER:
-                node_order_take(n, event);
+                take_order(n, event);
                 break;
         case NODE_RESIGN:
-                node_drain_resign(n);
+                node_resign(n);
                 break;
         case NODE_SPACE:
                 node_space_changed(n, !event->ok);
@@ -449,13 +463,25 @@ static void take_event(struct node *n, const struct node_event *event)
                 configure(n, event->config);
                 break;
         case NODE_HANDS_STATUS:
+                node_backend_pass(n, SERVICE_EVENT_STATUS, event);
+                break;
         case NODE_HANDS_ACK:
+                node_backend_pass(n, SERVICE_EVENT_ACK, event);
+                break;
         case NODE_CHECKED:
+                node_backend_pass(n, SERVICE_EVENT_CHECKED, event);
+                break;
         case NODE_HANDS_DONE:
+                node_backend_pass(n, SERVICE_EVENT_DONE, event);
+                break;
         case NODE_HANDS_CLOSED:
+                node_backend_pass(n, SERVICE_EVENT_CLOSED, event);
+                break;
         case NODE_HANDS_ADDRESSES:
+                node_backend_pass(n, SERVICE_EVENT_ADDRESSES, event);
+                break;
         case NODE_HANDS_GATE:
-                node_service_hands(n, event);
+                node_backend_pass(n, SERVICE_EVENT_GATE, event);
                 break;
         }
 }
@@ -470,8 +496,7 @@ static void begin(struct node *n, const struct node_event *event)
         node_request_clear_results(n);
         buffer_clear(&n->out);
         n->now = event->now;
-        if (event->wall)
-                n->wall = event->wall;
+        service_set_time(n->services, event->now, event->wall);
 }
 
 /* The buffers have stopped moving: offsets become pointers. */
@@ -518,8 +543,8 @@ static void send_out(struct node *n)
         node_request_flush(n);
         for (unsigned i = 0; n->n_proposals > 0 && i < NODE_ROUNDS_MAX; i++) {
                 flush_proposals(n);
-                node_service_look(n);
-                node_lease_renew(n);
+                service_look(n->services);
+                node_renewal_look(n);
                 node_expiry_look(n);
         }
 }
@@ -533,19 +558,19 @@ void node_step(struct node *n, const struct node_event *event, struct node_effec
                 apply_some(n);
         if (raft_leader(n->raft) != NODE_NOBODY)
                 n->leader_known = n->now;
-        node_suspend_look(n);
+        node_outage_look(n);
         look_at_catch_up(n);
         node_space_look(n);
         node_presence_look(n);
         node_rest_look(n);
-        node_service_look(n);
-        node_drain_look(n);
-        node_pause_look(n);
-        node_lease_renew(n);
+        service_look(n->services);
+        node_resign_look(n);
+        service_pause_look(n->services);
+        node_renewal_look(n);
         node_promise_look(n);
         node_expiry_look(n);
         node_members_look(n);
-        node_history_look(n);
+        service_history_look(n->services);
         node_request_look(n);
         if (!hold_back(n, event))
                 send_out(n);
@@ -562,32 +587,26 @@ struct instant node_deadline(const struct node *n)
                 return n->now;
         if (!n->current && raft_leader(n->raft) != NODE_NOBODY)
                 deadline = instant_earlier(deadline, n->catch_up_at);
-        deadline = instant_earlier(deadline, node_lease_deadline(n));
         deadline = instant_earlier(deadline, node_promise_deadline(n));
         deadline = instant_earlier(deadline, n->presence_at);
         deadline = instant_earlier(deadline, node_expiry_deadline(n));
         deadline = instant_earlier(deadline, node_request_deadline(n));
-        deadline = instant_earlier(deadline, node_history_deadline(n));
         deadline = instant_earlier(deadline, node_members_deadline(n));
-        deadline = instant_earlier(deadline, node_drain_deadline(n));
+        deadline = instant_earlier(deadline, node_resign_deadline(n));
         deadline = instant_earlier(deadline, node_snapshot_deadline(n));
-        return instant_earlier(deadline, node_service_deadline(n));
+        return instant_earlier(deadline, service_deadline(n->services));
 }
 
-static void adopt(struct node *n, const struct node_adopted *adopted, size_t n_adopted)
+static struct service_node *new_services(struct node *n, const struct node_config *config)
 {
-        for (size_t i = 0; i < n_adopted; i++) {
-                struct node_holder *h;
+        const struct service_node_config c = { .self = config->self,
+                                               .incarnation = config->incarnation,
+                                               .heartbeat = config->heartbeat,
+                                               .election_timeout = config->election_timeout,
+                                               .request_timeout = config->request_timeout,
+                                               .n_services = config->n_services };
 
-                assert(adopted[i].service < n->config.n_services);
-                h = &n->services[adopted[i].service].holder;
-                h->epoch = adopted[i].epoch;
-                h->old_incarnation = adopted[i].incarnation;
-                h->demote_at = adopted[i].demote_at;
-                h->close_by = adopted[i].close_by;
-                h->valid_until = adopted[i].close_by;
-                h->renew_at = n->now;
-        }
+        return service_node_new(&c, config->services, &node_backend, n, n->now);
 }
 
 struct node *node_new(const struct node_config *config, const struct raft_durable *durable,
@@ -618,12 +637,12 @@ struct node *node_new(const struct node_config *config, const struct raft_durabl
         n->snapshots.taken_at = now;
         for (size_t i = 0; i < durable->n_entries; i++)
                 n->snapshots.bytes_since += durable->entries[i].n + NODE_ENTRY_COST;
-        n->store_index_seen = UINT64_MAX;
         /* A late answer to the process before this one must fit none of our requests. */
         n->sequence = n->inquiry.number = n->read_batch = (config->incarnation & UINT32_MAX) << 20;
-        n->services = must_alloc(config->n_services, sizeof(*n->services));
-        for (size_t i = 0; i < config->n_services; i++)
-                n->services[i].config = config->services[i];
+        n->services = new_services(n, config);
+        n->renewals.services = must_alloc(config->n_services, sizeof(*n->renewals.services));
+        n->renewals.entry.type = STORE_RENEW;
+        n->renewals.entry.renewals = must_alloc(config->n_services, sizeof(struct store_renewal));
         n->requests = must_alloc(NODE_REQUESTS_MAX, sizeof(*n->requests));
         n->receipts = must_alloc(NODE_NOTES_MAX, sizeof(*n->receipts));
         n->promises.list = must_alloc(SERVICES_MAX, sizeof(*n->promises.list));
@@ -641,8 +660,9 @@ struct node *node_new(const struct node_config *config, const struct raft_durabl
         node_promise_assume_all(n); /* rule D4 */
         node_members_start(n);
         node_disk_start(n);
-        node_service_start(n);
-        adopt(n, adopted, n_adopted);
+        node_backend_members_changed(n);
+        for (size_t i = 0; i < n_adopted; i++)
+                service_lease_adopt(n->services, &adopted[i]);
         return n;
 }
 
@@ -657,15 +677,16 @@ void node_free(struct node *n)
         for (size_t i = 0; i < NODE_REQUESTS_MAX; i++)
                 free(n->requests[i].bytes);
         node_keep_free(n);
-        node_service_done(n);
-        node_history_done(n);
+        service_node_free(n->services);
         node_expiry_done(n);
         node_snapshot_done(n);
         raft_free(n->raft);
         store_free(n->store);
         buffer_done(&n->proposals_bytes);
         buffer_done(&n->out);
-        buffer_done(&n->renewals);
+        buffer_done(&n->renewals.direct);
+        free(n->renewals.entry.renewals);
+        free(n->renewals.services);
         free(n->promises.list);
         free(n->proposals);
         free(n->commands);
@@ -675,7 +696,6 @@ void node_free(struct node *n)
         free(n->results);
         free(n->requests);
         free(n->receipts);
-        free(n->services);
         free(n);
 }
 

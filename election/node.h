@@ -1,7 +1,7 @@
 /*
- * One member of the cluster as a whole, still pure: Raft, store, leases and the failover of each
- * service, wired together. The daemon feeds events and carries out effects; so does the simulator,
- * with the same code in between. Ring 2: it may include the rooms of election/ and nothing else.
+ * One member of the cluster as a whole, still pure: Raft, the store and the services, wired
+ * together. The daemon feeds events and carries out effects; so does the simulator, with the same
+ * code in between. It may include the rooms of election/ and nothing else.
  */
 #pragma once
 
@@ -9,7 +9,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "election/base/chain.h"
 #include "election/base/marks.h"
 #include "election/base/names.h"
 #include "election/base/time.h"
@@ -17,36 +16,13 @@
 #include "election/gossip/gossip.h"
 #include "election/members.h"
 #include "election/raft/raft.h"
-#include "election/service/history-keys.h"
+#include "election/service/service.h"
 #include "election/store/store.h"
 
 enum {
         NODE_MESSAGE_BYTES_MAX = RAFT_ENTRY_BYTES_MAX + 64 * 1024,
         NODE_REQUESTS_MAX = 4096, /* client requests that wait for an answer */
         NODE_SNAPSHOT_PART_MAX = 256 * 1024, /* bytes of a snapshot in one message */
-};
-
-/* Of a service that is the address for the readers of another one. */
-struct node_reads {
-        size_t service;
-        usec_t max_lag; /* 0: it is no such service */
-        uint32_t priority; /* as configured */
-};
-
-struct node_service_config {
-        char name[NAME_SIZE];
-        usec_t ttl;
-        usec_t renew;
-        struct lease_chain chain;
-        struct failover_config failover;
-        struct node_reads reads;
-        /* Who may hold it, if not failover.members for good: all that may hold any, or these. */
-        bool is_for_all;
-        char holders[MEMBERS_MAX][NAME_SIZE];
-        unsigned n_holders;
-        char fenceable[MEMBERS_MAX][NAME_SIZE]; /* failover.fencing.devices follows from these */
-        unsigned n_fenceable;
-        bool needs_watchdog; /* without a usable one, this node is no candidate */
 };
 
 struct node_config {
@@ -67,15 +43,6 @@ struct node_config {
         bool rests; /* it saves wake-ups while the cluster is idle; see node-rest.c */
         const struct node_service_config *services; /* the same names on each member, copied */
         size_t n_services;
-};
-
-/* A lease that the hands still hold for an earlier process of this node. */
-struct node_adopted {
-        size_t service;
-        uint64_t epoch;
-        uint64_t incarnation;
-        struct instant demote_at;
-        struct instant close_by;
 };
 
 /* A snapshot, or a part of one. */
@@ -103,33 +70,6 @@ struct node_change {
         enum member_kind kind; /* ADD */
         struct endpoint peer; /* ADD and UPDATE */
         struct endpoint api;
-};
-
-/* What the executor or an agent says of a service of this node. */
-struct node_database_status {
-        enum failover_database_state state;
-        enum failover_database_role role;
-        bool healthy;
-        /* not healthy for want of looks: there were too few yet, or its agent does not work */
-        bool unsure;
-        bool writable;
-        bool streaming;
-        uint64_t failover_slots; /* of logical subscribers, that are ready on this standby */
-        usec_t delay; /* by which a standby replays late on purpose */
-        bool frozen;
-        bool clean;
-        bool outdated;
-        enum failover_disk disk;
-        struct failover_position position;
-        node_id upstream;
-        uint64_t replayed; /* the lsn up to which a standby has applied that; 0: unknown */
-        /* on its disk than the position says, perhaps: it has not read all since its start */
-        bool has_more;
-        struct sync_answer sync;
-        struct proof proofs[PROOF_KINDS];
-        char escape[FAILOVER_REASON_SIZE];
-        char pending_restart[FAILOVER_REASON_SIZE];
-        char reason[FAILOVER_REASON_SIZE];
 };
 
 enum node_event_type {
@@ -170,27 +110,6 @@ enum node_event_type {
          * be */
         NODE_HANDS_ADDRESSES,
         NODE_HANDS_GATE, /* the kernel's gate for @service is in the state @gate */
-};
-
-enum node_order {
-        NODE_ORDER_SWITCHOVER, /* to @target, or the best if nobody is named */
-        NODE_ORDER_FAILOVER, /* to @target, whatever may be lost */
-        NODE_ORDER_CANCEL,
-        NODE_ORDER_PAUSE,
-        NODE_ORDER_RESUME,
-        NODE_ORDER_KEEP_MASTER, /* a pause in which the master needs no quorum */
-        NODE_ORDER_MASTER_IS_OFF, /* resume, without waiting for a kept master to confirm it */
-        NODE_ORDER_BOOTSTRAP, /* here; @bootstrap */
-        NODE_ORDER_CLONE, /* here */
-        NODE_ORDER_PROMOTE, /* the standby cluster */
-        NODE_ORDER_RESTART, /* the database of @target, or the one here, whatever it is */
-        /*
-         * This node gives away all that it is master of and the leadership of the log, and takes nothing
-         * over: @drain, for at most @length. Services in @spared are left alone. node_drain_view() tells
-         * how it goes.
-         */
-        NODE_ORDER_DRAIN,
-        NODE_ORDER_SECEDE, /* all other members are lost: this node goes on as the only one */
 };
 
 struct node_event {
@@ -261,29 +180,6 @@ enum node_effect_type {
          */
         NODE_SNAPSHOT_WRITE,
         NODE_NOTE, /* something worth a line in the journal; describe.h words it */
-};
-
-struct node_hold {
-        uint64_t incarnation;
-        struct instant demote_at;
-        struct instant close_by;
-        struct instant valid_until;
-        usec_t ttl; /* from which these follow */
-        /* suspend the service at @demote_at, and give up then; NEVER: close it */
-        struct instant suspend_until;
-        uint64_t resumes; /* the suspended epoch that this one continues, or 0 */
-};
-
-struct node_run {
-        uint64_t id;
-        enum failover_step step;
-        struct instant deadline;
-        enum failover_mode mode;
-        enum failover_bootstrap bootstrap;
-        bool follows; /* the service is a standby cluster */
-        bool is_stale; /* the data here must be replaced by a clone */
-        bool for_restart;
-        node_id peer;
 };
 
 enum node_note_type {
@@ -485,40 +381,9 @@ struct node_watchdog {
 void node_set_watchdog(struct node *n, const struct node_watchdog *watchdog);
 const struct node_watchdog *node_watchdog_of(const struct node *n, node_id id);
 
-/* One service as this node sees it. */
-struct node_service_view {
-        const char *name;
-        enum failover_state state;
-        struct instant since;
-        bool holds; /* the lease is ours until @valid_until */
-        struct instant valid_until; /* compare with a fresh clock before saying "master" */
-        uint64_t epoch;
-        enum failover_lease_state lease;
-        node_id holder;
-        bool follows; /* the service is a standby cluster */
-        node_set stale; /* nodes that must be cloned since it became one */
-        bool paused;
-        bool is_kept; /* the lease does not expire: see service/pause.c */
-        bool is_keep_pending; /* but its holder has not reported yet that it needs no quorum */
-        bool addresses; /* in place here, and reached by clients */
-        char stays[FAILOVER_REASON_SIZE]; /* why the last drain has left it here, or empty */
-        struct failover_order order;
-        usec_t hooks_limit; /* by so much an order lives longer */
-        struct sync_record sync;
-        struct fencing_record fencing;
-        struct failover_report reports[MEMBERS_MAX + 1];
-        bool intruders[MEMBERS_MAX + 1]; /* whose databases accept writes without the lease */
-};
 void node_service_view(const struct node *n, size_t service, struct instant now,
                        struct node_service_view *ret);
 
-/* The last drain of this node. */
-struct node_drain_view {
-        enum failover_drain drain; /* as it is now: it ends by itself */
-        uint64_t spared;
-        uint64_t id; /* grows with each; 0: there was none */
-        bool is_settled; /* all that can be given away is */
-};
 struct node_drain_view node_drain_view(const struct node *n);
 
 /* The verdict about each member as the next master; @ret holds MEMBERS_MAX. Returns how many. */

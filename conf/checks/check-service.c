@@ -16,7 +16,7 @@ enum { ATTEMPTS_MIN = 2, ATTEMPTS_ADVISED = 3 };
 
 #define TTL_MIN_WITHOUT_GATE (500 * USEC_PER_MSEC)
 
-/* Rule S6: as OUTAGE_TIMEOUTS in election/service/suspend.c. */
+/* Rule S6: as OUTAGE_TIMEOUTS in election/node-outage.c. */
 enum { OUTAGE_TIMEOUTS = 3 };
 
 /* The proportions of the profile "fast", for a TTL that has no room for a shutdown. */

@@ -36,19 +36,22 @@ enum store_lease_state {
         STORE_LEASE_CLOSING,
 };
 
-/* A mastership. Free ones keep what their last holder left. */
+/*
+ * A mastership. Free ones keep what their last holder left. @epoch, @renewed and @freed are the same
+ * on all members and never go back; the built-in store uses indexes of its log.
+ */
 struct store_lease {
         char service[NAME_SIZE];
         enum store_lease_state state;
         node_id holder; /* also of a free one: who held it last */
         uint64_t incarnation; /* of the holder's process */
-        uint64_t epoch; /* log index of the grant; 0: never granted */
-        uint64_t renewed; /* log index of the last accepted grant or renewal */
+        uint64_t epoch; /* grows with each grant; 0: never granted */
+        uint64_t renewed; /* grows with each accepted grant or renewal */
         usec_t ttl;
         node_id reserved_for; /* free, and released in favour of this node */
-        uint64_t freed; /* log index of what freed it */
+        uint64_t freed; /* grows each time it is freed; 0 while it is held */
         bool expired; /* it was freed by expiry, not by its holder */
         uint8_t position[STORE_POSITION_MAX];
         size_t n_position;
-        struct instant noted; /* this replica received the last renewal; or `freed` when free */
+        struct instant noted; /* this member received the last renewal; or `freed` when free */
 };

@@ -1,21 +1,17 @@
 /*
- * A node that is drained: each of its services gives itself away (see failover/), then the leadership
- * of the log goes, so that nobody has to miss us before another one is elected.
+ * A node that is drained: each of its services gives itself away (see failover/). The drain is
+ * settled when the caller has nothing left to give away either.
  */
 #include <assert.h>
 
-#include "election/node-internal.h"
-
-enum {
-        HAND_OVERS_MAX = 3, /* of the leadership: who does not take it then has a reason */
-};
+#include "election/service/service-internal.h"
 
 #define TAKEN_WITHIN (500 * USEC_PER_MSEC)
 /* after all that time we are a member like any other again */
 #define NOT_STOPPED (5 * USEC_PER_SEC)
 
 /* Services look at their world anew, and the others hear whether we take something over. */
-static void change(struct node *n, enum failover_drain drain)
+static void change(struct service_node *n, enum failover_drain drain)
 {
         n->drain.drain = drain;
         for (size_t i = 0; i < n->config.n_services; i++) {
@@ -24,20 +20,18 @@ static void change(struct node *n, enum failover_drain drain)
         }
 }
 
-void node_drain_begin(struct node *n, const struct node_event *event)
+void service_drain_begin(struct service_node *n, const struct service_event *event)
 {
         n->drain.id++;
         n->drain.spared = event->spared;
         n->drain.began = n->now;
         n->drain.until = instant_after(n->now, event->length);
         n->drain.ends_at = instant_after(n->drain.until, NOT_STOPPED);
-        n->drain.hand_over_at = INSTANT_FOREVER;
-        n->drain.n_handed_over = 0;
         n->drain.is_settled = false;
         change(n, event->drain);
 }
 
-enum failover_drain node_drain_of(const struct node *n, size_t service)
+enum failover_drain service_drain_of(const struct service_node *n, size_t service)
 {
         static_assert(SERVICES_MAX <= 64, "a bit for each service");
 
@@ -45,16 +39,16 @@ enum failover_drain node_drain_of(const struct node *n, size_t service)
 }
 
 /* Whoever the lease was given to asks for it now, which a change of the leader would delay. */
-static bool is_being_taken(const struct node *n, const struct failover_view *v)
+static bool is_being_taken(const struct service_node *n, const struct failover_view *v)
 {
         return v->lease == FAILOVER_LEASE_FREE && v->reserved_for != NODE_NOBODY &&
                v->reserved_for != n->config.self &&
                !instant_reached(instant_after(v->freed_at, TAKEN_WITHIN), n->now);
 }
 
-static bool would_stall_commits(const struct node *n, const struct node_service *s)
+static bool would_stall_commits(const struct service_node *n, const struct node_service *s)
 {
-        return n->drain.drain == FAILOVER_DRAIN_STOP && raft_leader(n->raft) != NODE_NOBODY &&
+        return n->drain.drain == FAILOVER_DRAIN_STOP && service_store_is_reachable(n) &&
                !instant_reached(
                        instant_earlier(instant_after(n->drain.began, FAILOVER_RELIEVED_WITHIN),
                                        n->drain.until),
@@ -62,8 +56,8 @@ static bool would_stall_commits(const struct node *n, const struct node_service 
                failover_is_still_awaited(s->failover, &s->view);
 }
 
-/* Whether a service is away, or stays for a reason. Without a leader a lease cannot be given back. */
-static bool is_settled(const struct node *n, const struct node_service *s)
+/* Whether a service is away, or stays for a reason. Without the store a lease cannot be given back. */
+static bool is_settled(const struct service_node *n, const struct node_service *s)
 {
         if (is_being_taken(n, &s->view))
                 return false;
@@ -78,7 +72,7 @@ static bool is_settled(const struct node *n, const struct node_service *s)
         case FAILOVER_MASTER:
                 return failover_stays(s->failover)[0] != '\0';
         case FAILOVER_RELEASING:
-                return raft_leader(n->raft) == NODE_NOBODY;
+                return !service_store_is_reachable(n);
         case FAILOVER_CAMPAIGNING:
         case FAILOVER_PROMOTING:
         case FAILOVER_SWITCHING:
@@ -91,72 +85,34 @@ static bool is_settled(const struct node *n, const struct node_service *s)
         return false;
 }
 
-/* Whether we lead and somebody could do so in our place at once. */
-static bool can_resign(const struct node *n)
-{
-        const struct raft_members *members = raft_members(n->raft);
-
-        if (!raft_is_ready(n->raft))
-                return false;
-        for (unsigned i = 0; i < members->n_voters; i++) {
-                struct raft_peer_view peer = raft_peer_view(n->raft, members->voters[i]);
-
-                if (members->voters[i] != n->config.self && peer.caught_up && !peer.is_silent)
-                        return true;
-        }
-        return false;
-}
-
-void node_drain_resign(struct node *n)
-{
-        if (can_resign(n))
-                node_feed_raft(n,
-                               &(struct raft_event){ .type = RAFT_EVENT_TRANSFER, .now = n->now });
-}
-
-/* Returns whether there is nothing to do, or nothing that helps. */
-static bool has_resigned(struct node *n)
-{
-        struct node_drain *d = &n->drain;
-
-        if (!can_resign(n))
-                return true;
-        if (d->n_handed_over > 0 && !instant_reached(d->hand_over_at, n->now))
-                return false;
-        d->hand_over_at = instant_after(n->now, n->config.election_timeout);
-        if (d->n_handed_over++ == HAND_OVERS_MAX)
-                return true;
-        node_drain_resign(n);
-        return false;
-}
-
-void node_drain_look(struct node *n)
+bool service_drain_look(struct service_node *n)
 {
         if (n->drain.drain == FAILOVER_DRAIN_NONE)
-                return;
+                return false;
         if (instant_reached(n->drain.ends_at, n->now)) {
                 change(n, FAILOVER_DRAIN_NONE);
-                return;
+                return false;
         }
         for (size_t i = 0; i < n->config.n_services; i++)
-                if (node_drain_of(n, i) != FAILOVER_DRAIN_NONE && !is_settled(n, &n->services[i]))
-                        return;
-        if (!n->drain.is_settled && has_resigned(n)) {
-                n->drain.is_settled = true;
-                n->drain.hand_over_at = INSTANT_FOREVER;
-        }
-        if (n->drain.is_settled && n->drain.drain == FAILOVER_DRAIN_MOVE)
+                if (service_drain_of(n, i) != FAILOVER_DRAIN_NONE &&
+                    !is_settled(n, &n->services[i]))
+                        return false;
+        return !n->drain.is_settled;
+}
+
+void service_drain_settle(struct service_node *n)
+{
+        n->drain.is_settled = true;
+        if (n->drain.drain == FAILOVER_DRAIN_MOVE)
                 change(n, FAILOVER_DRAIN_NONE);
 }
 
-struct instant node_drain_deadline(const struct node *n)
+struct instant service_drain_deadline(const struct service_node *n)
 {
-        if (n->drain.drain == FAILOVER_DRAIN_NONE)
-                return INSTANT_FOREVER;
-        return instant_earlier(n->drain.ends_at, n->drain.hand_over_at);
+        return n->drain.drain == FAILOVER_DRAIN_NONE ? INSTANT_FOREVER : n->drain.ends_at;
 }
 
-struct node_drain_view node_drain_view(const struct node *n)
+struct node_drain_view service_drain_view(const struct service_node *n)
 {
         return (struct node_drain_view){ .drain = n->drain.drain,
                                          .spared = n->drain.spared,

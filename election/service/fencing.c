@@ -1,48 +1,45 @@
 /* The record of fencing on its way into the store and the view, and each result into the history. */
 #include <stdio.h>
+#include <string.h>
 
-#include "election/node-internal.h"
+#include "election/service/service-internal.h"
 
-void node_fencing_write(struct node *n, const struct node_service *s,
-                        const struct fencing_record *record)
+void service_fencing_write(struct service_node *n, const struct node_service *s,
+                           const struct fencing_record *record)
 {
-        char path[SERVICE_KEY_PATH_SIZE], value[SERVICE_KEY_VALUE_SIZE];
+        char value[SERVICE_KEY_VALUE_SIZE];
 
-        service_key_path(SERVICE_KEY_FENCING, s->config.name, path);
         service_fencing_print(record, value);
-        node_request_write(n, 0,
-                           &(struct store_key_command){ .action = STORE_SET,
-                                                        .path = path,
-                                                        .value = value,
-                                                        .condition = record->version == 0
-                                                                             ? STORE_MUST_NOT_EXIST
-                                                                             : STORE_ANY,
-                                                        .previous_index = record->version,
-                                                        .system = true });
+        service_key_write(n, s, SERVICE_KEY_FENCING,
+                          (struct service_write){ .action = SERVICE_PUT,
+                                                  .value = value,
+                                                  .if_absent = record->version == 0,
+                                                  .if_version = record->version });
 }
 
-void node_fencing_read(struct node_service *s, const struct store_view *key)
+void service_fencing_read(const struct service_node *n, struct node_service *s)
 {
+        struct service_value key = service_key_get(n, SERVICE_KEY_FENCING, s->config.name);
         struct fencing_record *r = &s->view.fencing;
 
-        if (key->modified == r->version)
+        if (key.version == r->version)
                 return;
-        if (!service_fencing_parse(key->value, r))
+        if (!service_fencing_parse(key.text, r))
                 *r = (struct fencing_record){ 0 };
-        r->version = key->modified;
+        r->version = key.version;
         if (r->successor_epoch != 0 && r->turn == 0)
                 r->turn = r->version;
 }
 
 /* An announcement counts for as long as its author has that lease. */
-static bool is_announced(const struct node *n, const struct node_service *s)
+static bool is_announced(const struct service_node *n, const struct node_service *s)
 {
-        const struct store_lease *l = store_lease(n->store, s->config.name);
+        const struct store_lease *l = service_lease(n, s);
 
         return l && l->state != STORE_LEASE_FREE && l->epoch == s->view.fencing.successor_epoch;
 }
 
-bool node_fencing_comes_second(const struct node *n, const struct node_service *own)
+bool service_fencing_comes_second(const struct service_node *n, const struct node_service *own)
 {
         for (size_t i = 0; own->view.fencing.turn != 0 && i < n->config.n_services; i++) {
                 const struct fencing_record *r = &n->services[i].view.fencing;
@@ -54,29 +51,28 @@ bool node_fencing_comes_second(const struct node *n, const struct node_service *
         return false;
 }
 
-void node_fencing_follow_members(const struct node *n, struct node_service_config *c)
+void service_fencing_follow_members(const struct service_node *n, struct node_service_config *c)
 {
         c->failover.fencing.devices = 0;
-        for (unsigned i = 0; i < c->n_fenceable; i++) {
-                const struct member *m = members_by_name(&n->members, c->fenceable[i]);
-
-                if (m)
-                        c->failover.fencing.devices |= node_set_of(m->id);
-        }
+        for (unsigned i = 0; i < c->n_fenceable; i++)
+                for (unsigned id = 1; id <= MEMBERS_MAX; id++)
+                        if (strcmp(n->members.names[id], c->fenceable[i]) == 0)
+                                c->failover.fencing.devices |= node_set_of((node_id)id);
+        c->failover.fencing.devices &= n->members.present;
 }
 
-void node_fencing_ended(struct node *n, const struct node_service *s,
-                        const struct failover_effect *f)
+void service_fencing_ended(struct service_node *n, const struct node_service *s,
+                           const struct failover_effect *f)
 {
         char details[2 * NAME_SIZE];
 
         (void)snprintf(details, sizeof(details), "{\"member\":\"%s\",\"ok\":%s}",
-                       node_name(n, f->peer), f->ok ? "true" : "false");
-        node_history_add(n,
-                         &(struct history_event){ .service = s->config.name,
-                                                  .kind = "power_off",
-                                                  .wall = n->wall > f->took ? n->wall - f->took : 0,
-                                                  .took = f->took,
-                                                  .text = f->text,
-                                                  .details = details });
+                       service_member_name(n, f->peer), f->ok ? "true" : "false");
+        service_history_add(
+                n, &(struct history_event){ .service = s->config.name,
+                                            .kind = "power_off",
+                                            .wall = n->wall > f->took ? n->wall - f->took : 0,
+                                            .took = f->took,
+                                            .text = f->text,
+                                            .details = details });
 }

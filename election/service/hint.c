@@ -3,7 +3,7 @@
  * a new leader, and in the preparation for a free lease. It decides nothing: an election takes votes,
  * and a lease its time. A hint that was wrong is over as soon as its member is heard.
  */
-#include "election/node-internal.h"
+#include "election/service/service-internal.h"
 
 /*
  * How many hints about a member are believed at once, and after how many election timeouts one more is:
@@ -12,14 +12,8 @@
  */
 enum { HINTS_AT_ONCE = 8, HINT_PAUSE_TIMEOUTS = 10 };
 
-static void look_at_services(struct node *n)
-{
-        for (size_t i = 0; i < n->config.n_services; i++)
-                n->services[i].looked_at = false;
-}
-
 /* Each hint that is believed is paid for with time, up to some in advance. */
-static bool is_believed(const struct node *n, struct node_doubt *d)
+static bool is_believed(const struct service_node *n, struct node_doubt *d)
 {
         usec_t pause = HINT_PAUSE_TIMEOUTS * n->config.election_timeout;
 
@@ -29,59 +23,57 @@ static bool is_believed(const struct node *n, struct node_doubt *d)
         return true;
 }
 
-static void end_doubt(struct node *n, struct node_doubt *d)
+static void end_doubt(struct service_node *n, struct node_doubt *d)
 {
         if (!d->stands)
                 return;
         d->stands = false;
-        look_at_services(n);
+        service_look_again(n);
 }
 
-void node_hint_take(struct node *n, node_id about, enum gossip_evidence evidence)
+void service_hint_well(struct service_node *n, node_id about)
 {
-        struct node_doubt *d;
+        end_doubt(n, &n->doubts[about]);
+}
 
-        if (about == n->config.self || about < 1 || about > MEMBERS_MAX)
-                return;
-        d = &n->doubts[about];
-        if (evidence == GOSSIP_IS_WELL)
-                end_doubt(n, d);
-        /* One who is merely late, or suspected by somebody, is no reason to do anything. */
-        if (evidence < GOSSIP_IS_CONFIRMED || !is_believed(n, d))
-                return;
+bool service_hint_gone(struct service_node *n, node_id about)
+{
+        struct node_doubt *d = &n->doubts[about];
+
+        if (!is_believed(n, d))
+                return false;
         d->stands = true;
         d->since = n->now;
-        look_at_services(n);
-        node_feed_raft(n, &(struct raft_event){
-                                  .type = RAFT_EVENT_SUSPECT, .now = n->now, .target = about });
+        service_look_again(n);
+        return true;
 }
 
-void node_hint_heard(struct node *n, node_id from)
+void service_hint_heard(struct service_node *n, node_id from)
 {
         struct node_doubt *d = &n->doubts[from];
 
-        n->contact.heard[from] = n->now;
+        n->heard[from] = n->now;
         /* What was under way when the hint came proves nothing. */
         if (d->stands && instant_reached(instant_after(d->since, n->config.heartbeat), n->now))
                 end_doubt(n, d);
 }
 
-bool node_hint_misses(const struct node *n, size_t service)
+bool service_hint_misses(const struct service_node *n, size_t service)
 {
         const struct node_service *s = &n->services[service];
-        struct instant heard = n->contact.heard[s->view.holder];
+        struct instant heard = n->heard[s->view.holder];
 
         return instant_reached(s->view.closed_by, n->now) &&
                instant_reached(instant_after(heard, s->config.chain.demote), n->now) &&
-               raft_leader(n->raft) != NODE_NOBODY && !node_suspend_awaits(n, service);
+               service_store_is_reachable(n) && !service_suspend_awaits(n, service);
 }
 
-bool node_hint_doubts(const struct node *n, const struct store_lease *l)
+bool service_hint_doubts(const struct service_node *n, const struct store_lease *l)
 {
         const struct node_doubt *d = &n->doubts[l->holder];
 
         /* Without a leader we miss renewals, and cannot take over anyway. */
-        if (!d->stands || raft_leader(n->raft) == NODE_NOBODY)
+        if (!d->stands || !service_store_is_reachable(n))
                 return false;
         /*
          * A renewal proves as much as a message, if it cannot have been in the log of a leader that died

@@ -10,7 +10,7 @@
 
 #include "election/base/crc32c.h"
 #include "election/base/memory.h"
-#include "election/node-internal.h"
+#include "election/service/service-internal.h"
 
 enum { ID_SIZE = 32 };
 
@@ -33,8 +33,8 @@ static void drop(struct node_history_entry **link)
         free(entry);
 }
 
-/* No more wait of a kind than the store keeps. The first of all is not counted: it may be in the log already. */
-static void enqueue(struct node *n, struct node_history_entry *entry)
+/* No more wait of a kind than the store keeps. The first of all is not counted: it may be in the store already. */
+static void enqueue(struct service_node *n, struct node_history_entry *entry)
 {
         struct node_history_entry **link = &n->history, **oldest = NULL;
         unsigned n_alike = 0;
@@ -50,7 +50,7 @@ static void enqueue(struct node *n, struct node_history_entry *entry)
                 drop(oldest);
 }
 
-void node_history_add(struct node *n, const struct history_event *event)
+void service_history_add(struct service_node *n, const struct history_event *event)
 {
         struct node_history_entry *entry = must_alloc(1, sizeof(*entry));
         struct history_event whole = *event;
@@ -58,7 +58,7 @@ void node_history_add(struct node *n, const struct history_event *event)
 
         assert(name_is_valid(event->kind));
         if (!whole.node)
-                whole.node = node_name(n, n->config.self);
+                whole.node = service_member_name(n, n->config.self);
         if (whole.wall == 0)
                 whole.wall = n->wall;
         *entry = (struct node_history_entry){ .value = history_event_print(&whole),
@@ -73,81 +73,49 @@ void node_history_add(struct node *n, const struct history_event *event)
         enqueue(n, entry);
 }
 
-static unsigned count_newer(const struct store_node *directory, uint64_t created)
-{
-        unsigned n_newer = 0;
-
-        for (const struct store_node *c = store_node_first(directory); c; c = store_node_next(c))
-                n_newer += store_node_view(c).created > created;
-        return n_newer;
-}
-
-/* Deletes all but the newest of a kind. The order is that of the log, so a wrong clock pushes nothing out. */
-static void trim(struct node *n, const char *path)
-{
-        const struct store_node *directory;
-
-        if (store_get(n->store, path, &directory) != STORE_OK ||
-            count_newer(directory, 0) <= HISTORY_KIND_MAX)
-                return;
-        for (const struct store_node *c = store_node_first(directory); c; c = store_node_next(c)) {
-                struct store_view key = store_node_view(c);
-                const struct store_key_command removal = { .action = STORE_DELETE,
-                                                           .path = key.path,
-                                                           .system = true };
-
-                if (count_newer(directory, key.created) >= HISTORY_KIND_MAX)
-                        node_request_write(n, 0, &removal);
-        }
-}
-
-static void write_entry(struct node *n, struct node_history_entry *entry, const char *path)
+static void write_entry(struct service_node *n, struct node_history_entry *entry, const char *path)
 {
         entry->write_at = instant_after(n->now, n->config.request_timeout);
-        if (n->space.is_full)
-                return; /* what is left on the disk is for leases */
-        node_request_write(n, 0,
-                           &(struct store_key_command){ .action = STORE_SET,
-                                                        .path = path,
-                                                        .value = entry->value,
-                                                        .condition = STORE_MUST_NOT_EXIST,
-                                                        .system = true,
-                                                        .has_ttl = true,
-                                                        .ttl = HISTORY_TTL });
+        n->backend->write(n->userdata, &(struct service_write){ .action = SERVICE_PUT,
+                                                                .path = path,
+                                                                .value = entry->value,
+                                                                .if_absent = true,
+                                                                .ttl = HISTORY_TTL,
+                                                                .is_dispensable = true });
 }
 
-void node_history_look(struct node *n)
+void service_history_look(struct service_node *n)
 {
         while (n->history) {
                 struct node_history_entry *entry = n->history;
                 char path[sizeof(entry->directory) + ID_SIZE];
-                const struct store_node *key;
 
                 (void)snprintf(path, sizeof(path), "%s/%s", entry->directory, entry->id);
-                if (store_get(n->store, path, &key) != STORE_OK) {
+                if (n->backend->get(n->userdata, path).version == 0) {
                         if (instant_reached(entry->write_at, n->now))
                                 write_entry(n, entry, path);
                         return;
                 }
-                trim(n, entry->directory);
+                n->backend->trim(n->userdata, entry->directory, HISTORY_KIND_MAX);
                 drop(&n->history);
         }
 }
 
-bool node_history_is_pending(const struct node *n)
+bool service_history_is_pending(const struct service_node *n)
 {
         return n->history != NULL;
 }
 
-void node_history_visit_unwritten(const struct node *n,
-                                  void (*visit)(const struct history_event *event, void *userdata),
-                                  void *userdata)
+void service_history_visit_unwritten(const struct service_node *n,
+                                     void (*visit)(const struct history_event *event,
+                                                   void *userdata),
+                                     void *userdata)
 {
         struct history_event event;
 
         for (size_t i = 0; i < n->config.n_services; i++)
-                if (node_is_suspended(&n->services[i])) {
-                        event = node_suspend_cut_short(n, &n->services[i]);
+                if (service_is_suspended(&n->services[i])) {
+                        event = service_suspend_cut_short(n, &n->services[i]);
                         visit(&event, userdata);
                 }
         for (const struct node_history_entry *entry = n->history; entry; entry = entry->next) {
@@ -162,12 +130,12 @@ void node_history_visit_unwritten(const struct node *n,
         }
 }
 
-struct instant node_history_deadline(const struct node *n)
+struct instant service_history_deadline(const struct service_node *n)
 {
         return n->history ? n->history->write_at : INSTANT_FOREVER;
 }
 
-void node_history_done(struct node *n)
+void service_history_done(struct service_node *n)
 {
         while (n->history)
                 drop(&n->history);

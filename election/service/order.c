@@ -8,112 +8,100 @@
 #include <string.h>
 
 #include "election/base/status/outcome.h"
-#include "election/node-internal.h"
-#include "election/service/keys.h"
+#include "election/service/service-internal.h"
 
 #define SCHEDULE_GRACE (300 * USEC_PER_SEC) /* by which a scheduled switchover may be late */
 #define RESTART_ASKED_TTL (10 * USEC_PER_SEC) /* a node that was away must not restart long afterwards */
 #define STALE_RETRY USEC_PER_SEC
 #define RESTART_TTL (2 * 3600 * USEC_PER_SEC)
 
-/* A system key of this service; its value is NULL if it is not there. */
-static struct store_view system_key(const struct node *n, enum service_key key, const struct node_service *s)
+static struct service_value system_key(const struct service_node *n, enum service_key key, const struct node_service *s)
 {
-        const struct store_node *node;
-        char path[SERVICE_KEY_PATH_SIZE];
-
-        service_key_path(key, s->config.name, path);
-        if (store_get(n->store, path, &node) != STORE_OK)
-                return (struct store_view){ 0 };
-        return store_node_view(node);
-}
-
-/* Completes @c, which has an action, a value and perhaps a condition and a TTL. @request 0: nobody waits. */
-static void request_change(struct node *n, const struct node_service *s, enum service_key key,
-                           struct store_key_command c, uint64_t request)
-{
-        char path[SERVICE_KEY_PATH_SIZE];
-
-        service_key_path(key, s->config.name, path);
-        c.path = path;
-        c.n_value = strlen(c.value);
-        c.system = true;
-        c.has_ttl = c.ttl != 0;
-        node_request_write(n, request, &c);
+        return service_key_get(n, key, s->config.name);
 }
 
 /* Writes a system key; nobody waits for the answer. */
-static void write_system(struct node *n, const struct node_service *s, enum service_key key,
-                         enum store_key_action action, const char *value, usec_t ttl)
+static void write_system(struct service_node *n, const struct node_service *s, enum service_key key,
+                         enum service_action action, const char *value, usec_t ttl)
 {
-        request_change(n, s, key, (struct store_key_command){ .action = action, .value = value, .ttl = ttl }, 0);
+        service_key_write(n, s, key, (struct service_write){ .action = action, .value = value, .ttl = ttl });
 }
 
 /* Fails if the key exists, so that an order never replaces another one. */
-static void create_key(struct node *n, const struct node_event *event, enum service_key key, const char *value, usec_t ttl)
+static void create_key(struct service_node *n, const struct service_event *event, enum service_key key,
+                       const char *value, usec_t ttl)
 {
-        const struct store_key_command c = { .action = STORE_SET, .value = value, .condition = STORE_MUST_NOT_EXIST, .ttl = ttl };
+        const struct service_write write = { .action = SERVICE_PUT, .value = value, .if_absent = true, .ttl = ttl,
+                                             .request = event->request };
 
-        request_change(n, &n->services[event->service], key, c, event->request);
+        service_key_write(n, &n->services[event->service], key, write);
 }
 
-static void read_deferred(const struct node *n, struct node_service *s)
+/* The order is accepted if @objection is NULL. */
+static void answer(struct service_node *n, const struct service_event *event, const char *objection)
 {
-        struct store_view schedule = system_key(n, SERVICE_KEY_SCHEDULE, s), key = system_key(n, SERVICE_KEY_RESTART, s);
+        service_effect(n, &(struct service_effect){ .type = SERVICE_EFFECT_ANSWER, .request = event->request,
+                                                    .objection = objection });
+}
+
+static void read_deferred(const struct service_node *n, struct node_service *s)
+{
+        struct service_value schedule = system_key(n, SERVICE_KEY_SCHEDULE, s), key = system_key(n, SERVICE_KEY_RESTART, s);
         struct node_deferred *d = &s->deferred;
         struct service_restart restart;
-        bool is_asked = service_restart_parse(key.value, &restart) && restart.node == n->config.self &&
+        bool is_asked = service_restart_parse(key.text, &restart) && restart.node == n->config.self &&
                         restart.stage == SERVICE_RESTART_ASKED;
 
-        d->schedule_id = service_schedule_parse(schedule.value, &d->schedule) ? schedule.modified : 0;
-        d->restart_id = is_asked ? key.modified : 0;
+        d->schedule_id = service_schedule_parse(schedule.text, &d->schedule) ? schedule.version : 0;
+        d->restart_id = is_asked ? key.version : 0;
 }
 
-static void read_follows(struct node *n, size_t service)
+static void read_follows(struct service_node *n, size_t service)
 {
         struct node_service *s = &n->services[service];
         bool followed = s->view.follows;
-        struct node_note *note;
 
-        s->view.follows = system_key(n, SERVICE_KEY_FOLLOWS, s).value != NULL;
+        s->view.follows = system_key(n, SERVICE_KEY_FOLLOWS, s).text != NULL;
         if (!n->current || followed == s->view.follows)
                 return;
-        note = node_note(n, NODE_NOTE_FAILOVER);
-        note->service = service;
-        note->epoch = s->view.epoch;
-        note->ok = followed;
-        (void)snprintf(note->text, sizeof(note->text), "the service is %s a standby cluster", followed ? "no longer" : "now");
+        service_note(n, &(struct service_note){ .type = SERVICE_NOTE_FAILOVER,
+                                                .service = service,
+                                                .epoch = s->view.epoch,
+                                                .ok = followed,
+                                                .text = followed ? "the service is no longer a standby cluster"
+                                                                 : "the service is now a standby cluster" });
 }
 
-static void read_stale(const struct node *n, struct node_service *s)
+static void read_stale(const struct service_node *n, struct node_service *s)
 {
-        const char *value = system_key(n, SERVICE_KEY_STALE, s).value;
+        const char *value = system_key(n, SERVICE_KEY_STALE, s).text;
 
         if (!value || sscanf(value, "%" SCNu64 " %" SCNu16, &s->view.stale_epoch, &s->view.stale) != 2)
                 s->view.stale_epoch = s->view.stale = 0;
 }
 
 /* Replaces the key's @version, or any if that is 0. */
-static void write_stale(struct node *n, const struct node_service *s, uint64_t epoch, node_set nodes, uint64_t version)
+static void write_stale(struct service_node *n, const struct node_service *s, uint64_t epoch, node_set nodes,
+                        uint64_t version)
 {
         char value[SERVICE_KEY_VALUE_SIZE];
 
         (void)snprintf(value, sizeof(value), "%" PRIu64 " %u", epoch, (unsigned)(nodes & ~node_set_of(n->config.self)));
-        request_change(n, s, SERVICE_KEY_STALE,
-                       (struct store_key_command){ .action = STORE_SET, .value = value, .previous_index = version }, 0);
+        service_key_write(n, s, SERVICE_KEY_STALE,
+                          (struct service_write){ .action = SERVICE_PUT, .value = value, .if_version = version });
 }
 
-static void leave_stale(struct node *n, struct node_service *s)
+static void leave_stale(struct service_node *n, struct node_service *s)
 {
         if (!node_set_has(s->view.stale, n->config.self) || failover_is_stale(s->failover, &s->view) ||
             !instant_reached(s->stale_retry_at, n->now))
                 return;
         s->stale_retry_at = instant_after(n->now, STALE_RETRY);
-        write_stale(n, s, s->view.stale_epoch, s->view.stale, system_key(n, SERVICE_KEY_STALE, s).modified);
+        write_stale(n, s, s->view.stale_epoch, s->view.stale, system_key(n, SERVICE_KEY_STALE, s).version);
 }
 
 /* The list of stale nodes is stored first, so that no standby cluster is without it. The core asks until both are. */
-void node_order_follows(struct node *n, const struct node_service *s, bool follows)
+void service_order_follows(struct service_node *n, const struct node_service *s, bool follows)
 {
         bool is_listed = s->view.stale_epoch == s->view.epoch && !node_set_has(s->view.stale, n->config.self);
         node_set members = 0;
@@ -123,37 +111,35 @@ void node_order_follows(struct node *n, const struct node_service *s, bool follo
         if (follows && !is_listed)
                 write_stale(n, s, s->view.epoch, members, 0);
         else
-                write_system(n, s, SERVICE_KEY_FOLLOWS, follows ? STORE_SET : STORE_DELETE, "1", 0);
+                write_system(n, s, SERVICE_KEY_FOLLOWS, follows ? SERVICE_PUT : SERVICE_DELETE, "1", 0);
 }
 
-void node_order_read_all(struct node *n)
+void service_order_read_all(struct service_node *n)
 {
-        if (n->store_index_seen == store_index(n->store))
+        if (n->has_read_keys)
                 return;
-        n->store_index_seen = store_index(n->store);
+        n->has_read_keys = true;
         for (size_t i = 0; i < n->config.n_services; i++) {
                 struct node_service *s = &n->services[i];
-                struct store_view order = system_key(n, SERVICE_KEY_ORDER, s);
-                struct store_view sync = system_key(n, SERVICE_KEY_SYNC, s);
-                struct store_view pause = system_key(n, SERVICE_KEY_PAUSED, s);
-                struct store_view fencing = system_key(n, SERVICE_KEY_FENCING, s);
+                struct service_value order = system_key(n, SERVICE_KEY_ORDER, s);
+                struct service_value pause = system_key(n, SERVICE_KEY_PAUSED, s);
 
                 s->view.order = (struct failover_order){ 0 };
-                if (service_order_parse(order.value, &s->view.order))
-                        s->view.order.id = order.modified;
-                s->view.paused = pause.value != NULL;
-                node_pause_read(n, s, pause.value);
-                node_sync_read(n, i, &sync);
+                if (service_order_parse(order.text, &s->view.order))
+                        s->view.order.id = order.version;
+                s->view.paused = pause.text != NULL;
+                service_pause_read(n, s, pause.text);
+                service_sync_read(n, i);
                 read_follows(n, i);
                 read_stale(n, s);
-                node_fencing_read(s, &fencing);
+                service_fencing_read(n, s);
                 read_deferred(n, s);
                 s->looked_at = false;
         }
 }
 
 /* The audit log knows only that the order was accepted, and one that succeeds leaves a change of master. */
-static void record_setback(struct node *n, const struct node_service *s, const char *result)
+static void record_setback(struct service_node *n, const struct node_service *s, const char *result)
 {
         const struct failover_order *order = &s->view.order;
         const char *command = order->type == FAILOVER_ORDER_FAILOVER ? "failover" : "switchover";
@@ -161,43 +147,43 @@ static void record_setback(struct node *n, const struct node_service *s, const c
         char text[HISTORY_TEXT_SIZE], details[2 * NAME_SIZE];
 
         (void)snprintf(text, sizeof(text), "%s%s%s %s", command, has_target ? " to " : "",
-                       has_target ? node_name(n, order->target) : "", result);
+                       has_target ? service_member_name(n, order->target) : "", result);
         (void)snprintf(details, sizeof(details), "{\"command\":\"%s\",\"outcome\":\"%s\"}", command,
                        outcome_name(outcome_parse(result)));
-        node_history_add(n, &(struct history_event){ .service = s->config.name,
-                                                     .kind = "result",
-                                                     .text = text,
-                                                     .details = details });
+        service_history_add(n, &(struct history_event){ .service = s->config.name,
+                                                        .kind = "result",
+                                                        .text = text,
+                                                        .details = details });
 }
 
-void node_order_ended(struct node *n, const struct node_service *s, const struct failover_effect *f)
+void service_order_ended(struct service_node *n, const struct node_service *s, const struct failover_effect *f)
 {
         const struct service_result result = { .epoch = s->view.order.epoch, .ok = f->ok, .text = f->text };
         char value[SERVICE_KEY_VALUE_SIZE];
 
-        write_system(n, s, SERVICE_KEY_ORDER, STORE_DELETE, "", 0);
+        write_system(n, s, SERVICE_KEY_ORDER, SERVICE_DELETE, "", 0);
         service_result_print(&result, value);
-        write_system(n, s, SERVICE_KEY_RESULT, STORE_SET, value, HISTORY_TTL);
+        write_system(n, s, SERVICE_KEY_RESULT, SERVICE_PUT, value, HISTORY_TTL);
         if (!f->ok)
                 record_setback(n, s, f->text);
 }
 
-void node_order_history(struct node *n, const struct node_service *s,
-                        const struct failover_effect *f)
+void service_order_history(struct service_node *n, const struct node_service *s,
+                           const struct failover_effect *f)
 {
         struct service_change change = { .epoch = s->view.epoch, .wall = n->wall, .took = f->took,
                                          .cause = f->cause, .text = f->text };
         char value[SERVICE_KEY_VALUE_SIZE];
 
-        (void)snprintf(change.node, sizeof(change.node), "%s", node_name(n, n->config.self));
+        (void)snprintf(change.node, sizeof(change.node), "%s", service_member_name(n, n->config.self));
         service_change_print(&change, value);
-        write_system(n, s, SERVICE_KEY_HISTORY, STORE_CREATE, value, HISTORY_TTL);
+        write_system(n, s, SERVICE_KEY_HISTORY, SERVICE_APPEND, value, HISTORY_TTL);
 }
 
 /* Orders that come. */
 
 /* An order that is carried out by whoever is or becomes master goes into the store. */
-static void store_order(struct node *n, const struct node_event *event, enum failover_order_type type)
+static void store_order(struct service_node *n, const struct service_event *event, enum failover_order_type type)
 {
         const struct node_service *s = &n->services[event->service];
         const struct failover_order order = { .type = type, .epoch = s->view.epoch, .target = event->target };
@@ -208,16 +194,17 @@ static void store_order(struct node *n, const struct node_event *event, enum fai
         create_key(n, event, SERVICE_KEY_ORDER, value, ttl);
 }
 
-static void set_key(struct node *n, const struct node_event *event, enum service_key key, enum store_key_action action)
+static void set_key(struct service_node *n, const struct service_event *event, enum service_key key,
+                    enum service_action action)
 {
         const char *value = event->order == NODE_ORDER_KEEP_MASTER ? SERVICE_PAUSE_KEEPS : "1";
 
-        request_change(n, &n->services[event->service], key, (struct store_key_command){ .action = action, .value = value },
-                       event->request);
+        service_key_write(n, &n->services[event->service], key,
+                          (struct service_write){ .action = action, .value = value, .request = event->request });
 }
 
 /* An order for the database of this very node; NULL if it may be begun, or why not. */
-static const char *local_objection(const struct node *n, const struct node_event *event)
+static const char *local_objection(const struct service_node *n, const struct service_event *event)
 {
         const struct node_service *s = &n->services[event->service];
 
@@ -230,7 +217,7 @@ static const char *local_objection(const struct node *n, const struct node_event
         if (event->order == NODE_ORDER_BOOTSTRAP) {
                 const char *objection = failover_bootstrap_objection(s->failover, &s->view, event->bootstrap);
 
-                if (!objection && node_service_lacks_watchdog(n, s))
+                if (!objection && service_lacks_watchdog(n, s))
                         return "the required watchdog of this node is unusable";
                 return objection || s->address_problem[0] == '\0' ? objection : s->address_problem;
         }
@@ -250,26 +237,26 @@ static enum failover_event_type local_event(enum node_order order)
         return order == NODE_ORDER_BOOTSTRAP ? FAILOVER_EVENT_BOOTSTRAP : FAILOVER_EVENT_CLONE;
 }
 
-static void local_order(struct node *n, const struct node_event *event)
+static void local_order(struct service_node *n, const struct service_event *event)
 {
         const char *objection;
 
-        node_service_refresh(n, event->service);
+        service_refresh(n, event->service);
         objection = local_objection(n, event);
-        node_answer(n, event->request, objection ? NODE_REFUSED : NODE_OK, NULL, objection);
+        answer(n, event, objection);
         if (objection)
                 return;
-        node_service_event(n, event->service,
-                           &(struct failover_event){ .type = local_event(event->order),
-                                                     .bootstrap = event->bootstrap });
+        service_step(n, event->service,
+                     &(struct failover_event){ .type = local_event(event->order),
+                                               .bootstrap = event->bootstrap });
 }
 
 /* NULL if the order may be written down, or why not. */
-static const char *move_objection(const struct node *n, const struct node_event *event)
+static const char *move_objection(const struct service_node *n, const struct service_event *event)
 {
         const struct node_service *s = &n->services[event->service];
 
-        if (event->target != NODE_NOBODY && !node_service_has(&s->config.failover, event->target))
+        if (event->target != NODE_NOBODY && !service_has(&s->config.failover, event->target))
                 return "this service has no member of that name";
         if (!n->current)
                 return "this node has not caught up with the cluster yet";
@@ -281,7 +268,7 @@ static const char *move_objection(const struct node *n, const struct node_event 
                 return "the service has no master to switch over from; "
                        "see failoverctl why-not and failoverctl failover";
         if (event->due == 0 && s->view.lease == FAILOVER_LEASE_THEIRS && instant_reached(s->over_at, n->now) &&
-            node_pause_spares(n, s->config.name, s->view.epoch))
+            service_pause_spares(n, s->config.name, s->view.epoch))
                 return "the master does not answer, but may still be serving under pause --keep-master; "
                        "if its machine is off, run failoverctl resume --master-is-off";
         return NULL;
@@ -289,7 +276,7 @@ static const char *move_objection(const struct node *n, const struct node_event 
 
 /* Orders that wait. */
 
-static void store_schedule(struct node *n, const struct node_event *event)
+static void store_schedule(struct service_node *n, const struct service_event *event)
 {
         const struct node_service *s = &n->services[event->service];
         const struct service_schedule schedule = { .epoch = s->view.epoch, .target = event->target, .wall = event->due };
@@ -300,7 +287,7 @@ static void store_schedule(struct node *n, const struct node_event *event)
 }
 
 /* It ends only the mastership that the operator saw, so it cannot happen twice. */
-static void look_at_schedule(struct node *n, size_t service)
+static void look_at_schedule(struct service_node *n, size_t service)
 {
         struct node_service *s = &n->services[service];
         struct node_deferred *d = &s->deferred;
@@ -310,12 +297,12 @@ static void look_at_schedule(struct node *n, size_t service)
             s->view.order.type != FAILOVER_ORDER_NONE || (!is_void && n->wall < d->schedule.wall))
                 return;
         d->schedule_taken = d->schedule_id;
-        write_system(n, s, SERVICE_KEY_SCHEDULE, STORE_DELETE, "", 0);
+        write_system(n, s, SERVICE_KEY_SCHEDULE, SERVICE_DELETE, "", 0);
         if (!is_void && !s->view.paused) {
-                store_order(n, &(struct node_event){ .service = service, .target = d->schedule.target }, FAILOVER_ORDER_SWITCHOVER);
+                store_order(n, &(struct service_event){ .service = service, .target = d->schedule.target }, FAILOVER_ORDER_SWITCHOVER);
                 return;
         }
-        node_history_add(n, &(struct history_event){
+        service_history_add(n, &(struct history_event){
                 .service = s->config.name,
                 .kind = "result",
                 .text = is_void ? "scheduled switchover refused: the master has changed"
@@ -323,19 +310,20 @@ static void look_at_schedule(struct node *n, size_t service)
                 .details = "{\"command\":\"switchover\",\"outcome\":\"refused\"}" });
 }
 
-static void write_restart(struct node *n, const struct node_service *s, const struct service_restart *restart, uint64_t request)
+static void write_restart(struct service_node *n, const struct node_service *s, const struct service_restart *restart,
+                          uint64_t request)
 {
         usec_t ttl = restart->stage == SERVICE_RESTART_ASKED ? RESTART_ASKED_TTL : RESTART_TTL;
         char value[SERVICE_KEY_VALUE_SIZE];
 
         service_restart_print(restart, value);
-        request_change(n, s, SERVICE_KEY_RESTART, (struct store_key_command){ .action = STORE_SET, .value = value, .ttl = ttl },
-                       request);
+        service_key_write(n, s, SERVICE_KEY_RESTART,
+                          (struct service_write){ .action = SERVICE_PUT, .value = value, .ttl = ttl, .request = request });
 }
 
-static void look_at_restart(struct node *n, size_t service)
+static void look_at_restart(struct service_node *n, size_t service)
 {
-        const struct node_event order = { .order = NODE_ORDER_RESTART, .service = service };
+        const struct service_event order = { .order = NODE_ORDER_RESTART, .service = service };
         struct node_service *s = &n->services[service];
         struct node_deferred *d = &s->deferred;
         const char *objection;
@@ -343,7 +331,7 @@ static void look_at_restart(struct node *n, size_t service)
         if (d->restart_id <= d->restart_taken)
                 return;
         d->restart_taken = d->restart_id;
-        node_service_refresh(n, service);
+        service_refresh(n, service);
         objection = local_objection(n, &order);
         write_restart(n, s,
                       &(struct service_restart){ .node = n->config.self,
@@ -353,10 +341,10 @@ static void look_at_restart(struct node *n, size_t service)
         if (objection)
                 return;
         d->is_restarting = true;
-        node_service_event(n, service, &(struct failover_event){ .type = FAILOVER_EVENT_RESTART });
+        service_step(n, service, &(struct failover_event){ .type = FAILOVER_EVENT_RESTART });
 }
 
-void node_order_restarted(struct node *n, struct node_service *s, const struct failover_effect *f)
+void service_order_restarted(struct service_node *n, struct node_service *s, const struct failover_effect *f)
 {
         if (!s->deferred.is_restarting)
                 return;
@@ -368,7 +356,7 @@ void node_order_restarted(struct node *n, struct node_service *s, const struct f
                       0);
 }
 
-void node_order_look(struct node *n, size_t service)
+void service_order_look(struct service_node *n, size_t service)
 {
         look_at_schedule(n, service);
         look_at_restart(n, service);
@@ -376,23 +364,23 @@ void node_order_look(struct node *n, size_t service)
 }
 
 /* An order under way comes first. */
-static void cancel(struct node *n, const struct node_event *event)
+static void cancel(struct service_node *n, const struct service_event *event)
 {
         const struct node_service *s = &n->services[event->service];
         bool is_scheduled = s->view.order.type == FAILOVER_ORDER_NONE && s->deferred.schedule_id != 0;
 
-        set_key(n, event, is_scheduled ? SERVICE_KEY_SCHEDULE : SERVICE_KEY_ORDER, STORE_DELETE);
+        set_key(n, event, is_scheduled ? SERVICE_KEY_SCHEDULE : SERVICE_KEY_ORDER, SERVICE_DELETE);
 }
 
-static void ordered_move(struct node *n, const struct node_event *event)
+static void ordered_move(struct service_node *n, const struct service_event *event)
 {
         bool forced = event->order == NODE_ORDER_FAILOVER;
         const char *objection;
 
-        node_service_refresh(n, event->service);
+        service_refresh(n, event->service);
         objection = move_objection(n, event);
         if (objection) {
-                node_answer(n, event->request, NODE_REFUSED, NULL, objection);
+                answer(n, event, objection);
                 return;
         }
         if (event->due != 0) {
@@ -402,52 +390,46 @@ static void ordered_move(struct node *n, const struct node_event *event)
         store_order(n, event, forced ? FAILOVER_ORDER_FAILOVER : FAILOVER_ORDER_SWITCHOVER);
 }
 
-static void keep_master(struct node *n, const struct node_event *event)
+static void keep_master(struct service_node *n, const struct service_event *event)
 {
-        const char *objection = node_pause_objection(n, event->service);
+        const char *objection = service_pause_objection(n, event->service);
 
         if (objection)
-                node_answer(n, event->request, NODE_REFUSED, NULL, objection);
+                answer(n, event, objection);
         else
-                set_key(n, event, SERVICE_KEY_PAUSED, STORE_SET);
+                set_key(n, event, SERVICE_KEY_PAUSED, SERVICE_PUT);
 }
 
-static void promote(struct node *n, const struct node_event *event)
+static void promote(struct service_node *n, const struct service_event *event)
 {
         struct node_service *s = &n->services[event->service];
-        struct failover_config judge = node_service_judge(n, event->service);
+        struct failover_config judge = service_judge(n, event->service);
 
-        node_service_refresh(n, event->service);
+        service_refresh(n, event->service);
         if (!n->current)
-                node_answer(n, event->request, NODE_REFUSED, NULL, "this node has not caught up with the cluster yet");
+                answer(n, event, "this node has not caught up with the cluster yet");
         else if (failover_objects_to_promotion(&judge, &s->view, s->objection))
-                node_answer(n, event->request, NODE_REFUSED, NULL, s->objection);
+                answer(n, event, s->objection);
         else
-                set_key(n, event, SERVICE_KEY_FOLLOWS, STORE_DELETE);
+                set_key(n, event, SERVICE_KEY_FOLLOWS, SERVICE_DELETE);
 }
 
 /* Rule K4. */
-static void forget_master(struct node *n, const struct node_event *event)
+static void forget_master(struct service_node *n, const struct service_event *event)
 {
         const struct node_service *s = &n->services[event->service];
-        bool is_kept = system_key(n, SERVICE_KEY_KEPT, s).value != NULL;
+        bool is_kept = system_key(n, SERVICE_KEY_KEPT, s).text != NULL;
 
         if (is_kept)
-                write_system(n, s, SERVICE_KEY_PAUSED, STORE_DELETE, "", 0);
-        set_key(n, event, is_kept ? SERVICE_KEY_KEPT : SERVICE_KEY_PAUSED, STORE_DELETE);
+                write_system(n, s, SERVICE_KEY_PAUSED, SERVICE_DELETE, "", 0);
+        set_key(n, event, is_kept ? SERVICE_KEY_KEPT : SERVICE_KEY_PAUSED, SERVICE_DELETE);
 }
 
-void node_order_take(struct node *n, const struct node_event *event)
+void service_order_take(struct service_node *n, const struct service_event *event)
 {
         if (event->order == NODE_ORDER_DRAIN) {
-                node_drain_begin(n, event);
-                node_answer(n, event->request, NODE_OK, NULL, NULL);
-                return;
-        }
-        if (event->order == NODE_ORDER_SECEDE) {
-                const char *objection = node_members_secede(n);
-
-                node_answer(n, event->request, objection ? NODE_REFUSED : NODE_OK, NULL, objection);
+                service_drain_begin(n, event);
+                answer(n, event, NULL);
                 return;
         }
         assert(event->service < n->config.n_services);
@@ -460,10 +442,10 @@ void node_order_take(struct node *n, const struct node_event *event)
                 cancel(n, event);
                 break;
         case NODE_ORDER_PAUSE:
-                set_key(n, event, SERVICE_KEY_PAUSED, STORE_SET);
+                set_key(n, event, SERVICE_KEY_PAUSED, SERVICE_PUT);
                 break;
         case NODE_ORDER_RESUME:
-                set_key(n, event, SERVICE_KEY_PAUSED, STORE_DELETE);
+                set_key(n, event, SERVICE_KEY_PAUSED, SERVICE_DELETE);
                 break;
         case NODE_ORDER_KEEP_MASTER:
                 keep_master(n, event);
@@ -486,7 +468,7 @@ void node_order_take(struct node *n, const struct node_event *event)
                                       &(struct service_restart){ .node = event->target, .text = "" }, event->request);
                 break;
         case NODE_ORDER_DRAIN: /* of no service */
-        case NODE_ORDER_SECEDE:
+        case NODE_ORDER_SECEDE: /* never passed to us */
                 break;
         }
 }

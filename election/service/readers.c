@@ -4,11 +4,11 @@
  */
 #include <string.h>
 
-#include "election/node-internal.h"
+#include "election/service/service-internal.h"
 
 enum { STANDBY_PRIORITY = 2000000 }; /* above all that can be configured */
 
-static enum readers_fitness find_fitness(struct node *n, struct node_service *s,
+static enum readers_fitness find_fitness(struct service_node *n, struct node_service *s,
                                          char ret_why[static FAILOVER_REASON_SIZE])
 {
         const struct node_reads *reads = &s->config.reads;
@@ -16,7 +16,7 @@ static enum readers_fitness find_fitness(struct node *n, struct node_service *s,
         const struct node_database_status *d = &database->status;
 
         if (database->failover)
-                node_service_refresh(n, reads->service);
+                service_refresh(n, reads->service);
         return readers_look(
                 &s->readers.lag,
                 &(struct readers_question){ .config = &database->config.failover,
@@ -27,7 +27,7 @@ static enum readers_fitness find_fitness(struct node *n, struct node_service *s,
 }
 
 /* A holder whose failoverd was restarted has yet to measure its lag. */
-static bool is_too_early(const struct node *n, const struct node_service *s)
+static bool is_too_early(const struct service_node *n, const struct node_service *s)
 {
         enum failover_database_state state = n->services[s->config.reads.service].status.state;
 
@@ -38,7 +38,7 @@ static bool is_too_early(const struct node *n, const struct node_service *s)
                !instant_reached(instant_after(n->started, s->config.reads.max_lag), n->now);
 }
 
-void node_readers_look(struct node *n, struct node_service *s)
+void service_readers_look(struct service_node *n, struct node_service *s)
 {
         struct failover_checks found = { .color = FAILOVER_GREEN };
         enum readers_fitness fitness;

@@ -2,7 +2,7 @@
  * What a member reports of a service, as bytes. Behind what all versions read come the GTIDs, and behind these the
  * extensions: a tag and a blob each, of which a reader skips those that it does not know.
  */
-#include "election/node-internal.h"
+#include "election/service/service-internal.h"
 
 enum {
         CONDITIONS_KNOWN = 2 * CONDITION_LAST - 1,
@@ -279,7 +279,7 @@ static void get_tail(struct reader *r, struct failover_report *ret)
                 get_extension(r, ret);
 }
 
-void node_message_put_report(struct buffer *b, const struct failover_report *r)
+void service_report_put(struct buffer *b, const struct failover_report *r)
 {
         uint8_t position[POSITION_BYTES];
         uint8_t flags = (uint8_t)(r->healthy | r->writable << 1 | r->streaming << 2 |
@@ -300,7 +300,7 @@ void node_message_put_report(struct buffer *b, const struct failover_report *r)
         put_tail(b, r);
 }
 
-void node_message_get_report(struct reader *r, struct failover_report *ret)
+void service_report_get(struct reader *r, struct failover_report *ret)
 {
         uint8_t state = reader_get_u8(r), database = reader_get_u8(r), role = reader_get_u8(r);
         uint8_t flags = reader_get_u8(r);

@@ -4,13 +4,15 @@
  */
 #include <assert.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "election/base/memory.h"
 #include "election/base/words.h"
-#include "election/node-internal.h"
+#include "election/service/service-internal.h"
 
 /* The executor says each second how its database is. One that stands still may have closed it before. */
-static bool is_outdated(const struct node *n, const struct node_service *s)
+static bool is_outdated(const struct service_node *n, const struct node_service *s)
 {
         return instant_reached(instant_after(s->status_at, 2 * USEC_PER_SEC), n->now);
 }
@@ -41,11 +43,11 @@ static bool has_joined_unfit(const struct node_service *s)
 }
 
 /* A switchover waits for a node that is rejoining, so that counts only if nothing else is in the way. */
-static unsigned conditions_of(const struct node *n, const struct node_service *s)
+static unsigned conditions_of(const struct service_node *n, const struct node_service *s)
 {
         unsigned conditions = 0;
 
-        if (node_service_lacks_watchdog(n, s))
+        if (service_lacks_watchdog(n, s))
                 conditions |= CONDITION_NO_WATCHDOG | CONDITION_BARRED;
         if (s->address_problem[0] != '\0')
                 conditions |= CONDITION_ADDRESS;
@@ -75,7 +77,7 @@ static bool calls_old_master(const struct node_service *s)
                d->healthy && !d->streaming && !d->frozen;
 }
 
-static void own_report(struct node *n, struct node_service *s)
+static void own_report(struct service_node *n, struct node_service *s)
 {
         struct failover_report *r = &s->view.reports[n->config.self];
         const struct node_database_status *d = &s->status;
@@ -98,7 +100,7 @@ static void own_report(struct node *n, struct node_service *s)
                 .outdated = d->outdated,
                 .disk = d->disk,
                 .closed = failover_is_closed(s->failover),
-                .drained = node_drain_of(n, (size_t)(s - n->services)) != FAILOVER_DRAIN_NONE ||
+                .drained = service_drain_of(n, (size_t)(s - n->services)) != FAILOVER_DRAIN_NONE ||
                            failover_hands_over(s->failover) || s->address_problem[0] != '\0',
                 .round = d->streaming ? 0 : failover_frozen_round(s->failover, &s->view),
                 /* After a start the hands may hold a lease that the log here has not come to. */
@@ -107,7 +109,7 @@ static void own_report(struct node *n, struct node_service *s)
                 .sync_id = d->sync.id,
                 .elastic = s->elastic,
                 .gate = s->gate,
-                .is_kept = node_pause_keeps(n, s),
+                .is_kept = service_pause_keeps(n, s),
                 .can_follow = true,
                 .vips_digest = s->config.failover.vips_digest,
                 .yielded = failover_yielded(s->failover),
@@ -160,42 +162,42 @@ static void own_report(struct node *n, struct node_service *s)
  * When the holder of @l has closed by its own deadlines, unless it renews. It may have done so without our
  * knowledge while we had no leader: one that lives does it again as soon as there is one.
  */
-static struct instant closed_by(const struct node *n, const struct node_service *s,
+static struct instant closed_by(const struct service_node *n, const struct node_service *s,
                                 const struct store_lease *l)
 {
         const struct node_service_config *c = &s->config;
-        struct lease_chain chain = node_lease_chain(c, l->ttl);
+        struct lease_chain chain = service_lease_chain(c, l->ttl);
         struct instant demote_at = instant_after(l->noted, chain.demote);
         struct instant closed = instant_after(demote_at, c->failover.demote_soft);
 
         /* If all its processes hang, its server acknowledges commits until the gate closes. */
         if (s->view.reports[l->holder].gate == GATE_ON)
                 closed = instant_later(closed, lease_gate_closes_at(l->ttl, demote_at, instant_after(l->noted, chain.end)));
-        return instant_later(closed, instant_after(n->leader_since, c->renew + n->config.heartbeat));
+        return instant_later(closed, instant_after(n->switched_at, c->renew + n->config.heartbeat));
 }
 
-void node_service_refresh(struct node *n, size_t service)
+void service_refresh(struct service_node *n, size_t service)
 {
         struct node_service *s = &n->services[service];
-        const struct store_lease *l = store_lease(n->store, s->config.name);
+        const struct store_lease *l = service_lease(n, s);
         struct failover_view *v = &s->view;
 
         v->now = n->now;
-        v->drain = node_drain_of(n, service);
+        v->drain = service_drain_of(n, service);
         v->drain_id = n->drain.id;
         v->drain_until = n->drain.until;
-        v->lease = node_lease_state(n, service);
+        v->lease = service_lease_state(n, service);
         v->valid_until = s->holder.valid_until;
         v->demote_at = s->holder.demote_at;
         v->tenure = (struct failover_tenure){
                 .epoch = s->holder.epoch,
                 .resumes = s->holder.resumes,
                 .suspend_until = s->holder.hands_suspend ? s->holder.suspend_until : INSTANT_NEVER,
-                .hands_answer = node_lease_hands_answer(n, s),
+                .hands_answer = service_lease_hands_answer(n, s),
         };
         v->has_addresses = s->addresses;
         v->sync_answer = s->status.sync;
-        v->is_fenced_first = node_fencing_comes_second(n, s);
+        v->is_fenced_first = service_fencing_comes_second(n, s);
         v->has_address_problem = s->address_problem[0] != '\0';
         v->unaddressed = v->has_address_problem && !s->addresses;
         if (l) {
@@ -205,11 +207,11 @@ void node_service_refresh(struct node *n, size_t service)
                 v->expired = l->expired;
                 v->freed_at = l->state == STORE_LEASE_FREE ? l->noted : INSTANT_NEVER;
                 v->reserved_for = l->reserved_for;
-                v->has_recorded = node_lease_position(n, l, &v->recorded);
+                v->has_recorded = service_lease_position(n, l, &v->recorded);
                 v->recorded_at = l->noted;
                 v->closed_by = closed_by(n, s, l);
                 v->doubted = v->lease == FAILOVER_LEASE_THEIRS &&
-                             (node_hint_doubts(n, l) || node_hint_misses(n, service));
+                             (service_hint_doubts(n, l) || service_hint_misses(n, service));
                 if (l->state != STORE_LEASE_FREE)
                         s->over_at = instant_after(l->noted, l->ttl);
         }
@@ -217,29 +219,23 @@ void node_service_refresh(struct node *n, size_t service)
                 own_report(n, s);
 }
 
-/*
- * Without a leader, or before we have caught up, we do not know who has the lease by now; nor as long as we take none
- * of the leader's entries because of an expiry among them.
- */
-static bool knows_holder(const struct node *n)
+/* Before we have caught up, or while the store's changes do not reach us, we do not know who has the lease by now. */
+static bool knows_holder(const struct service_node *n)
 {
-        return n->current && raft_leader(n->raft) != NODE_NOBODY &&
-               (n->refused_at.usec == INSTANT_NEVER.usec ||
-                instant_reached(instant_after(n->refused_at, n->config.election_timeout), n->now));
+        return n->current && n->backend->state(n->userdata) == SERVICE_STORE_REACHABLE;
 }
 
 /* What the executor said while it held the lease of an earlier engine is no news, if it has stood still since. */
-static bool knows_own_database(const struct node *n, const struct node_service *s)
+static bool knows_own_database(const struct service_node *n, const struct node_service *s)
 {
         return !is_outdated(n, s) &&
                (s->holder.old_incarnation == 0 || instant_reached(s->holder.close_by, s->status_at));
 }
 
-static void look_for_intruder(struct node *n, size_t service, node_id id)
+static void look_for_intruder(struct service_node *n, size_t service, node_id id)
 {
         struct node_service *s = &n->services[service];
         struct failover_intruder *i = &s->intruders[id];
-        struct node_note *note;
 
         if (!s->config.failover.has_database)
                 return;
@@ -249,32 +245,22 @@ static void look_for_intruder(struct node *n, size_t service, node_id id)
         }
         if (!failover_intruder_look(i, &s->config.failover, &s->view, id, id == n->config.self))
                 return;
-        note = node_note(n, NODE_NOTE_INTRUDER);
-        note->service = service;
-        note->epoch = s->view.epoch;
-        note->member = id;
-        note->ok = !i->certain;
-        note->is_unrelated = i->is_unrelated;
-        note->took = i->certain ? 0 : instant_until(n->now, i->since);
+        service_note(n, &(struct service_note){ .type = SERVICE_NOTE_INTRUDER,
+                                                .service = service,
+                                                .epoch = s->view.epoch,
+                                                .member = id,
+                                                .ok = !i->certain,
+                                                .is_unrelated = i->is_unrelated,
+                                                .took = i->certain ? 0 : instant_until(n->now, i->since) });
 }
 
-static void send_report(struct node *n, size_t service)
+static void send_report(struct service_node *n, size_t service)
 {
         struct node_service *s = &n->services[service];
-        const struct raft_members *m = raft_members(n->raft);
 
         own_report(n, s);
         s->report_at = instant_after(n->now, s->config.failover.report_interval);
-        for (unsigned i = 0; i < m->n_voters; i++) {
-                struct buffer *b;
-
-                if (m->voters[i] == n->config.self)
-                        continue;
-                b = node_send(n, m->voters[i], NODE_MESSAGE_REPORT);
-                buffer_put_string(b, s->config.name);
-                node_message_put_report(b, &s->view.reports[n->config.self]);
-                node_send_end(n);
-        }
+        n->backend->report(n->userdata, s->config.name, &s->view.reports[n->config.self]);
 }
 
 /* The first leader's own data are stale too, if the service has been writing. */
@@ -285,126 +271,111 @@ static bool is_attached(const struct node_service *s, const struct failover_effe
                s->view.lease != FAILOVER_LEASE_UNUSED && !s->view.follows;
 }
 
-static void run_step(struct node *n, size_t service, const struct failover_effect *f)
+/* Completes @note with the service and its epoch. */
+static void add_note(struct service_node *n, size_t service, struct service_note note)
+{
+        note.service = service;
+        note.epoch = n->services[service].view.epoch;
+        service_note(n, &note);
+}
+
+static void run_step(struct service_node *n, size_t service, const struct failover_effect *f)
 {
         struct node_service *s = &n->services[service];
-        struct node_effect *e = node_add(n, NODE_RUN);
-        struct node_note *note;
+        struct service_effect e = { .type = SERVICE_EFFECT_RUN, .service = service, .epoch = s->view.epoch };
 
-        e->service = service;
-        e->epoch = s->view.epoch;
-        e->sync = sync_order_for(&s->view.sync, n->config.self);
-        e->run = (struct node_run){ .id = f->id,
-                                    .step = f->step,
-                                    .deadline = f->deadline,
-                                    .mode = f->mode,
-                                    .bootstrap = f->bootstrap,
-                                    .for_restart = f->for_restart,
-                                    .follows = s->view.follows,
-                                    .is_stale = failover_is_stale(s->failover, &s->view) || is_attached(s, f),
-                                    .peer = f->peer };
+        e.sync = sync_order_for(&s->view.sync, n->config.self);
+        e.run = (struct node_run){ .id = f->id,
+                                   .step = f->step,
+                                   .deadline = f->deadline,
+                                   .mode = f->mode,
+                                   .bootstrap = f->bootstrap,
+                                   .for_restart = f->for_restart,
+                                   .follows = s->view.follows,
+                                   .is_stale = failover_is_stale(s->failover, &s->view) || is_attached(s, f),
+                                   .peer = f->peer };
+        service_effect(n, &e);
         s->step_started = n->now;
         s->step_started_id = f->id;
         s->step_started_kind = f->step;
         if (f->step == FAILOVER_STEP_POSITION)
                 return; /* asked many times a second during a hand-over */
-        note = node_note(n, NODE_NOTE_STEP_STARTED);
-        note->service = service;
-        note->step = f->step;
-        note->epoch = s->view.epoch;
+        add_note(n, service, (struct service_note){ .type = SERVICE_NOTE_STEP_STARTED, .step = f->step });
 }
 
-static void note_text(struct node *n, size_t service, const struct failover_effect *f)
+static void note_text(struct service_node *n, size_t service, const struct failover_effect *f)
 {
-        struct node_note *note = node_note(n, NODE_NOTE_FAILOVER);
-
-        note->service = service;
-        note->epoch = n->services[service].view.epoch;
-        note->is_change = f->type == FAILOVER_HISTORY;
-        note->took = f->took;
-        memcpy(note->text, f->text, sizeof(note->text));
+        add_note(n, service, (struct service_note){ .type = SERVICE_NOTE_FAILOVER, .is_change = f->type == FAILOVER_HISTORY,
+                                                    .took = f->took, .text = f->text });
 }
 
-static void note_move(struct node *n, size_t service, const struct failover_effect *f)
+static void note_move(struct service_node *n, size_t service, const struct failover_effect *f)
 {
-        struct node_note *note = node_note(n, NODE_NOTE_MOVED);
-
-        note->service = service;
-        note->epoch = n->services[service].view.epoch;
-        note->state_from = f->from;
-        note->state_to = f->to;
-        memcpy(note->text, f->text, sizeof(note->text));
+        add_note(n, service, (struct service_note){ .type = SERVICE_NOTE_MOVED, .state_from = f->from, .state_to = f->to,
+                                                    .text = f->text });
 }
 
-static void note_restarted(struct node *n, size_t service, const struct failover_effect *f)
+static void note_restarted(struct service_node *n, size_t service, const struct failover_effect *f)
 {
-        struct node_note *note = node_note(n, NODE_NOTE_RESTARTED);
-
-        note->service = service;
-        note->epoch = n->services[service].view.epoch;
-        note->ok = f->ok;
-        note->took = f->took;
-        memcpy(note->text, f->text, sizeof(note->text));
+        add_note(n, service, (struct service_note){ .type = SERVICE_NOTE_RESTARTED, .ok = f->ok, .took = f->took,
+                                                    .text = f->text });
 }
 
 /* Returns whether the others should hear of it. */
-static bool carry_out(struct node *n, size_t service, const struct failover_effect *f)
+static bool carry_out(struct service_node *n, size_t service, const struct failover_effect *f)
 {
         struct node_service *s = &n->services[service];
 
         switch (f->type) {
         case FAILOVER_CAMPAIGN:
                 s->has_campaigned = true;
-                node_lease_campaign(n, service);
+                service_lease_campaign(n, service);
                 return false;
         case FAILOVER_RELEASE:
-                node_lease_release(n, service, f->peer);
+                service_lease_release(n, service, f->peer);
                 return false;
         case FAILOVER_RUN:
                 run_step(n, service, f);
                 return false;
-        case FAILOVER_CANCEL: {
-                struct node_effect *e = node_add(n, NODE_CANCEL);
-
-                e->service = service;
-                e->id = f->id;
+        case FAILOVER_CANCEL:
+                service_effect(n, &(struct service_effect){ .type = SERVICE_EFFECT_CANCEL, .service = service,
+                                                            .id = f->id });
                 return false;
-        }
         case FAILOVER_REPORT:
                 return true;
         case FAILOVER_RECORD:
-                node_sync_write(n, s, f->record);
+                service_sync_write(n, s, f->record);
                 return false;
         case FAILOVER_FOLLOWS:
-                node_order_follows(n, s, f->ok);
+                service_order_follows(n, s, f->ok);
                 return false;
         case FAILOVER_FENCING_RECORD:
-                node_fencing_write(n, s, &f->fencing);
+                service_fencing_write(n, s, &f->fencing);
                 return false;
         case FAILOVER_FENCING_RESULT:
-                node_fencing_ended(n, s, f);
+                service_fencing_ended(n, s, f);
                 note_text(n, service, f);
                 return false;
         case FAILOVER_END_ORDER:
-                node_order_ended(n, s, f);
+                service_order_ended(n, s, f);
                 note_text(n, service, f);
                 return false;
         case FAILOVER_RESTARTED:
                 note_restarted(n, service, f);
-                node_order_restarted(n, s, f);
+                service_order_restarted(n, s, f);
                 return false;
         case FAILOVER_HISTORY:
-                node_order_history(n, s, f);
+                service_order_history(n, s, f);
                 note_text(n, service, f);
                 return false;
         case FAILOVER_SUSPENSION:
-                node_suspend_ended(n, s, f);
+                service_suspend_ended(n, s, f);
                 note_text(n, service, f);
                 return false;
         case FAILOVER_MOVED:
                 note_move(n, service, f);
                 if (f->to == FAILOVER_MASTER)
-                        node_lease_allow_suspension(n, service);
+                        service_lease_allow_suspension(n, service);
                 return true;
         case FAILOVER_NOTE:
                 note_text(n, service, f);
@@ -413,14 +384,14 @@ static bool carry_out(struct node *n, size_t service, const struct failover_effe
         return false;
 }
 
-void node_service_event(struct node *n, size_t service, const struct failover_event *event)
+void service_step(struct service_node *n, size_t service, const struct failover_event *event)
 {
         struct node_service *s = &n->services[service];
         struct failover_effects effects;
         bool report = false;
 
-        node_order_read_all(n);
-        node_service_refresh(n, service);
+        service_order_read_all(n);
+        service_refresh(n, service);
         look_for_intruder(n, service, n->config.self);
         failover_step(s->failover, event, &s->view, &effects);
         for (size_t i = 0; i < effects.n; i++)
@@ -431,35 +402,35 @@ void node_service_event(struct node *n, size_t service, const struct failover_ev
 }
 
 /* A look may change what a look sees: again, until nothing happens. */
-static void look(struct node *n, size_t service)
+static void look(struct service_node *n, size_t service)
 {
         struct node_service *s = &n->services[service];
 
         for (unsigned i = 0; i < FAILOVER_STATES; i++) {
                 if (s->looked_at && !instant_reached(failover_deadline(s->failover), n->now))
                         return;
-                node_service_event(n, service,
-                                   &(struct failover_event){ .type = FAILOVER_EVENT_VIEW });
+                service_step(n, service,
+                             &(struct failover_event){ .type = FAILOVER_EVENT_VIEW });
         }
         s->looked_at = true;
 }
 
-void node_service_look(struct node *n)
+void service_look(struct service_node *n)
 {
-        node_order_read_all(n);
+        service_order_read_all(n);
         for (size_t i = 0; i < n->config.n_services; i++) {
                 struct node_service *s = &n->services[i];
 
                 if (!s->failover) {
                         if (!s->looked_at)
-                                node_service_refresh(n, i);
+                                service_refresh(n, i);
                         s->looked_at = true;
                         continue;
                 }
-                node_readers_look(n, s);
+                service_readers_look(n, s);
                 if (n->current) {
-                        node_sync_order(n, i);
-                        node_order_look(n, i);
+                        service_sync_order(n, i);
+                        service_order_look(n, i);
                         look(n, i);
                 }
                 if (instant_reached(s->report_at, n->now))
@@ -467,23 +438,25 @@ void node_service_look(struct node *n)
         }
 }
 
-void node_service_report(struct node *n, size_t service)
+void service_look_again(struct service_node *n)
 {
-        send_report(n, service);
+        for (size_t i = 0; i < n->config.n_services; i++)
+                n->services[i].looked_at = false;
 }
 
-void node_service_leader_came(struct node *n)
+void service_report_early(struct service_node *n, size_t service, usec_t slack)
 {
-        for (size_t i = 0; i < n->config.n_services; i++) {
-                const struct failover *f = n->services[i].failover;
+        struct node_service *s = &n->services[service];
 
-                if (f && failover_state(f) == FAILOVER_CAMPAIGNING)
-                        node_lease_campaign(n, i);
-        }
+        if (!s->failover || !instant_reached(s->report_at, instant_after(n->now, s->config.renew)))
+                return;
+        if (s->report_at.usec != instant_after(n->now, s->config.failover.report_interval).usec)
+                send_report(n, service); /* unless it has just been sent */
+        s->report_at = instant_after(s->report_at, slack);
 }
 
-void node_service_reported(struct node *n, node_id from, size_t service,
-                           const struct failover_report *report)
+void service_reported(struct service_node *n, node_id from, size_t service,
+                      const struct failover_report *report)
 {
         struct node_service *s = &n->services[service];
 
@@ -491,7 +464,7 @@ void node_service_reported(struct node *n, node_id from, size_t service,
         s->view.reports[from].heard = n->now;
         s->view.reports[from].heard_wall = n->wall;
         s->looked_at = false;
-        node_service_refresh(n, service);
+        service_refresh(n, service);
         look_for_intruder(n, service, from);
 }
 
@@ -515,7 +488,7 @@ static bool proofs_differ(const struct node_database_status *a, const struct nod
         return false;
 }
 
-static void got_status(struct node *n, size_t service, const struct node_database_status *status)
+static void got_status(struct service_node *n, size_t service, const struct node_database_status *status)
 {
         struct node_service *s = &n->services[service];
         bool changed = differs(&s->status, status) || proofs_differ(&s->status, status);
@@ -565,34 +538,32 @@ static bool brings_up(enum failover_step step)
                step == FAILOVER_STEP_RESTART || step == FAILOVER_STEP_PROMOTE || step == FAILOVER_STEP_LEAD;
 }
 
-static void note_step_ended(struct node *n, const struct node_event *event)
+static void note_step_ended(struct service_node *n, const struct service_event *event)
 {
         struct node_service *s = &n->services[event->service];
-        struct node_note *note;
+        char text[FAILOVER_REASON_SIZE];
 
         if (event->id != s->step_started_id || s->step_started_kind == FAILOVER_STEP_POSITION)
                 return;
-        note = node_note(n, NODE_NOTE_STEP_ENDED);
-        note->service = event->service;
-        note->step = s->step_started_kind;
-        note->epoch = s->view.epoch;
-        note->ok = event->ok;
-        note->took = n->now.usec - s->step_started.usec;
-        if (event->text)
-                words_print(note->text, sizeof(note->text), "%s", event->text);
-        if (brings_up(note->step))
-                (void)snprintf(s->why_apart, sizeof(s->why_apart), "%s", event->ok ? "" : note->text);
+        words_print(text, sizeof(text), "%s", event->text ? event->text : "");
+        add_note(n, event->service, (struct service_note){ .type = SERVICE_NOTE_STEP_ENDED,
+                                                           .step = s->step_started_kind,
+                                                           .ok = event->ok,
+                                                           .took = n->now.usec - s->step_started.usec,
+                                                           .text = text });
+        if (brings_up(s->step_started_kind))
+                (void)snprintf(s->why_apart, sizeof(s->why_apart), "%s", event->ok ? "" : text);
 }
 
 /* What a step did not report stays unknown to whoever waits for it. */
-static void take_position(struct node_service *s, const struct node_event *event,
+static void take_position(struct node_service *s, const struct service_event *event,
                           struct failover_event *f)
 {
         if (event->status && position_update(&s->status.position, &event->status->position))
                 f->position = s->status.position;
 }
 
-static void got_done(struct node *n, const struct node_event *event)
+static void got_done(struct service_node *n, const struct service_event *event)
 {
         struct node_service *s = &n->services[event->service];
         bool ours = event->id == s->step_started_id;
@@ -608,12 +579,12 @@ static void got_done(struct node *n, const struct node_event *event)
                 step_achieved(s, s->step_started_kind);
         s->looked_at = false;
         if (n->current)
-                node_service_event(n, event->service, &f);
+                service_step(n, event->service, &f);
         if (asked_position)
                 send_report(n, event->service);
 }
 
-static void got_closed(struct node *n, const struct node_event *event)
+static void got_closed(struct service_node *n, const struct service_event *event)
 {
         struct node_service *s = &n->services[event->service];
         /* What has ended a suspension has also ended the epoch that was to continue it. */
@@ -624,13 +595,13 @@ static void got_closed(struct node *n, const struct node_event *event)
         s->looked_at = false;
         /* Said of an earlier tenure it proves nothing about what acts under this one. */
         if (n->current && (is_ours || event->epoch > s->holder.epoch))
-                node_service_event(n, event->service,
-                                   &(struct failover_event){ .type = FAILOVER_EVENT_CLOSED,
-                                                             .ok = event->ok,
-                                                             .text = event->text });
+                service_step(n, event->service,
+                             &(struct failover_event){ .type = FAILOVER_EVENT_CLOSED,
+                                                       .ok = event->ok,
+                                                       .text = event->text });
 }
 
-static void got_addresses(struct node *n, const struct node_event *event)
+static void got_addresses(struct service_node *n, const struct service_event *event)
 {
         struct node_service *s = &n->services[event->service];
         char problem[FAILOVER_REASON_SIZE];
@@ -651,39 +622,43 @@ static void got_addresses(struct node *n, const struct node_event *event)
                 send_report(n, event->service);
 }
 
-void node_service_hands(struct node *n, const struct node_event *event)
+void service_take(struct service_node *n, const struct service_event *event)
 {
         struct node_service *s;
 
+        if (event->type == SERVICE_EVENT_ORDER) {
+                service_order_take(n, event);
+                return;
+        }
         assert(event->service < n->config.n_services);
         s = &n->services[event->service];
         if (!s->failover)
                 return;
         switch (event->type) {
-        case NODE_HANDS_STATUS:
+        case SERVICE_EVENT_STATUS:
                 got_status(n, event->service, event->status);
                 break;
-        case NODE_CHECKED:
+        case SERVICE_EVENT_CHECKED:
                 s->findings = *event->findings;
                 s->looked_at = false;
                 send_report(n, event->service);
                 break;
-        case NODE_HANDS_ACK:
+        case SERVICE_EVENT_ACK:
                 if (event->epoch != s->holder.epoch)
                         break;
                 s->holder.hands_asked = INSTANT_NEVER;
                 s->holder.hands_suspend = event->ok;
                 break;
-        case NODE_HANDS_DONE:
+        case SERVICE_EVENT_DONE:
                 got_done(n, event);
                 break;
-        case NODE_HANDS_CLOSED:
+        case SERVICE_EVENT_CLOSED:
                 got_closed(n, event);
                 break;
-        case NODE_HANDS_ADDRESSES:
+        case SERVICE_EVENT_ADDRESSES:
                 got_addresses(n, event);
                 break;
-        case NODE_HANDS_GATE:
+        case SERVICE_EVENT_GATE:
                 s->gate = event->gate; /* the next report has it */
                 break;
         default:
@@ -691,10 +666,11 @@ void node_service_hands(struct node *n, const struct node_event *event)
         }
 }
 
-struct instant node_service_deadline(const struct node *n)
+struct instant service_deadline(const struct service_node *n)
 {
-        struct instant deadline = INSTANT_FOREVER;
+        struct instant deadline = instant_earlier(service_lease_deadline(n), service_drain_deadline(n));
 
+        deadline = instant_earlier(deadline, service_history_deadline(n));
         for (size_t i = 0; i < n->config.n_services; i++) {
                 const struct node_service *s = &n->services[i];
 
@@ -708,7 +684,7 @@ struct instant node_service_deadline(const struct node *n)
         return deadline;
 }
 
-bool node_service_has(const struct failover_config *c, node_id node)
+bool service_has(const struct failover_config *c, node_id node)
 {
         for (unsigned i = 0; i < c->n_members; i++) {
                 if (c->members[i] == node)
@@ -717,46 +693,60 @@ bool node_service_has(const struct failover_config *c, node_id node)
         return false;
 }
 
-static bool may_hold(const struct node_service_config *c, const struct member *m)
+static bool may_hold(const struct node_service_config *c, const struct service_members *members, node_id id)
 {
-        if (m->kind != MEMBER_FULL || m->is_learning)
+        if (!node_set_has(members->full, id))
                 return false;
         for (unsigned i = 0; i < c->n_holders; i++) {
-                if (strcmp(c->holders[i], m->name) == 0)
+                if (strcmp(c->holders[i], members->names[id]) == 0)
                         return true;
         }
         return c->is_for_all;
 }
 
 /* Who has once taken part goes on, and finds itself not eligible. */
-static void follow_members(struct node *n, struct node_service *s)
+static void follow_members(struct service_node *n, struct node_service *s)
 {
         struct failover_config *c = &s->config.failover;
         bool follows = s->config.is_for_all || s->config.n_holders > 0;
 
         if (follows)
                 c->n_members = 0;
-        for (unsigned i = 0; follows && i < n->members.n; i++) {
-                if (may_hold(&s->config, &n->members.list[i]))
-                        c->members[c->n_members++] = n->members.list[i].id;
+        for (node_id id = 1; follows && id <= MEMBERS_MAX; id++) {
+                if (may_hold(&s->config, &n->members, id))
+                        c->members[c->n_members++] = id;
         }
         for (node_id id = 0; id <= MEMBERS_MAX; id++)
-                c->names[id] = n->names[id][0] ? n->names[id] : NULL;
-        node_fencing_follow_members(n, &s->config);
+                c->names[id] = n->members.names[id][0] ? n->members.names[id] : NULL;
+        service_fencing_follow_members(n, &s->config);
         s->looked_at = false;
         if (s->failover)
                 failover_configure(s->failover, c);
-        else if (node_service_has(c, n->config.self))
+        else if (service_has(c, n->config.self))
                 s->failover = failover_new(c, n->now);
 }
 
-void node_service_members_changed(struct node *n)
+void service_members_changed(struct service_node *n, const struct service_members *members)
 {
+        n->members = *members;
         for (size_t i = 0; i < n->config.n_services; i++)
                 follow_members(n, &n->services[i]);
 }
 
-void node_service_configure(struct node *n, const struct node_service_config *services)
+void service_member_forget(struct service_node *n, node_id id)
+{
+        for (size_t i = 0; i < n->config.n_services; i++) {
+                n->services[i].view.reports[id] = (struct failover_report){ 0 };
+                n->services[i].intruders[id] = (struct failover_intruder){ 0 };
+        }
+}
+
+const char *service_member_name(const struct service_node *n, node_id id)
+{
+        return id <= MEMBERS_MAX && n->members.names[id][0] ? n->members.names[id] : "nobody";
+}
+
+void service_configure(struct service_node *n, const struct node_service_config *services)
 {
         for (size_t i = 0; i < n->config.n_services; i++) {
                 struct node_service *s = &n->services[i];
@@ -782,7 +772,7 @@ void node_service_configure(struct node *n, const struct node_service_config *se
                 c->fencing = next->fencing;
                 memcpy(s->config.fenceable, services[i].fenceable, sizeof(s->config.fenceable));
                 s->config.n_fenceable = services[i].n_fenceable;
-                node_fencing_follow_members(n, &s->config);
+                service_fencing_follow_members(n, &s->config);
                 c->suspend_timeout = next->suspend_timeout;
                 memcpy(c->site, next->site, sizeof(c->site));
                 s->looked_at = false;
@@ -791,28 +781,78 @@ void node_service_configure(struct node *n, const struct node_service_config *se
         }
 }
 
-void node_service_start(struct node *n)
+void service_set_watchdog(struct service_node *n, bool is_usable, const char *why_unusable)
 {
+        n->watchdog.is_usable = is_usable;
+        (void)snprintf(n->watchdog.why_unusable, sizeof(n->watchdog.why_unusable), "%s", why_unusable);
+        service_look_again(n);
+}
+
+void service_set_time(struct service_node *n, struct instant now, uint64_t wall)
+{
+        n->now = now;
+        if (wall)
+                n->wall = wall;
+}
+
+struct service_node *service_node_new(const struct service_node_config *config,
+                                      const struct node_service_config *services,
+                                      const struct service_backend *backend, void *userdata,
+                                      struct instant now)
+{
+        struct service_node *n = must_alloc(1, sizeof(*n) + config->n_services * sizeof(n->services[0]));
+
+        n->config = *config;
+        n->backend = backend;
+        n->userdata = userdata;
+        n->now = n->started = now;
         for (size_t i = 0; i < n->config.n_services; i++) {
                 struct node_service *s = &n->services[i];
                 struct failover_config *c = &s->config.failover;
 
+                s->config = services[i];
                 c->self = n->config.self;
                 /* Below 2^53, which is as far as all readers of JSON can count. */
                 c->steps_before = (n->config.incarnation & UINT32_MAX) << 21;
                 s->report_at = n->now;
-                follow_members(n, s);
         }
+        return n;
 }
 
-void node_service_done(struct node *n)
+void service_node_free(struct service_node *n)
 {
+        if (!n)
+                return;
         for (size_t i = 0; i < n->config.n_services; i++)
                 failover_free(n->services[i].failover);
+        service_history_done(n);
+        free(n);
 }
 
-void node_service_view(const struct node *n, size_t service, struct instant now,
-                       struct node_service_view *ret)
+size_t service_find(const struct service_node *n, const char *name)
+{
+        size_t i = 0;
+
+        while (i < n->config.n_services && strcmp(n->services[i].config.name, name) != 0)
+                i++;
+        return i;
+}
+
+const struct node_service_config *service_config(const struct service_node *n, size_t service)
+{
+        return &n->services[service].config;
+}
+
+bool service_any_replicates(const struct service_node *n)
+{
+        for (size_t i = 0; i < n->config.n_services; i++)
+                if (n->services[i].status.streaming && n->services[i].status.upstream != NODE_NOBODY)
+                        return true;
+        return false;
+}
+
+void service_view(const struct service_node *n, size_t service, struct instant now,
+                  struct node_service_view *ret)
 {
         const struct node_service *s = &n->services[service];
 
@@ -823,13 +863,13 @@ void node_service_view(const struct node *n, size_t service, struct instant now,
                 .since = s->failover ? failover_since(s->failover) : n->started,
                 .valid_until = s->holder.valid_until,
                 .epoch = s->view.epoch,
-                .lease = node_lease_state(n, service),
+                .lease = service_lease_state(n, service),
                 .holder = s->view.holder,
                 .paused = s->view.paused,
                 .follows = s->view.follows,
                 .stale = s->view.stale,
-                .is_kept = s->view.lease != FAILOVER_LEASE_FREE && node_pause_spares(n, s->config.name, s->view.epoch),
-                .is_keep_pending = node_pause_is_pending(n, s),
+                .is_kept = s->view.lease != FAILOVER_LEASE_FREE && service_pause_spares(n, s->config.name, s->view.epoch),
+                .is_keep_pending = s->pause.is_ordered && !s->view.reports[s->view.holder].is_kept,
                 .addresses = s->addresses,
                 .order = s->view.order,
                 .hooks_limit = failover_hooks_limit(&s->config.failover),
@@ -844,7 +884,7 @@ void node_service_view(const struct node *n, size_t service, struct instant now,
                 ret->intruders[id] = s->intruders[id].certain;
 }
 
-struct failover_config node_service_judge(const struct node *n, size_t service)
+struct failover_config service_judge(const struct service_node *n, size_t service)
 {
         struct failover_config config = n->services[service].config.failover;
 
@@ -852,21 +892,21 @@ struct failover_config node_service_judge(const struct node *n, size_t service)
         return config;
 }
 
-unsigned node_why_not(const struct node *n, size_t service, struct instant now,
-                      struct failover_verdict *ret)
+unsigned service_why_not(const struct service_node *n, size_t service, struct instant now,
+                         struct failover_verdict *ret)
 {
         struct failover_view view = n->services[service].view;
-        struct failover_config config = node_service_judge(n, service);
+        struct failover_config config = service_judge(n, service);
 
         view.now = now;
         return failover_why_not(&config, &view, ret);
 }
 
-void node_foresee(const struct node *n, size_t service, struct instant now,
-                  const struct failover_voters *voters, struct failover_prospect *ret)
+void service_foresee(const struct service_node *n, size_t service, struct instant now,
+                     const struct failover_voters *voters, struct failover_prospect *ret)
 {
         struct failover_view view = n->services[service].view;
-        struct failover_config config = node_service_judge(n, service);
+        struct failover_config config = service_judge(n, service);
 
         view.now = now;
         failover_foresee(&config, &view, voters, ret);

@@ -2,9 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "election/node-internal.h"
-#include "election/service/history-keys.h"
-#include "election/service/keys.h"
+#include "election/service/service-internal.h"
 
 #define ORDER_RETRY (500 * USEC_PER_MSEC) /* a new agent has not heard it */
 
@@ -13,31 +11,27 @@ static bool flips(const struct sync_record *before, const struct sync_record *af
         return !sync_exists(before) || (before->copies == 0) != (after->copies == 0);
 }
 
-void node_sync_write(struct node *n, const struct node_service *s, struct sync_record record)
+void service_sync_write(struct service_node *n, const struct node_service *s,
+                        struct sync_record record)
 {
-        char path[SERVICE_KEY_PATH_SIZE], value[SERVICE_KEY_VALUE_SIZE];
-        struct store_key_command key = { .action = STORE_DELETE,
-                                         .path = path,
-                                         .system = true,
-                                         .condition = sync_exists(&record) ? STORE_ANY
-                                                                           : STORE_MUST_NOT_EXIST,
-                                         .previous_index = record.order.id };
+        char value[SERVICE_KEY_VALUE_SIZE];
+        struct service_write write = { .action = SERVICE_DELETE,
+                                       .if_absent = !sync_exists(&record),
+                                       .if_version = record.order.id };
 
-        service_key_path(SERVICE_KEY_SYNC, s->config.name, path);
         if (record.members != 0) {
                 record.since = flips(&s->view.sync, &record) ? n->wall : s->view.sync.since;
                 service_sync_print(&record, value);
-                key.action = STORE_SET;
-                key.value = value;
+                write.action = SERVICE_PUT;
+                write.value = value;
         }
-        node_request_write(n, 0, &key);
+        service_key_write(n, s, SERVICE_KEY_SYNC, write);
 }
 
-static void tell_span(struct node *n, size_t service, const struct sync_record *before)
+static void tell_span(struct service_node *n, size_t service, const struct sync_record *before)
 {
         const struct node_service *s = &n->services[service];
         const struct sync_record *now = &s->view.sync;
-        struct node_note *note = node_note(n, NODE_NOTE_FAILOVER);
         struct history_event event = {
                 .service = s->config.name,
                 .kind = "unprotected",
@@ -50,23 +44,25 @@ static void tell_span(struct node *n, size_t service, const struct sync_record *
                 event.text = "acknowledged commits are on a synchronous standby, too";
                 event.took = now->since > before->since ? now->since - before->since : 0;
         }
-        note->service = service;
-        note->epoch = now->epoch;
-        (void)snprintf(note->text, sizeof(note->text), "%s", event.text);
-        node_history_add(n, &event);
+        service_note(n, &(struct service_note){ .type = SERVICE_NOTE_FAILOVER,
+                                                .service = service,
+                                                .epoch = now->epoch,
+                                                .text = event.text });
+        service_history_add(n, &event);
 }
 
-void node_sync_read(struct node *n, size_t service, const struct store_view *key)
+void service_sync_read(struct service_node *n, size_t service)
 {
         struct node_service *s = &n->services[service];
+        struct service_value key = service_key_get(n, SERVICE_KEY_SYNC, s->config.name);
         struct sync_record before = s->view.sync, *now = &s->view.sync;
 
-        if (key->modified == before.order.id)
+        if (key.version == before.order.id)
                 return;
         *now = (struct sync_record){ 0 };
         /* one that cannot be read has no members, and admits nobody */
-        (void)service_sync_parse(key->value, now);
-        now->order.id = key->modified;
+        (void)service_sync_parse(key.text, now);
+        now->order.id = key.version;
         s->sync_order_at = INSTANT_NEVER;
         /* What a start finds in the store is no news. */
         if (n->current && now->master == n->config.self && flips(&before, now) &&
@@ -74,17 +70,17 @@ void node_sync_read(struct node *n, size_t service, const struct store_view *key
                 tell_span(n, service, &before);
 }
 
-void node_sync_order(struct node *n, size_t service)
+void service_sync_order(struct service_node *n, size_t service)
 {
         struct node_service *s = &n->services[service];
-        struct node_effect *e;
 
         if (s->status.sync.id == s->view.sync.order.id ||
             !instant_reached(s->sync_order_at, n->now))
                 return;
         s->sync_order_at = instant_after(n->now, ORDER_RETRY);
-        e = node_add(n, NODE_SYNC);
-        e->service = service;
-        e->epoch = s->view.epoch;
-        e->sync = sync_order_for(&s->view.sync, n->config.self);
+        service_effect(n, &(struct service_effect){
+                                  .type = SERVICE_EFFECT_SYNC,
+                                  .service = service,
+                                  .epoch = s->view.epoch,
+                                  .sync = sync_order_for(&s->view.sync, n->config.self) });
 }

@@ -567,7 +567,7 @@ static void surroundings(struct story *s)
                                     .ok = what & 8,
                                     .incarnation = what,
                                     .service = what >> 4 & 1,
-                                    .epoch = s->node->services[what >> 4 & 1].holder.epoch,
+                                    .epoch = service_lease_epoch(s->node->services, what >> 4 & 1),
                                     .request = s->n_requests,
                                     .status = &s->status };
 

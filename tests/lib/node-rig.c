@@ -672,6 +672,11 @@ const struct store_lease *bench_lease(struct bench *b, node_id node)
         return store_lease(node_store(b->machines[node].node), b->services[0].name);
 }
 
+struct node_holder *bench_holder(struct bench *b, node_id node)
+{
+        return &b->machines[node].node->services->services[0].holder;
+}
+
 void bench_forget(struct bench *b)
 {
         b->n_seen = 0;

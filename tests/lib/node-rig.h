@@ -5,6 +5,7 @@
 #pragma once
 
 #include "election/node-internal.h"
+#include "election/service/service-internal.h"
 
 enum {
         BENCH_NODES_MAX = MEMBERS_MAX,
@@ -137,6 +138,7 @@ uint64_t bench_change(struct bench *b, node_id node, const struct node_change *c
 struct node_service_view bench_view(struct bench *b, node_id node);
 struct instant bench_clock(const struct bench *b, node_id node);
 const struct store_lease *bench_lease(struct bench *b, node_id node);
+struct node_holder *bench_holder(struct bench *b, node_id node);
 
 /* Looking back; what is forgotten is not counted any more. */
 void bench_forget(struct bench *b);

@@ -19,7 +19,8 @@ ROOMS = {
     "store": ("election/store", ["store.h"], ["base"]),
     "gossip": ("election/gossip", ["gossip.h", "wire/msgpack.h"], ["base"]),
     "failover": ("election/failover", ["failover.h", "readers.h"], ["base"]),
-    "node": ("election", ["node.h", "describe.h", "members.h", "service/history-keys.h", "service/keys.h", "snapshot.h"], ["base", "raft", "store", "gossip", "failover"]),
+    "service": ("election/service", ["service.h", "backend.h", "history-keys.h", "keys.h"], ["base", "failover"]),
+    "node": ("election", ["node.h", "describe.h", "members.h", "snapshot.h"], ["base", "raft", "store", "gossip", "failover", "service"]),
     "system": ("system", None, ["base"]),
     "netlink": ("netlink", ["netlink.h", "gate.h", "isolation.h"], ["base"]),
     "conf": ("conf", ["conf.h"], ["base", "system"]),
@@ -46,7 +47,7 @@ ROOMS = {
     "access": ("daemon/access", ["edit.h", "logins.h", "peer.h", "policy.h"], ["base", "system", "ground"]),
     "problems": ("daemon/problems", ["problems.h"], ["base"]),
     "api": ("daemon/api", ["api.h"],
-            ["base", "system", "store", "node", "conf", "ground", "tls", "http", "pool", "access", "problems", "engine"]),
+            ["base", "system", "store", "service", "node", "conf", "ground", "tls", "http", "pool", "access", "problems", "engine"]),
     "daemon": ("daemon", [], ["base", "system", "node", "conf", "ground", "tls", "disk", "executor", "engine", "api"]),
     "failoverctl": ("daemon/failoverctl", [], ["base", "system", "netlink", "conf", "tls", "problems", "executor"]),
 }
@@ -88,7 +89,7 @@ pcre2_match_data_create_8 pcre2_match_data_free_8
 pcre2_set_match_limit_8 pcre2_set_depth_limit_8 pcre2_set_heap_limit_8
 __stack_chk_fail _GLOBAL_OFFSET_TABLE_ __cpu_model
 """.split()
-PURE_ROOMS = ["base", "raft", "store", "gossip", "failover", "node"]
+PURE_ROOMS = ["base", "raft", "store", "gossip", "failover", "service", "node"]
 # The parsers in an agent's formats/ do no I/O either. They may also read errno and convert dates.
 PURE_IN_FORMATS = ["__errno_location", "strptime", "timegm"]
 # In these rooms, calls between files go one way.

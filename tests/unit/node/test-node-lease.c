@@ -175,7 +175,7 @@ static void validity_counts_from_the_stamp_and_not_from_the_answer(void **state)
         (void)state;
         start(&b);
         bench_lead(&b, 3);
-        stamped = b.machines[1].node->services[0].holder.renew_at;
+        stamped = bench_holder(&b, 1)->renew_at;
         bench_wait(&b, instant_until(stamped, b.now) - USEC_PER_MSEC);
         /* The others hear the renewal, and are not heard for a while. */
         b.cut[3][1] = b.cut[2][1] = true;
@@ -199,7 +199,7 @@ static void validity_counts_from_the_stamp_and_not_from_the_answer(void **state)
 /* A renewal of node 1 that is stamped now is accepted or refused, and it learns that @late. */
 static void renewal_is_answered(struct bench *b, usec_t late, bool accepted)
 {
-        struct node_holder *h = &b->machines[1].node->services[0].holder;
+        struct node_holder *h = bench_holder(b, 1);
         const struct store_outcome outcome = { .name = b->services[0].name,
                                                .epoch = h->epoch,
                                                .sequence = b->machines[1].node->sequence,
@@ -213,7 +213,8 @@ static void renewal_is_answered(struct bench *b, usec_t late, bool accepted)
         h->stamps[outcome.sequence % NODE_STAMPS_MAX] =
                 (struct node_stamp){ outcome.sequence, b->machines[1].node->now };
         b->machines[1].node->now = instant_after(b->machines[1].node->now, late);
-        node_lease_applied(b->machines[1].node, &result);
+        service_set_time(b->machines[1].node->services, b->machines[1].node->now, 0);
+        node_backend_applied(b->machines[1].node, &result);
 }
 
 static void answer_within_the_validity_extends_from_the_stamp(void **state)
@@ -227,11 +228,11 @@ static void answer_within_the_validity_extends_from_the_stamp(void **state)
         bench_feed(&b, 1, (struct node_event){ .type = NODE_TIMEOUT });
         stamped = b.now;
         renewal_is_answered(&b, USEC_PER_SEC, true);
-        assert_int_equal(b.machines[1].node->services[0].holder.valid_until.usec,
+        assert_int_equal(bench_holder(&b, 1)->valid_until.usec,
                          stamped.usec + b.services[0].chain.holder_valid);
-        assert_int_equal(b.machines[1].node->services[0].holder.demote_at.usec,
+        assert_int_equal(bench_holder(&b, 1)->demote_at.usec,
                          stamped.usec + b.services[0].chain.demote);
-        assert_int_equal(b.machines[1].node->services[0].holder.close_by.usec,
+        assert_int_equal(bench_holder(&b, 1)->close_by.usec,
                          stamped.usec + b.services[0].chain.end);
         bench_done(&b);
 }
@@ -246,11 +247,11 @@ static void answer_behind_the_validity_revives_nothing(void **state)
         start(&b);
         bench_wait(&b, BENCH_RENEW / 2);
         bench_feed(&b, 1, (struct node_event){ .type = NODE_TIMEOUT });
-        valid_until = b.machines[1].node->services[0].holder.valid_until;
+        valid_until = bench_holder(&b, 1)->valid_until;
         bench_forget(&b);
         renewal_is_answered(&b, instant_until(valid_until, b.now), true);
-        assert_true(b.machines[1].node->services[0].holder.over);
-        assert_int_equal(b.machines[1].node->services[0].holder.valid_until.usec, valid_until.usec);
+        assert_true(bench_holder(&b, 1)->over);
+        assert_int_equal(bench_holder(&b, 1)->valid_until.usec, valid_until.usec);
         b.now = valid_until;
         bench_feed(&b, 1, (struct node_event){ .type = NODE_TIMEOUT });
         assert_false(bench_view(&b, 1).holds);
@@ -406,7 +407,7 @@ static void adoption_keeps_the_deadlines_until_this_process_is_confirmed(void **
         bench_wait(&b, USEC_PER_SEC);
         assert_true(bench_view(&b, 1).holds);
         assert_int_equal(bench_view(&b, 1).valid_until.usec, close_by.usec);
-        assert_int_equal(b.machines[1].node->services[0].holder.demote_at.usec, demote_at.usec);
+        assert_int_equal(bench_holder(&b, 1)->demote_at.usec, demote_at.usec);
         assert_int_equal(bench_count(&b, 1, NODE_HOLD), 0);
         bench_isolate(&b, 1, false);
         bench_wait(&b, USEC_PER_SEC);

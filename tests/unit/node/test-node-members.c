@@ -700,7 +700,7 @@ static void stranger_is_not_heard(void **state)
         start(&b, (struct bench_setup){ 0 });
         buffer_put_u8(&report, NODE_MESSAGE_REPORT);
         buffer_put_string(&report, "service0");
-        node_message_put_report(&report, &(struct failover_report){ .healthy = true });
+        service_report_put(&report, &(struct failover_report){ .healthy = true });
         bench_message(&b, 7, 1, report.bytes, report.n);
         assert_false(bench_view(&b, 1).reports[7].known);
         bench_message(&b, 2, 1, report.bytes, report.n);

@@ -43,7 +43,7 @@ static struct buffer message_of(uint8_t type)
                 break;
         case NODE_MESSAGE_REPORT:
                 buffer_put_string(&b, "service0");
-                node_message_put_report(&b, &report);
+                service_report_put(&b, &report);
                 break;
         default:
                 buffer_put_u64(&b, 5);
@@ -127,13 +127,13 @@ static void expect_to_survive(const struct failover_report *report)
         struct buffer b = { 0 }, again = { 0 };
         struct reader r;
 
-        node_message_put_report(&b, report);
+        service_report_put(&b, report);
         r = reader_of(b.bytes, b.n);
-        node_message_get_report(&r, &back);
+        service_report_get(&r, &back);
         assert_true(reader_done(&r));
         assert_true(back.known && back.closed && back.healthy && !back.writable);
         assert_string_equal(back.reason, report->reason);
-        node_message_put_report(&again, &back);
+        service_report_put(&again, &back);
         assert_int_equal(again.n, b.n);
         assert_memory_equal(again.bytes, b.bytes, b.n);
         buffer_done(&again);
@@ -180,9 +180,9 @@ static void proofs_survive_the_wire(void **state)
         /* As a later version might send them. */
         report.proofs[PROOF_SETTINGS].state = PROOF_STATES;
         report.proofs[PROOF_REPLAY] = (struct proof){ .state = PROOF_FAILED, .wait = COMMIT_WAITS };
-        node_message_put_report(&b, &report);
+        service_report_put(&b, &report);
         r = reader_of(b.bytes, b.n);
-        node_message_get_report(&r, &back);
+        service_report_get(&r, &back);
         assert_true(reader_done(&r));
         assert_true(got->state == sent.state && got->wait == sent.wait);
         assert_true(got->age == sent.age && got->ttl == sent.ttl);
@@ -202,14 +202,14 @@ static void names_of_transactions_stand_behind_what_all_members_know(void **stat
         struct reader r;
 
         (void)state;
-        node_message_put_report(&without, &report);
+        service_report_put(&without, &report);
         assert_int_equal(gtid_parse("0-1-3", &report.position.gtids, error), 0);
-        node_message_put_report(&with, &report);
+        service_report_put(&with, &report);
         assert_true(with.n > without.n);
         assert_memory_equal(with.bytes, without.bytes, without.n);
         with.bytes[with.n - 9] = 0x80; /* a number that does not end */
         r = reader_of(with.bytes, with.n);
-        node_message_get_report(&r, &back);
+        service_report_get(&r, &back);
         assert_true(r.failed);
         buffer_done(&without);
         buffer_done(&with);
@@ -221,9 +221,9 @@ static unsigned conditions_received(const struct failover_report *report, size_t
         struct buffer b = { 0 };
         struct reader r;
 
-        node_message_put_report(&b, report);
+        service_report_put(&b, report);
         r = reader_of(b.bytes, b.n - n_dropped);
-        node_message_get_report(&r, &back);
+        service_report_get(&r, &back);
         assert_true(reader_done(&r));
         buffer_done(&b);
         return back.conditions;
@@ -269,21 +269,21 @@ static void elastic_proofs_travel_and_may_be_missing(void **state)
         struct reader r;
 
         (void)state;
-        node_message_put_report(&b, &sent);
+        service_report_put(&b, &sent);
         r = reader_of(b.bytes, b.n);
-        node_message_get_report(&r, &back);
+        service_report_get(&r, &back);
         assert_true(reader_done(&r) && back.elastic.is_in_place && !back.elastic.is_proved);
         assert_string_equal(back.elastic.obstacle, "refused");
 
         buffer_clear(&b);
-        node_message_put_report(&b, &(struct failover_report){ .site = "east" });
+        service_report_put(&b, &(struct failover_report){ .site = "east" });
         buffer_put_u8(&earlier, FAILOVER_ELASTIC_HELD);
         buffer_put_u8(&earlier, 0);
         buffer_put_string(&earlier, "");
         buffer_put_u8(&b, 5);
         buffer_put_blob(&b, earlier.bytes, earlier.n);
         r = reader_of(b.bytes, b.n);
-        node_message_get_report(&r, &back);
+        service_report_get(&r, &back);
         assert_true(reader_done(&r) && back.elastic.state == FAILOVER_ELASTIC_HELD);
         assert_string_equal(back.elastic.obstacle, "");
         buffer_done(&b);
@@ -296,9 +296,9 @@ static enum gate_state gate_received(enum gate_state sent)
         struct buffer b = { 0 };
         struct reader r;
 
-        node_message_put_report(&b, &report);
+        service_report_put(&b, &report);
         r = reader_of(b.bytes, b.n);
-        node_message_get_report(&r, &back);
+        service_report_get(&r, &back);
         assert_true(reader_done(&r));
         buffer_done(&b);
         return back.gate;

@@ -166,7 +166,7 @@ static void new_position_is_known_without_the_log_and_logged_once(void **state)
         bench_feed(b, 1, (struct node_event){ .type = NODE_HANDS_STATUS, .status = &status });
         bench_wait(b, 3 * BENCH_RENEW);
         assert_int_equal(bench_lease(b, 2)->n_position, 0);
-        assert_true(node_lease_position(node_of(b, 2), bench_lease(b, 2), &known));
+        assert_true(service_lease_position(node_of(b, 2)->services, bench_lease(b, 2), &known));
         assert_int_equal(known.lsn, 4096);
         assert_int_equal(raft_index_last(node_raft(node_of(b, 3))), last + 1);
         bench_stall(b, 2, false);

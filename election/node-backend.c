@@ -1,0 +1,397 @@
+/*
+ * The built-in replica as the services' backend (election/service/backend.h), and what passes
+ * between the services and the daemon.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "election/node-internal.h"
+
+/* We lag while we refuse the leader's entries because of an expiry that we do not attest. */
+static enum service_store_state get_state(void *userdata)
+{
+        const struct node *n = userdata;
+
+        if (raft_leader(n->raft) == NODE_NOBODY)
+                return SERVICE_STORE_UNREACHABLE;
+        if (n->refused_at.usec != INSTANT_NEVER.usec &&
+            !instant_reached(instant_after(n->refused_at, n->config.election_timeout), n->now))
+                return SERVICE_STORE_LAGGING;
+        return SERVICE_STORE_REACHABLE;
+}
+
+static bool all_spare_kept(void *userdata)
+{
+        return node_presence_of_all(userdata);
+}
+
+static const struct store_lease *get_lease(void *userdata, const char *service)
+{
+        const struct node *n = userdata;
+
+        return store_lease(n->store, service);
+}
+
+static bool get_position(void *userdata, const char *service, struct failover_position *ret)
+{
+        return node_promise_position(userdata, service, ret);
+}
+
+static uint64_t acquire(void *userdata, const char *service, usec_t ttl)
+{
+        struct node *n = userdata;
+        struct store_command c = { .type = STORE_ACQUIRE, .origin = node_origin(n), .ttl = ttl };
+
+        memcpy(c.service, service, strlen(service) + 1);
+        node_propose(n, &c);
+        return c.origin.sequence;
+}
+
+static uint64_t renew(void *userdata, const struct service_renewal *renewal)
+{
+        return node_renewal_add(userdata, renewal);
+}
+
+/* The store takes these commands only in the name of the process that holds the lease. */
+static struct store_origin origin_of_holder(struct node *n, const struct store_lease *lease)
+{
+        return (struct store_origin){ n->config.self, lease->incarnation, ++n->sequence };
+}
+
+static void record_position(struct node *n, const struct store_lease *lease,
+                            const struct store_renewal *last)
+{
+        struct store_renewal renewal = *last;
+        struct store_command c = { .type = STORE_RENEW,
+                                   .origin = origin_of_holder(n, lease),
+                                   .renewals = &renewal,
+                                   .n = 1 };
+
+        renewal.sequence = c.origin.sequence;
+        node_propose(n, &c);
+}
+
+static void release(void *userdata, const struct store_lease *lease, node_id reserved_for,
+                    const struct store_renewal *last)
+{
+        struct node *n = userdata;
+        struct store_command c = { .type = STORE_RELEASE,
+                                   .epoch = lease->epoch,
+                                   .reserved_for = reserved_for };
+
+        if (last)
+                record_position(n, lease, last);
+        c.origin = origin_of_holder(n, lease);
+        memcpy(c.service, lease->service, sizeof(c.service));
+        node_propose(n, &c);
+}
+
+static struct service_value get_key(void *userdata, const char *path)
+{
+        const struct node *n = userdata;
+        const struct store_node *key;
+        struct store_view view;
+
+        if (store_get(n->store, path, &key) != STORE_OK)
+                return (struct service_value){ 0 };
+        view = store_node_view(key);
+        return (struct service_value){ .text = view.value, .version = view.modified };
+}
+
+static void write_key(void *userdata, const struct service_write *write)
+{
+        static const enum store_key_action actions[] = {
+                [SERVICE_PUT] = STORE_SET,
+                [SERVICE_APPEND] = STORE_CREATE,
+                [SERVICE_DELETE] = STORE_DELETE,
+        };
+        struct node *n = userdata;
+        const struct store_key_command c = {
+                .action = actions[write->action],
+                .path = write->path,
+                .value = write->value,
+                .system = true,
+                .condition = write->if_absent ? STORE_MUST_NOT_EXIST : STORE_ANY,
+                .previous_index = write->if_version,
+                .has_ttl = write->ttl != 0,
+                .ttl = write->ttl,
+        };
+
+        if (!write->is_dispensable || !n->space.is_full)
+                node_request_write(n, write->request, &c);
+}
+
+static unsigned count_newer(const struct store_node *directory, uint64_t created)
+{
+        unsigned n_newer = 0;
+
+        for (const struct store_node *c = store_node_first(directory); c; c = store_node_next(c))
+                n_newer += store_node_view(c).created > created;
+        return n_newer;
+}
+
+/* The order is that of the log, so a wrong clock pushes nothing out. */
+static void trim(void *userdata, const char *path, unsigned n_kept)
+{
+        struct node *n = userdata;
+        const struct store_node *directory;
+
+        if (store_get(n->store, path, &directory) != STORE_OK ||
+            count_newer(directory, 0) <= n_kept)
+                return;
+        for (const struct store_node *c = store_node_first(directory); c; c = store_node_next(c)) {
+                struct store_view key = store_node_view(c);
+                const struct store_key_command removal = { .action = STORE_DELETE,
+                                                           .path = key.path,
+                                                           .system = true };
+
+                if (count_newer(directory, key.created) >= n_kept)
+                        node_request_write(n, 0, &removal);
+        }
+}
+
+static void send_report(void *userdata, const char *service, const struct failover_report *report)
+{
+        struct node *n = userdata;
+        const struct raft_members *m = raft_members(n->raft);
+
+        for (unsigned i = 0; i < m->n_voters; i++) {
+                struct buffer *b;
+
+                if (m->voters[i] == n->config.self)
+                        continue;
+                b = node_send(n, m->voters[i], NODE_MESSAGE_REPORT);
+                buffer_put_string(b, service);
+                service_report_put(b, report);
+                node_send_end(n);
+        }
+}
+
+static void add_effect(void *userdata, const struct service_effect *effect)
+{
+        static const enum node_effect_type types[] = {
+                [SERVICE_EFFECT_HOLD] = NODE_HOLD, [SERVICE_EFFECT_LET_GO] = NODE_LET_GO,
+                [SERVICE_EFFECT_RUN] = NODE_RUN,   [SERVICE_EFFECT_CANCEL] = NODE_CANCEL,
+                [SERVICE_EFFECT_SYNC] = NODE_SYNC,
+        };
+        struct node_effect *e;
+
+        if (effect->type == SERVICE_EFFECT_ANSWER) {
+                node_answer(userdata, effect->request, effect->objection ? NODE_REFUSED : NODE_OK,
+                            NULL, effect->objection);
+                return;
+        }
+        e = node_add(userdata, types[effect->type]);
+        e->service = effect->service;
+        e->epoch = effect->epoch;
+        e->id = effect->id;
+        e->hold = effect->hold;
+        e->run = effect->run;
+        e->sync = effect->sync;
+}
+
+static void add_note(void *userdata, const struct service_note *note)
+{
+        static const enum node_note_type types[] = {
+                [SERVICE_NOTE_LEASE_GRANTED] = NODE_NOTE_LEASE_GRANTED,
+                [SERVICE_NOTE_LEASE_EXPIRED] = NODE_NOTE_LEASE_EXPIRED,
+                [SERVICE_NOTE_LEASE_RELEASED] = NODE_NOTE_LEASE_RELEASED,
+                [SERVICE_NOTE_LEASE_REFUSED] = NODE_NOTE_LEASE_REFUSED,
+                [SERVICE_NOTE_LEASE_RAN_OUT] = NODE_NOTE_LEASE_RAN_OUT,
+                [SERVICE_NOTE_EXPIRY_EARLY] = NODE_NOTE_EXPIRY_EARLY,
+                [SERVICE_NOTE_STEP_STARTED] = NODE_NOTE_STEP_STARTED,
+                [SERVICE_NOTE_STEP_ENDED] = NODE_NOTE_STEP_ENDED,
+                [SERVICE_NOTE_MOVED] = NODE_NOTE_MOVED,
+                [SERVICE_NOTE_FAILOVER] = NODE_NOTE_FAILOVER,
+                [SERVICE_NOTE_RESTARTED] = NODE_NOTE_RESTARTED,
+                [SERVICE_NOTE_INTRUDER] = NODE_NOTE_INTRUDER,
+        };
+        struct node_note *copy = node_note(userdata, types[note->type]);
+
+        copy->service = note->service;
+        copy->epoch = note->epoch;
+        copy->member = note->member;
+        copy->step = note->step;
+        copy->state_from = note->state_from;
+        copy->state_to = note->state_to;
+        copy->ok = note->ok;
+        copy->is_unrelated = note->is_unrelated;
+        copy->is_change = note->is_change;
+        copy->took = note->took;
+        if (note->text)
+                (void)snprintf(copy->text, sizeof(copy->text), "%s", note->text);
+}
+
+const struct service_backend node_backend = {
+        .state = get_state,
+        .all_spare_kept = all_spare_kept,
+        .lease = get_lease,
+        .position = get_position,
+        .acquire = acquire,
+        .renew = renew,
+        .release = release,
+        .get = get_key,
+        .write = write_key,
+        .trim = trim,
+        .report = send_report,
+        .effect = add_effect,
+        .note = add_note,
+};
+
+/* What the services are told. */
+
+static bool is_ours(const struct node *n, const struct store_origin *origin)
+{
+        return origin->node == n->config.self && origin->incarnation == n->config.incarnation;
+}
+
+static void tell_grant(struct node *n, const struct store_result *r)
+{
+        size_t service = service_find(n->services, r->service);
+        bool is_own = is_ours(n, &r->origin);
+
+        if (is_own && service < n->config.n_services)
+                node_renewal_forget(n, service);
+        service_lease_event(n->services, &(struct service_lease_event){
+                                                 .result = SERVICE_LEASE_GRANTED,
+                                                 .service = r->service,
+                                                 .epoch = r->epoch,
+                                                 .member = r->origin.node,
+                                                 .request = is_own ? r->origin.sequence : 0 });
+}
+
+static void tell_outcome(struct node *n, const struct store_result *r,
+                         const struct store_outcome *o)
+{
+        struct service_lease_event e = { .service = o->name, .epoch = o->epoch };
+
+        if (r->type == STORE_RENEW && is_ours(n, &r->origin)) {
+                e.result = o->accepted ? SERVICE_LEASE_RENEWED : SERVICE_LEASE_REFUSED;
+                e.request = o->sequence;
+                service_lease_event(n->services, &e);
+        } else if (r->type == STORE_EXPIRE && o->kind == STORE_LEASE_MASTER && o->accepted) {
+                e.result = SERVICE_LEASE_EXPIRED;
+                service_lease_event(n->services, &e);
+        }
+}
+
+void node_backend_applied(struct node *n, const struct store_result *result)
+{
+        service_leases_changed(n->services);
+        switch (result->type) {
+        case STORE_ACQUIRE:
+                if (result->accepted)
+                        tell_grant(n, result);
+                break;
+        case STORE_RENEW:
+        case STORE_EXPIRE:
+                for (size_t i = 0; i < result->n_outcomes; i++)
+                        tell_outcome(n, result, &result->outcomes[i]);
+                break;
+        case STORE_RELEASE:
+        case STORE_FENCED:
+                if (result->accepted)
+                        service_lease_event(n->services, &(struct service_lease_event){
+                                                                 .result = SERVICE_LEASE_RELEASED,
+                                                                 .service = result->service,
+                                                                 .epoch = result->epoch,
+                                                                 .member = result->origin.node });
+                break;
+        case STORE_CLOSE:
+        case STORE_KEY:
+                break;
+        }
+}
+
+void node_backend_members_changed(struct node *n)
+{
+        struct service_members members = { 0 };
+
+        memcpy(members.names, n->names, sizeof(members.names));
+        for (unsigned i = 0; i < n->members.n; i++) {
+                const struct member *m = &n->members.list[i];
+
+                members.present |= node_set_of(m->id);
+                if (m->kind == MEMBER_FULL && !m->is_learning)
+                        members.full |= node_set_of(m->id);
+        }
+        service_members_changed(n->services, &members);
+}
+
+void node_backend_pass(struct node *n, enum service_event_type type, const struct node_event *event)
+{
+        const struct service_event e = {
+                .type = type,
+                .service = event->service,
+                .request = event->request,
+                .order = event->order,
+                .target = event->target,
+                .bootstrap = event->bootstrap,
+                .due = event->due,
+                .drain = event->drain,
+                .spared = event->spared,
+                .length = event->length,
+                .epoch = event->epoch,
+                .id = event->id,
+                .ok = event->ok,
+                .text = event->text,
+                .status = event->status,
+                .findings = event->findings,
+                .elastic = event->elastic,
+                .gate = event->gate,
+        };
+
+        service_take(n->services, &e);
+}
+
+/* What the daemon asks of the services. */
+
+/* Only voters get reports. A version that does not rest does not report that it is kept either. */
+static bool hears_of_keeping(const struct node *n, node_id holder)
+{
+        const struct node_presence *p = &n->presences[holder];
+
+        return !(n->config.rests && p->is_told && !p->rests) &&
+               raft_is_voter(raft_members(n->raft), n->config.self);
+}
+
+void node_service_view(const struct node *n, size_t service, struct instant now,
+                       struct node_service_view *ret)
+{
+        service_view(n->services, service, now, ret);
+        ret->is_keep_pending = ret->is_keep_pending && hears_of_keeping(n, ret->holder);
+}
+
+struct node_drain_view node_drain_view(const struct node *n)
+{
+        return service_drain_view(n->services);
+}
+
+unsigned node_why_not(const struct node *n, size_t service, struct instant now,
+                      struct failover_verdict *ret)
+{
+        return service_why_not(n->services, service, now, ret);
+}
+
+void node_foresee(const struct node *n, size_t service, struct instant now,
+                  const struct failover_voters *voters, struct failover_prospect *ret)
+{
+        service_foresee(n->services, service, now, voters, ret);
+}
+
+void node_history_add(struct node *n, const struct history_event *event)
+{
+        service_history_add(n->services, event);
+}
+
+bool node_history_is_pending(const struct node *n)
+{
+        return service_history_is_pending(n->services);
+}
+
+void node_history_visit_unwritten(const struct node *n,
+                                  void (*visit)(const struct history_event *event, void *userdata),
+                                  void *userdata)
+{
+        service_history_visit_unwritten(n->services, visit, userdata);
+}

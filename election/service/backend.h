@@ -1,0 +1,131 @@
+/*
+ * The interface between the services and the store that keeps their leases and keys. The first half
+ * is what a backend provides, the second what it tells the services. The built-in replica
+ * implements it in election/node-backend.c. docs/leases.md says what a backend must guarantee.
+ */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "election/base/records.h"
+#include "election/service/service.h"
+
+enum service_store_state {
+        SERVICE_STORE_UNREACHABLE, /* no request can succeed now */
+        SERVICE_STORE_LAGGING, /* it is reachable, but the local copy is known to miss changes */
+        SERVICE_STORE_REACHABLE,
+};
+
+/* A key in the local copy. All zero if there is no such key. */
+struct service_value {
+        const char *text;
+        uint64_t version; /* the same on all members, and higher for a later write of any key */
+};
+
+enum service_action {
+        SERVICE_PUT,
+        SERVICE_APPEND, /* a new key below the path, with a number above those of earlier ones */
+        SERVICE_DELETE,
+};
+
+struct service_write {
+        enum service_action action;
+        const char *path;
+        const char *value; /* NULL is the empty string */
+        bool if_absent; /* only if there is no such key */
+        uint64_t if_version; /* only if the key has this version; 0: any */
+        usec_t ttl; /* the key disappears after this time; 0: never */
+        bool is_dispensable; /* it may be dropped to leave room for leases */
+        uint64_t request; /* of the client that the backend answers; 0: nobody waits */
+};
+
+/* A renewal that is due. */
+struct service_renewal {
+        size_t service;
+        struct store_renewal record; /* without a sequence */
+        uint64_t old_incarnation; /* rule L10: the process whose lease is continued, or 0 */
+        bool may_confirm; /* service_lease_confirmed() would extend the lease now */
+        bool must_store; /* it has to reach the record, even if it is confirmed in another way */
+        usec_t interval; /* until the next one */
+        struct instant position_at; /* when the database last reported */
+};
+
+/*
+ * No function blocks, and none keeps its arguments. Reads come from a local copy, and what they
+ * return is valid until that changes. A request may be lost without notice. Its result is told
+ * later, never during the call; only renew() may call back, and not with a result.
+ */
+struct service_backend {
+        enum service_store_state (*state)(void *userdata);
+        /* Rule K1: whether all members are known to spare the lease of a kept master. */
+        bool (*all_spare_kept)(void *userdata);
+
+        /* NULL if the service has never had a master. */
+        const struct store_lease *(*lease)(void *userdata, const char *service);
+        /* The master's position, if one has arrived by another way than the record. */
+        bool (*position)(void *userdata, const char *service, struct failover_position *ret);
+        /* Requests a free lease. Returns a number for the request: not 0, and never used before. */
+        uint64_t (*acquire)(void *userdata, const char *service, usec_t ttl);
+        /* Returns such a number too, or 0 if nothing was sent to the store. */
+        uint64_t (*renew)(void *userdata, const struct service_renewal *renewal);
+        /* Frees @lease, of any process of this node. @last has a final position, or is NULL. */
+        void (*release)(void *userdata, const struct store_lease *lease, node_id reserved_for,
+                        const struct store_renewal *last);
+
+        struct service_value (*get)(void *userdata, const char *path);
+        /* Takes effect at most once. The services see the result only by get(). */
+        void (*write)(void *userdata, const struct service_write *write);
+        /* Deletes the keys in @directory, except for the @n_kept that were created last. */
+        void (*trim)(void *userdata, const char *directory, unsigned n_kept);
+
+        /* Sends @report to the other members that take part in failovers. */
+        void (*report)(void *userdata, const char *service, const struct failover_report *report);
+        /* These two are for the daemon, and are passed on in the order of the calls. */
+        void (*effect)(void *userdata, const struct service_effect *effect);
+        void (*note)(void *userdata, const struct service_note *note);
+};
+
+/* The local copy has all that was stored before this process started. Until then, it is history. */
+void service_store_caught_up(struct service_node *n);
+/* The store has become unreachable, is back, or has a new server. Requests may have been lost. */
+void service_store_switched(struct service_node *n);
+/* The local copy has been replaced as a whole, so results may have been missed. */
+void service_store_replaced(struct service_node *n);
+/* Rule S6: an outage of the store has just ended, and masters have until @grace_until to answer. */
+void service_store_recovered(struct service_node *n, struct instant grace_until);
+/* To be called after each change of the local copy. */
+void service_keys_changed(struct service_node *n);
+void service_leases_changed(struct service_node *n);
+
+enum service_lease_result {
+        SERVICE_LEASE_GRANTED,
+        SERVICE_LEASE_RENEWED,
+        SERVICE_LEASE_REFUSED, /* a renewal */
+        SERVICE_LEASE_RELEASED,
+        SERVICE_LEASE_EXPIRED,
+        SERVICE_LEASE_NOTED, /* the holder has renewed it without the store: `noted` is later */
+};
+
+struct service_lease_event {
+        enum service_lease_result result;
+        const char *service;
+        uint64_t epoch;
+        node_id member; /* GRANTED, RELEASED: who asked */
+        uint64_t request; /* its number, if this process asked; else 0 */
+};
+
+/* What became of a lease, whoever asked. The local copy already shows it. */
+void service_lease_event(struct service_node *n, const struct service_lease_event *event);
+/* Rule D1: members have promised that our lease is not expired until a TTL after @stamped. */
+void service_lease_confirmed(struct service_node *n, size_t service, struct instant stamped);
+/* The epoch that this process holds or held last, or 0. */
+uint64_t service_lease_epoch(const struct service_node *n, size_t service);
+/* A renewal of that epoch with the current position, and without a sequence. */
+void service_lease_renewal(const struct service_node *n, size_t service, struct store_renewal *ret);
+
+/* A backend asks these two before it expires a lease. Rule K1: the master is kept. */
+bool service_pause_spares(const struct service_node *n, const char *service, uint64_t epoch);
+/* Rule S6: the holder gets more time to answer. */
+bool service_suspend_awaits(const struct service_node *n, size_t service);

@@ -1,0 +1,266 @@
+/* What the files of election/service/ share. */
+#pragma once
+
+#include "election/failover/readers.h"
+#include "election/service/backend.h"
+#include "election/service/keys.h"
+#include "election/service/service.h"
+
+enum {
+        NODE_STAMPS_MAX = 64, /* renewals of one service that are not answered */
+        NODE_ORDER_TTL_SEC = 60,
+};
+
+/* The lease clock when a request for the lease was made (rule L1). */
+struct node_stamp {
+        uint64_t sequence;
+        struct instant at;
+};
+
+/* This process as the holder of one service's lease. */
+struct node_holder {
+        uint64_t epoch; /* of the lease that we hold or held; 0: none */
+        bool over; /* rule L7 or L12: never act on this epoch again */
+        uint64_t old_incarnation; /* adopted, and not renewed by this process yet; else 0 */
+        struct instant valid_until;
+        struct instant demote_at;
+        struct instant close_by;
+        struct instant renew_at;
+        struct instant
+                hands_asked; /* the oldest hold that the hands have not confirmed; or NEVER */
+        struct instant suspend_until; /* of the last hold */
+        bool hands_suspend; /* as they said last */
+        uint64_t resumes; /* see struct node_hold */
+        struct node_stamp stamps[NODE_STAMPS_MAX]; /* ring by sequence */
+};
+
+/* Whether a member is taken for gone, by what is said about it. */
+struct node_doubt {
+        bool stands; /* it was not seen since */
+        struct instant since;
+        struct instant paid_until; /* by the hints that were believed; see hint.c */
+};
+
+/* Orders that wait in the store for their time, or for this node. Each is known by the version of its key. */
+struct node_deferred {
+        struct service_schedule schedule;
+        uint64_t schedule_id, schedule_taken; /* 0: there is none */
+        uint64_t restart_id, restart_taken;
+        bool is_restarting; /* and the outcome is to be written into that key */
+};
+
+/* What this process knows of the key kept/SERVICE; see pause.c. */
+struct node_pause {
+        bool is_ordered; /* the service is paused with --keep-master */
+        uint64_t version; /* of the key; 0: there is none */
+        uint64_t renewed_seen; /* `renewed` of the lease when this version was first seen */
+        uint64_t epoch_own; /* that it names, if this process wrote it; else 0 */
+        bool is_withdrawn; /* we have asked to delete this version */
+        struct instant extended_at; /* we last relied on the key */
+        struct instant retry_at;
+};
+
+struct node_service {
+        struct node_service_config config;
+        struct failover *failover; /* NULL where this node is no member of the service */
+        struct failover_view view;
+        struct failover_intruder intruders[MEMBERS_MAX + 1]; /* by node */
+        struct node_holder holder;
+        struct node_pause pause;
+        struct node_database_status status;
+        struct instant status_at; /* it came */
+        struct failover_findings findings;
+        struct instant sync_order_at; /* the database is told again then, unless it has answered */
+        struct node_deferred deferred;
+        struct instant stale_retry_at; /* this node asks again then to be taken off that list */
+        struct {
+                struct readers lag;
+                struct failover_checks checks; /* FAILOVER_UNCHECKED in other services */
+        } readers;
+        bool has_campaigned; /* since the last grant to anybody */
+        bool addresses;
+        char objection[FAILOVER_REASON_SIZE]; /* to the last order; its answer points here */
+        /* how the last attempt failed to start the database, or to make it follow */
+        char why_apart[FAILOVER_REASON_SIZE];
+        struct failover_elastic elastic;
+        enum gate_state gate;
+        /* why this node cannot have them; empty: it can */
+        char address_problem[FAILOVER_REASON_SIZE];
+        bool looked_at; /* nothing has changed since the last look */
+        struct instant report_at;
+        struct instant over_at; /* the end of a lease that is held, by our notes */
+        uint64_t step_started_id;
+        struct instant step_started;
+        enum failover_step step_started_kind;
+};
+
+/* See NODE_ORDER_DRAIN. */
+struct node_drain {
+        enum failover_drain drain;
+        uint64_t spared;
+        uint64_t id;
+        struct instant began;
+        struct instant until; /* all should be closed by then */
+        struct instant ends_at; /* nobody has stopped us: as if there had been none */
+        bool is_settled;
+};
+
+struct service_node {
+        struct service_node_config config;
+        const struct service_backend *backend;
+        void *userdata; /* of the backend */
+        struct instant now;
+        uint64_t wall;
+        struct instant started;
+        bool current; /* see service_store_caught_up() */
+        bool has_read_keys; /* none has changed since */
+        struct instant switched_at; /* see service_store_switched() */
+        struct instant recovered_at; /* see service_store_recovered() */
+        struct instant grace_until;
+        struct service_members members;
+        struct instant heard[MEMBERS_MAX + 1]; /* by id */
+        struct node_doubt doubts[MEMBERS_MAX + 1];
+        struct {
+                bool is_usable;
+                char why_unusable[FAILOVER_REASON_SIZE];
+        } watchdog;
+        struct node_drain drain;
+        struct node_history_entry *history; /* what the store does not have yet, oldest first */
+        struct node_service services[];
+};
+
+static inline bool service_store_is_reachable(const struct service_node *n)
+{
+        return n->backend->state(n->userdata) != SERVICE_STORE_UNREACHABLE;
+}
+
+static inline const struct store_lease *service_lease(const struct service_node *n,
+                                                      const struct node_service *s)
+{
+        return n->backend->lease(n->userdata, s->config.name);
+}
+
+static inline void service_effect(struct service_node *n, const struct service_effect *effect)
+{
+        n->backend->effect(n->userdata, effect);
+}
+
+static inline void service_note(struct service_node *n, const struct service_note *note)
+{
+        n->backend->note(n->userdata, note);
+}
+
+static inline bool service_lacks_watchdog(const struct service_node *n,
+                                          const struct node_service *s)
+{
+        return s->config.needs_watchdog && !n->watchdog.is_usable;
+}
+
+/* service.c */
+const char *service_member_name(const struct service_node *n, node_id id);
+void service_look_again(struct service_node *n); /* at all services */
+/* Brings the view of the service up to now. */
+void service_refresh(struct service_node *n, size_t service);
+void service_step(struct service_node *n, size_t service, const struct failover_event *event);
+/* The configuration by which this node judges the others. Outside of the service, it goes by what it has heard. */
+struct failover_config service_judge(const struct service_node *n, size_t service);
+/* Whether @node can be master of the service. */
+bool service_has(const struct failover_config *c, node_id node);
+
+/* store.c */
+struct service_value service_key_get(const struct service_node *n, enum service_key key,
+                                     const char *service);
+/* Fills in the path of @write. */
+void service_key_write(struct service_node *n, const struct node_service *s, enum service_key key,
+                       struct service_write write);
+
+/* lease.c */
+/* The deadlines of a lease that was granted for @ttl, whatever the configuration says now. */
+struct lease_chain service_lease_chain(const struct node_service_config *c, usec_t ttl);
+/* This node has become master: the hold that it has allows a suspension from now on. */
+void service_lease_allow_suspension(struct service_node *n, size_t service);
+void service_lease_campaign(struct service_node *n, size_t service);
+void service_lease_release(struct service_node *n, size_t service, node_id reserved_for);
+enum failover_lease_state service_lease_state(const struct service_node *n, size_t service);
+bool service_lease_wanted(const struct node_service *s);
+bool service_lease_hands_answer(const struct service_node *n, const struct node_service *s);
+struct instant service_lease_deadline(const struct service_node *n);
+/* The last known position of the master of @l, from the record or from a direct renewal. */
+bool service_lease_position(const struct service_node *n, const struct store_lease *l,
+                            struct failover_position *ret);
+
+/* pause.c */
+/* Whether this node is the master, and would continue without a quorum. */
+bool service_pause_keeps(const struct service_node *n, const struct node_service *s);
+/* Why the master cannot be kept, or NULL. */
+const char *service_pause_objection(const struct service_node *n, size_t service);
+/* After the store has changed. @pause is the value of paused/SERVICE, or NULL. */
+void service_pause_read(struct service_node *n, struct node_service *s, const char *pause);
+/* Whether the next renewal must reach the record. */
+bool service_pause_needs_entry(const struct service_node *n, const struct node_service *s);
+/* Whether the holder may extend its validity from now without asking. Notes that it does. */
+bool service_pause_extends(struct service_node *n, struct node_service *s);
+
+/* suspend.c */
+/* For a hold that begins to end at @demote_at; see struct node_hold. */
+struct instant service_suspend_until(const struct node_service *s, struct instant demote_at);
+/* When the holder must forget its epoch: at the end of its validity, or of its suspension. */
+struct instant service_suspend_end(const struct node_service *s);
+bool service_is_suspended(const struct node_service *s);
+void service_suspend_ended(struct service_node *n, const struct node_service *s,
+                           const struct failover_effect *f);
+/* What the history should say of the suspension of @s if this process ended now. */
+struct history_event service_suspend_cut_short(const struct service_node *n,
+                                               const struct node_service *s);
+
+/* drain.c */
+void service_drain_begin(struct service_node *n, const struct service_event *event);
+enum failover_drain service_drain_of(const struct service_node *n, size_t service);
+struct instant service_drain_deadline(const struct service_node *n);
+
+/* hint.c */
+/* Whether the holder is silent, and its lease about to expire. With a short TTL, gossip takes longer. */
+bool service_hint_misses(const struct service_node *n, size_t service);
+/* Whether the holder of @l seems to be gone. */
+bool service_hint_doubts(const struct service_node *n, const struct store_lease *l);
+
+/* readers.c */
+/* If @s is an address for readers, judges this node by the database's service. */
+void service_readers_look(struct service_node *n, struct node_service *s);
+
+/* history.c */
+struct instant service_history_deadline(const struct service_node *n);
+void service_history_done(struct service_node *n);
+
+/* sync.c */
+void service_sync_write(struct service_node *n, const struct node_service *s,
+                        struct sync_record record);
+void service_sync_read(struct service_node *n, size_t service); /* into the view */
+/* Tells the database what the record says, until it has answered. */
+void service_sync_order(struct service_node *n, size_t service);
+
+/* fencing.c */
+void service_fencing_write(struct service_node *n, const struct node_service *s,
+                           const struct fencing_record *record);
+void service_fencing_read(const struct service_node *n, struct node_service *s); /* into the view */
+/* Rule F5: whether another node has announced to power this one off, before it did so for @own. */
+bool service_fencing_comes_second(const struct service_node *n, const struct node_service *own);
+void service_fencing_follow_members(const struct service_node *n, struct node_service_config *c);
+void service_fencing_ended(struct service_node *n, const struct node_service *s,
+                           const struct failover_effect *f);
+
+/* order.c */
+void service_order_take(struct service_node *n, const struct service_event *event);
+/* Into the views: what is ordered, and whether the service is paused. */
+void service_order_read_all(struct service_node *n);
+/* Begins the deferred orders of a service that are due here. */
+void service_order_look(struct service_node *n, size_t service);
+void service_order_restarted(struct service_node *n, struct node_service *s,
+                             const struct failover_effect *f);
+/* What became of the order that stands in the view. */
+void service_order_ended(struct service_node *n, const struct node_service *s,
+                         const struct failover_effect *f);
+/* There is another master. */
+void service_order_follows(struct service_node *n, const struct node_service *s, bool follows);
+void service_order_history(struct service_node *n, const struct node_service *s,
+                           const struct failover_effect *f);

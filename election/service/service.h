@@ -1,0 +1,323 @@
+/*
+ * The services of one node: the leases that it holds, the failover core of each service, and the
+ * commands, reports and history that go with them. Pure. It may include election/base and
+ * election/failover, and reaches its store only through backend.h. Types that are called node_*
+ * pass unchanged through election/node.h to the daemon.
+ */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "election/base/buffer.h"
+#include "election/base/chain.h"
+#include "election/base/names.h"
+#include "election/base/time.h"
+#include "election/failover/failover.h"
+#include "election/service/history-keys.h"
+
+/* Of a service that is the address for the readers of another one. */
+struct node_reads {
+        size_t service;
+        usec_t max_lag; /* 0: it is no such service */
+        uint32_t priority; /* as configured */
+};
+
+struct node_service_config {
+        char name[NAME_SIZE];
+        usec_t ttl;
+        usec_t renew;
+        struct lease_chain chain;
+        struct failover_config failover;
+        struct node_reads reads;
+        /* Who may hold it, if not failover.members for good: all that may hold any, or these. */
+        bool is_for_all;
+        char holders[MEMBERS_MAX][NAME_SIZE];
+        unsigned n_holders;
+        char fenceable[MEMBERS_MAX][NAME_SIZE]; /* failover.fencing.devices follows from these */
+        unsigned n_fenceable;
+        bool needs_watchdog; /* without a usable one, this node is no candidate */
+};
+
+/* A lease that the hands still hold for an earlier process of this node. */
+struct node_adopted {
+        size_t service;
+        uint64_t epoch;
+        uint64_t incarnation;
+        struct instant demote_at;
+        struct instant close_by;
+};
+
+/* What the executor or an agent says of a service of this node. */
+struct node_database_status {
+        enum failover_database_state state;
+        enum failover_database_role role;
+        bool healthy;
+        /* not healthy for want of looks: there were too few yet, or its agent does not work */
+        bool unsure;
+        bool writable;
+        bool streaming;
+        uint64_t failover_slots; /* of logical subscribers, that are ready on this standby */
+        usec_t delay; /* by which a standby replays late on purpose */
+        bool frozen;
+        bool clean;
+        bool outdated;
+        enum failover_disk disk;
+        struct failover_position position;
+        node_id upstream;
+        uint64_t replayed; /* the lsn up to which a standby has applied that; 0: unknown */
+        /* on its disk than the position says, perhaps: it has not read all since its start */
+        bool has_more;
+        struct sync_answer sync;
+        struct proof proofs[PROOF_KINDS];
+        char escape[FAILOVER_REASON_SIZE];
+        char pending_restart[FAILOVER_REASON_SIZE];
+        char reason[FAILOVER_REASON_SIZE];
+};
+
+enum node_order {
+        NODE_ORDER_SWITCHOVER, /* to @target, or the best if nobody is named */
+        NODE_ORDER_FAILOVER, /* to @target, whatever may be lost */
+        NODE_ORDER_CANCEL,
+        NODE_ORDER_PAUSE,
+        NODE_ORDER_RESUME,
+        NODE_ORDER_KEEP_MASTER, /* a pause in which the master needs no quorum */
+        NODE_ORDER_MASTER_IS_OFF, /* resume, without waiting for a kept master to confirm it */
+        NODE_ORDER_BOOTSTRAP, /* here; @bootstrap */
+        NODE_ORDER_CLONE, /* here */
+        NODE_ORDER_PROMOTE, /* the standby cluster */
+        NODE_ORDER_RESTART, /* the database of @target, or the one here, whatever it is */
+        /*
+         * This node gives away all that it is master of and the leadership of the log, and takes nothing
+         * over: @drain, for at most @length. Services in @spared are left alone. node_drain_view() tells
+         * how it goes.
+         */
+        NODE_ORDER_DRAIN,
+        NODE_ORDER_SECEDE, /* all other members are lost: this node goes on as the only one */
+};
+
+struct node_hold {
+        uint64_t incarnation;
+        struct instant demote_at;
+        struct instant close_by;
+        struct instant valid_until;
+        usec_t ttl; /* from which these follow */
+        /* suspend the service at @demote_at, and give up then; NEVER: close it */
+        struct instant suspend_until;
+        uint64_t resumes; /* the suspended epoch that this one continues, or 0 */
+};
+
+struct node_run {
+        uint64_t id;
+        enum failover_step step;
+        struct instant deadline;
+        enum failover_mode mode;
+        enum failover_bootstrap bootstrap;
+        bool follows; /* the service is a standby cluster */
+        bool is_stale; /* the data here must be replaced by a clone */
+        bool for_restart;
+        node_id peer;
+};
+
+/* One service as this node sees it. */
+struct node_service_view {
+        const char *name;
+        enum failover_state state;
+        struct instant since;
+        bool holds; /* the lease is ours until @valid_until */
+        struct instant valid_until; /* compare with a fresh clock before saying "master" */
+        uint64_t epoch;
+        enum failover_lease_state lease;
+        node_id holder;
+        bool follows; /* the service is a standby cluster */
+        node_set stale; /* nodes that must be cloned since it became one */
+        bool paused;
+        bool is_kept; /* the lease does not expire: see pause.c */
+        bool is_keep_pending; /* but its holder has not reported yet that it needs no quorum */
+        bool addresses; /* in place here, and reached by clients */
+        char stays[FAILOVER_REASON_SIZE]; /* why the last drain has left it here, or empty */
+        struct failover_order order;
+        usec_t hooks_limit; /* by so much an order lives longer */
+        struct sync_record sync;
+        struct fencing_record fencing;
+        struct failover_report reports[MEMBERS_MAX + 1];
+        bool intruders[MEMBERS_MAX + 1]; /* whose databases accept writes without the lease */
+};
+
+/* The last drain of this node. */
+struct node_drain_view {
+        enum failover_drain drain; /* as it is now: it ends by itself */
+        uint64_t spared;
+        uint64_t id; /* grows with each; 0: there was none */
+        bool is_settled; /* all that can be given away is */
+};
+
+struct service_node_config {
+        node_id self;
+        uint64_t incarnation; /* random for each start of the process */
+        usec_t heartbeat; /* a message or a stored change reaches the members within this time */
+        usec_t election_timeout; /* the store needs at least this long to replace a failed server */
+        usec_t request_timeout; /* a write that has had no effect for this long is lost */
+        size_t n_services;
+};
+
+struct service_members {
+        char names[MEMBERS_MAX + 1][NAME_SIZE]; /* by id; a former member keeps its name */
+        node_set present;
+        node_set full; /* these may hold services */
+};
+
+/* Each type has the meaning and the fields of its counterpart in enum node_event_type. */
+enum service_event_type {
+        SERVICE_EVENT_ORDER,
+        SERVICE_EVENT_STATUS,
+        SERVICE_EVENT_ACK,
+        SERVICE_EVENT_CHECKED,
+        SERVICE_EVENT_DONE,
+        SERVICE_EVENT_CLOSED,
+        SERVICE_EVENT_ADDRESSES,
+        SERVICE_EVENT_GATE,
+};
+
+struct service_event {
+        enum service_event_type type;
+        size_t service;
+        uint64_t request;
+        enum node_order order; /* any but NODE_ORDER_SECEDE, which is for the built-in store */
+        node_id target;
+        enum failover_bootstrap bootstrap;
+        uint64_t due;
+        enum failover_drain drain;
+        uint64_t spared;
+        usec_t length;
+        uint64_t epoch;
+        uint64_t id;
+        bool ok;
+        const char *text;
+        const struct node_database_status *status;
+        const struct failover_findings *findings;
+        const struct failover_elastic *elastic;
+        enum gate_state gate;
+};
+
+/* Likewise for enum node_effect_type. */
+enum service_effect_type {
+        SERVICE_EFFECT_ANSWER, /* the order @request is accepted, unless there is an @objection */
+        SERVICE_EFFECT_HOLD,
+        SERVICE_EFFECT_LET_GO,
+        SERVICE_EFFECT_RUN,
+        SERVICE_EFFECT_CANCEL,
+        SERVICE_EFFECT_SYNC,
+};
+
+struct service_effect {
+        enum service_effect_type type;
+        size_t service;
+        uint64_t epoch;
+        uint64_t id;
+        uint64_t request;
+        const char *objection; /* valid until the next step */
+        struct node_hold hold;
+        struct node_run run;
+        struct sync_order sync;
+};
+
+/* Likewise for enum node_note_type. */
+enum service_note_type {
+        SERVICE_NOTE_LEASE_GRANTED,
+        SERVICE_NOTE_LEASE_EXPIRED,
+        SERVICE_NOTE_LEASE_RELEASED,
+        SERVICE_NOTE_LEASE_REFUSED,
+        SERVICE_NOTE_LEASE_RAN_OUT,
+        SERVICE_NOTE_EXPIRY_EARLY,
+        SERVICE_NOTE_STEP_STARTED,
+        SERVICE_NOTE_STEP_ENDED,
+        SERVICE_NOTE_MOVED,
+        SERVICE_NOTE_FAILOVER,
+        SERVICE_NOTE_RESTARTED,
+        SERVICE_NOTE_INTRUDER,
+};
+
+struct service_note {
+        enum service_note_type type;
+        size_t service;
+        uint64_t epoch;
+        node_id member;
+        enum failover_step step;
+        enum failover_state state_from;
+        enum failover_state state_to;
+        bool ok;
+        bool is_unrelated;
+        bool is_change;
+        usec_t took;
+        const char *text; /* or NULL */
+};
+
+struct service_backend;
+struct service_node;
+
+/* Copies @config and @services, and keeps @backend. service_members_changed() must follow. */
+struct service_node *service_node_new(const struct service_node_config *config,
+                                      const struct node_service_config *services,
+                                      const struct service_backend *backend, void *userdata,
+                                      struct instant now);
+void service_node_free(struct service_node *n);
+/* Rule L10. Before the first step. */
+void service_lease_adopt(struct service_node *n, const struct node_adopted *adopted);
+
+/*
+ * A step begins with service_set_time(), which ignores a @wall of 0. The caller then reports what
+ * has happened, and ends the step with the next five functions, in this order.
+ */
+void service_set_time(struct service_node *n, struct instant now, uint64_t wall);
+void service_look(struct service_node *n);
+/* If this returns true, the services have left, and the drain waits for service_drain_settle(). */
+bool service_drain_look(struct service_node *n);
+void service_pause_look(struct service_node *n);
+void service_lease_renew(struct service_node *n);
+void service_history_look(struct service_node *n);
+/* When the next step is due if nothing happens. */
+struct instant service_deadline(const struct service_node *n);
+
+/* What has happened on this node. */
+void service_take(struct service_node *n, const struct service_event *event);
+/* Takes over what may change while a service is held: no times, which leases depend on. */
+void service_configure(struct service_node *n, const struct node_service_config *services);
+void service_set_watchdog(struct service_node *n, bool is_usable, const char *why_unusable);
+void service_drain_settle(struct service_node *n);
+void service_history_add(struct service_node *n, const struct history_event *event);
+
+/* The other members. */
+void service_members_changed(struct service_node *n, const struct service_members *members);
+/* Another machine has this @id next. */
+void service_member_forget(struct service_node *n, node_id id);
+/* @from lives: a message or a connection has come. */
+void service_hint_heard(struct service_node *n, node_id from);
+void service_hint_well(struct service_node *n, node_id about);
+/* Returns whether the hint is believed. */
+bool service_hint_gone(struct service_node *n, node_id about);
+void service_reported(struct service_node *n, node_id from, size_t service,
+                      const struct failover_report *report);
+/* Sends our report now if it is due before the next renewal, and delays the next by @slack. */
+void service_report_early(struct service_node *n, size_t service, usec_t slack);
+void service_report_put(struct buffer *b, const struct failover_report *r);
+void service_report_get(struct reader *r, struct failover_report *ret);
+
+/* Questions. election/node.h describes those that it passes on. */
+size_t service_find(const struct service_node *n, const char *name); /* n_services: none */
+const struct node_service_config *service_config(const struct service_node *n, size_t service);
+/* Whether a database on this node replicates from another member. */
+bool service_any_replicates(const struct service_node *n);
+bool service_history_is_pending(const struct service_node *n);
+void service_history_visit_unwritten(const struct service_node *n,
+                                     void (*visit)(const struct history_event *event,
+                                                   void *userdata),
+                                     void *userdata);
+void service_view(const struct service_node *n, size_t service, struct instant now,
+                  struct node_service_view *ret);
+struct node_drain_view service_drain_view(const struct service_node *n);
+unsigned service_why_not(const struct service_node *n, size_t service, struct instant now,
+                         struct failover_verdict *ret);
+void service_foresee(const struct service_node *n, size_t service, struct instant now,
+                     const struct failover_voters *voters, struct failover_prospect *ret);
