@@ -134,6 +134,23 @@ bool node_promise_make(struct node *n, const struct store_renewal *renewal)
         return true;
 }
 
+static void send_relay(struct node *n, node_id to, const struct store_renewal *renewal)
+{
+        node_promise_put(node_send_extension(n, to, NODE_EXTENSION_RELAY), renewal);
+        node_send_end(n);
+}
+
+/* A member that hears only the leader cannot ask for a relay, and would take the holder for dead. */
+static void relay_to_silent(struct node *n, node_id holder, const struct store_renewal *renewal)
+{
+        for (unsigned i = 0; node_is_leader(n) && i < n->members.n; i++) {
+                node_id id = n->members.list[i].id;
+
+                if (id != n->config.self && id != holder && raft_peer_view(n->raft, id).is_silent)
+                        send_relay(n, id, renewal);
+        }
+}
+
 void node_promise_asked(struct node *n, node_id from, struct reader *r)
 {
         struct store_renewal renewal;
@@ -153,8 +170,10 @@ void node_promise_asked(struct node *n, node_id from, struct reader *r)
         if (!b)
                 return;
         node_send_end(n);
-        while (again.n > 0 && get_renewal(&again, &renewal))
+        while (again.n > 0 && get_renewal(&again, &renewal)) {
                 node_rest_travel_along(n, service_find(n->services, renewal.service));
+                relay_to_silent(n, from, &renewal);
+        }
         node_rest_renewing(n);
 }
 
@@ -221,12 +240,6 @@ bool node_promise_position(const struct node *n, const char *service, struct fai
 }
 
 /* Relays: a member that misses renewals compares its newest one with those of the others. */
-
-static void send_relay(struct node *n, node_id to, const struct store_renewal *renewal)
-{
-        node_promise_put(node_send_extension(n, to, NODE_EXTENSION_RELAY), renewal);
-        node_send_end(n);
-}
 
 void node_promise_relayed(struct node *n, node_id from, struct reader *r)
 {

@@ -228,6 +228,18 @@ static void leader_that_cannot_reach_the_master_hands_over(void **state)
         assert_true(instant_until(b->now, bench_lease(b, 3)->noted) < BENCH_TTL / 4);
 }
 
+/* It could otherwise take the master for dead, and stop replicating. */
+static void member_that_hears_only_the_leader_learns_of_renewals(void **state)
+{
+        struct bench *b = *state;
+
+        stall_disks(b);
+        b->cut[1][2] = b->cut[2][1] = b->cut[2][3] = true;
+        stays_master_for(b, 2 * BENCH_TTL);
+        assert_int_equal(raft_leader(node_raft(node_of(b, 2))), 3);
+        assert_true(instant_until(b->now, bench_lease(b, 2)->noted) < BENCH_TTL / 4);
+}
+
 static bool drops_entries(struct bench *b, node_id from, node_id to, const uint8_t *bytes, size_t n)
 {
         struct raft_entry entries[RAFT_APPEND_ENTRIES_MAX];
@@ -446,6 +458,7 @@ int main(void)
                 TEST(renewals_are_logged_while_a_member_has_an_earlier_version),
                 TEST(master_is_not_kept_while_a_member_has_an_earlier_version),
                 TEST(leader_that_cannot_reach_the_master_hands_over),
+                TEST(member_that_hears_only_the_leader_learns_of_renewals),
                 TEST(member_with_an_expiry_in_its_log_confirms_nothing),
                 TEST(promise_delays_an_expiry_that_is_on_its_way_by_one_ttl),
                 TEST(answer_counts_only_under_the_same_voters),
