@@ -82,7 +82,7 @@ static const char *find_obstacle(const struct failover *f, const struct failover
                 return v->holder == f->config.self ? "its new lease cannot be used"
                                                    : "another node has got the lease";
         if (v->drain == FAILOVER_DRAIN_STOP)
-                return "failoverd is stopping here";
+                return "failoverd is stopping on that node";
         if (v->lease == FAILOVER_LEASE_FREE && order_is_current(v, FAILOVER_ORDER_FAILOVER) &&
             v->order.target != f->config.self)
                 return "the operator has chosen another master";
