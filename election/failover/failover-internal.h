@@ -266,6 +266,7 @@ struct failover {
         uint64_t started_round; /* the free lease for which the database had to be started */
         struct failover_first first;
         bool leads; /* its last mastership is that of a standby cluster, and opens nothing */
+        bool is_resuming; /* the promotion only continues the mastership of an earlier process */
         struct instant waited_since; /* the free lease was seen */
         uint64_t waited_round;
         struct instant turn_since; /* our rank among the candidates is */

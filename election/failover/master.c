@@ -89,7 +89,8 @@ static void promote(struct failover *f, const struct failover_view *v)
 
         assert(holds_lease(v)); /* L11 */
         /* Without a campaign, the process before this one had the lease: was it through with it? */
-        if (!f->cause[0] && is_known_not_to_be_primary(own))
+        f->is_resuming = !f->cause[0];
+        if (f->is_resuming && is_known_not_to_be_primary(own))
                 set_cause(f, FAILOVER_CAUSE_UNKNOWN, CHANGE_AFTER_RESTART);
         care_drop(f);
         f->apart_since = INSTANT_NEVER;
@@ -156,6 +157,7 @@ static void rule(struct failover *f, const struct failover_view *v)
                 failover_text(e, "%s", f->cause);
         }
         f->cause[0] = '\0';
+        f->is_resuming = false;
         end_earlier_order(f, v);
         f->began = INSTANT_NEVER;
 }
@@ -310,6 +312,8 @@ static const struct master_rule rules[] = {
 
         { FAILOVER_PROMOTING,   MASTER_STEPS_DONE,     rule,           FAILOVER_MASTER,      "the promotion is complete" },
         { FAILOVER_PROMOTING,   MASTER_STEPS_FAILED,   demote,         FAILOVER_DEMOTING,    "the promotion failed" },
+        { FAILOVER_PROMOTING,   MASTER_DATABASE_LOST,  demote,         FAILOVER_DEMOTING,    "the database failed and another node can take over" },
+        { FAILOVER_PROMOTING,   MASTER_DATABASE_RESTARTABLE, restart,  FAILOVER_RESTARTING,  "the database failed and is being restarted here" },
 
         { FAILOVER_MASTER,      MASTER_PROMOTED,       end_following,  FAILOVER_PROMOTING,   "the operator has promoted the standby cluster" },
         { FAILOVER_MASTER,      MASTER_ORDERED,        hand_over,      FAILOVER_SWITCHING,   "the operator has requested a switchover" },

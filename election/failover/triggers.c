@@ -123,6 +123,13 @@ static bool look_at_disk(struct failover *f, const struct failover_view *v)
         return happen(f, v, MASTER_DATABASE_LOST, hangs ? "its disk hangs" : "its disk accepts no writes");
 }
 
+/* The step that resumes a mastership mends other faults, but would wait for a server that hangs. */
+static bool resumes_hung_server(const struct failover *f, const struct failover_view *v)
+{
+        return f->state == FAILOVER_PROMOTING && f->is_resuming &&
+               own_report(f, v)->database == FAILOVER_DATABASE_HUNG;
+}
+
 static bool look_at_database(struct failover *f, const struct failover_view *v)
 {
         const char *trouble;
@@ -131,7 +138,7 @@ static bool look_at_database(struct failover *f, const struct failover_view *v)
         if (f->was_paused && !v->paused)
                 f->resumed_at = v->now;
         f->was_paused = v->paused;
-        if (f->state != FAILOVER_MASTER || !f->config.has_database)
+        if ((f->state != FAILOVER_MASTER && !resumes_hung_server(f, v)) || !f->config.has_database)
                 return false;
         if (own_report(f, v)->disk != FAILOVER_DISK_WELL)
                 return look_at_disk(f, v);

@@ -9,7 +9,7 @@ from expect import kill_pids, now, run, wait_for
 from harness.selection import databases
 from lab import SERVICE, VIP
 from observer import PATIENT, Observer, unused_numbers, whole_again
-from pairlab import fit_pair
+from pairlab import Journal, fit_pair
 from safety import predicts
 from synclab import configure, service
 
@@ -111,6 +111,19 @@ def test_restart_within_the_ttl_moves_nothing(lab):
     after, _ = whole_again(lab, observer, since, moves_max=0)
     assert after is primary
     observer.check_uninterrupted(primary, since)
+
+
+@pytest.mark.long_lease
+@databases("postgres", long=["mariadb", "mysql"])
+def test_server_that_hangs_across_a_restart_is_replaced(lab):
+    primary, standby = fit_pair(lab)
+    journal = Journal(primary)
+    primary.stop()
+    kill_pids(primary.database_pids(), signal.SIGSTOP)
+    primary.start()
+    journal.wait("-> demoting")
+    assert "promoting -> demoting, the database failed and another node can take over: it hangs" in journal.text()
+    assert lab.wait_whole()[0] is standby
 
 
 @databases("mysql", "redis", quick=["postgres", "mariadb"])
