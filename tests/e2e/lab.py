@@ -328,8 +328,8 @@ class Lab:
         self.followers = []
         self.permanent_followers = []  # those that restore() leaves running
         self.nodes = {}
-        self.bin = sorted(glob.glob("/usr/lib/postgresql/*/bin"))[-1]
-        self.version = self.bin.split("/")[4]
+        self.bin = os.environ.get("PG_BIN") or sorted(glob.glob("/usr/lib/postgresql/*/bin"))[-1]
+        self.version = re.search(r"\d+", run(self.bin + "/psql", "--version")).group()
         for number, (name, witness) in enumerate([("db1", False), ("db2", False), ("witness", True)], 1):
             self.nodes[name] = type(self).make_node(self, name, number, witness)
         self.db1, self.db2, self.witness = (self.nodes[n] for n in ("db1", "db2", "witness"))

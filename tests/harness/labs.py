@@ -28,6 +28,8 @@ def build_folder(config):
 
 
 def pytest_configure(config):
+    if not config.option.build:
+        raise pytest.UsageError("--build needs the name of a folder")
     if config.option.build != "build" and not os.path.isdir(build_folder(config)):
         raise pytest.UsageError('--build: {0} is no folder; run "make BUILD={0} everything" first'
                                 .format(config.option.build))

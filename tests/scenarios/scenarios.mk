@@ -1,6 +1,7 @@
-# Stories for the pure cores: make scenarios, make scenarios, with REWRITE=1, TESTS="a b" or STORIES="tests/scenarios/x.txt".
+# Stories for the pure cores: make scenarios, with REWRITE=1, TESTS="a b" or STORIES="tests/scenarios/x.txt".
 
-STORIES ?= $(sort $(wildcard $(patsubst %,tests/scenarios/*%*.txt,$(subst _,-,$(or $(TESTS),?)))))
+stories_named = $(or $(wildcard tests/scenarios/*$(subst _,-,$(1))*.txt),$(error No scenario has "$(1)" in its name))
+STORIES ?= $(sort $(foreach name,$(or $(TESTS),?),$(call stories_named,$(name))))
 
 .PHONY: scenarios
 
@@ -12,4 +13,4 @@ $(BUILD)/scenarios: $(patsubst %.c,$(BUILD)/%.o,$(wildcard tests/scenarios/*.c))
 everything: $(BUILD)/scenarios
 
 scenarios: $(BUILD)/scenarios
-	$(Q)$< $(if $(REWRITE),--rewrite) $(or $(STORIES),$(error No file in tests/scenarios has "$(TESTS)" in its name))
+	$(Q)$< $(if $(REWRITE),--rewrite) $(STORIES)
