@@ -297,6 +297,8 @@ uint64_t failover_run(struct failover *f, enum failover_step step, struct instan
 /* plan.c: the steps of a role change, one after the other. */
 void plan_start(struct failover *f, const struct failover_view *v, const enum failover_step *steps,
                 unsigned n);
+/* Runs the current step, also once more after it has failed. */
+void plan_run_step(struct failover *f, const struct failover_view *v);
 void plan_next(struct failover *f, const struct failover_view *v);
 void plan_drop(struct failover *f);
 void plan_promotion(struct failover *f, const struct failover_view *v);

@@ -313,7 +313,6 @@ static const struct master_rule rules[] = {
         { FAILOVER_PROMOTING,   MASTER_STEPS_DONE,     rule,           FAILOVER_MASTER,      "the promotion is complete" },
         { FAILOVER_PROMOTING,   MASTER_STEPS_FAILED,   demote,         FAILOVER_DEMOTING,    "the promotion failed" },
         { FAILOVER_PROMOTING,   MASTER_DATABASE_LOST,  demote,         FAILOVER_DEMOTING,    "the database failed and another node can take over" },
-        { FAILOVER_PROMOTING,   MASTER_DATABASE_RESTARTABLE, restart,  FAILOVER_RESTARTING,  "the database failed and is being restarted here" },
 
         { FAILOVER_MASTER,      MASTER_PROMOTED,       end_following,  FAILOVER_PROMOTING,   "the operator has promoted the standby cluster" },
         { FAILOVER_MASTER,      MASTER_ORDERED,        hand_over,      FAILOVER_SWITCHING,   "the operator has requested a switchover" },

@@ -38,7 +38,7 @@ static struct instant deadline_of(const struct failover *f, const struct failove
         return f->demote_mode == FAILOVER_MODE_FAST ? v->drain_until : instant_earlier(limit, v->drain_until);
 }
 
-static void run_current(struct failover *f, const struct failover_view *v)
+void plan_run_step(struct failover *f, const struct failover_view *v)
 {
         enum failover_step step = f->plan.steps[f->plan.current];
         struct instant deadline = failover_step_is_hook(step) ? hooks_begin(f, v, step) : deadline_of(f, v, step);
@@ -60,7 +60,7 @@ void plan_start(struct failover *f, const struct failover_view *v, const enum fa
         }
         f->plan_done = f->plan.n == 0;
         if (!f->plan_done)
-                run_current(f, v);
+                plan_run_step(f, v);
 }
 
 void plan_next(struct failover *f, const struct failover_view *v)
@@ -69,7 +69,7 @@ void plan_next(struct failover *f, const struct failover_view *v)
         f->plan.current++;
         f->plan_done = f->plan.current >= f->plan.n;
         if (!f->plan_done)
-                run_current(f, v);
+                plan_run_step(f, v);
         else
                 failover_add(f, FAILOVER_REPORT);
 }

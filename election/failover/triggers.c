@@ -123,7 +123,10 @@ static bool look_at_disk(struct failover *f, const struct failover_view *v)
         return happen(f, v, MASTER_DATABASE_LOST, hangs ? "its disk hangs" : "its disk accepts no writes");
 }
 
-/* The step that resumes a mastership mends other faults, but would wait for a server that hangs. */
+/*
+ * The step that resumes a mastership mends other faults. A server that hangs gets a minute from it, as
+ * from a restart in place, so only a failover and a pause need rules of their own.
+ */
 static bool resumes_hung_server(const struct failover *f, const struct failover_view *v)
 {
         return f->state == FAILOVER_PROMOTING && f->is_resuming &&
@@ -150,7 +153,7 @@ static bool look_at_database(struct failover *f, const struct failover_view *v)
         if (!trouble || has_just_resumed(f, v))
                 return false;
         if (f->config.crash_restart || !f->config.automatic || !rank_finds_other(f, v, &other))
-                return happen(f, v, MASTER_DATABASE_RESTARTABLE, trouble);
+                return f->state == FAILOVER_MASTER && happen(f, v, MASTER_DATABASE_RESTARTABLE, trouble);
         return happen(f, v, MASTER_DATABASE_LOST, trouble);
 }
 
@@ -352,6 +355,10 @@ static void step_ended(struct failover *f, const struct failover_event *event,
         if (!ok && step == FAILOVER_STEP_CHECKPOINT && refusal_in(event->text) && may_veto(f, v)) {
                 f->plan_step = 0;
                 (void)happen(f, v, MASTER_TARGET_LOST, refusal_in(event->text));
+                return;
+        }
+        if (!ok && v->paused && step == FAILOVER_STEP_PROMOTE && resumes_hung_server(f, v) && holds_lease(v)) {
+                plan_run_step(f, v);
                 return;
         }
         if (!ok && step == FAILOVER_STEP_BEFORE_PROMOTE)

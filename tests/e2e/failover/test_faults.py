@@ -126,6 +126,23 @@ def test_server_that_hangs_across_a_restart_is_replaced(lab):
     assert lab.wait_whole()[0] is standby
 
 
+@pytest.mark.long_lease
+@databases(long=["postgres", "mariadb"])
+def test_server_that_hangs_across_a_restart_is_left_alone_in_a_pause(lab):
+    primary, _ = fit_pair(lab)
+    server, pids, journal = primary.postmaster(), primary.database_pids(), Journal(primary)
+    primary.ctl("pause", SERVICE)
+    primary.stop()
+    kill_pids(pids, signal.SIGSTOP)
+    primary.start()
+    journal.wait("promote failed", limit=180)
+    lab.outlast_lease()
+    kill_pids(pids, signal.SIGCONT)
+    journal.wait("promoting -> ")
+    assert lab.wait_whole()[0] is primary and primary.postmaster() == server
+    primary.ctl("resume", SERVICE)
+
+
 @databases("mysql", "redis", quick=["postgres", "mariadb"])
 def test_killed_postmaster_fails_over(lab):
     primary, standby = fit_pair(lab)

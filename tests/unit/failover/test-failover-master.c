@@ -462,6 +462,54 @@ static void crashed_database_restarts_when_nobody_else_can_take_over(void **stat
         failover_free(w.f);
 }
 
+/* A new process has the lease of the one before it, and finds that the server hangs. */
+static void resume_with_a_hung_server(struct world *w, bool is_paused, bool has_standby)
+{
+        setup(w);
+        w->view.paused = is_paused;
+        w->view.reports[1] = primary(20, 5000);
+        w->view.reports[2] = standby(1, 5000);
+        if (!has_standby)
+                w->view.reports[2].database = FAILOVER_DATABASE_DOWN;
+        w->view.reports[1].database = FAILOVER_DATABASE_HUNG;
+        have_lease(w);
+        look(w);
+}
+
+static void resumed_master_that_hangs_gives_way_to_a_standby(void **state)
+{
+        struct world w;
+
+        (void)state;
+        resume_with_a_hung_server(&w, false, true);
+        assert_int_equal(failover_state(w.f), FAILOVER_DEMOTING);
+        failover_free(w.f);
+}
+
+static void resumed_master_that_hangs_gets_its_time_without_a_standby(void **state)
+{
+        struct world w;
+
+        (void)state;
+        resume_with_a_hung_server(&w, false, false);
+        assert_int_equal(failover_state(w.f), FAILOVER_PROMOTING);
+        end_step(&w, FAILOVER_STEP_PROMOTE, false, 0);
+        assert_int_equal(failover_state(w.f), FAILOVER_DEMOTING);
+        failover_free(w.f);
+}
+
+static void resumed_master_that_hangs_is_left_alone_in_a_pause(void **state)
+{
+        struct world w;
+
+        (void)state;
+        resume_with_a_hung_server(&w, true, true);
+        end_step(&w, FAILOVER_STEP_PROMOTE, false, 0);
+        assert_int_equal(failover_state(w.f), FAILOVER_PROMOTING);
+        assert_non_null(find_step(&w, FAILOVER_STEP_PROMOTE));
+        failover_free(w.f);
+}
+
 static void database_whose_disk_hangs_is_killed_when_another_has_all_of_it(void **state)
 {
         struct world w;
@@ -1665,6 +1713,9 @@ int main(void)
                 cmocka_unit_test(demotion_begins_at_its_deadline_though_the_lease_still_lives),
                 cmocka_unit_test(crashed_database_moves_when_another_can_take_over),
                 cmocka_unit_test(crashed_database_restarts_when_nobody_else_can_take_over),
+                cmocka_unit_test(resumed_master_that_hangs_gives_way_to_a_standby),
+                cmocka_unit_test(resumed_master_that_hangs_gets_its_time_without_a_standby),
+                cmocka_unit_test(resumed_master_that_hangs_is_left_alone_in_a_pause),
                 cmocka_unit_test(paused_master_is_left_alone_but_for_its_lease),
                 cmocka_unit_test(database_that_was_restarted_in_a_pause_has_a_moment_to_be_seen),
                 cmocka_unit_test(switchover_gives_the_lease_only_when_the_target_has_everything),
