@@ -32,6 +32,12 @@ if threading.current_thread() is threading.main_thread():  # a worker of "pytest
 environment.clean()
 
 
+def postgres_programs():
+    folder = os.environ.get("PG_BIN") or max(glob.glob("/usr/lib/postgresql/*/bin"), default="/usr/lib/postgresql")
+    check(os.path.exists(folder + "/psql"), "%s has no psql. Set PG_BIN to the folder of PostgreSQL's programs." % folder)
+    return folder
+
+
 def postgres_runs():
     for maps in glob.glob("/proc/[0-9]*/maps"):
         try:
@@ -310,6 +316,7 @@ class Lab:
         check(not os.statvfs(tempfile.gettempdir()).f_flag & os.ST_NOEXEC,
               "%s is mounted noexec, but a lab runs programs from there. Set TMPDIR to another folder."
               % tempfile.gettempdir())
+        self.bin = postgres_programs()
         self.build = os.path.abspath(build)
         self.supervise = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib/supervise.sh")
         self.profile = profile
@@ -328,7 +335,6 @@ class Lab:
         self.followers = []
         self.permanent_followers = []  # those that restore() leaves running
         self.nodes = {}
-        self.bin = os.environ.get("PG_BIN") or sorted(glob.glob("/usr/lib/postgresql/*/bin"))[-1]
         self.version = re.search(r"\d+", run(self.bin + "/psql", "--version")).group()
         for number, (name, witness) in enumerate([("db1", False), ("db2", False), ("witness", True)], 1):
             self.nodes[name] = type(self).make_node(self, name, number, witness)
