@@ -140,13 +140,27 @@ static void send_relay(struct node *n, node_id to, const struct store_renewal *r
         node_send_end(n);
 }
 
-/* A member that hears only the leader cannot ask for a relay, and would take the holder for dead. */
-static void relay_to_silent(struct node *n, node_id holder, const struct store_renewal *renewal)
+static bool misses_renewals(const struct node *n, const char *service)
 {
-        for (unsigned i = 0; node_is_leader(n) && i < n->members.n; i++) {
+        const struct store_lease *l = store_lease(n->store, service);
+
+        return l && l->state == STORE_LEASE_HELD &&
+               instant_reached(instant_after(l->noted, l->ttl / SILENCE_PART_OF_TTL), n->now);
+}
+
+/*
+ * To members that may be about to take the holder for dead: all of them after a silence, and at any
+ * time those that do not answer the leader, because they cannot ask for a relay.
+ */
+static void pass_on(struct node *n, node_id holder, const struct store_renewal *renewal,
+                    bool ends_silence)
+{
+        for (unsigned i = 0; i < n->members.n; i++) {
                 node_id id = n->members.list[i].id;
 
-                if (id != n->config.self && id != holder && raft_peer_view(n->raft, id).is_silent)
+                if (id == n->config.self || id == holder)
+                        continue;
+                if (ends_silence || (node_is_leader(n) && raft_peer_view(n->raft, id).is_silent))
                         send_relay(n, id, renewal);
         }
 }
@@ -156,8 +170,10 @@ void node_promise_asked(struct node *n, node_id from, struct reader *r)
         struct store_renewal renewal;
         struct reader again = *r;
         struct buffer *b = NULL;
+        bool ends_silence = false;
 
         while (r->n > 0 && get_renewal(r, &renewal)) {
+                ends_silence = ends_silence || misses_renewals(n, renewal.service);
                 if (!node_promise_make(n, &renewal))
                         continue;
                 if (!b) {
@@ -172,7 +188,7 @@ void node_promise_asked(struct node *n, node_id from, struct reader *r)
         node_send_end(n);
         while (again.n > 0 && get_renewal(&again, &renewal)) {
                 node_rest_travel_along(n, service_find(n->services, renewal.service));
-                relay_to_silent(n, from, &renewal);
+                pass_on(n, from, &renewal, ends_silence);
         }
         node_rest_renewing(n);
 }

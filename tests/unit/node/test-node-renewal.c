@@ -240,6 +240,19 @@ static void member_that_hears_only_the_leader_learns_of_renewals(void **state)
         assert_true(instant_until(b->now, bench_lease(b, 2)->noted) < BENCH_TTL / 4);
 }
 
+static void renewal_that_ends_a_silence_is_passed_on_at_once(void **state)
+{
+        struct bench *b = *state;
+        uint64_t epoch = bench_lease(b, 3)->epoch;
+
+        assert_true(confirms(b, 2, epoch));
+        assert_int_equal(count_sent(b, 2, NODE_EXTENSION_RELAY), 0);
+        bench_isolate(b, 1, true);
+        bench_wait(b, BENCH_TTL / 2);
+        assert_true(confirms(b, 2, epoch));
+        assert_int_equal(bench_lease(b, 3)->noted.usec, bench_lease(b, 2)->noted.usec);
+}
+
 static bool drops_entries(struct bench *b, node_id from, node_id to, const uint8_t *bytes, size_t n)
 {
         struct raft_entry entries[RAFT_APPEND_ENTRIES_MAX];
@@ -458,6 +471,7 @@ int main(void)
                 TEST(renewals_are_logged_while_a_member_has_an_earlier_version),
                 TEST(master_is_not_kept_while_a_member_has_an_earlier_version),
                 TEST(leader_that_cannot_reach_the_master_hands_over),
+                TEST(renewal_that_ends_a_silence_is_passed_on_at_once),
                 TEST(member_that_hears_only_the_leader_learns_of_renewals),
                 TEST(member_with_an_expiry_in_its_log_confirms_nothing),
                 TEST(promise_delays_an_expiry_that_is_on_its_way_by_one_ttl),
