@@ -187,7 +187,6 @@ static void look_at_all(struct service *s, usec_t budget)
 }
 
 /* An address lives for at least a second in the kernel. A short lease seldom or never has that much left. */
-/* The kernel's shortest lifetime is a second. Only with a short TTL may that outlast the hold. */
 static usec_t budget_for_lifetime(const struct service *s)
 {
         return s->conf->ttl < 2 * USEC_PER_SEC ? ADDRESS_BUDGET : USEC_PER_SEC;
