@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "election/base/backoff.h"
 #include "election/base/charset.h"
@@ -34,13 +35,14 @@ struct session {
         bool is_elsewhere; /* in template1 instead, for one question */
         bool goes_elsewhere; /* the next time */
         enum refusal refusal;
-        usec_t pause; /* behind a refusal */
+        usec_t pause; /* after a failed attempt */
         struct instant again; /* not tried before */
         char trouble[TEXT_SIZE];
 };
 
 #define PAUSE_MIN (100 * USEC_PER_MSEC)
 #define PAUSE_MAX (2 * USEC_PER_SEC)
+#define STARTING_PAUSE_MAX (250 * USEC_PER_MSEC)
 
 /*
  * Ours see no function of a user by a search path, wait for no lock and no standby, and end by
@@ -114,15 +116,21 @@ static int wait_for(struct session *s, short what)
         return 0;
 }
 
-/* What a server that starts says is no refusal: it lets us in soon. */
+/*
+ * What a server that starts says is no refusal: it lets us in soon. But each attempt costs it a process and a line in
+ * its log, and a recovery can take hours, so that pause grows too: to about an eighth of the time waited so far.
+ */
 static void note_refusal(struct session *s)
 {
         s->refusal = refusal_read(s->conn, s->trouble);
-        if (s->is_elsewhere)
+        if (s->is_elsewhere) {
                 s->refusal = REFUSAL_NONE; /* it need not be there */
-        if (s->refusal == REFUSAL_NONE)
                 return;
-        s->pause = s->pause ? backoff_next(s->pause, PAUSE_MAX) : PAUSE_MIN;
+        }
+        if (s->refusal == REFUSAL_NONE)
+                s->pause = MIN(s->pause + s->pause / 8 + USEC_PER_MSEC, STARTING_PAUSE_MAX);
+        else
+                s->pause = MAX(backoff_next(s->pause, PAUSE_MAX), PAUSE_MIN);
         s->again = instant_after(clock_now(), s->pause);
 }
 

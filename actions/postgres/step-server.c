@@ -22,8 +22,6 @@ enum progress stage_known(struct agent *a, struct step *s)
                 view_hurry(a);
         if (a->watch.foreign)
                 return step_fail(s, "the server running here belongs to another user");
-        session_ensure(a->server->watching);
-        session_ensure(a->server->acting);
         if (a->server->view.known)
                 return STEP_NEXT;
         recovery_look(a);

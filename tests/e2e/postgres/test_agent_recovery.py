@@ -13,6 +13,7 @@ from expect import LIMIT, wait_for
 # A recovery as if from a very slow disk: it stands still before each of its first WAL files.
 SLOW_FILES = 5
 PAUSE_SECONDS = 13
+ATTEMPTS_PER_SECOND = 20  # to connect to a server that recovers; a busy machine makes fewer
 
 
 def process_called(node, name):
@@ -119,3 +120,7 @@ def test_slow_recovery_is_waited_for_and_one_that_stands_still_is_not(w):
     failed = a2.done(dead)
     assert not failed["ok"] and "is waiting for restore_command" in failed["error"], failed
     assert failed["took_usec"] < 300e6, "it was ended by its deadline"
+    for node, step in (one, done), (two, failed):
+        with open(node.state + "/postmaster.log", errors="replace") as log:
+            attempts = sum("FATAL:  the database system is" in line for line in log)
+        assert 0 < attempts < ATTEMPTS_PER_SECOND * step["took_usec"] / 1e6, "the agent floods the server's log"
