@@ -83,6 +83,8 @@ void guard_look(struct agent *a)
 {
         struct guard *g = &a->server->guard;
 
+        if (g->is_leaving)
+                return;
         /* A promotion that was asked for twice removes the file once: what stands there now is the guard. */
         if (g->worker && g->waits_for_removal && is_primary(a) && stands(a)) {
                 process_cancel(g->worker);
@@ -113,6 +115,7 @@ void guard_leave(struct agent *a)
 
         process_cancel(a->server->guard.worker);
         a->server->guard.worker = NULL;
+        a->server->guard.is_leaving = true;
         if (!a->locked || !is_primary(a) ||
             agent_work(a, work_guard_plainly, &order, LEAVE_LIMIT, on_left,
                        &a->server->guard.worker) < 0)
@@ -121,6 +124,8 @@ void guard_leave(struct agent *a)
 
 void guard_end(struct agent *a)
 {
+        if (a->server->guard.is_leaving)
+                agent_exit(a);
         process_cancel(a->server->guard.worker);
         process_cancel(a->server->guard.notes);
         a->server->guard = (struct guard){ 0 };

@@ -6,6 +6,7 @@
 struct guard {
         struct process *worker; /* waits until the file can stand, and writes it */
         bool waits_for_removal; /* that worker: by a promotion */
+        bool is_leaving; /* the agent exits when that worker ends or is cancelled */
         struct process *notes; /* writes what belongs to it, and nobody waits for */
         struct instant again; /* not before */
 };

@@ -123,6 +123,17 @@ def test_lost_hold_closes_a_server_whose_disk_stands_still(w):
         assert client.rest() == "", "a killed server has acknowledged a commit"
 
 
+def test_agent_exits_though_its_server_dies_while_it_leaves(w):
+    """Its last write waits for the disk, which gives the server the time to die."""
+    with primary_on_disks(w) as (node, agent, disk):
+        disk.freeze()
+        agent.process.terminate()
+        w.signal(node.processes(), signal.SIGKILL)
+        wait_for("the agent to notice", lambda: agent.process.poll() == 0 or agent.status()["state"] == "crashed")
+        disk.thaw()
+        wait_for("the agent to exit", lambda: agent.process.poll() == 0)
+
+
 def test_full_disk_is_told_and_nothing_is_started_on_it(w):
     with primary_on_disks(w) as (node, agent, disk):
         disk.fill(100 << 20)
