@@ -292,6 +292,7 @@ static void take_event(struct gossip *g, const struct gossip_event *event)
                 break;
         case GOSSIP_VOUCHED:
                 watch_vouched(g, member_find(g, raw_of(event->name)), event->within);
+                probe_join(g, event->within);
                 break;
         case GOSSIP_JOIN:
                 exchange_join(g, event);

@@ -93,7 +93,7 @@ static void begin(struct gossip *g)
         struct member *m = next_in_round(g);
         usec_t interval = g->times.probe_interval * (g->probing.health + 1);
 
-        g->probing.at = instant_after(g->now, interval);
+        g->probing.at = instant_after(instant_later(g->now, g->probing.at), interval);
         if (!m)
                 return;
         g->probing.now = (struct probe){ .member = m,
@@ -141,6 +141,18 @@ void probe_look(struct gossip *g)
                 return;
         if (p->member)
                 end(g);
+        begin(g);
+}
+
+/* The next one stays due when it was, so probes become no more frequent. */
+void probe_join(struct gossip *g, usec_t within)
+{
+        const struct probe *p = &g->probing.now;
+
+        if (!p->member || !p->is_acked || within > g->times.probe_interval / 2 ||
+            !instant_reached(g->probing.at, instant_after(g->now, within)))
+                return;
+        end(g);
         begin(g);
 }
 

@@ -35,6 +35,11 @@ void probe_done(struct gossip *g);
 void probe_add(struct gossip *g, struct member *m);
 void probe_forget(struct gossip *g, const struct member *m);
 void probe_look(struct gossip *g);
+/*
+ * Other traffic has woken the members, and will again @within. A probe that is due before then begins
+ * now, which saves us and its target a wake-up.
+ */
+void probe_join(struct gossip *g, usec_t within);
 /* Whether an answer to @sequence is the first one, and comes before others were asked for one. */
 bool probe_is_fresh(const struct gossip *g, uint32_t sequence);
 void probe_acked(struct gossip *g, uint32_t sequence);

@@ -135,12 +135,14 @@ static bool is_silent(const struct member *m)
 void watch_heard(struct gossip *g, struct member *m)
 {
         struct watch *w = &m->watch;
+        struct instant vouched_until = w->vouched_until;
 
         if (w->has_asked || w->n_refused > 0)
                 watch_evidence(g, m, GOSSIP_IS_WELL);
         watch_reset(m);
         w->is_proven = true;
-        w->next = instant_after(g->now, g->times.watch_interval);
+        w->vouched_until = vouched_until;
+        w->next = instant_later(instant_after(g->now, g->times.watch_interval), vouched_until);
 }
 
 /* It saves the ping only while nothing is in doubt, and only if that delays a verdict by little. */
@@ -148,9 +150,11 @@ void watch_vouched(struct gossip *g, struct member *m, usec_t within)
 {
         usec_t wait = within + g->times.watch_patience / HURRY;
 
-        if (m && m->watch.is_proven && !is_silent(m) && m->watch.n_refused == 0 &&
-            wait <= 2 * g->times.watch_interval)
-                m->watch.next = instant_later(m->watch.next, instant_after(g->now, wait));
+        if (!m || !m->watch.is_proven || is_silent(m) || m->watch.n_refused > 0 ||
+            wait > 2 * g->times.watch_interval)
+                return;
+        m->watch.vouched_until = instant_after(g->now, wait);
+        m->watch.next = instant_later(m->watch.next, m->watch.vouched_until);
 }
 
 static bool is_starved(const struct gossip *g)

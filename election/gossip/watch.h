@@ -17,6 +17,7 @@ struct watch {
         bool is_proven; /* it has answered us, at this address and in this incarnation */
         bool has_asked; /* others, since it is late */
         struct instant next; /* look */
+        struct instant vouched_until; /* other traffic makes a look needless until then */
         struct instant silent_since; /* the first ping without an answer; NEVER: there is none */
         struct instant refused_since; /* or NEVER */
         unsigned n_refused;

@@ -145,7 +145,7 @@ void gossip_rig_hear_accusation(struct gossip_rig *r, enum message_type type, un
 }
 
 /* The pings of a step are answered in the next ones, which ping again. */
-static void answer_pings(struct gossip_rig *r, unsigned answering)
+void gossip_rig_answer_pings(struct gossip_rig *r, unsigned answering)
 {
         uint32_t sequences[RIG_SENT_MAX];
         unsigned from[RIG_SENT_MAX];
@@ -173,7 +173,7 @@ void gossip_rig_advance(struct gossip_rig *r, usec_t length, unsigned answering)
         while (instant_reached(gossip_deadline(r->gossip), end)) {
                 r->now = instant_later(r->now, gossip_deadline(r->gossip));
                 gossip_rig_feed(r, &(struct gossip_event){ .type = GOSSIP_TIMEOUT });
-                answer_pings(r, answering);
+                gossip_rig_answer_pings(r, answering);
         }
         r->now = instant_later(r->now, end); /* answers take time, too */
 }

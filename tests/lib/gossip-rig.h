@@ -38,6 +38,8 @@ void gossip_rig_hear_alive(struct gossip_rig *r, unsigned n, uint32_t incarnatio
 /* MESSAGE_SUSPECT or MESSAGE_DEAD: "n@from" says it of "n@about". */
 void gossip_rig_hear_accusation(struct gossip_rig *r, enum message_type type, unsigned from,
                                 unsigned about, uint32_t incarnation);
+/* Those in @answering answer the pings of the last step. */
+void gossip_rig_answer_pings(struct gossip_rig *r, unsigned answering);
 /* Lets time pass, with all that becomes due. Pings of ours to those in @answering are answered. */
 void gossip_rig_advance(struct gossip_rig *r, usec_t length, unsigned answering);
 

@@ -59,6 +59,40 @@ static void other_messages_of_a_member_replace_the_watch_until_they_end(void **s
         assert_int_equal(r->n_evidence[GOSSIP_IS_LATE], 1);
 }
 
+/* Returns how many pings went out with these messages. */
+static unsigned vouch_for_all(struct gossip_rig *r, usec_t within)
+{
+        static const char *const names[] = { "n2", "n3", "n4" };
+        unsigned n_pings = 0;
+
+        for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+                gossip_rig_feed(r, &(struct gossip_event){ .type = GOSSIP_VOUCHED,
+                                                           .name = names[i],
+                                                           .within = within });
+                n_pings += gossip_rig_sent(r, MESSAGE_PING) != NULL;
+                gossip_rig_answer_pings(r, N2 | N3 | N4);
+        }
+        return n_pings;
+}
+
+static void idle_members_probe_only_when_other_messages_wake_them(void **state)
+{
+        const usec_t interval = 300 * USEC_PER_MSEC;
+        struct gossip_rig *r = *state;
+        unsigned n_pings = 0;
+
+        for (unsigned i = 0; i < 20; i++) { /* until the news of the setup is spread */
+                (void)vouch_for_all(r, interval);
+                gossip_rig_advance(r, interval, N2 | N3 | N4);
+        }
+        for (unsigned i = 0; i < 30; i++) {
+                n_pings += vouch_for_all(r, interval);
+                assert_true(instant_until(gossip_deadline(r->gossip), r->now) >= interval);
+                gossip_rig_advance(r, interval, N2 | N3 | N4);
+        }
+        assert_in_range(n_pings, 9, 10); /* still one a second */
+}
+
 static void old_news_are_ignored(void **state)
 {
         struct gossip_rig *r = *state;
@@ -677,6 +711,8 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test_setup_teardown(whoever_is_alive_is_a_member, setup, teardown),
+                cmocka_unit_test_setup_teardown(
+                        idle_members_probe_only_when_other_messages_wake_them, setup, teardown),
                 cmocka_unit_test_setup_teardown(old_news_are_ignored, setup, teardown),
                 cmocka_unit_test_setup_teardown(an_accusation_against_us_is_refuted_above_it, setup,
                                                 teardown),
