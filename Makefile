@@ -29,6 +29,8 @@ SANITIZE := $(if $(SAN),$(SANITIZERS))
 CFLAGS   ?= $(if $(SAN),-O1 -g1,-O2 -g)
 override CFLAGS += -std=c17 -D_GNU_SOURCE -I. $(WARNINGS) $(if $(WERROR),-Werror) $(SANITIZE)
 
+# Trying make's own rules on every source and header would take seconds.
+MAKEFLAGS += --no-builtin-rules
 .DEFAULT_GOAL := all
 include packaging/make/paths.mk packaging/make/libraries.mk packaging/make/jobs.mk
 
