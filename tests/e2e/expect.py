@@ -7,6 +7,7 @@ import subprocess
 import time
 
 LIMIT = 90  # seconds after which a wait is given up; not a claim about speed
+REST_MAX = 0.25  # seconds between two looks, unless the caller asks for more
 
 
 class Failure(AssertionError):
@@ -42,7 +43,8 @@ def wait_for(what, condition, limit=LIMIT, poll=0.01):
             return result
         if began > end:
             raise Failure("waited %.1f s in vain: %s%s" % (limit, what, problem))
-        time.sleep(poll)
+        # A condition that starts programs would otherwise take a whole core from the labs.
+        time.sleep(max(poll, min(now() - began, REST_MAX)))
 
 
 def run(*command, check=True, timeout=60, **options):

@@ -1,26 +1,18 @@
 /*
- * Looks every two milliseconds whether an address is on an interface of this network namespace, and
- * prints each change with its time on CLOCK_MONOTONIC: "present USEC", "absent USEC", where the
- * time of an absence is that of the last look that still saw it, plus one look: never too early.
+ * Looks whether an address is on an interface of this network namespace, whenever the kernel announces a
+ * change of addresses. Prints each change with its time on CLOCK_MONOTONIC: "present USEC", "absent USEC".
+ * The time is that of the look, so it is never too early.
  *
  *     address-watch ADDRESS
  */
 #include <arpa/inet.h>
 #include <ifaddrs.h>
-#include <poll.h>
-#include <signal.h>
+#include <linux/rtnetlink.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <sys/socket.h>
 #include <time.h>
-
-static volatile sig_atomic_t ended;
-
-static void on_end(int number)
-{
-        (void)number;
-        ended = 1;
-}
 
 static uint64_t now_usec(void)
 {
@@ -48,14 +40,19 @@ static bool is_present(in_addr_t address)
 
 int main(int argc, char **argv)
 {
+        const struct sockaddr_nl group = { .nl_family = AF_NETLINK, .nl_groups = RTMGRP_IPV4_IFADDR };
+        int changes = socket(AF_NETLINK, SOCK_RAW, NETLINK_ROUTE);
         bool known = false, was = false;
         in_addr_t address;
 
         if (argc != 2 || (address = inet_addr(argv[1])) == INADDR_NONE)
                 return 2;
+        if (bind(changes, (const struct sockaddr *)&group, sizeof(group)) < 0) {
+                perror("cannot follow the changes of addresses");
+                return 1;
+        }
         (void)setvbuf(stdout, NULL, _IOLBF, 0); /* at worst the lines come later */
-        (void)signal(SIGTERM, on_end);
-        while (!ended) {
+        for (;;) {
                 bool is = is_present(address);
 
                 if (!known || is != was)
@@ -63,7 +60,6 @@ int main(int argc, char **argv)
                                (unsigned long long)now_usec());
                 known = true;
                 was = is;
-                (void)poll(NULL, 0, 2);
+                (void)recv(changes, NULL, 0, 0); /* an overflow is a reason to look, too */
         }
-        return 0;
 }
