@@ -89,7 +89,8 @@ def follow(tree, what, *words):
     elif what == "replace":
         change(os.path.join(tree, words[0]), lambda text: replace(text, *words[1:]))
     else:
-        run("bash", "-euo", "pipefail", "-c", words[0], cwd=tree, env=plain_environment(), timeout=BUILD_LIMIT,
+        environment = {**plain_environment(), "CFLAGS": "-O0"}  # a changed header has everything compiled again
+        run("bash", "-euo", "pipefail", "-c", words[0], cwd=tree, env=environment, timeout=BUILD_LIMIT,
             stdin=subprocess.DEVNULL)
 
 
