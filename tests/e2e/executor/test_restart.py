@@ -137,6 +137,20 @@ def test_a_hold_of_another_boot_is_not_adopted(host):
     check(not path.exists(), "and forgotten")
 
 
+def test_the_last_renewal_is_adopted_after_a_crash(host):
+    """A renewal overwrites the file in place, unless its length changes, as it does with the epoch's."""
+    engine = host.start().accept("engine")
+    for epochs in (5, 5), (9, 10, 10):
+        for epoch in epochs:
+            demote_at, close_by = hold(engine, epoch)
+            engine.hear("ack", epoch=epoch)
+        host.process.kill()
+        host.process.wait()
+        engine = host.start().accept("engine")
+        equal([(h["epoch"], h["demote_at"], h["close_by"]) for h in engine.hear("hello")["holds"]],
+              [(epoch, demote_at, close_by)])
+
+
 def test_a_hold_is_adopted_also_when_the_file_has_a_shorter_ttl_now(host):
     engine = host.start().accept("engine")
     _, close_by = hold(engine)
