@@ -27,7 +27,8 @@ CONFIGURATION = "/etc/failoverd/failoverd.conf"
 POSTGRESQL = debian.RELEASE.postgresql if debian.RELEASE else ""
 
 # The machines have no way out, so all that the package and the steps need is there before. Of PostgreSQL that is all
-# but its own packages, which apt finds among those that it has loaded.
+# but its own packages, which apt finds among those that it has loaded. A container's settings would leave apt's cache
+# to be built on each machine.
 PACKAGES = """
 apt-get update -q
 apt-get satisfy -y -q --no-install-recommends '{depends}, sudo'
@@ -36,6 +37,7 @@ apt-cache show postgresql-{version} | sed -n '/^$/q; s/^\\(Depends\\|Recommends\
 done
 apt-get install -y -q --download-only postgresql
 cp /var/cache/apt/archives/postgresql-{version}_*.deb /srv/
+apt-cache -o Dir::Cache::pkgcache=pkgcache.bin -o Dir::Cache::srcpkgcache=srcpkgcache.bin gencaches
 """
 
 

@@ -85,10 +85,16 @@ def test_power_failure_of_the_master(pair):
     pair.power_failure_of_the_master()
 
 
+@pytest.fixture
+def newer(image, bench):
+    """A package with a higher version. It is built while no machines run."""
+    bench.clear()
+    return image.build_package(NEWER)
+
+
 @pytest.mark.own_lab
-def test_upgrade_moves_nothing(image, pair):
+def test_upgrade_moves_nothing(newer, pair):
     """The newer package restarts failoverd by itself, within the lease."""
-    newer = image.build_package(NEWER)
     for machine in pair.machines.values():
         before = machine.run("systemctl", "show", "-P", "MainPID", "failoverd")
         pair.moves_nothing(lambda m=machine: pair.install(m, newer))
