@@ -45,7 +45,7 @@ compile_rest() {
         compile "$build/clang" CC=clang CFLAGS=-O0 everything && compile "$build" fuzzers
 }
 
-# Clang's analyzer takes minutes, and gets the CPU time that the labs leave. Its test then skips the files that passed.
+# Clang's analyzer takes minutes, and gets the CPU time that builds and labs leave. Its test skips the files that passed.
 analyze_meanwhile() {
         chrt --idle 0 "${PYTHON:-/usr/bin/python3}" tests/lint/checkers.py analyzer &>/dev/null &
         trap 'jobs -rp | xargs -r kill' EXIT
@@ -73,11 +73,11 @@ run() {
                 exit 1
         fi
         [ "$(id -u)" -eq 0 ] || echo 'Not root: all tests of clusters will be skipped.'
+        [ "$tier" = quick ] || analyze_meanwhile
         "compile_$tier" || return
 
         # Without root the workers would share one network, and with it their ports.
         [ "$(id -u)" -eq 0 ] || cores=0
-        [ "$tier" = quick ] || analyze_meanwhile
         phase labs "${LABS:-$((3 * cores))}" 'not busy and not timing' # labs mostly wait
         wait
         phase busy "$cores" busy

@@ -149,6 +149,7 @@ def main(names: list[str]) -> int:
         print(__doc__, file=sys.stderr)
         return 2
     os.chdir(ROOT)
+    os.environ.setdefault("GLIBC_TUNABLES", "glibc.malloc.hugetlb=1")  # huge pages save the analyzer a fifth
     checkers = {name: CHECKERS[name]() for name in names or CHECKERS}
     with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as threads:
         runs = {name: [threads.submit(checker.run, batch) for batch in checker.batches()]
