@@ -240,6 +240,7 @@ def test_outage_that_shuts_the_master_down_loses_no_commit(lab, option):
     """The master commits unheard until its lease ends. The standby must let it start again."""
     primary, standby = fit_pair(lab)
     configure(lab, [*TIMES, option])
+    lab.outlast_lease(primary, terms=0.2)  # the option takes effect with the next renewal
     writer, server = session(lab, lab.client, primary, VIP), primary.postmaster()
     if is_postgres(primary):
         primary.sql("CHECKPOINT")  # the standby's patience with crash recovery is limited
