@@ -543,7 +543,11 @@ service "%s" {
         return self._follow(Writer, node.namespace, "pinger", "-i", "5000", VIP)
 
     def watch_address(self, node):
-        return self._follow(Follower, node.namespace, "address-watch", VIP)
+        """Returns once the watcher runs: one that never started would report no absence."""
+        watcher = self._follow(Follower, node.namespace, "address-watch", VIP)
+        first = wait_for("the first look at the address", lambda: watcher.lines[:1])[0]
+        check(first.startswith(("present ", "absent ")), first)
+        return watcher
 
     def missing(self, acks):
         """Acknowledged numbers that are not in the primary's table."""

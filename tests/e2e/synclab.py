@@ -52,4 +52,9 @@ def wait_for_writes(writer, seconds=0.0):
 
 
 def wait_until_told(node, text, *command):
-    wait_for("%s to say: %s" % (command[0], text), lambda: text in node.ctl(*command, check=False), LIMIT, POLL)
+    """Returns the output that contains @text."""
+    def told():
+        output = node.ctl(*command, check=False)
+        return text in output and output
+
+    return wait_for("%s to say: %s" % (command[0], text), told, LIMIT, POLL)

@@ -51,8 +51,8 @@ def test_nothing_is_promised_of_a_standby_that_may_not_take_over(lab):
     wait_protected(primary, [far])
     wait_until_told(primary, "A failover to %s would lose no acknowledged commit" % far.name, "status")
     far.die()
-    wait_until_told(primary, "%s cannot take over now." % near.name, "status")
-    check("would lose" not in primary.ctl("status", check=False), "a failover is promised")
+    said = wait_until_told(primary, "%s cannot take over now." % near.name, "status")
+    check("would lose" not in said, "a failover is promised")
     far.boot()
 
 
