@@ -117,8 +117,8 @@ static int wait_for(struct session *s, short what)
 }
 
 /*
- * What a server that starts says is no refusal: it lets us in soon. But each attempt costs it a process and a line in
- * its log, and a recovery can take hours, so that pause grows too: to about an eighth of the time waited so far.
+ * A starting server is not refusing us, and may be ready in a moment. But each attempt costs it a process and a log
+ * line, and a recovery can take hours, so we pause for about an eighth of the time that we have already waited.
  */
 static void note_refusal(struct session *s)
 {

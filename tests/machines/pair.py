@@ -27,8 +27,8 @@ CONFIGURATION = "/etc/failoverd/failoverd.conf"
 POSTGRESQL = debian.RELEASE.postgresql if debian.RELEASE else ""
 
 # The machines have no way out, so all that the package and the steps need is there before. Of PostgreSQL that is all
-# but its own packages, which apt finds among those that it has loaded. A container's settings would leave apt's cache
-# to be built on each machine.
+# but its own packages, which apt finds among those that it has loaded. apt's cache is built here once, even where
+# the host's settings turn it off, or each machine would build its own.
 PACKAGES = """
 apt-get update -q
 apt-get satisfy -y -q --no-install-recommends '{depends}, sudo'
