@@ -62,7 +62,8 @@ void fences_tell(struct executor *x)
         }
         if (x->fences.n > 0)
                 executor_tell_engine(x,
-                                     json_pack("{s:s, s:o}", "type", "fences", "devices", devices));
+                                     json_pack("{s:s, s:O}", "type", "fences", "devices", devices));
+        json_decref(devices);
 }
 
 static void answer(struct service *s, const char *error)
