@@ -51,6 +51,7 @@ ROOM_cloud       := actions/cloud
 ROOM_fence       := actions/fence
 ROOM_ground      := daemon/base
 ROOM_tls         := daemon/tls
+ROOM_etcd        := daemon/etcd
 ROOM_disk        := daemon/disk
 ROOM_http        := daemon/http
 ROOM_pool        := daemon/gossip
@@ -66,7 +67,7 @@ ROOM_failoverctl := daemon/failoverctl
 ROOM_manual      := packaging/manual
 ROOM_sim         := tests/sim
 ROOM_testlib     := tests/lib
-ROOMS := base raft store gossip failover service node system netlink conf agent $(DATABASES) cloud fence ground tls disk http peers pool \
+ROOMS := base raft store gossip failover service node system netlink conf agent $(DATABASES) cloud fence ground tls etcd disk http peers pool \
          executor checks engine access problems api daemon failoverctl manual sim testlib
 
 NEEDS_base        := base
@@ -82,10 +83,11 @@ NEEDS_conf        := conf system base
 NEEDS_cloud       := cloud system base
 NEEDS_fence       := fence system base
 NEEDS_agent       := agent system base
+NEEDS_etcd        := etcd conf system base
 NEEDS_problems    := problems base
-NEEDS_daemon      := daemon api problems access engine checks executor peers pool http disk tls ground conf netlink system gossip \
+NEEDS_daemon      := daemon api problems access engine checks executor peers pool http disk etcd tls ground conf netlink system gossip \
                      $(NEEDS_node)
-NEEDS_failoverctl := failoverctl problems executor tls ground conf netlink system base
+NEEDS_failoverctl := failoverctl problems executor etcd tls ground conf netlink system base
 NEEDS_manual      := manual daemon $(NEEDS_failoverctl)
 NEEDS_sim         := sim $(NEEDS_node)
 

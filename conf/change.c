@@ -414,6 +414,10 @@ int conf_compare(const struct conf *now, const struct conf *next, struct conf_ch
         p.b = &next->tls;
         p.where = "tls";
         compare_options(&p, "tls");
+        p.a = &now->etcd;
+        p.b = &next->etcd;
+        p.where = "etcd";
+        compare_options(&p, "etcd");
         p.a = &now->watchdog;
         p.b = &next->watchdog;
         p.where = "watchdog";

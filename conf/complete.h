@@ -12,6 +12,7 @@ int conf_complete(const struct loading *l);
 
 /* What follows from other values, for each kind of block: see struct conf_section. */
 int complete_node(const struct loading *l, void *block);
+int complete_etcd(const struct loading *l, void *block); /* etcd.c */
 int complete_tls(const struct loading *l, void *block);
 int complete_service(const struct loading *l, void *block);
 int complete_postgres(const struct loading *l, void *block);

@@ -410,6 +410,22 @@ struct conf_fence {
         usec_t interval;
 };
 
+struct conf_etcd {
+        char **endpoints; /* URLs without a final slash; none: the store is the built-in one */
+        char *prefix; /* ends with a slash */
+        char *ca_file; /* "": the system's CAs */
+        char *cert_file; /* both "": no client certificate */
+        char *key_file;
+        char *user; /* both "": no login */
+        char *passfile;
+        usec_t timeout;
+};
+
+enum { CONF_ETCD_ENDPOINTS_MAX = 9 };
+size_t conf_etcd_count_endpoints(const struct conf_etcd *etcd);
+/* Returns the port of an endpoint from the configuration. */
+uint16_t conf_etcd_split(const char *endpoint, char ret_host[static CONF_VALUE_MAX]);
+
 enum conf_watchdog_mode {
         CONF_WATCHDOG_OFF,
         CONF_WATCHDOG_AUTOMATIC,
@@ -430,6 +446,7 @@ struct conf {
         struct conf_node node;
         struct conf_cluster cluster;
         struct conf_tls tls;
+        struct conf_etcd etcd;
         struct conf_watchdog watchdog;
         struct conf_gossip gossip; /* complete also when no block was written */
         /*
@@ -445,6 +462,11 @@ struct conf {
         struct conf_complaint *warnings;
         size_t n_warnings;
 };
+
+static inline bool conf_uses_etcd(const struct conf *conf)
+{
+        return conf_etcd_count_endpoints(&conf->etcd) > 0;
+}
 
 /* Whether a master of @s arms the watchdog. An address for readers is not worth a reset. */
 static inline bool conf_watchdog_guards(const struct conf *conf, const struct conf_service *s)

@@ -14,6 +14,7 @@
 #define CLUSTER(field) offsetof(struct conf_cluster, field)
 #define MEMBER(field) offsetof(struct conf_member, field)
 #define TLS(field) offsetof(struct conf_tls, field)
+#define ETCD(field) offsetof(struct conf_etcd, field)
 #define SERVICE(field) offsetof(struct conf_service, field)
 #define POSTGRES(field) offsetof(struct conf_postgres, field)
 #define MYSQL(field) offsetof(struct conf_mysql, field)
@@ -59,6 +60,8 @@ const struct conf_section conf_sections[] = {
           .meaning = "One member of the cluster. Its title must match the title of the node block on that host." },
         { "tls", INSIDE(conf, tls), .complete = complete_tls, .check = check_tls,
           .meaning = "Encryption and certificates for members and clients; see [security.md](security.md)." },
+        { "etcd", INSIDE(conf, etcd), .complete = complete_etcd, .check = check_etcd,
+          .meaning = "An external etcd in the place of the built-in store, so that two members are enough; see [etcd.md](etcd.md)." },
         { "watchdog", INSIDE(conf, watchdog), .check = check_watchdog,
           .meaning = "The device that resets this machine if it is master and failoverd cannot release a service in time; see [watchdog.md](watchdog.md)." },
         { "service", .is_titled = true, LIST(conf, services, conf_service, "services"),
@@ -154,6 +157,23 @@ const struct conf_option conf_options[] = {
           .meaning = "The revocation lists of your CAs, if there are any." },
         { "tls", "domains", &type_domains, TLS(domains), BY_RELOAD, .defaults = { "" }, .computed = "those in this member's certificate",
           .meaning = "With your own CA: a certificate for NAME.DOMAIN belongs to the member NAME if DOMAIN is one of these." },
+
+        { "etcd", "endpoints", &type_etcd_endpoints, ETCD(endpoints), BY_RESTART, .defaults = { "" },
+          .meaning = "The client URLs of the members of one etcd cluster. Without any, failoverd uses its built-in store. To change the store, [follow these steps](etcd.md#change-the-store)." },
+        { "etcd", "prefix", &type_text, ETCD(prefix), BY_ALL, .defaults = { "" }, .computed = "/failoverd/CLUSTER/",
+          .meaning = "The beginning of this cluster's keys in etcd. Each cluster needs its own." },
+        { "etcd", "ca_file", &type_path, ETCD(ca_file), BY_RESTART, .defaults = { "" },
+          .meaning = "The CAs for verifying etcd's certificates. By default, the system's CAs are used." },
+        { "etcd", "cert_file", &type_path, ETCD(cert_file), BY_RESTART, .defaults = { "" },
+          .meaning = "A client certificate. If etcd also asks for passwords, it must have no common name." },
+        { "etcd", "key_file", &type_path, ETCD(key_file), BY_RESTART, .defaults = { "" },
+          .meaning = "The key of the certificate in cert_file, without a passphrase." },
+        { "etcd", "user", &type_text, ETCD(user), BY_RESTART, .defaults = { "" },
+          .meaning = "The user in etcd, if it asks for passwords. The user must be allowed to read and write the prefix." },
+        { "etcd", "passfile", &type_path, ETCD(passfile), BY_RESTART, .defaults = { "" },
+          .meaning = "A file with that user's password on its first line. It is read at each login, as the certificates are at each connection." },
+        { "etcd", "timeout", &type_duration, ETCD(timeout), BY_RESTART, RANGE(MSEC(50), SEC(60)), .defaults = { "1s" },
+          .meaning = "How long to wait for an answer before trying the next endpoint." },
 
         { "watchdog", "mode", &type_watchdog_mode, WATCHDOG(mode), BY_RESTART, .defaults = { "off" },
           .meaning = "Whether this node uses a watchdog. Without a usable device, the node can still become master (automatic), or is no candidate (required)." },

@@ -56,6 +56,7 @@ extern const struct conf_type type_address_text; /* char *; empty where that is 
 extern const struct conf_type type_url; /* char *; may be empty */
 extern const struct conf_type type_route_tables; /* a list of texts */
 extern const struct conf_type type_domains; /* a list of texts */
+extern const struct conf_type type_etcd_endpoints; /* likewise */
 extern const struct conf_type type_routes, type_rules; /* likewise */
 extern const struct conf_type type_members; /* a list of names */
 extern const struct conf_type type_site; /* char[NAME_SIZE]; a name, or empty */

@@ -137,7 +137,9 @@ void describe_note(const struct node_note *note, const struct describe_names *na
                 say_lease(&t, note, names, "granted to");
                 break;
         case NODE_NOTE_LEASE_EXPIRED:
-                say_lease(&t, note, names, "expired by the clocks of a quorum; last holder:");
+                say_lease(&t, note, names,
+                          names->has_etcd ? "expired; last holder:"
+                                          : "expired by the clocks of a quorum; last holder:");
                 break;
         case NODE_NOTE_LEASE_RELEASED:
                 say_lease(&t, note, names, "released by");
@@ -196,6 +198,13 @@ void describe_note(const struct node_note *note, const struct describe_names *na
                 break;
         case NODE_NOTE_SNAPSHOT_INSTALLED:
                 say(&t, "received and installed a snapshot up to entry %" PRIu64 "",
+                    note->index);
+                break;
+        case NODE_NOTE_ETCD:
+                say(&t, note->ok ? "in step with etcd" : "no longer in step with etcd");
+                break;
+        case NODE_NOTE_ETCD_REPAIRED:
+                say(&t, "etcd lacked a part of the log, or all of it: wrote this member's copy up to entry %" PRIu64,
                     note->index);
                 break;
         }

@@ -10,6 +10,7 @@ struct describe_names {
         const char *members[MEMBERS_MAX + 1]; /* by id; NULL: "node 3" */
         const char *const *services;
         size_t n_services;
+        bool has_etcd;
         bool omits_service; /* from notes, for a reader who is told the service otherwise */
 };
 

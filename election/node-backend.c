@@ -1,6 +1,6 @@
 /*
- * The built-in replica as the services' backend (election/service/backend.h), and what passes
- * between the services and the daemon.
+ * The replica as the services' backend (election/service/backend.h), whether Raft or an etcd orders
+ * its log; and what passes between the services and the daemon.
  */
 #include <stdio.h>
 #include <string.h>
@@ -12,7 +12,7 @@ static enum service_store_state get_state(void *userdata)
 {
         const struct node *n = userdata;
 
-        if (raft_leader(n->raft) == NODE_NOBODY)
+        if (!node_is_connected(n))
                 return SERVICE_STORE_UNREACHABLE;
         if (n->refused_at.usec != INSTANT_NEVER.usec &&
             !instant_reached(instant_after(n->refused_at, n->config.election_timeout), n->now))
@@ -20,9 +20,29 @@ static enum service_store_state get_state(void *userdata)
         return SERVICE_STORE_REACHABLE;
 }
 
+static struct instant may_acquire_at(void *userdata, node_id member, usec_t ttl)
+{
+        const struct node *n = userdata;
+        const struct node_presence *p = &n->presences[member];
+
+        if (!n->config.has_etcd || member == n->config.self)
+                return INSTANT_NEVER;
+        if (!node_writes_to_etcd(n, member))
+                return INSTANT_FOREVER;
+        return p->trusted_for < ttl ? instant_after(p->log_told_at, ttl - p->trusted_for)
+                                    : INSTANT_NEVER;
+}
+
 static bool all_spare_kept(void *userdata)
 {
         return node_presence_of_all(userdata);
+}
+
+static bool is_lasting(void *userdata, uint64_t version)
+{
+        const struct node *n = userdata;
+
+        return !n->config.has_etcd || node_etcd_peers_have(n, version);
 }
 
 static const struct store_lease *get_lease(void *userdata, const char *service)
@@ -37,13 +57,30 @@ static bool get_position(void *userdata, const char *service, struct failover_po
         return node_promise_position(userdata, service, ret);
 }
 
+/* Rule E5: another member may have been master meanwhile, in a part of the log that is lost. */
+static bool may_continue(const struct node *n, const struct node_service_view *v)
+{
+        return !n->config.has_etcd || !instant_reached(v->valid_until, n->etcd.repaired_at);
+}
+
+/* Rules E3 and E8. The request counts as lost, and the service asks again. */
+static bool may_acquire(const struct node *n, const char *service, usec_t ttl)
+{
+        struct node_service_view v;
+
+        service_view(n->services, service_find(n->services, service), n->now, &v);
+        return !node_etcd_is_wary(n, service, ttl) && !node_etcd_has_rival(n) &&
+               (v.state != FAILOVER_SUSPENDED || may_continue(n, &v));
+}
+
 static uint64_t acquire(void *userdata, const char *service, usec_t ttl)
 {
         struct node *n = userdata;
         struct store_command c = { .type = STORE_ACQUIRE, .origin = node_origin(n), .ttl = ttl };
 
         memcpy(c.service, service, strlen(service) + 1);
-        node_propose(n, &c);
+        if (may_acquire(n, service, ttl))
+                node_propose(n, &c);
         return c.origin.sequence;
 }
 
@@ -224,7 +261,9 @@ static void add_note(void *userdata, const struct service_note *note)
 
 const struct service_backend node_backend = {
         .state = get_state,
+        .may_acquire_at = may_acquire_at,
         .all_spare_kept = all_spare_kept,
+        .is_lasting = is_lasting,
         .lease = get_lease,
         .position = get_position,
         .acquire = acquire,
@@ -260,6 +299,24 @@ static void tell_grant(struct node *n, const struct store_result *r)
                                                  .request = is_own ? r->origin.sequence : 0 });
 }
 
+/* Rules E3 and E5: a renewal in etcd does not by itself revive a lease that has run out. */
+static void judge_revival(const struct node *n, struct service_lease_event *e)
+{
+        size_t service = service_find(n->services, e->service);
+        struct node_service_view v;
+
+        if (service == n->config.n_services)
+                return;
+        service_view(n->services, service, n->now, &v);
+        if (!instant_reached(v.valid_until, n->now))
+                return;
+        if (!may_continue(n, &v))
+                e->result = SERVICE_LEASE_REFUSED;
+        else if (node_etcd_is_wary(n, e->service, service_config(n->services, service)->ttl) &&
+                 !node_renewal_is_confirmed(n, service, n->etcd.trusted_since))
+                e->request = 0;
+}
+
 static void tell_outcome(struct node *n, const struct store_result *r,
                          const struct store_outcome *o)
 {
@@ -268,6 +325,8 @@ static void tell_outcome(struct node *n, const struct store_result *r,
         if (r->type == STORE_RENEW && is_ours(n, &r->origin)) {
                 e.result = o->accepted ? SERVICE_LEASE_RENEWED : SERVICE_LEASE_REFUSED;
                 e.request = o->sequence;
+                if (n->config.has_etcd && o->accepted)
+                        judge_revival(n, &e);
                 service_lease_event(n->services, &e);
         } else if (r->type == STORE_EXPIRE && o->kind == STORE_LEASE_MASTER && o->accepted) {
                 e.result = SERVICE_LEASE_EXPIRED;

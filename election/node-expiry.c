@@ -2,6 +2,7 @@
  * The end of leases whose holders fell silent. The leader asks the others which leases their own
  * notes show as over, and proposes the expiry of those on which a quorum of clocks agrees; a
  * member that receives such an entry and does not agree takes the message as cut off before it.
+ * With etcd, each member that could become master goes by its own notes alone.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -227,7 +228,7 @@ static void propose_agreed(struct node *n)
         struct store_command c = { .type = STORE_EXPIRE, .expiries = agreed };
 
         for (size_t i = 0; i < q->n; i++) {
-                if (q->proposed[i] || q->agreed[i] < node_quorum(n))
+                if (q->proposed[i] || q->agreed[i] < (n->config.has_etcd ? 1 : node_quorum(n)))
                         continue;
                 /* Rules D3 and D8: we may have confirmed a renewal since we asked. */
                 if (node_promise_stamp(n, &q->expiries[i]) != q->stamps[i] ||
@@ -282,7 +283,7 @@ static void ask(struct node *n)
                 q->stamps[i] = node_promise_stamp(n, &due[i]);
                 q->agreed[i] = raft_is_voter(members, n->config.self);
         }
-        for (unsigned i = 0; i < members->n_voters; i++) {
+        for (unsigned i = 0; !n->config.has_etcd && i < members->n_voters; i++) {
                 if (members->voters[i] == n->config.self)
                         continue;
                 put_inquiry(q, node_send(n, members->voters[i], NODE_MESSAGE_ATTEST));
@@ -293,15 +294,13 @@ static void ask(struct node *n)
 
 void node_expiry_look(struct node *n)
 {
-        if (!raft_is_ready(n->raft) || !n->current ||
-            !instant_reached(node_expiry_deadline(n), n->now))
-                return;
-        ask(n);
+        if (instant_reached(node_expiry_deadline(n), n->now))
+                ask(n);
 }
 
 struct instant node_expiry_deadline(const struct node *n)
 {
-        if (!raft_is_ready(n->raft) || !n->current)
+        if (!node_decides(n) || !n->current || node_etcd_has_rival(n))
                 return INSTANT_FOREVER;
         return instant_later(store_next_due(n->store, INSTANT_NEVER), n->inquiry.again);
 }

@@ -2,6 +2,8 @@
 #pragma once
 
 #include "election/base/buffer.h"
+#include "election/base/random.h"
+#include "election/etcd-record.h"
 #include "election/node.h"
 #include "election/service/backend.h"
 #include "election/snapshot.h"
@@ -61,6 +63,14 @@ struct node_presence {
         bool is_told; /* it has announced itself, so it confirms direct renewals */
         bool rests; /* it understands the pauses of an idle leader */
         bool disk_hangs;
+        bool has_etcd;
+        struct instant log_told_at; /* or INSTANT_NEVER */
+        usec_t trusted_for; /* then; see trusted_since in struct node_etcd */
+        bool has_returned; /* from etcd to Raft */
+        bool writes_to_etcd;
+        uint64_t place; /* with etcd: as in its last answer; 0: it has had none */
+        struct etcd_mark log_end; /* with etcd, and on the way back from it */
+        uint64_t version_shared; /* with etcd: its disk has our changes of keys up to this one */
         struct node_faults faults;
         struct node_watchdog watchdog;
 };
@@ -205,6 +215,43 @@ struct node_contact {
         bool is_lost; /* there is no leader */
 };
 
+/* See node-etcd.c. */
+struct node_etcd {
+        enum node_etcd_state state;
+        uint64_t place; /* of the last answer; 0: there has been none */
+        struct random random;
+        bool has_settled; /* Raft cannot be continuing our log */
+        uint64_t departure; /* the generation of the write that records a change of the store */
+        struct instant trusted_since; /* nothing can have vanished unseen since then (rule E3) */
+        struct instant repaired_at; /* when something was last found to have vanished */
+        bool needs_term; /* for our next batch */
+        bool reads_all; /* the next transaction gets the checkpoint and all batches */
+        bool is_damaged; /* those did not lead to the head */
+        bool is_refused;
+        bool is_too_large;
+        uint64_t checkpoint_tried; /* the index at which we last made one */
+
+        /* The head, as we last saw it. */
+        struct etcd_head head;
+        struct buffer head_text;
+        uint64_t head_revision, head_version;
+
+        struct buffer pending; /* a list of entries that are not known to be in the log */
+        struct buffer change; /* an entry with a member list, for the next transaction only */
+        struct instant poll_at;
+        struct instant write_at; /* not before */
+        struct instant proof_at; /* we write then, even if there is nothing to write */
+        unsigned n_failures; /* in a row */
+
+        /* The last transaction, and what it points to. */
+        bool is_asking;
+        struct etcd_transaction transaction;
+        struct etcd_head next;
+        struct buffer next_text, batch, checkpoint;
+        size_t n_sent; /* bytes of @pending that are in @batch */
+        uint64_t read_batch; /* it was begun after these reads were asked for */
+};
+
 struct node {
         struct node_config config;
         struct members members;
@@ -261,6 +308,7 @@ struct node {
         struct instant presence_at; /* ours is sent again then */
         usec_t rest_interval; /* as Raft was last told */
         struct node_writes writes;
+        struct node_etcd etcd;
 
         struct buffer proposals_bytes;
         struct node_proposal *proposals;
@@ -282,6 +330,8 @@ struct node {
 struct node_effect *node_add(struct node *n, enum node_effect_type type);
 struct node_note *node_note(struct node *n, enum node_note_type type);
 bool node_is_leader(const struct node *n);
+/* Whether this member decides about expiries and the member list. With etcd, several do. */
+bool node_decides(const struct node *n);
 /* For the next command of this process. */
 struct store_origin node_origin(struct node *n);
 void node_woken(struct node *n, const uint64_t *watchers, size_t n_watchers);
@@ -324,6 +374,7 @@ enum node_extension {
         NODE_EXTENSION_RENEW = 2,
         NODE_EXTENSION_CONFIRM = 3,
         NODE_EXTENSION_RELAY = 4,
+        NODE_EXTENSION_LOG_END = 5,
 };
 /* Like node_send(). */
 struct buffer *node_send_extension(struct node *n, node_id to, enum node_extension extension);
@@ -338,7 +389,46 @@ void node_backend_pass(struct node *n, enum service_event_type type,
 void node_backend_applied(struct node *n, const struct store_result *result);
 void node_backend_members_changed(struct node *n);
 
+/* node-etcd.c */
+struct etcd_mark node_log_end(const struct node *n);
+void node_etcd_start(struct node *n);
+void node_etcd_done(struct node_etcd *e);
+void node_etcd_answered(struct node *n, const struct etcd_answer *answer);
+void node_etcd_look(struct node *n);
+struct instant node_etcd_deadline(const struct node *n);
+/* Queues a command. Returns false if it cannot be written now. */
+bool node_etcd_propose(struct node *n, const uint8_t *bytes, size_t size);
+/* Tries once to append @m to the log as it is now. */
+void node_etcd_change(struct node *n, const struct raft_membership *m);
+/* Reads from etcd as soon as possible. */
+void node_etcd_poll(struct node *n);
+/* Rule E3: whether another member may hold a lease of @service that we do not know. */
+bool node_etcd_is_wary(const struct node *n, const char *service, usec_t ttl);
+
+/* node-etcd-peers.c */
+void node_etcd_peer_tell(struct node *n, node_id to);
+void node_etcd_peers_tell(struct node *n);
+/* etcd has answered from @place. */
+void node_etcd_peers_place(struct node *n, uint64_t place);
+void node_etcd_peers_told(struct node *n, node_id from, struct reader *r);
+/* Our log is about to be replaced by another. */
+void node_etcd_peers_forget(struct node *n);
+/* A member that has not announced itself is taken to use Raft. */
+bool node_shares_store(const struct node *n, node_id id);
+bool node_etcd_peer_is_ahead(const struct node *n);
+/* Whether all that could become master have the changes of keys up to @version on their disks. */
+bool node_etcd_peers_have(const struct node *n, uint64_t version);
+/* Rule E8: whether a member that could become master is known to use another store than our etcd. */
+bool node_etcd_has_rival(const struct node *n);
+/* Records on the disk that this member has been started with the other store. */
+void node_etcd_depart(struct node *n);
+/* These two say whether no member can still be continuing our log in the other store. */
+bool node_etcd_peers_have_come(const struct node *n);
+bool node_may_campaign(const struct node *n);
+
 /* node-renewal.c */
+/* Whether enough members have confirmed a renewal of @service that was sent at @since or later. */
+bool node_renewal_is_confirmed(const struct node *n, size_t service, struct instant since);
 /* Sends the renewals that are due. */
 void node_renewal_look(struct node *n);
 /* See renew() in struct service_backend. */
@@ -450,6 +540,8 @@ void node_request_leader_changed(struct node *n);
 /* The store is another one, which may hold what was written here. */
 void node_request_installed(struct node *n);
 void node_request_read_ready(struct node *n, uint64_t context, bool ok, uint64_t index);
+/* All reads up to those of @batch can be served once @index is applied. */
+void node_request_confirm_reads(struct node *n, uint64_t batch, uint64_t index);
 void node_request_clear_results(struct node *n);
 void node_request_look(struct node *n);
 /* Sends what is new, as one batch. */
@@ -503,6 +595,9 @@ void node_snapshot_wanted(struct node *n, node_id to);
 void node_snapshot_read(struct node *n, const struct node_event *event);
 void node_snapshot_replied(struct node *n, node_id from, struct reader *r);
 void node_snapshot_received(struct node *n, node_id from, struct reader *r);
+/* Installs the whole snapshot in @bytes once it is on disk. Returns false if it is unusable. */
+bool node_snapshot_adopt(struct node *n, const struct buffer *bytes, uint64_t index, uint64_t term);
+int node_snapshot_write_brief(const struct node *n, store_sink *sink, void *userdata);
 void node_snapshot_written(struct node *n, const struct node_event *event);
 void node_snapshot_installed(struct node *n, uint64_t index);
 void node_snapshot_members_changed(struct node *n);

@@ -13,8 +13,6 @@
 #include "election/base/memory.h"
 #include "election/node-internal.h"
 
-#define SECESSION_SILENCE (3 * USEC_PER_SEC) /* members announce themselves every second */
-
 enum {
         REASON_SIZE = 200,
         ASK_AFTER_ELECTIONS = 4, /* time-outs between two questions where all are */
@@ -225,8 +223,11 @@ static struct decision propose_list(struct node *n, const struct members *next)
         m.n_context = b.n;
         n->change_index = 0;
         n->change_refusal = RAFT_NOT_LEADER;
-        node_feed_raft(n, &(struct raft_event){
-                                  .type = RAFT_EVENT_CHANGE, .now = n->now, .membership = &m });
+        if (n->config.has_etcd)
+                node_etcd_change(n, &m); /* the next attempt finds out whether it was made */
+        else
+                node_feed_raft(n, &(struct raft_event){
+                                          .type = RAFT_EVENT_CHANGE, .now = n->now, .membership = &m });
         buffer_done(&b);
         if (n->change_index != 0)
                 return (struct decision){ VERDICT_APPENDED, n->change_index, "" };
@@ -316,6 +317,8 @@ static struct decision remove_member(struct node *n, const struct node_change *c
         if (member_votes(m) && raft_members(n->raft)->n_voters == 1)
                 return refuse("\"%s\" is the last voter", c->name);
         members_remove(&next, m->id);
+        if (m->id == n->config.self && n->config.has_etcd)
+                return refuse("a member cannot remove itself; run this on another member");
         if (m->id == n->config.self)
                 return hand_over_first(n);
         return propose_list(n, &next);
@@ -330,6 +333,17 @@ static struct member *in_list(struct members *list, const char *name)
         return NULL;
 }
 
+/* Rule E7: each master must ask a new member for its confirmation before that member may expire leases. */
+static bool has_caught_up_in_etcd(const struct node *n, node_id id)
+{
+        const struct store_lease *l;
+
+        for (size_t i = 0; (l = store_lease_at(n->store, i)) != NULL; i++)
+                if (l->state != STORE_LEASE_FREE && l->renewed < n->members.index)
+                        return false;
+        return n->presences[id].log_end.index >= n->members.index && node_hears(n, id);
+}
+
 /* An observer begins to learn; a learner becomes a voter, if it has caught up. */
 static struct decision promote(struct node *n, const struct node_change *c, bool is_repeated)
 {
@@ -340,13 +354,15 @@ static struct decision promote(struct node *n, const struct node_change *c, bool
                 return refuse("unknown member \"%s\"", c->name);
         if (member_votes(m) || (m->is_learning && is_repeated))
                 return (struct decision){ VERDICT_APPENDED, n->members.index, "" };
+        if (m->is_learning && n->config.has_etcd && !has_caught_up_in_etcd(n, m->id))
+                return refuse("it has not caught up with the others yet");
         m->is_learning = m->kind == MEMBER_OBSERVER;
         if (m->kind == MEMBER_OBSERVER)
                 m->kind = MEMBER_FULL;
         return propose_list(n, &next);
 }
 
-static struct decision update(struct node *n, const struct node_change *c)
+static struct decision update(struct node *n, const struct node_change *c, bool is_repeated)
 {
         struct members next = n->members;
         struct member *m = in_list(&next, c->name);
@@ -356,6 +372,9 @@ static struct decision update(struct node *n, const struct node_change *c)
                 return refuse("unknown member \"%s\"", c->name);
         if (near && near->id != m->id)
                 return refuse("member \"%s\" already has this address and port", near->name);
+        if (n->config.has_etcd && is_repeated && n->members.index != 0 && endpoint_equal(&m->peer, &c->peer) &&
+            endpoint_equal(&m->api, &c->api))
+                return (struct decision){ VERDICT_APPENDED, n->members.index, "" };
         m->peer = c->peer;
         m->api = c->api;
         return propose_list(n, &next);
@@ -363,7 +382,9 @@ static struct decision update(struct node *n, const struct node_change *c)
 
 static struct decision decide(struct node *n, const struct node_change *c, bool is_repeated)
 {
-        if (!raft_is_ready(n->raft) || n->members.index > n->index_applied)
+        if (n->config.has_etcd && n->current && !node_decides(n))
+                return refuse("run this on a member that can become master");
+        if (!node_decides(n) || n->members.index > n->index_applied)
                 return (struct decision){ .verdict = VERDICT_AGAIN };
         switch (c->type) {
         case NODE_CHANGE_ADD:
@@ -373,7 +394,7 @@ static struct decision decide(struct node *n, const struct node_change *c, bool 
         case NODE_CHANGE_PROMOTE:
                 return promote(n, c, is_repeated);
         case NODE_CHANGE_UPDATE:
-                return update(n, c);
+                return update(n, c, is_repeated);
         case NODE_CHANGES:
                 break;
         }
@@ -388,7 +409,7 @@ void node_members_ask(struct node *n, struct node_request *q)
         struct node_change c;
         struct buffer *b;
 
-        if (!node_is_leader(n)) {
+        if (!node_is_leader(n) && !n->config.has_etcd) {
                 b = node_send(n, leader, NODE_MESSAGE_CHANGE);
                 buffer_put_u64(b, q->sequence);
                 buffer_put_u8(b, q->is_repeated);
@@ -397,6 +418,7 @@ void node_members_ask(struct node *n, struct node_request *q)
         } else if (get_change(q->bytes, q->n, &c)) {
                 struct decision d = decide(n, &c, q->is_repeated);
 
+                q->is_repeated = q->is_repeated || n->etcd.change.n > 0;
                 node_request_decided(n, q->sequence, d.verdict == VERDICT_APPENDED,
                                      d.verdict == VERDICT_AGAIN, d.index, d.reason);
         }
@@ -457,13 +479,9 @@ void node_members_change(struct node *n, uint64_t request, const struct node_cha
 
 static bool hears_another_member(const struct node *n)
 {
-        for (unsigned i = 0; i < n->members.n; i++) {
-                struct instant heard = n->contact.heard[n->members.list[i].id];
-
-                if (n->members.list[i].id != n->config.self && heard.usec != INSTANT_NEVER.usec &&
-                    !instant_reached(instant_after(heard, SECESSION_SILENCE), n->now))
+        for (unsigned i = 0; i < n->members.n; i++)
+                if (n->members.list[i].id != n->config.self && node_hears(n, n->members.list[i].id))
                         return true;
-        }
         return false;
 }
 
@@ -474,6 +492,9 @@ const char *node_members_secede(struct node *n)
         struct raft_membership m;
         struct buffer b = { 0 };
 
+        if (n->config.has_etcd)
+                return "this cluster uses etcd, so it needs no quorum of members; use failoverctl failover and "
+                       "failoverctl member remove";
         if (!self || !member_votes(self))
                 return "this node is not a voting member";
         if (n->members.n == 1)
@@ -526,7 +547,8 @@ static bool teach(const struct node *n, struct members *next)
                 struct member *m = &next->list[i];
 
                 if (m->is_learning && m->incarnation != 0 &&
-                    raft_peer_view(n->raft, m->id).caught_up) {
+                    (n->config.has_etcd ? has_caught_up_in_etcd(n, m->id)
+                                        : raft_peer_view(n->raft, m->id).caught_up)) {
                         m->is_learning = false;
                         return true;
                 }
@@ -540,7 +562,7 @@ static bool teach(const struct node *n, struct members *next)
  */
 static bool misses_leader(const struct node *n)
 {
-        return raft_leader(n->raft) == NODE_NOBODY && n->members.index != 0 &&
+        return !node_is_connected(n) && n->members.index != 0 &&
                !raft_is_voter(raft_members(n->raft), n->config.self);
 }
 
@@ -569,11 +591,11 @@ void node_members_look(struct node *n)
                 ask_where_all_are(n);
                 return;
         }
-        if (!raft_is_ready(n->raft) || n->members.n == 0 || n->members.index > n->index_applied ||
+        if (!node_decides(n) || n->members.n == 0 || n->members.index > n->index_applied ||
             !instant_reached(n->members_look_at, n->now))
                 return;
         n->members_look_at = instant_after(n->now, n->config.heartbeat);
-        if (improve(n, &next) || teach(n, &next))
+        if (n->etcd.change.n == 0 && (improve(n, &next) || teach(n, &next)))
                 (void)propose_list(n, &next); /* refused: the next look finds the same */
 }
 
@@ -581,7 +603,7 @@ struct instant node_members_deadline(const struct node *n)
 {
         if (misses_leader(n))
                 return n->members_look_at;
-        if (!raft_is_ready(n->raft) || n->members.index > n->index_applied)
+        if (!node_decides(n) || n->members.index > n->index_applied)
                 return INSTANT_FOREVER;
         for (unsigned i = 0; i < n->members.n; i++) {
                 const struct member *m = &n->members.list[i];

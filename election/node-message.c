@@ -128,6 +128,9 @@ static void got_extension(struct node *n, node_id from, struct reader *r)
         case NODE_EXTENSION_RELAY:
                 node_promise_relayed(n, from, r);
                 break;
+        case NODE_EXTENSION_LOG_END:
+                node_etcd_peers_told(n, from, r);
+                break;
         default:
                 break; /* of a later version */
         }
@@ -139,6 +142,9 @@ static void got_extension(struct node *n, node_id from, struct reader *r)
  */
 static bool is_heard(const struct node *n, node_id from, uint8_t type)
 {
+        if (n->config.has_etcd && type != NODE_MESSAGE_REPORT && type != NODE_MESSAGE_MEMBERS &&
+            type != NODE_MESSAGE_MILESTONE)
+                return false;
         return n->members.n == 0 || node_is_member(n, from) || type == NODE_MESSAGE_RAFT ||
                from == raft_leader(n->raft);
 }

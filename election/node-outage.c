@@ -7,6 +7,8 @@
 /* A connection between members takes up to two seconds to come back. */
 #define GRACE (3 * USEC_PER_SEC)
 
+#define SILENCE (3 * USEC_PER_SEC) /* members announce themselves every second */
+
 /* In a mere election, the candidates are heard more often than once in so many timeouts. */
 enum { OUTAGE_TIMEOUTS = 3 };
 
@@ -14,6 +16,14 @@ void node_outage_heard(struct node *n, node_id from)
 {
         n->contact.heard[from] = n->now;
         service_hint_heard(n->services, from);
+}
+
+bool node_hears(const struct node *n, node_id id)
+{
+        struct instant heard = n->contact.heard[id];
+
+        return heard.usec != INSTANT_NEVER.usec &&
+               !instant_reached(instant_after(heard, SILENCE), n->now);
 }
 
 /* The latest time since which a majority of the voters was heard. */
@@ -40,11 +50,13 @@ void node_outage_look(struct node *n)
 {
         struct node_contact *c = &n->contact;
         usec_t timeout = n->config.election_timeout;
-        bool is_lost = raft_leader(n->raft) == NODE_NOBODY;
+        bool is_lost = !node_is_connected(n);
         struct instant last = is_lost ? instant_later(majority_heard(n), c->last) : n->now;
 
+        /* Even after a brief outage, the master may wait for a request to etcd to time out. */
         if (c->is_lost && c->last.usec != INSTANT_NEVER.usec &&
-            instant_until(last, c->last) > OUTAGE_TIMEOUTS * timeout)
+            (instant_until(last, c->last) > OUTAGE_TIMEOUTS * timeout ||
+             (n->config.has_etcd && !is_lost)))
                 service_store_recovered(n->services, instant_after(n->now, GRACE + 2 * timeout));
         c->last = last;
         c->is_lost = is_lost;

@@ -16,6 +16,7 @@ enum {
         PRESENCE_STRAY_VIPS = 1 << 3, /* the number of such services follows, then their names */
         PRESENCE_DEVICES = 1 << 4, /* the number of tested fence devices follows, then each test */
         PRESENCE_WATCHDOG = 1 << 5, /* see put_watchdog() */
+        PRESENCE_ETCD = 1 << 6,
         PRESENCE_RESTS = 1 << 7,
 };
 
@@ -189,9 +190,11 @@ static void get_watchdog(struct reader *r, struct node_watchdog *w)
 void node_presence_tell(struct node *n, node_id to)
 {
         const struct node_faults *faults = node_faults_of(n, n->config.self);
-        struct buffer *b = node_send_extension(n, to, NODE_EXTENSION_PRESENCE);
         uint8_t n_strays = 0;
+        struct buffer *b;
 
+        node_etcd_peer_tell(n, to);
+        b = node_send_extension(n, to, NODE_EXTENSION_PRESENCE);
         for (size_t i = 0; i < n->config.n_services; i++)
                 if (faults->has_stray_vips[i])
                         n_strays++;
@@ -199,6 +202,7 @@ void node_presence_tell(struct node *n, node_id to)
                                    (faults->is_config_invalid ? PRESENCE_CONFIG_INVALID : 0) |
                                    (faults->do_members_differ ? PRESENCE_MEMBERS_DIFFER : 0) |
                                    (n->config.rests ? PRESENCE_RESTS : 0) |
+                                   (n->config.has_etcd ? PRESENCE_ETCD : 0) |
                                    (n->watchdog.is_on ? PRESENCE_WATCHDOG : 0) |
                                    (n_strays > 0 ? PRESENCE_STRAY_VIPS : 0) |
                                    (count_devices(faults) > 0 ? PRESENCE_DEVICES : 0)));
@@ -246,6 +250,7 @@ void node_presence_told(struct node *n, node_id from, struct reader *r)
                 return;
         n->presences[from].is_told = true;
         n->presences[from].rests = flags & PRESENCE_RESTS;
+        n->presences[from].has_etcd = flags & PRESENCE_ETCD;
         n->presences[from].faults = faults;
         n->presences[from].watchdog = watchdog;
         n->presences[from].disk_hangs = flags & PRESENCE_DISK_HANGS;

@@ -119,11 +119,22 @@ static void note(struct node *n, struct node_promise *p, const struct store_rene
                                                            .epoch = renewal->epoch });
 }
 
+/* Rule E7: with etcd, a confirmation also says that we know of no later grant. */
+static bool knows_as_last(const struct node *n, const struct store_renewal *renewal)
+{
+        size_t service = service_find(n->services, renewal->service);
+
+        return renewal->epoch <= n->index_applied && n->index_applied == raft_index_last(n->raft) &&
+               (service == n->config.n_services ||
+                service_lease_epoch(n->services, service) <= renewal->epoch);
+}
+
 bool node_promise_make(struct node *n, const struct store_renewal *renewal)
 {
         struct node_promise *p;
 
-        if (state_of(n, renewal->service, renewal->epoch) != STORE_LEASE_HELD)
+        if (state_of(n, renewal->service, renewal->epoch) != STORE_LEASE_HELD ||
+            (n->config.has_etcd && !knows_as_last(n, renewal)))
                 return false;
         p = find_or_add(n, renewal->service, renewal->epoch);
         if (!p || !instant_reached(p->withheld_until, n->now) || has_expiry(n, p))
@@ -172,6 +183,8 @@ void node_promise_asked(struct node *n, node_id from, struct reader *r)
         struct buffer *b = NULL;
         bool ends_silence = false;
 
+        if (n->presences[from].has_etcd != n->config.has_etcd) /* rule E8 */
+                return;
         while (r->n > 0 && get_renewal(r, &renewal)) {
                 ends_silence = ends_silence || misses_renewals(n, renewal.service);
                 if (!node_promise_make(n, &renewal))

@@ -11,8 +11,19 @@
 /* An idle log gets an entry this often, so that a member notices if its disk hangs. */
 #define IDLE_LOG_INTERVAL (5 * USEC_PER_SEC)
 
-/* The newest stamp that a majority of the voters has confirmed, or INSTANT_NEVER (rule D1). */
-static struct instant newest_confirmed(const struct node *n, const struct node_renewed *h)
+/* Rule E7. */
+static struct instant confirmed_by_all(const struct node *n, const struct node_renewed *h)
+{
+        struct instant oldest = h->confirmed[n->config.self];
+
+        for (unsigned i = 0; i < n->members.n; i++)
+                if (n->members.list[i].kind == MEMBER_FULL)
+                        oldest = instant_earlier(oldest, h->confirmed[n->members.list[i].id]);
+        return oldest;
+}
+
+/* Rule D1. */
+static struct instant confirmed_by_majority(const struct node *n, const struct node_renewed *h)
 {
         const struct raft_members *m = raft_members(n->raft);
         struct instant newest = INSTANT_NEVER;
@@ -27,6 +38,17 @@ static struct instant newest_confirmed(const struct node *n, const struct node_r
                         newest = instant_later(newest, stamp);
         }
         return newest;
+}
+
+/* The newest stamp that enough members have confirmed, or INSTANT_NEVER. */
+static struct instant newest_confirmed(const struct node *n, const struct node_renewed *h)
+{
+        return n->config.has_etcd ? confirmed_by_all(n, h) : confirmed_by_majority(n, h);
+}
+
+bool node_renewal_is_confirmed(const struct node *n, size_t service, struct instant since)
+{
+        return instant_reached(since, newest_confirmed(n, &n->renewals.services[service]));
 }
 
 /*
@@ -107,12 +129,22 @@ static bool log_is_idle(const struct node *n)
         return instant_reached(instant_after(last, IDLE_LOG_INTERVAL), n->now);
 }
 
+/* With etcd, a new member waits for a logged renewal (rule E7). */
+static bool is_older_than_member_list(const struct node *n, const struct service_renewal *r)
+{
+        const struct store_lease *l = store_lease(n->store, r->record.service);
+
+        return l && l->renewed < n->members.index;
+}
+
 /* Whether a direct renewal is logged too. Only the log keeps a position over a power failure. */
 static bool needs_entry(const struct node *n, const struct service_renewal *r)
 {
         bool has_new_status = instant_reached(n->renewals.services[r->service].logged_at,
                                               r->position_at);
 
+        if (n->config.has_etcd && (!r->may_confirm || is_older_than_member_list(n, r)))
+                return true;
         return !node_presence_of_all(n) || is_unconfirmed(n, r) || log_is_idle(n) ||
                r->must_store || (has_new_status && !position_is_logged(n, &r->record));
 }
@@ -154,12 +186,14 @@ static uint64_t add_to_entry(struct node *n, const struct service_renewal *r)
 
 uint64_t node_renewal_add(struct node *n, const struct service_renewal *r)
 {
-        bool is_direct = node_renews_directly(n) && r->may_confirm;
+        /* With etcd, confirmations also spare a suspended master the wait of rule E3. */
+        bool is_direct = n->config.has_etcd ? r->old_incarnation == 0
+                                            : node_renews_directly(n) && r->may_confirm;
         bool is_logged = !is_direct || needs_entry(n, r);
 
         if (is_direct)
                 add_direct(n, r);
-        return is_logged && raft_leader(n->raft) != NODE_NOBODY ? add_to_entry(n, r) : 0;
+        return is_logged && node_is_connected(n) ? add_to_entry(n, r) : 0;
 }
 
 /* All leases of this node that are due travel in one message to each member, and in one entry. */

@@ -331,6 +331,14 @@ void node_request_read_ready(struct node *n, uint64_t context, bool ok, uint64_t
         batch_answered(n, batch, ok, index);
 }
 
+void node_request_confirm_reads(struct node *n, uint64_t batch, uint64_t index)
+{
+        while (n->asked.first && n->asked.first->batch <= batch) {
+                n->asked.first->index = index;
+                move(n->asked.first, &n->confirmed);
+        }
+}
+
 static void serve_confirmed(struct node *n)
 {
         while (n->changing.first && n->index_applied >= n->changing.first->index)
@@ -344,6 +352,10 @@ static void ask(struct node *n)
 {
         uint64_t batch = n->read_batch;
 
+        if (n->config.has_etcd) {
+                node_etcd_poll(n);
+                return;
+        }
         if (node_is_leader(n)) {
                 node_feed_raft(n, &(struct raft_event){
                                           .type = RAFT_EVENT_READ,
@@ -375,7 +387,7 @@ void node_request_flush(struct node *n)
         struct node_request *q = n->fresh.first, *next;
         bool reads = false;
 
-        if (raft_leader(n->raft) == NODE_NOBODY)
+        if (!node_is_connected(n))
                 return;
         n->read_batch++;
         for (; q; q = next) {
@@ -403,7 +415,7 @@ void node_request_flush(struct node *n)
 /* When it is clear that the loss of the leader is more than the time until the next one. */
 static struct instant leaderless_from(const struct node *n)
 {
-        if (raft_leader(n->raft) != NODE_NOBODY)
+        if (node_is_connected(n))
                 return INSTANT_FOREVER;
         return instant_after(n->leader_known, LEADERLESS_ELECTIONS * n->config.election_timeout);
 }
@@ -425,7 +437,9 @@ static void end_overdue(struct node *n)
                         continue;
                 if (!instant_reached(q->deadline, n->now))
                         return;
-                end_unanswered(n, q, "no quorum answered in time");
+                end_unanswered(n, q,
+                               n->config.has_etcd ? "etcd has not accepted the request in time"
+                                                  : "no quorum answered in time");
         }
 }
 
@@ -441,7 +455,9 @@ static void end_hopeless(struct node *n)
                 struct node_request *q = slot_of(n, sequence);
 
                 if (q && q->request != 0)
-                        end_unanswered(n, q, "no leader: too few members can be reached");
+                        end_unanswered(n, q,
+                                       n->config.has_etcd ? "this member cannot use etcd"
+                                                          : "no leader: too few members can be reached");
         }
 }
 
@@ -454,7 +470,7 @@ void node_request_look(struct node *n)
                 move(n->refused.first, &n->fresh);
 }
 
-/* What waits to be sent again is looked at with each heartbeat; only the oldest deadline needs a timer. */
+/* What waits to be sent again is looked at with each heartbeat, but with etcd there are none. */
 struct instant node_request_deadline(const struct node *n)
 {
         struct instant leaderless = leaderless_from(n);
@@ -464,6 +480,8 @@ struct instant node_request_deadline(const struct node *n)
                 return INSTANT_FOREVER;
         if (instant_reached(leaderless, n->now))
                 leaderless = INSTANT_FOREVER; /* those whom it concerns have been told */
+        if (n->config.has_etcd && n->refused.first)
+                leaderless = instant_earlier(leaderless, n->refused.first->again);
         for (uint64_t sequence = n->oldest;; sequence++) {
                 q = &n->requests[sequence % NODE_REQUESTS_MAX];
                 if (q->kind != NODE_REQUEST_NONE && q->sequence == sequence)

@@ -43,13 +43,14 @@ static bool is_due(const struct node *n)
                instant_reached(instant_after(s->taken_at, n->config.snapshot_age), n->now);
 }
 
-int node_snapshot_write(const struct node *n, store_sink *sink, void *userdata)
+static int write_snapshot(const struct node *n, bool is_brief, store_sink *sink, void *userdata)
 {
         const struct raft_membership *m = raft_membership_at(n->raft, n->index_applied);
         struct snapshot_head head = { .cluster_id = n->config.cluster_id,
                                       .index = n->index_applied,
                                       .term = n->term_applied,
-                                      .members_index = m->index };
+                                      .members_index = m->index,
+                                      .is_brief = is_brief };
         struct buffer b = { 0 };
         int r;
 
@@ -60,6 +61,16 @@ int node_snapshot_write(const struct node *n, store_sink *sink, void *userdata)
         r = snapshot_write(&head, n->store, sink, userdata);
         buffer_done(&b);
         return r;
+}
+
+int node_snapshot_write(const struct node *n, store_sink *sink, void *userdata)
+{
+        return write_snapshot(n, false, sink, userdata);
+}
+
+int node_snapshot_write_brief(const struct node *n, store_sink *sink, void *userdata)
+{
+        return write_snapshot(n, true, sink, userdata);
 }
 
 /* Entries behind which the log may be kept without being more than SNAPSHOT_TAIL_BYTES. */
@@ -267,8 +278,11 @@ void node_snapshot_look(struct node *n)
 static void reply(struct node *n, node_id to, const struct node_snapshot *s, enum reply what,
                   uint64_t offset)
 {
-        struct buffer *b = node_send(n, to, NODE_MESSAGE_SNAPSHOT_REPLY);
+        struct buffer *b;
 
+        if (to == NODE_NOBODY)
+                return; /* it has come from etcd */
+        b = node_send(n, to, NODE_MESSAGE_SNAPSHOT_REPLY);
         buffer_put_u64(b, s->index);
         buffer_put_u64(b, s->term);
         buffer_put_u8(b, (uint8_t)what);
@@ -317,6 +331,21 @@ static bool take_part(struct node *n, struct node_arrival *a, const uint8_t *byt
         return !is_last || a->store;
 }
 
+static void write_part(struct node *n, const uint8_t *bytes, size_t size, bool is_last)
+{
+        struct node_arrival *a = &n->arrival;
+        struct node_effect *e = node_add(n, NODE_SNAPSHOT_WRITE);
+
+        a->is_writing = true;
+        a->is_last = is_last;
+        e->snapshot = a->snapshot;
+        e->snapshot.is_last = is_last;
+        e->n = size;
+        n->offsets[n->n_effects - 1] = n->out.n;
+        buffer_put(&n->out, bytes, size);
+        a->snapshot.offset += size;
+}
+
 void node_snapshot_received(struct node *n, node_id from, struct reader *r)
 {
         struct node_arrival *a = &n->arrival;
@@ -326,7 +355,6 @@ void node_snapshot_received(struct node *n, node_id from, struct reader *r)
         bool is_last = reader_get_u8(r);
         size_t size;
         const uint8_t *bytes = reader_get_blob(r, &size);
-        struct node_effect *e;
 
         if (r->failed || term != raft_term(n->raft) || from != raft_leader(n->raft))
                 return; /* its heartbeats tell the term, and the part comes again */
@@ -355,15 +383,19 @@ void node_snapshot_received(struct node *n, node_id from, struct reader *r)
                 reply(n, from, &s, REPLY_NEXT, 0);
                 return;
         }
-        a->is_writing = true;
-        a->is_last = is_last;
-        e = node_add(n, NODE_SNAPSHOT_WRITE);
-        e->snapshot = a->snapshot;
-        e->snapshot.is_last = is_last;
-        e->n = size;
-        n->offsets[n->n_effects - 1] = n->out.n;
-        buffer_put(&n->out, bytes, size);
-        a->snapshot.offset += size;
+        write_part(n, bytes, size, is_last);
+}
+
+bool node_snapshot_adopt(struct node *n, const struct buffer *bytes, uint64_t index, uint64_t term)
+{
+        begin_arrival(&n->arrival, NODE_NOBODY,
+                      &(struct node_snapshot){ .index = index, .term = term });
+        if (!take_part(n, &n->arrival, bytes->bytes, bytes->n, true)) {
+                end_arrival(&n->arrival);
+                return false;
+        }
+        write_part(n, bytes->bytes, bytes->n, true);
+        return true;
 }
 
 /* All parts are on disk, under their name: the log may follow it. */
@@ -429,6 +461,7 @@ void node_snapshot_installed(struct node *n, uint64_t index)
         node_note(n, NODE_NOTE_SNAPSHOT_INSTALLED)->index = index;
         service_store_replaced(n->services);
         node_request_installed(n);
+        node_etcd_poll(n);
 }
 
 struct instant node_snapshot_deadline(const struct node *n)

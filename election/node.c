@@ -58,6 +58,21 @@ bool node_is_leader(const struct node *n)
         return raft_role(n->raft) == RAFT_LEADER;
 }
 
+bool node_is_connected(const struct node *n)
+{
+        return raft_leader(n->raft) != NODE_NOBODY || n->etcd.state == NODE_ETCD_READY;
+}
+
+bool node_decides(const struct node *n)
+{
+        const struct member *self = members_by_id(&n->members, n->config.self);
+
+        if (n->etcd.state != NODE_ETCD_READY)
+                return raft_is_ready(n->raft);
+        return self && self->kind == MEMBER_FULL && !self->is_learning &&
+               n->index_applied == raft_index_last(n->raft);
+}
+
 unsigned node_quorum(const struct node *n)
 {
         return raft_members(n->raft)->n_voters / 2 + 1;
@@ -167,12 +182,24 @@ static size_t append_chunk(struct node *n, size_t first)
         return i;
 }
 
+static void queue_for_etcd(struct node *n)
+{
+        for (size_t i = 0; i < n->n_proposals; i++) {
+                const struct node_proposal *p = &n->proposals[i];
+
+                if (!node_etcd_propose(n, n->proposals_bytes.bytes + p->offset, p->n))
+                        node_refuse_proposal(n, p->origin, p->sequence, false);
+        }
+}
+
 /* All that was proposed goes out as one batch. */
 static void flush_proposals(struct node *n)
 {
         if (n->n_proposals == 0)
                 return;
-        if (node_is_leader(n))
+        if (n->config.has_etcd)
+                queue_for_etcd(n);
+        else if (node_is_leader(n))
                 for (size_t i = 0; i < n->n_proposals;)
                         i = append_chunk(n, i);
         else
@@ -331,7 +358,8 @@ static void carry_out(struct node *n, const struct raft_effect *e)
                 node_request_read_ready(n, e->context, true, e->index);
                 break;
         case RAFT_ROLE_CHANGED:
-                role_changed(n);
+                if (!n->config.has_etcd)
+                        role_changed(n);
                 break;
         case RAFT_NOTE:
                 note_raft(n, e);
@@ -350,11 +378,23 @@ void node_feed_raft(struct node *n, const struct raft_event *event)
                 apply_some(n);
 }
 
+/* With etcd, all that a start finds in the log counts as committed. */
+static struct instant raft_due(const struct node *n)
+{
+        if (n->config.has_etcd)
+                return raft_index_committed(n->raft) < raft_index_last(n->raft) ? n->now
+                                                                                : INSTANT_FOREVER;
+        if (raft_role(n->raft) == RAFT_FOLLOWER && !node_may_campaign(n))
+                return INSTANT_FOREVER;
+        return raft_deadline(n->raft);
+}
+
 static void look_at_raft(struct node *n)
 {
-        if (instant_reached(raft_deadline(n->raft), n->now))
-                node_feed_raft(n,
-                               &(struct raft_event){ .type = RAFT_EVENT_TIMEOUT, .now = n->now });
+        enum raft_event_type type = n->config.has_etcd ? RAFT_EVENT_DECIDED : RAFT_EVENT_TIMEOUT;
+
+        if (instant_reached(raft_due(n), n->now))
+                node_feed_raft(n, &(struct raft_event){ .type = type, .now = n->now });
 }
 
 /*
@@ -363,8 +403,7 @@ static void look_at_raft(struct node *n)
  */
 static void look_at_catch_up(struct node *n)
 {
-        if (n->current || raft_leader(n->raft) == NODE_NOBODY ||
-            !instant_reached(n->catch_up_at, n->now))
+        if (n->current || !node_is_connected(n) || !instant_reached(n->catch_up_at, n->now))
                 return;
         n->catch_up_at = instant_after(n->now, n->config.election_timeout);
         node_request_read(n, 0, NODE_REQUEST_CATCH_UP);
@@ -416,6 +455,7 @@ static void take_event(struct node *n, const struct node_event *event)
                                                         .now = n->now,
                                                         .generation = event->generation });
                 node_disk_passed(n, &event->milestone);
+                node_etcd_peers_tell(n);
                 break;
         case NODE_WRITE:
                 node_request_write(n, event->request, event->key);
@@ -482,6 +522,9 @@ static void take_event(struct node *n, const struct node_event *event)
                 break;
         case NODE_HANDS_GATE:
                 node_backend_pass(n, SERVICE_EVENT_GATE, event);
+                break;
+        case NODE_ETCD_ANSWERED:
+                node_etcd_answered(n, event->answer);
                 break;
         }
 }
@@ -556,7 +599,7 @@ void node_step(struct node *n, const struct node_event *event, struct node_effec
         look_at_raft(n);
         if (!event->more)
                 apply_some(n);
-        if (raft_leader(n->raft) != NODE_NOBODY)
+        if (node_is_connected(n))
                 n->leader_known = n->now;
         node_outage_look(n);
         look_at_catch_up(n);
@@ -572,8 +615,10 @@ void node_step(struct node *n, const struct node_event *event, struct node_effec
         node_members_look(n);
         service_history_look(n->services);
         node_request_look(n);
-        if (!hold_back(n, event))
+        if (!hold_back(n, event)) {
                 send_out(n);
+                node_etcd_look(n);
+        }
         node_snapshot_look(n);
         n->has_remains = store_release(n->store, RELEASED_AT_ONCE);
         finish(n, ret);
@@ -581,11 +626,11 @@ void node_step(struct node *n, const struct node_event *event, struct node_effec
 
 struct instant node_deadline(const struct node *n)
 {
-        struct instant deadline = raft_deadline(n->raft);
+        struct instant deadline = instant_earlier(raft_due(n), node_etcd_deadline(n));
 
         if (n->n_proposals > 0 || n->holds_back || n->has_remains || is_behind(n))
                 return n->now;
-        if (!n->current && raft_leader(n->raft) != NODE_NOBODY)
+        if (!n->current && node_is_connected(n))
                 deadline = instant_earlier(deadline, n->catch_up_at);
         deadline = instant_earlier(deadline, node_promise_deadline(n));
         deadline = instant_earlier(deadline, n->presence_at);
@@ -660,6 +705,7 @@ struct node *node_new(const struct node_config *config, const struct raft_durabl
         node_promise_assume_all(n); /* rule D4 */
         node_members_start(n);
         node_disk_start(n);
+        node_etcd_start(n);
         node_backend_members_changed(n);
         for (size_t i = 0; i < n_adopted; i++)
                 service_lease_adopt(n->services, &adopted[i]);
@@ -680,6 +726,7 @@ void node_free(struct node *n)
         service_node_free(n->services);
         node_expiry_done(n);
         node_snapshot_done(n);
+        node_etcd_done(&n->etcd);
         raft_free(n->raft);
         store_free(n->store);
         buffer_done(&n->proposals_bytes);

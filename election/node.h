@@ -9,6 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "election/base/etcd.h"
 #include "election/base/marks.h"
 #include "election/base/names.h"
 #include "election/base/time.h"
@@ -41,6 +42,7 @@ struct node_config {
         usec_t snapshot_age; /* after which there is one for fewer */
         bool pre_vote;
         bool rests; /* it saves wake-ups while the cluster is idle; see node-rest.c */
+        bool has_etcd; /* an external etcd orders the log; see node-etcd.c */
         const struct node_service_config *services; /* the same names on each member, copied */
         size_t n_services;
 };
@@ -110,6 +112,7 @@ enum node_event_type {
          * be */
         NODE_HANDS_ADDRESSES,
         NODE_HANDS_GATE, /* the kernel's gate for @service is in the state @gate */
+        NODE_ETCD_ANSWERED, /* @answer to the last NODE_ETCD */
 };
 
 struct node_event {
@@ -147,6 +150,7 @@ struct node_event {
         /* NODE_HANDS_ADDRESSES: it is about these instead */
         const struct failover_elastic *elastic;
         enum gate_state gate; /* NODE_HANDS_GATE */
+        const struct etcd_answer *answer;
 };
 
 enum node_outcome {
@@ -179,6 +183,7 @@ enum node_effect_type {
          * one is confirmed when all of it is durable under its name.
          */
         NODE_SNAPSHOT_WRITE,
+        NODE_ETCD, /* run @transaction; exactly one NODE_ETCD_ANSWERED follows */
         NODE_NOTE, /* something worth a line in the journal; describe.h words it */
 };
 
@@ -208,6 +213,8 @@ enum node_note_type {
         NODE_NOTE_SNAPSHOT_TAKEN, /* of all up to @index */
         NODE_NOTE_SNAPSHOT_SENT, /* to @member, begun */
         NODE_NOTE_SNAPSHOT_INSTALLED, /* of all up to @index */
+        NODE_NOTE_ETCD, /* @ok: this member can use etcd now; else it no longer can */
+        NODE_NOTE_ETCD_REPAIRED, /* our log up to @index has replaced what etcd had */
 };
 
 struct node_note {
@@ -249,6 +256,7 @@ struct node_effect {
         struct sync_order sync;
         const uint64_t *watchers;
         size_t n_watchers;
+        const struct etcd_transaction *transaction; /* valid until it is answered */
         struct node_note note;
 };
 
@@ -320,6 +328,33 @@ int node_snapshot_write(const struct node *n, store_sink *sink, void *userdata);
 
 /* Whether what was committed before the start has been applied. */
 bool node_is_current(const struct node *n);
+/* Whether requests can be answered now: a leader is known, or etcd is ready. */
+bool node_is_connected(const struct node *n);
+/* Whether a message has come from the member @id within the last few seconds. */
+bool node_hears(const struct node *n, node_id id);
+/* Whether the member @id has said that it uses Raft and we etcd, or the reverse, or another etcd. */
+bool node_uses_other_store(const struct node *n, node_id id);
+/* Whether member @id is in step with our etcd and may write to it, as far as it has told. */
+bool node_writes_to_etcd(const struct node *n, node_id id);
+
+enum node_etcd_state {
+        NODE_ETCD_UNREACHABLE,
+        NODE_ETCD_LOADING,
+        NODE_ETCD_REPAIRING, /* it lacks a part of our log, or all of it */
+        NODE_ETCD_WAITING, /* only in the view: a repair waits for the others (rule E8) */
+        NODE_ETCD_FOREIGN, /* the prefix has the log of other data directories */
+        NODE_ETCD_NEWER, /* or of a later version */
+        NODE_ETCD_READY,
+};
+
+struct node_etcd_view {
+        enum node_etcd_state state;
+        bool is_refused; /* our last write was */
+        bool is_too_large; /* the store does not fit into a checkpoint */
+};
+
+struct node_etcd_view node_etcd_view(const struct node *n);
+
 /* The longest time between two heartbeats in an idle cluster. */
 usec_t node_rest_interval(const struct node *n);
 

@@ -113,7 +113,8 @@ int snapshot_write(const struct snapshot_head *head, const struct store *s, stor
         buffer_put(&w.block, prefix, sizeof(prefix));
         r = write_head(head, sink, userdata);
         if (r >= 0)
-                r = store_snapshot_write(s, into_blocks, &w);
+                r = head->is_brief ? store_snapshot_write_brief(s, into_blocks, &w)
+                                   : store_snapshot_write(s, into_blocks, &w);
         if (r >= 0)
                 r = flush_block(&w);
         if (r >= 0)

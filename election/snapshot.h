@@ -32,6 +32,7 @@ struct snapshot_head {
         uint64_t members_index; /* the entry that made this configuration; 0: the founding one */
         const uint8_t *members; /* payload of that entry; see raft_members_encode() */
         size_t n_members;
+        bool is_brief; /* for writing: see store_snapshot_write_brief() */
 };
 
 /* The configuration of @head, which lives as long as its bytes. False if it is malformed. */

@@ -75,6 +75,8 @@ suite.e2e-many-clients      = $(call e2e,store,many_clients)
 suite.e2e-many-services     = $(call e2e,store,many_services)
 suite.e2e-pauses            = $(call e2e,store,pauses) -s
 
+suite.e2e-etcd              = tests/e2e/etcd
+
 suite.e2e-addresses         = $(call e2e,addresses,failover networks keepalived short_lease)
 suite.e2e-stop              = $(call e2e,addresses,stop)
 suite.e2e-executor          = tests/e2e/executor
@@ -119,7 +121,7 @@ suite.extending             = tests/docs/test_extending.py
 
 SUITES := $(patsubst suite.%,%,$(filter suite.%,$(.VARIABLES)))
 OTHER_SUITES := e2e-agent-versions e2e-agent-mysql-versions e2e-mariadb-11 e2e-mysql-debian e2e-openstack e2e-fence \
-                mariadb-11-settings
+                mariadb-11-settings e2e-etcd-newest
 
 .PHONY: $(SUITES) $(OTHER_SUITES) machines-shell fixture
 $(SUITES) $(OTHER_SUITES): all $(E2E_TOOLS)
@@ -151,6 +153,9 @@ mariadb-11-settings:
 
 e2e-mysql-debian:
 	$(Q)tests/lib/mysql-debian.sh $(RUN_SUITE) $(MYSQL_PAIR) $(MYSQL_MATRIX) -m mysql
+
+e2e-etcd-newest:
+	$(Q)tests/lib/etcd.sh $(RUN_SUITE) $(suite.e2e-etcd)
 
 e2e-openstack:
 	$(Q)tests/cloud/unpack-openstack.sh /var/cache/failoverd-tests/openstack

@@ -78,11 +78,12 @@ static int check_pair(const struct loading *l)
                 const struct conf_service *s = l->conf->services[i];
 
                 if (s->mode == CONF_AUTOMATIC)
-                        return REFUSE(l, s, "mode",
-                                      "service \"%s\": two members cannot decide a failover, "
-                                      "because the quorum is lost when either fails; add a third "
-                                      "member with role = witness, or write mode = manual",
-                                      s->name);
+                        return REFUSE(
+                                l, s, "mode",
+                                "service \"%s\": two members cannot decide a failover, "
+                                "because the quorum is lost when either fails; add a third "
+                                "member with role = witness, use an external etcd, or write mode = manual",
+                                s->name);
         }
         return 0;
 }
@@ -123,7 +124,7 @@ static int check_heartbeat(const struct loading *l)
 
 int check_cluster(const struct loading *l, const void *block)
 {
-        int r = check_voters(l);
+        int r = conf_uses_etcd(l->conf) ? 0 : check_voters(l);
 
         (void)block; /* there is one */
         return r < 0 ? r : check_heartbeat(l);

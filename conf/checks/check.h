@@ -9,6 +9,7 @@
 int check_cluster(const struct loading *l, const void *block); /* check-cluster.c */
 int check_member(const struct loading *l, const void *block);
 int check_tls(const struct loading *l, const void *block); /* tls.c */
+int check_etcd(const struct loading *l, const void *block); /* etcd.c */
 int check_service(const struct loading *l, const void *block); /* check-service.c */
 void complete_demotion(const struct loading *l, struct conf_service *s);
 int check_replication(const struct loading *l, const struct conf_service *s);

@@ -104,7 +104,7 @@ static void api_second(struct api *a)
                 return;
         gate_second(a->gate);
         api_keys_tell_progress(a);
-        if (a->leader != NODE_NOBODY)
+        if (node_is_connected(engine_node(a->engine)))
                 a->stats.leader_seen = clock_wall();
         for (size_t i = 0; i < a->conf->n_services; i++) {
                 tally_look(&a->tallies[i], engine_node(a->engine), i, clock_now());
@@ -151,6 +151,8 @@ static void api_noted(struct api *a, const struct node_note *note)
         }
         if (note->type == NODE_NOTE_ROLE)
                 note_leader(a);
+        else if (note->type == NODE_NOTE_ETCD)
+                a->stats.leader_since = clock_wall();
         else if (note->type == NODE_NOTE_MEMBERS)
                 members_changed(a);
         else if (note->type == NODE_NOTE_RESTARTED)

@@ -29,7 +29,7 @@ void api_secede(struct api *a, struct http_request *r, const struct form *form)
         struct call *c;
 
         (void)form;
-        if (reaches_quorum(a)) {
+        if (!conf_uses_etcd(a->conf) && reaches_quorum(a)) {
                 api_reply_outcome(
                         r,
                         &(struct node_effect){

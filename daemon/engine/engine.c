@@ -103,6 +103,8 @@ static int priority_of(const struct node_note *note)
         case NODE_NOTE_LEASE_RAN_OUT:
         case NODE_NOTE_BAD_MESSAGE:
                 return LOG_WARNING;
+        case NODE_NOTE_ETCD_REPAIRED:
+                return LOG_NOTICE;
         case NODE_NOTE_RESTARTED:
                 return note->ok ? LOG_NOTICE : LOG_WARNING;
         case NODE_NOTE_STEP_ENDED:
@@ -124,6 +126,7 @@ static int priority_of(const struct node_note *note)
         case NODE_NOTE_SNAPSHOT_SENT:
         case NODE_NOTE_SNAPSHOT_INSTALLED:
         case NODE_NOTE_CURRENT:
+        case NODE_NOTE_ETCD:
         case NODE_NOTE_EXPIRY_REFUSED:
         case NODE_NOTE_STEP_STARTED:
                 return LOG_INFO;
@@ -158,6 +161,7 @@ static void journal(struct engine *e, const struct node_note *note)
         char words[FAILOVER_REASON_SIZE * 2];
         struct describe_names names = e->names;
 
+        names.has_etcd = e->etcd != NULL;
         names.omits_service = true; /* the record has it as a field */
         describe_note(note, &names, words, sizeof(words));
         log_event(&fields, "%s", words);
@@ -208,6 +212,9 @@ static void carry_out(struct engine *e, const struct node_effect *effect)
                 break;
         case NODE_SNAPSHOT_WRITE:
                 engine_snapshot_write(e, effect);
+                break;
+        case NODE_ETCD:
+                engine_etcd_ask(e, effect->transaction);
                 break;
         case NODE_NOTE:
                 journal(e, &effect->note);
@@ -486,6 +493,7 @@ static void on_later(evutil_socket_t fd, short what, void *userdata)
                 engine_members_follow(e);
         }
         engine_snapshot_later(e);
+        engine_etcd_later(e);
 }
 
 void engine_come_later(struct engine *e)
@@ -528,6 +536,7 @@ static void on_alive(void *userdata)
         engine_vitals_second(e);
         engine_handlers_second(e);
         engine_settings_second(e);
+        engine_etcd_second(e);
         e->calls->second(e->api);
 }
 
@@ -584,6 +593,7 @@ static void on_hello(struct engine *e, json_t *message)
         engine_marks_read(e, message);
         engine_vitals_greeted(e, message);
         e->home = (struct endpoint){ self->address, self->raft_port };
+        engine_etcd_start(e);
         r = engine_node_start(e, adopted, n);
         if (r == 0)
                 r = start_peers(e);
@@ -754,6 +764,7 @@ static void done(struct engine *e)
                 event_free(e->ending);
         cadence_done(&e->alive);
         snapshots_free(e->snapshots);
+        engine_etcd_done(e);
         node_free(e->node);
         snapshot_reader_free(e->loaded);
         wal_recovered_done(&e->recovered);

@@ -62,6 +62,9 @@ struct gossiper *engine_gossiper(const struct engine *e);
 /* Whether gossip is off until the next start, although the configuration wants it. */
 bool engine_has_lost_gossip(const struct engine *e);
 
+/* A new object for the status, or NULL if the store is the built-in one. */
+json_t *engine_etcd_json(const struct engine *e);
+
 /* The same on all members, however each of them is configured. */
 uint64_t engine_cluster_id(const struct engine *e);
 

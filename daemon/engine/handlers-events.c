@@ -50,12 +50,12 @@ static void on_leaderless(evutil_socket_t fd, short what, void *userdata)
 }
 
 /* Before there was a leader at all, nothing was lost. */
-static void leader_changed(struct engine *e, node_id leader)
+static void leader_changed(struct engine *e, bool has_leader)
 {
         usec_t wait = QUORUM_LOST_TIMEOUTS * e->conf->cluster.election_timeout;
         const struct timeval tv = timeval_of(wait);
 
-        if (leader == NODE_NOBODY) {
+        if (!has_leader) {
                 if (e->had_leader && !e->is_quorum_lost && !evtimer_pending(e->leaderless, NULL) &&
                     evtimer_add(e->leaderless, &tv) < 0)
                         (void)log_warning(-ENOMEM, "cannot notify handlers that the quorum is lost");
@@ -140,7 +140,10 @@ void engine_handlers_noted(struct engine *e, const struct node_note *note)
 {
         switch (note->type) {
         case NODE_NOTE_ROLE:
-                leader_changed(e, note->member);
+                leader_changed(e, note->member != NODE_NOBODY);
+                break;
+        case NODE_NOTE_ETCD:
+                leader_changed(e, note->ok);
                 break;
         case NODE_NOTE_LEASE_GRANTED:
                 master_changed(e, note);

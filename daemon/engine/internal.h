@@ -13,6 +13,7 @@
 #include "election/snapshot.h"
 #include "system/cadence.h"
 
+struct engine_etcd;
 struct event;
 struct gossip_effect;
 struct gossip_rpc;
@@ -75,6 +76,7 @@ struct engine {
         struct disk *disk;
         struct snapshots *snapshots;
         struct peers *peers;
+        struct engine_etcd *etcd; /* NULL: the store is the built-in one */
         struct tls *tls;
         struct instant expiry_warning_due; /* of our certificate */
         struct marks marks; /* when our log was received */
@@ -177,6 +179,15 @@ void engine_checks_noted(struct engine *e, const struct node_note *note);
 void engine_checks_answered(struct engine *e, const json_t *message);
 void engine_checks_retrying(struct engine *e, const json_t *message);
 void engine_checks_done(struct engine *e);
+
+/* etcd.c */
+
+void engine_etcd_start(struct engine *e);
+void engine_etcd_ask(struct engine *e, const struct etcd_transaction *transaction);
+void engine_etcd_later(struct engine *e);
+void engine_etcd_second(struct engine *e);
+/* Waits for the transaction that is under way, so it comes before node_free(). */
+void engine_etcd_done(struct engine *e);
 
 /* fence.c */
 

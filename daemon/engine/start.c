@@ -220,6 +220,7 @@ int engine_node_start(struct engine *e, const struct node_adopted *adopted, size
                                       .snapshot_age = conf->node.snapshot_age,
                                       .pre_vote = true,
                                       .rests = true,
+                                      .has_etcd = conf_uses_etcd(conf),
                                       .services = services,
                                       .n_services = conf->n_services };
         struct store *store;

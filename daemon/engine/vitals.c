@@ -21,6 +21,8 @@ bool engine_is_up(const struct engine *e, node_id id)
                 return false;
         if (id == e->conf->self || id == raft_leader(raft))
                 return true;
+        if (e->etcd)
+                return node_hears(e->node, id);
         if (raft_role(raft) == RAFT_LEADER)
                 return !raft_peer_view(raft, id).is_silent;
         return !e->gossip || !gossip_member_by_name(gossiper_core(e->gossip), m->name, &gossiped) ||
@@ -31,8 +33,8 @@ static const char *why_uninformed(const struct engine *e)
 {
         const struct raft *raft = node_raft(e->node);
 
-        if (raft_leader(raft) == NODE_NOBODY)
-                return "has no quorum";
+        if (!node_is_connected(e->node))
+                return e->etcd ? "cannot use etcd" : "has no quorum";
         if (!node_is_current(e->node))
                 return "has not caught up with the cluster";
         if (!raft_is_voter(raft_members(raft), e->conf->self))
@@ -43,13 +45,17 @@ static const char *why_uninformed(const struct engine *e)
 bool engine_foresee(const struct engine *e, size_t service, struct failover_prospect *ret)
 {
         const struct raft_members *members = raft_members(node_raft(e->node));
-        struct failover_voters voters = { .quorum = raft_quorum(members) };
+        struct failover_voters voters = { .quorum = e->etcd ? 0 : raft_quorum(members) };
         const char *why = why_uninformed(e);
 
         if (why) {
                 *ret = (struct failover_prospect){ .successor = NODE_NOBODY };
                 (void)snprintf(ret->reason, sizeof(ret->reason), "%s %s", e->conf->node.name, why);
                 return false;
+        }
+        if (node_etcd_view(e->node).is_refused) {
+                *ret = (struct failover_prospect){ .reason = "etcd refuses writes" };
+                return true;
         }
         for (unsigned i = 0; i < members->n_voters; i++)
                 voters.is_up[members->voters[i]] = engine_is_up(e, members->voters[i]);

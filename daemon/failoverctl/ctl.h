@@ -356,6 +356,9 @@ bool ctl_check_gate(const struct conf_service *service, char *ret, size_t size);
 /* machine/fence.c: asks the device for the power state. Returns the verdict for preflight. */
 const char *ctl_check_fence(const struct conf *conf, const struct conf_fence *f, char *ret_text,
                             size_t size);
+/* machine/etcd.c: appends preflight's findings. */
+void ctl_check_etcd(const struct conf *conf, json_t *findings);
+
 /* machine/watchdog.c: returns the verdict for preflight. */
 const char *ctl_check_watchdog(const struct conf *conf, char *ret_text, size_t size);
 

@@ -55,10 +55,11 @@ static void judge_member(json_t *list, const char *here, const json_t *member)
         if (!is_true(member, "connected"))
                 problem_add(&s, PROBLEM_MEMBER_UNREACHABLE, "%s cannot reach member %s%s%s", here,
                             s.node, colon_before(reason), reason);
-        else if (is_false(member, "up"))
+        else if (is_false(member, "up") && !is_true(member, "other_store"))
                 problem_add(&s, PROBLEM_MEMBER_SILENT, "%s does not respond", s.node);
         if (is_word(member, "disk", "hangs") && strcmp(s.node, here) != 0)
                 add_hung_disk(&s);
+        problems_of_members_store(&s, here, member);
         problems_of_fence_device(&s, member);
         judge_watchdog(&s, json_object_get(member, "watchdog"));
         if (is_true(member, "config_invalid"))
@@ -159,7 +160,9 @@ void problems_of_cluster(json_t *list, const json_t *status)
                 problem_advise(
                         problem_add(&s, PROBLEM_MEMBER_SILENT, "gossip has stopped on %s", s.node),
                         "read the journal there for the cause, remove it, and restart failoverd");
-        if (!has_text(raft, "leader"))
+        if (json_object_get(status, "etcd"))
+                problems_of_etcd(&s, json_object_get(status, "etcd"));
+        else if (!has_text(raft, "leader"))
                 add_no_quorum(&s, status);
         json_array_foreach(json_object_get(status, "members"), i, member)
                 judge_member(list, s.node, member);

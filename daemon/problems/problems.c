@@ -30,6 +30,7 @@ static const struct {
         [PROBLEM_CLOCK_OFFSET]        = { "clock_offset",        WARNING,  "check the time synchronization on both machines" },
         [PROBLEM_FENCE_DEVICE]        = { "fence_device",        WARNING,  "check the fence block and the device" },
         [PROBLEM_WATCHDOG]            = { "watchdog",            WARNING,  "correct the watchdog block or the device, and restart failoverd there" },
+        [PROBLEM_ETCD]                = { "etcd",                WARNING,  "check etcd" },
 
         [PROBLEM_TWO_MASTERS]         = { "two_masters",         CRITICAL, "if failoverd does not shut that database down, stop it yourself" },
         [PROBLEM_FENCED]              = { "fenced",              CRITICAL, "disconnect that machine from its clients, or power it off" },

@@ -28,6 +28,7 @@ enum problem_code {
         PROBLEM_CLOCK_OFFSET,
         PROBLEM_FENCE_DEVICE,
         PROBLEM_WATCHDOG,
+        PROBLEM_ETCD,
 
         PROBLEM_TWO_MASTERS,
         PROBLEM_FENCED,
@@ -103,6 +104,11 @@ json_t *problems_find(const json_t *status);
  * judges nothing by itself: @problems are those of @status.
  */
 json_t *problems_evidence(const json_t *status, const json_t *problems);
+
+#define PROBLEM_COMPACTION_ADVICE "start etcd with --auto-compaction-retention=1h"
+
+/* Only those of etcd's space, from an object with "size", "quota" and "compacted". */
+json_t *problems_of_etcd_space(const json_t *etcd);
 
 /* Only those of synchronous replication, from any object with the key "replication". */
 json_t *problems_find_in_replication(const json_t *object, const char *service);

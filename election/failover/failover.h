@@ -309,6 +309,8 @@ struct failover_view {
         struct fencing_record fencing;
         /* another node has announced, before this one's announcement, that it powers this one off */
         bool is_fenced_first;
+        /* By node: when it may take a lease in etcd; INSTANT_FOREVER: it cannot write there. */
+        struct instant may_acquire_at[MEMBERS_MAX + 1];
         bool paused;
         bool follows; /* the service is a standby cluster; see following.c */
         node_set stale; /* nodes that must be cloned from a master */

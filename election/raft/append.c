@@ -153,6 +153,23 @@ void raft_on_append(struct raft *r, const struct raft_message *m)
                 r->ack.claimed = claimable(r); /* answered when the disk has come further */
 }
 
+void raft_on_decided(struct raft *r, const struct raft_event *event)
+{
+        const struct raft_message m = { .log_index = raft_log_last(&r->log),
+                                        .entries = event->commands,
+                                        .n_entries = event->n_commands };
+
+        assert(r->role == RAFT_FOLLOWER && r->leader == NODE_NOBODY);
+        if (event->term > r->term) {
+                raft_set_term(r, event->term);
+                return;
+        }
+        take_entries(r, &m);
+        if (raft_log_last_term(&r->log) > r->term)
+                raft_set_term(r, raft_log_last_term(&r->log));
+        raft_set_commit(r, raft_log_last(&r->log));
+}
+
 void raft_flush_acknowledgement(struct raft *r)
 {
         uint64_t claim;

@@ -296,6 +296,9 @@ static void dispatch(struct raft *r, const struct raft_event *event)
         case RAFT_EVENT_REST:
                 raft_on_rest(r, event);
                 return;
+        case RAFT_EVENT_DECIDED:
+                raft_on_decided(r, event);
+                return;
         }
 }
 
@@ -426,6 +429,11 @@ uint64_t raft_index_committed(const struct raft *r)
 uint64_t raft_index_last(const struct raft *r)
 {
         return raft_log_last(&r->log);
+}
+
+uint64_t raft_term_last(const struct raft *r)
+{
+        return raft_log_last_term(&r->log);
 }
 
 bool raft_is_ready(const struct raft *r)

@@ -126,6 +126,9 @@ enum raft_event_type {
                                    * RAFT_SNAPSHOT_WANTED */
         RAFT_EVENT_REST, /* an idle leader may send heartbeats only every @interval; 0: it may not.
                           * One that is past half of such a pause sends its heartbeat now */
+        RAFT_EVENT_DECIDED, /* an external store has ordered the log: append @commands, with their
+                             * indexes and terms, and commit all; or only raise the term to
+                             * @term. For members that hold no elections */
 };
 
 /* Something that happened to a raft member. The caller owns what pointers point to. */
@@ -280,6 +283,7 @@ uint64_t raft_term(const struct raft *r);
 node_id raft_leader(const struct raft *r);
 uint64_t raft_index_committed(const struct raft *r);
 uint64_t raft_index_last(const struct raft *r);
+uint64_t raft_term_last(const struct raft *r);
 /* A leader that has committed an entry of its own term: it may serve reads. */
 bool raft_is_ready(const struct raft *r);
 /* Everything up to here is in the newest snapshot; 0: there is none. */

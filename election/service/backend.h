@@ -59,8 +59,12 @@ struct service_renewal {
  */
 struct service_backend {
         enum service_store_state (*state)(void *userdata);
+        /* From when another @member may get a lease. INSTANT_FOREVER: it cannot at present. */
+        struct instant (*may_acquire_at)(void *userdata, node_id member, usec_t ttl);
         /* Rule K1: whether all members are known to spare the lease of a kept master. */
         bool (*all_spare_kept)(void *userdata);
+        /* Rule K2: whether no member can take over without knowing the key with this @version. */
+        bool (*is_lasting)(void *userdata, uint64_t version);
 
         /* NULL if the service has never had a master. */
         const struct store_lease *(*lease)(void *userdata, const char *service);

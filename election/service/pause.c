@@ -91,7 +91,8 @@ bool service_pause_keeps(const struct service_node *n, const struct node_service
         const struct store_lease *l = service_lease(n, s);
 
         return is_wanted(n, s, l) && is_claimed(s) && l->renewed > s->pause.renewed_seen &&
-               s->holder.old_incarnation == 0;
+               s->holder.old_incarnation == 0 &&
+               n->backend->is_lasting(n->userdata, s->pause.version);
 }
 
 bool service_pause_extends(struct service_node *n, struct node_service *s)

@@ -195,6 +195,8 @@ void service_refresh(struct service_node *n, size_t service)
                 .suspend_until = s->holder.hands_suspend ? s->holder.suspend_until : INSTANT_NEVER,
                 .hands_answer = service_lease_hands_answer(n, s),
         };
+        for (unsigned id = 1; id <= MEMBERS_MAX; id++)
+                v->may_acquire_at[id] = n->backend->may_acquire_at(n->userdata, (node_id)id, s->config.ttl);
         v->has_addresses = s->addresses;
         v->sync_answer = s->status.sync;
         v->is_fenced_first = service_fencing_comes_second(n, s);

@@ -118,9 +118,9 @@ static void put_event(struct buffer *b, const struct event *e)
         buffer_put_blob(b, e->removed.bytes, e->removed.n);
 }
 
-static void put_history(struct writer *w, const struct watch *watch)
+static void put_history(struct writer *w, const struct watch *watch, size_t n_skipped)
 {
-        for (size_t i = 0; i < watch->n; i++) {
+        for (size_t i = n_skipped; i < watch->n; i++) {
                 begin(w, SNAPSHOT_EVENT);
                 put_event(&w->bytes, watch->history[(watch->first + i) % STORE_HISTORY_MAX]);
                 end(w);
@@ -173,10 +173,8 @@ static void put_session(struct writer *w, node_id node, const struct session *s,
                 put_answer(w, &s->answers[s->first + i], oldest);
 }
 
-static void put_sessions(struct writer *w, const struct store *s)
+static void put_sessions(struct writer *w, const struct store *s, uint64_t oldest)
 {
-        uint64_t oldest = store_history_oldest(s);
-
         for (node_id i = 1; i <= MEMBERS_MAX; i++)
                 put_ended(w, i, &s->sessions.nodes[i]);
         for (node_id i = 1; i <= MEMBERS_MAX; i++) {
@@ -205,7 +203,9 @@ const struct store_node *snapshot_next(const struct store_node *n)
         return next;
 }
 
-static int write_all(const struct store *s, uint64_t applied, store_sink *sink, void *userdata)
+/* @n_skipped: of the oldest events in the history. */
+static int write_all(const struct store *s, uint64_t applied, size_t n_skipped, store_sink *sink,
+                     void *userdata)
 {
         struct writer w = { .sink = sink, .userdata = userdata };
         const struct store_node *n = snapshot_next(s->tree.root);
@@ -215,8 +215,8 @@ static int write_all(const struct store *s, uint64_t applied, store_sink *sink, 
                 put_lease(&w, &s->leases.leases[i]);
         for (; n && w.error == 0; n = snapshot_next(n))
                 put_node(&w, n);
-        put_history(&w, &s->watch);
-        put_sessions(&w, s);
+        put_history(&w, &s->watch, n_skipped);
+        put_sessions(&w, s, store_history_oldest(s) + n_skipped);
         put_finish(&w);
         flush(&w);
         buffer_done(&w.bytes);
@@ -225,7 +225,12 @@ static int write_all(const struct store *s, uint64_t applied, store_sink *sink, 
 
 int store_snapshot_write(const struct store *s, store_sink *sink, void *userdata)
 {
-        return write_all(s, s->applied, sink, userdata);
+        return write_all(s, s->applied, 0, sink, userdata);
+}
+
+int store_snapshot_write_brief(const struct store *s, store_sink *sink, void *userdata)
+{
+        return write_all(s, s->applied, s->watch.n > 0 ? s->watch.n - 1 : 0, sink, userdata);
 }
 
 static int add_to_checksum(void *userdata, const uint8_t *bytes, size_t n)
@@ -241,6 +246,6 @@ uint32_t store_checksum(const struct store *s)
 {
         uint32_t crc = 0;
 
-        (void)write_all(s, 0, add_to_checksum, &crc); /* its sink cannot fail */
+        (void)write_all(s, 0, 0, add_to_checksum, &crc); /* its sink cannot fail */
         return crc;
 }

@@ -252,6 +252,8 @@ typedef int store_sink(void *userdata, const uint8_t *bytes, size_t n);
 
 /* Writes all of @s, in pieces. Returns 0, or what the sink returned. */
 int store_snapshot_write(const struct store *s, store_sink *sink, void *userdata);
+/* The same, but of the changes that are kept for late watchers only the newest. */
+int store_snapshot_write_brief(const struct store *s, store_sink *sink, void *userdata);
 
 struct store_restore;
 

@@ -66,6 +66,12 @@ bench-lock: all
 	$(Q)$(SCRIPT) tests/bench/bench-lock.py --build $(BUILD) $(BENCH)
 	$(Q)$(SCRIPT) tests/bench/bench-lock.py --etcd $(BENCH)
 
+# Two hundred pairs on one external etcd.
+.PHONY: bench-etcd
+bench-etcd: all $$(E2E_TOOLS)
+	$(Q)tests/lib/deps.sh check etcd-server
+	$(Q)$(SCRIPT) tests/bench/bench-etcd.py --build $(BUILD) $(BENCH)
+
 # How long clients wait when members of the store are lost.
 .PHONY: bench-outage
 bench-outage: all

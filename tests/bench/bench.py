@@ -9,6 +9,7 @@ import os
 import statistics
 import time
 
+import etcdlab
 from databases import LABS
 from expect import kill_pids, now, wait_for
 from lab import SERVICE
@@ -103,16 +104,17 @@ def main():
     parser.add_argument("--rounds", type=int, default=10)
     parser.add_argument("--profile", default=None)
     parser.add_argument("--database", choices=LABS)
+    parser.add_argument("--etcd", action="store_true", help="with an external etcd in place of the witness")
     parser.add_argument("kinds", nargs="*", choices=[[], "idle", *MYSQL_KINDS])
     options = parser.parse_args()
     plans = [("postgres", "lan", ["idle", *KINDS]), ("postgres", "fast", ["node"]),
              ("postgres", "fastest", ["node"]), ("mariadb", "lan", [*MYSQL_KINDS]),
              ("mysql", "lan", [*MYSQL_KINDS])]  # last: where it cannot be had, the run ends
-    if options.profile or options.database:
+    if options.profile or options.database or options.etcd:
         plans = [(options.database or "postgres", options.profile or "lan", options.kinds or ["idle", *KINDS])]
     number = 100
     for database, profile, kinds in plans:
-        with LABS[database](build=options.build, profile=profile) as lab:
+        with (etcdlab.LABS if options.etcd else LABS)[database](build=options.build, profile=profile) as lab:
             lab.start()
             lab.make_pair()
             for kind in kinds:
@@ -122,6 +124,8 @@ def main():
                 outages, missing = [], 0
                 for _ in range(options.rounds):
                     number += 1
+                    if options.etcd:
+                        lab.outlast_lease()  # a node waits that long after it has connected to etcd
                     outage, lost = measure(lab, kind, number)
                     outages.append(outage)
                     missing += lost

@@ -21,7 +21,10 @@ PLAIN = ["conf/failoverd.conf", "docs/examples/*.conf", "packaging/failoverd.cat
 TROFF = ["packaging/manual/*.[158].in"]
 
 # Options of other programs: systemctl, useradd, the simulator, and the command in an example of "lock".
-FOREIGN = {"--now", "--system", "--seconds", "--full"}
+FOREIGN = {"--now", "--system", "--seconds", "--full",
+           # etcd and etcdctl
+           "--auto-compaction-retention", "--client-cert-auth", "--max-request-bytes", "--prefix",
+           "--quota-backend-bytes"}
 
 # Where nothing marks code, as in a message, these may follow "failoverctl" without being meant as a command.
 PROSE = {"itself", "on", "shows"}

@@ -368,14 +368,17 @@ class Lab:
         run("ip", "-n", self.switch, "link", "add", "br0", "type", "bridge")
         run("ip", "-n", self.switch, "link", "set", "br0", "up")
         machines = [(n.namespace, n.name, n.address) for n in self.nodes.values()]
-        for namespace, name, address in machines + [(self.client, "client", "10.77.0.50")]:
-            run("ip", "netns", "add", namespace)
-            run("ip", "link", "add", "eth0", "netns", namespace, "type", "veth", "peer", "name",
-                "p" + name, "netns", self.switch)
-            run("ip", "-n", self.switch, "link", "set", "p" + name, "master", "br0", "up")
-            run("ip", "-n", namespace, "addr", "add", address + "/24", "dev", "eth0")
-            run("ip", "-n", namespace, "link", "set", "lo", "up")
-            run("ip", "-n", namespace, "link", "set", "eth0", "up")
+        for machine in machines + [(self.client, "client", "10.77.0.50")]:
+            self.plug_in(*machine)
+
+    def plug_in(self, namespace, name, address):
+        run("ip", "netns", "add", namespace)
+        run("ip", "link", "add", "eth0", "netns", namespace, "type", "veth", "peer", "name",
+            "p" + name, "netns", self.switch)
+        run("ip", "-n", self.switch, "link", "set", "p" + name, "master", "br0", "up")
+        run("ip", "-n", namespace, "addr", "add", address + "/24", "dev", "eth0")
+        run("ip", "-n", namespace, "link", "set", "lo", "up")
+        run("ip", "-n", namespace, "link", "set", "eth0", "up")
 
     def configuration(self, node):
         members = "".join('  member "%s" { address = "%s"%s }\n' %

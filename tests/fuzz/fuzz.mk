@@ -11,6 +11,7 @@ FUZZ_SOURCES_store-snapshot := $(wildcard election/store/*.c)
 FUZZ_LOG := daemon/base/journal.c daemon/base/spool.c daemon/base/systemd.c
 FUZZ_TLS := $(wildcard daemon/tls/*.c conf/*.c conf/*/*.c) daemon/base/sockaddr.c $(FUZZ_LOG)
 FUZZ_SOURCES_snapshot      := election/snapshot.c $(wildcard election/store/*.c election/raft/*.c)
+FUZZ_SOURCES_etcd-record   := election/etcd-record.c election/members.c $(FUZZ_SOURCES_snapshot)
 FUZZ_SOURCES_members       := election/members.c daemon/engine/joining.c $(wildcard daemon/disk/wal*.c)
 FUZZ_SOURCES_raft-message  := $(wildcard election/raft/*.c)
 FUZZ_SOURCES_node-message  := $(wildcard election/*.c election/service/*.c election/raft/*.c election/store/*.c election/failover/*.c)

@@ -51,7 +51,7 @@ check curl etcd-client mariadb-backup mariadb-server nftables openssl postgresql
 all   clang libclang-rt-dev valgrind patch git
 all   bash-completion debhelper lintian man-db
 all   debootstrap dbus-daemon e2fsprogs systemd systemd-container
-all   haproxy keepalived patroni pgbackrest pgbouncer redis-server
+all   etcd-server haproxy keepalived patroni pgbackrest pgbouncer redis-server
 all   libfaketime monitoring-plugins-basic nagios4-core prometheus
 all   chromium chromium-driver python3-selenium tmux
 all   ca-certificates python3-etcd python3-idna python3-jeepney python3-venv

@@ -33,6 +33,7 @@ try()
                 return 1
         fi
         case $name in
+        *-etcd-*) set -- --etcd ;;
         *-sync-*) set -- --sync ;;
         *-fence-*) set -- --fence ;;
         *) set -- ;;

@@ -31,9 +31,10 @@ void blips_plan(struct sim_plan *p)
 static usec_t cut_all(struct sim *s, node_id master, usec_t length)
 {
         usec_t late = length > 8 * s->plan.election_timeout ? sim_between(s, 0, RECONNECT_MAX) : 0;
+        node_id first = s->plan.has_etcd ? SIM_ETCD : 1;
 
-        for (node_id a = 1; a <= (node_id)s->plan.n_machines; a++)
-                for (node_id b = 1; b <= (node_id)s->plan.n_machines; b++)
+        for (node_id a = first; a <= (node_id)s->plan.n_machines; a++)
+                for (node_id b = first; b <= (node_id)s->plan.n_machines; b++)
                         if (a != b)
                                 network_cut(s, a, b,
                                             a == master || b == master ? length + late : length);
@@ -48,6 +49,10 @@ static usec_t strike(struct sim *s, node_id master)
         struct machine *other = sim_machine(s, (node_id)sim_between(s, 1, s->plan.n_machines));
 
         STORY(s, NULL, "a blip of %llu ms", (unsigned long long)(length / USEC_PER_MSEC));
+        if (s->plan.has_etcd && sim_chance(s, 600)) {
+                s->undisturbed_until = s->now + length;
+                return etcd_disturb(s, length);
+        }
         if (sim_chance(s, 600))
                 return cut_all(s, master, length);
         if (other->id != master && sim_chance(s, 300)) {
@@ -69,6 +74,11 @@ static void watch(struct sim *s, struct occurrence *o)
 
         if (!h->armed || h->letting_go || (s->plan.has_database && !h->database.running)) {
                 sim_fail(s, "%s is shut down, though it was never cut off from a majority",
+                         sim_node_name(s, m->id));
+                return;
+        }
+        if (s->now < s->undisturbed_until && s->accepting[0] != m->id) {
+                sim_fail(s, "%s does not serve, though only etcd has a fault",
                          sim_node_name(s, m->id));
                 return;
         }

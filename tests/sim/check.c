@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "election/base/memory.h"
+#include "election/etcd-record.h"
 #include "tests/sim/sim.h"
 
 #define STATUS_OLD_MAX (300 * USEC_PER_MSEC)
@@ -34,6 +35,8 @@ static uint64_t entry_digest(const struct raft_entry *e)
 /* One leader a term. */
 static void check_leader(struct sim *s, struct machine *m, uint64_t term)
 {
+        if (s->plan.moves) /* its terms are too large for the table */
+                return;
         while (s->n_leaders <= term) {
                 MUST_GROW(s->leaders, s->n_leaders, s->n_leaders_max);
                 s->leaders[s->n_leaders++] = NODE_NOBODY;
@@ -42,6 +45,20 @@ static void check_leader(struct sim *s, struct machine *m, uint64_t term)
                 sim_fail(s, "two leaders in term %" PRIu64 ": %s and %s", term,
                          sim_node_name(s, s->leaders[term]), sim_node_name(s, m->id));
         s->leaders[term] = m->id;
+}
+
+/* A member can leave etcd before it has read its own last write. Raft then never sees that entry. */
+static bool is_left_in_etcd(struct sim *s, size_t index)
+{
+        for (unsigned i = 1; i <= s->plan.n_machines; i++) {
+                const struct machine *m = sim_machine(s, (node_id)i);
+                const struct node *n = m->is_on_raft ? m->engine.node : NULL;
+                const struct raft_entry *e = n ? node_entry_at(n, index) : NULL;
+
+                if (e && e->term == s->committed[index - 1].term)
+                        return false;
+        }
+        return etcd_term_is_ours(s->committed[index - 1].term);
 }
 
 /* Leader completeness: what was committed in earlier terms is in the log of every new leader. */
@@ -57,7 +74,9 @@ static void check_complete(struct sim *s, struct machine *m, uint64_t term)
         if (i <= raft_index_snapshot(node_raft(m->engine.node)))
                 return; /* compared when the snapshot was installed, or its entries were committed */
         e = node_entry_at(m->engine.node, i);
-        if (!e || entry_digest(e) != s->committed[i - 1].digest)
+        if (s->plan.moves && is_left_in_etcd(s, i))
+                s->tally.etcd_forks++;
+        else if (!e || entry_digest(e) != s->committed[i - 1].digest)
                 sim_fail(s, "%s leads term %" PRIu64 " without the committed entry %zu",
                          sim_node_name(s, m->id), term, i);
 }
@@ -209,17 +228,31 @@ static void note_command(struct sim *s, const struct raft_entry *e)
         store_command_done(&c);
 }
 
-static void committed_first(struct sim *s, struct machine *m, const struct raft_entry *e)
+static void committed_first(struct sim *s, uint64_t term_seen, const struct raft_entry *e)
 {
         MUST_GROW(s->committed, s->n_committed, s->n_committed_max);
         s->committed[s->n_committed++] = (struct committed){ .term = e->term,
-                                                             .term_seen = raft_term(
-                                                                     node_raft(m->engine.node)),
+                                                             .term_seen = term_seen,
                                                              .digest = entry_digest(e) };
         s->tally.committed++;
         if (e->type == RAFT_ENTRY_MEMBERS)
                 member_committed(s, e);
         note_command(s, e);
+}
+
+/* If etcd has lost entries, and no member that knows them is near, others take their place. */
+void check_stored(struct sim *s, const struct raft_entry *e)
+{
+        if (s->tally.etcd_forks > 0)
+                return;
+        if (e->index > s->n_committed) {
+                committed_first(s, e->term, e);
+                return;
+        }
+        if (s->tally.etcd_tamperings == 0)
+                sim_fail(s, "entry %" PRIu64 " is written twice", e->index);
+        STORY(s, NULL, "the log forks at entry %" PRIu64, e->index);
+        s->tally.etcd_forks++;
 }
 
 /* Each member's committed entries are the same as everybody's. */
@@ -233,10 +266,14 @@ static void check_committed(struct sim *s, struct machine *m, uint64_t index)
                 return;
         }
         if (index > s->n_committed) {
-                committed_first(s, m, e);
+                committed_first(s, raft_term(node_raft(m->engine.node)), e);
                 return;
         }
-        if (entry_digest(e) != s->committed[index - 1].digest)
+        if (entry_digest(e) == s->committed[index - 1].digest)
+                return;
+        if (s->plan.moves && is_left_in_etcd(s, index))
+                s->tally.etcd_forks++;
+        else
                 sim_fail(s, "%s committed another entry %" PRIu64 " than others did",
                          sim_node_name(s, m->id), index);
 }
@@ -259,12 +296,25 @@ static void check_installed(struct sim *s, struct machine *m, uint64_t index)
         m->engine.members_checked = false;
 }
 
+/* A member that moves to etcd applies its whole log, until a better one replaces it. */
+static bool brings_uncommitted(const struct sim *s, const struct machine *m)
+{
+        const struct raft *r = node_raft(m->engine.node);
+        uint64_t last = raft_index_last(r);
+
+        return s->plan.moves && !m->is_on_raft && last > 0 && !etcd_term_is_ours(raft_term_last(r)) &&
+               (last > s->n_committed || s->committed[last - 1].term != raft_term_last(r));
+}
+
 void check_engine(struct sim *s, struct machine *m)
 {
         const struct raft *r = node_raft(m->engine.node);
         uint64_t committed = raft_index_committed(r);
         bool leads = raft_role(r) == RAFT_LEADER;
 
+        s->tally.etcd_forks += s->tally.etcd_forks == 0 && brings_uncommitted(s, m);
+        if (s->tally.etcd_forks > 0)
+                return;
         if (leads && (!m->engine.was_leader || raft_term(r) != m->engine.term_led)) {
                 s->tally.elections++;
                 m->engine.term_led = raft_term(r);
@@ -317,7 +367,7 @@ void check_room(struct sim *s, struct machine *m, const struct raft_persist *per
         /* A machine that sleeps learns nothing. */
         usec_t since = m->engine.led_since > m->suspended_until ? m->engine.led_since : m->suspended_until;
 
-        if (raft_role(r) != RAFT_LEADER || persist->first == 0 ||
+        if (raft_role(r) != RAFT_LEADER || persist->first == 0 || s->plan.moves ||
             s->now <= since + FULL_KNOWN_AFTER * s->plan.election_timeout ||
             raft_members(r)->n_voters - n_full(s, m) >= raft_quorum(raft_members(r)))
                 return;
@@ -360,6 +410,8 @@ static void accepting_begins(struct sim *s, struct machine *m, size_t service)
 {
         uint64_t epoch = m->hands[service].epoch;
 
+        if (s->tally.etcd_forks > 0) /* the two branches have counted on their own */
+                s->epoch_accepted[service] = 0;
         if (s->accepted_last[service] != m->id) {
                 s->tally.moves += s->accepted_last[service] != NODE_NOBODY;
                 if (epoch <= s->epoch_accepted[service])

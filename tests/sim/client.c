@@ -203,7 +203,7 @@ void client_change(struct sim *s, struct machine *m, const struct node_change *c
 
 static void write_answered(struct sim *s, struct request *r, const struct node_effect *e)
 {
-        if (!e->result || r->index == 0) {
+        if (!e->result || (r->index == 0 && s->tally.etcd_forks == 0)) {
                 sim_fail(s, "write %" PRIu64 " was acknowledged by %s, but is not committed",
                          e->request, sim_node_name(s, r->node));
                 return;
@@ -235,7 +235,7 @@ static void check_no_quorum(struct sim *s, const struct machine *m, const struct
         bool is_overdue = s->now >= r->sent + s->plan.request_timeout * 99 / 100;
 
         if (s->calm_since == 0 || r->sent < s->calm_since || m->id > s->plan.n_nodes ||
-            s->dead >> m->id & 1 || check_clock_lies(s))
+            s->dead >> m->id & 1 || check_clock_lies(s) || s->plan.has_etcd)
                 return;
         /* A stall may outlast the faults. The leader sends no more entries than a few beyond those on the disk. */
         if (m->disk.stalled_until > r->sent)

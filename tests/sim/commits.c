@@ -52,7 +52,7 @@ void commits_open(struct sim *s, struct machine *m, size_t service)
         s->tally.openings_checked++;
         if (database_has_all(s, service, d, acknowledged))
                 return;
-        if (!s->is_forced[service])
+        if (!s->is_forced[service] && s->tally.etcd_forks == 0)
                 sim_fail(s,
                          "%s opens with timeline %" PRIu64 ", %" PRIu64 ", and %" PRIu64
                          ", %" PRIu64 " was acknowledged",

@@ -102,6 +102,7 @@ static struct node *node_of(struct sim *s, struct machine *m, struct snapshot_re
                 .snapshot_age = s->plan.snapshot_age,
                 .pre_vote = s->plan.pre_vote,
                 .rests = s->plan.seed % 4 == 3,
+                .has_etcd = s->plan.has_etcd && !m->is_on_raft,
                 .services = services,
                 .n_services = s->plan.n_services,
         };
@@ -144,6 +145,7 @@ void engine_start(struct sim *s, struct machine *m)
         e->paused_until = 0;
         e->timer_at = USEC_INFINITY;
         e->condemned = false;
+        e->etcd.connection = 0;
         e->was_leader = false;
         e->full_since = 0;
         e->index_checked = m->disk.base;
@@ -285,6 +287,10 @@ static void note_taken(struct sim *s, struct machine *m, const struct node_note 
                 s->tally.snapshots_installed++;
                 fault_aim(s, m, AIM_SNAPSHOT);
                 return;
+        case NODE_NOTE_ETCD_REPAIRED:
+                s->tally.etcd_repairs += note->index > 1;
+                return;
+        case NODE_NOTE_ETCD:
         case NODE_NOTE_MEMBERS:
         case NODE_NOTE_SNAPSHOT_TAKEN:
         case NODE_NOTE_SNAPSHOT_SENT:
@@ -343,6 +349,10 @@ static void carry_out_one(struct sim *s, struct machine *m, const struct node_ef
         case NODE_SNAPSHOT_WRITE:
                 snapshot_receive(s, m, e);
                 return;
+        case NODE_ETCD:
+                etcd_ask(s, m, e->transaction);
+                fault_aim(s, m, AIM_SENT);
+                return;
         case NODE_NOTE:
                 note_taken(s, m, &e->note);
                 return;
@@ -355,7 +365,8 @@ static void tell_effect(struct sim *s, struct machine *m, const struct node_effe
                 return;
         if (e->type == NODE_NOTE)
                 story_note(s, m, &e->note);
-        else if (e->type != NODE_SEND && e->type != NODE_PERSIST && e->type != NODE_WOKEN)
+        else if (e->type != NODE_SEND && e->type != NODE_PERSIST && e->type != NODE_WOKEN &&
+                 e->type != NODE_ETCD)
                 story_effect(s, m, e);
 }
 
@@ -382,7 +393,7 @@ static void watch_for_circles(struct sim *s, struct machine *m)
 static bool worth_telling(const struct node_event *event)
 {
         return event->type != NODE_TIMEOUT && event->type != NODE_RECEIVED &&
-               event->type != NODE_PERSISTED;
+               event->type != NODE_PERSISTED && event->type != NODE_ETCD_ANSWERED;
 }
 
 /* Now and then, as the real engine tells its executor. */

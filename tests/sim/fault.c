@@ -410,7 +410,7 @@ static void cut_off_kept_master(struct sim *s, struct occurrence *o)
         if (s->faults_stopped || master == NODE_NOBODY)
                 return;
         length = fault_length(s, sim_between(s, s->plan.ttl, 4 * s->plan.ttl));
-        for (node_id id = 1; id <= (node_id)s->plan.n_machines; id++) {
+        for (node_id id = s->plan.has_etcd ? SIM_ETCD : 1; id <= (node_id)s->plan.n_machines; id++) {
                 if (id == master)
                         continue;
                 network_cut(s, master, id, length);
@@ -594,6 +594,8 @@ void fault_start(struct sim *s)
         s->heal_at = s->now + s->plan.length;
         STORY(s, NULL, "the faults begin");
         (void)sim_plan_at(s, s->heal_at, stop, NULL);
+        if (s->plan.has_etcd && !s->plan.only_blips)
+                etcd_start_faults(s);
         if (s->plan.only_blips)
                 blips_start(s);
         else if (s->plan.fault_every != 0)

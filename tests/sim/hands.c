@@ -451,7 +451,7 @@ static void resume(struct sim *s, struct machine *m, const struct node_effect *e
 {
         struct hands *h = &m->hands[e->service];
 
-        if (s->epoch_accepted[e->service] > h->epoch)
+        if (s->epoch_accepted[e->service] > h->epoch && s->tally.etcd_forks == 0)
                 sim_fail(s, "%s continues after a suspension, but %s was master meanwhile",
                          sim_node_name(s, m->id), sim_node_name(s, s->accepted_last[e->service]));
         STORY(s, m, "the hands continue under epoch %llu", (unsigned long long)e->epoch);
@@ -795,6 +795,7 @@ static void executor_hears(struct sim *s, struct occurrence *o)
         case NODE_SNAPSHOT_TAKE:
         case NODE_SNAPSHOT_READ:
         case NODE_SNAPSHOT_WRITE:
+        case NODE_ETCD:
         case NODE_NOTE:
                 return;
         }

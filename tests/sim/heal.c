@@ -37,7 +37,7 @@ static bool has_leader(struct sim *s)
                 if (!engine_is_listening(s, m))
                         return wait_for(s, "the engine of %s does not run",
                                         sim_node_name(s, m->id));
-                if (raft_leader(node_raft(m->engine.node)) == NODE_NOBODY)
+                if (!node_is_connected(m->engine.node))
                         return wait_for(s, "%s knows no leader", sim_node_name(s, m->id));
                 if (leader != NODE_NOBODY && raft_leader(node_raft(m->engine.node)) != leader)
                         return wait_for(s, "the members do not agree about the leader");
@@ -80,11 +80,26 @@ static bool service_is_whole(struct sim *s, size_t service)
                wait_for(s, "commits of %s are not protected", s->services[service].name);
 }
 
+static size_t longest_log(struct sim *s)
+{
+        uint64_t longest = 0;
+
+        for (unsigned i = 1; i <= s->plan.n_nodes; i++) {
+                const struct node *n = sim_machine(s, (node_id)i)->engine.node;
+
+                if (is_alive(s, i) && raft_index_last(node_raft(n)) > longest)
+                        longest = raft_index_last(node_raft(n));
+        }
+        return (size_t)longest;
+}
+
 static bool stores_are_equal(struct sim *s)
 {
         uint64_t digest = 0;
         bool first = true;
 
+        if (s->tally.etcd_forks > 0)
+                s->n_committed = longest_log(s);
         for (unsigned i = 1; i <= s->plan.n_nodes; i++) {
                 const struct node *n = sim_machine(s, (node_id)i)->engine.node;
                 uint64_t own;
@@ -157,7 +172,7 @@ static void look(struct sim *s, struct occurrence *o)
                 if (s->now < s->heal_at + FAILOVER_RETURN_WAIT &&
                     successor_waits_for_last_master(s, i))
                         s->healed_at = s->now;
-        if (only_master_recovers(s))
+        if (only_master_recovers(s) || (took > s->plan.heal_bound && etcd_reboot_after_fork(s)))
                 s->healed_at = s->now;
         else if (took > s->plan.heal_bound) {
                 sim_fail(s, "not at rest %llu s after the last fault: %s",
@@ -187,7 +202,9 @@ static unsigned count_dead(const struct sim *s)
 
 bool heal_can_spare(const struct sim *s, const struct machine *m)
 {
-        if (!is_alive(s, m->id) || count_dead(s) >= (s->plan.n_nodes - 1) / 2)
+        unsigned n_spare = s->plan.has_etcd ? s->plan.n_nodes - 1 : (s->plan.n_nodes - 1) / 2;
+
+        if (!is_alive(s, m->id) || count_dead(s) >= n_spare || s->plan.moves)
                 return false;
         for (size_t k = 0; m->id <= s->plan.n_candidates && k < s->plan.n_services; k++) {
                 bool other = false;

@@ -49,6 +49,7 @@ struct arguments {
         bool one;
         bool sync;
         bool fence;
+        bool etcd;
         bool verbose;
         bool keep_going;
         bool self_test;
@@ -81,7 +82,7 @@ static void work(struct shared *sh, unsigned worker, const struct arguments *a)
                (seed = atomic_fetch_add(&sh->seed_next, 1)) <= a->seed_last) {
                 struct sim_options options = { .seed = seed,
                                                .length = a->length,
-                                               .members = a->changes > 0, .sync = a->sync, .fence = a->fence };
+                                               .members = a->changes > 0, .sync = a->sync, .fence = a->fence, .etcd = a->etcd };
                 struct sim *s;
 
                 sh->workers[worker].seed = seed;
@@ -265,6 +266,11 @@ static const struct {
         { "changes told to watchers",             offsetof(struct tally, watched),             true },
         { "watchers who came too late",           offsetof(struct tally, watches_cleared),     false },
         { "writes of the databases",              offsetof(struct tally, database_writes),     true },
+        { "outages of etcd",                      offsetof(struct tally, etcd_outages),        false },
+        { "keys deleted or restored in etcd",     offsetof(struct tally, etcd_tamperings),     false },
+        { "repairs of etcd by a member",          offsetof(struct tally, etcd_repairs),        false },
+        { "moves of a member to the other store", offsetof(struct tally, etcd_moves),          false },
+        { "seeds in which the log has forked",    offsetof(struct tally, etcd_forks),          false },
         { "machines paused with their clocks",    offsetof(struct tally, machine_pauses),      false },
         { "machines powered off by a successor",  offsetof(struct tally, powered_off),         false },
         { "those that were paused",               offsetof(struct tally, powered_off_paused),  false },
@@ -291,7 +297,9 @@ static bool must_happen(const struct arguments *a, size_t i)
                 return a->sync;
         if (offset >= offsetof(struct tally, machine_pauses))
                 return a->fence;
-        return !a->sync && !a->fence && counts[i].must_happen;
+        if (offset >= offsetof(struct tally, etcd_outages))
+                return a->etcd;
+        return !a->sync && !a->fence && !a->etcd && counts[i].must_happen;
 }
 
 /* A simulator that never sees a failover proves nothing. Returns whether all happened. */
@@ -320,7 +328,7 @@ static bool report(const struct arguments *a, const struct tally *t, double took
 static void show_failure(uint64_t seed, const struct arguments *a)
 {
         struct sim_options options = {
-                .seed = seed, .length = a->length, .members = a->changes > 0, .sync = a->sync, .fence = a->fence, .print = true
+                .seed = seed, .length = a->length, .members = a->changes > 0, .sync = a->sync, .fence = a->fence, .etcd = a->etcd, .print = true
         };
         pid_t pid;
 
@@ -367,10 +375,10 @@ static int run_many(const struct arguments *a)
         for (size_t i = 0; i < n && i < FAILURES_MAX; i++)
                 printf("seed %" PRIu64 ": %s\n", sh->failures[i].seed, sh->failures[i].text);
         if (n > 0)
-                printf("replay: sim --seed %" PRIu64 " --seconds %" PRIu64 "%s%s --verbose\n",
+                printf("replay: sim --seed %" PRIu64 " --seconds %" PRIu64 "%s%s%s --verbose\n",
                        sh->failures[0].seed, a->length / USEC_PER_SEC,
                        a->changes > 0 ? " --changes 1" : a->sync ? " --sync" : "",
-                       a->fence ? " --fence" : "");
+                       a->fence ? " --fence" : "", a->etcd ? " --etcd" : "");
         (void)munmap(sh, sizeof(*sh));
         return n > 0 || !ok;
 }
@@ -380,7 +388,7 @@ static int run_one(const struct arguments *a)
         struct sim_options options = {
                 .seed = a->seed_first,
                 .length = a->length,
-                .members = a->changes > 0, .sync = a->sync, .fence = a->fence,
+                .members = a->changes > 0, .sync = a->sync, .fence = a->fence, .etcd = a->etcd,
                 .record = true,
                 .print = a->verbose,
         };
@@ -427,7 +435,8 @@ static void usage(void)
               "           [--changes N]   members come and go in each seed, N times in all\n"
               "           [--sync]        replication is synchronous in each seed\n"
               "           [--fence]       each seed has fence devices, and many have paused machines\n"
-              "       sim --seed N [--seconds N] [--changes 1] [--sync] [--fence] [--verbose]\n"
+              "           [--etcd]        each seed has an external etcd in the place of Raft\n"
+              "       sim --seed N [--seconds N] [--changes 1] [--sync] [--fence] [--etcd] [--verbose]\n"
               "       sim --self-test [--seeds FIRST-LAST]\n",
               stderr);
 }
@@ -453,6 +462,7 @@ static bool parse(int argc, char **argv, struct arguments *a)
                 { "verbose", no_argument, NULL, 'v' },
                 { "sync", no_argument, NULL, 'y' },
                 { "fence", no_argument, NULL, 'f' },
+                { "etcd", no_argument, NULL, 'e' },
                 { "keep-going", no_argument, NULL, 'k' },
                 { "self-test", no_argument, NULL, 'x' },
                 { "quiet", no_argument, NULL, 'q' },
@@ -485,6 +495,9 @@ static bool parse(int argc, char **argv, struct arguments *a)
                         break;
                 case 'f':
                         a->fence = true;
+                        break;
+                case 'e':
+                        a->etcd = true;
                         break;
                 case 'v':
                         a->verbose = true;

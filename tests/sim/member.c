@@ -116,7 +116,7 @@ void member_check(struct sim *s, const struct machine *m)
 
         while (i > 0 && s->lists[i - 1] > committed)
                 i--;
-        if (own != (i > 0 ? s->lists[i - 1] : 0))
+        if (own != (i > 0 ? s->lists[i - 1] : 0) && s->tally.etcd_forks == 0)
                 sim_fail(s, "%s goes by the member list of entry %llu at %llu, but %llu changed it",
                          sim_node_name(s, m->id), (unsigned long long)own,
                          (unsigned long long)committed,
@@ -126,6 +126,8 @@ void member_check(struct sim *s, const struct machine *m)
 void member_list_changed(struct sim *s, struct machine *m)
 {
         m->known = *member_list(m);
+        if (s->plan.has_etcd) /* it can learn late that a peer was replaced, and then connects anew */
+                memset(m->engine.met, 0, sizeof(m->engine.met));
         fault_aim(s, m, AIM_MEMBERS);
 }
 

@@ -139,7 +139,7 @@ void network_start(struct sim *s)
                 (void)sim_plan_at(s, s->now, connect_all, NULL);
 }
 
-static usec_t delay_of(struct sim *s)
+usec_t network_delay(struct sim *s)
 {
         const struct sim_plan *p = &s->plan;
 
@@ -152,7 +152,7 @@ static void deliver(struct sim *s, const struct machine *from, struct machine *t
                     const uint8_t *bytes, size_t n)
 {
         const struct link_state *l = &s->links[from->id][to->id];
-        usec_t at = s->now + delay_of(s);
+        usec_t at = s->now + network_delay(s);
         struct occurrence *o;
 
         if (l->clogged_until > at)

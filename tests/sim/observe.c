@@ -64,7 +64,7 @@ void observe_verdict(struct sim *s)
 {
         const char *failure = history_failure(s->history);
 
-        if (failure)
+        if (failure && s->tally.etcd_tamperings == 0 && s->tally.etcd_forks == 0)
                 sim_fail(s, "%s", failure);
 }
 
@@ -75,7 +75,8 @@ static void skip_forgotten(struct sim *s, struct machine *m, const struct store 
 
         if (m->engine.change_next >= oldest)
                 return;
-        if (store_index(store) < oldest + STORE_HISTORY_MAX - 1 && s->plan.large_permille == 0)
+        if (store_index(store) < oldest + STORE_HISTORY_MAX - 1 && s->plan.large_permille == 0 &&
+            !s->plan.has_etcd)
                 sim_fail(s, "%s forgot the changes before %" PRIu64 " at %" PRIu64,
                          sim_node_name(s, m->id), oldest, store_index(store));
         m->engine.change_next = oldest;

@@ -95,10 +95,13 @@ static struct sim *sim_new(const struct sim_options *options)
         sim_plan_draw(&s->plan, options->seed, options->length, options->members);
         if (options->sync)
                 sim_plan_draw_sync(&s->plan);
+        if (options->etcd)
+                etcd_plan(&s->plan);
         blips_plan(&s->plan);
         if (options->fence)
                 fence_plan(&s->plan);
         s->history = history_new();
+        s->etcd.life = 1;
         s->random.state = options->seed ^ 0x6a09e667f3bcc908u;
         s->story.recording = options->record || options->print;
         s->story.printing = options->print;
@@ -135,7 +138,8 @@ static void begin(struct sim *s)
                 machine_boot(s, &s->machines[i]);
         }
         client_start(s);
-        observe_start(s);
+        if (!s->plan.has_etcd) /* its checkpoints keep no changes for watchers */
+                observe_start(s);
         member_start(s);
         network_start(s);
         operator_start(s);
@@ -173,6 +177,7 @@ void sim_free(struct sim *s)
         for (unsigned i = 1; i <= MEMBERS_MAX; i++)
                 machine_free(&s->machines[i]);
         history_free(s->history);
+        etcd_done(&s->etcd);
         free(s->lists);
         free(s->leaders);
         free(s->committed);

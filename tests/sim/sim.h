@@ -19,6 +19,7 @@
 
 enum {
         SIM_SERVICES_MAX = 2,
+        SIM_ETCD = 0, /* the number of an external etcd on the network */
         SIM_FILES_KEPT = 4, /* snapshots that a disk keeps, with those that the log has passed */
         SIM_FILES_MAX = 32,
         SIM_WATCHERS = 3, /* clients that wait for changes */
@@ -115,6 +116,9 @@ struct sim_plan {
         usec_t suspend_timeout;
         uint16_t ungated; /* machines that cannot suspend a service; bit by machine */
         bool only_blips; /* no fault gives a reason to shut the master down: see blips.c */
+        bool has_etcd;
+        bool moves; /* operators move members between the two stores, in any order */
+        bool tampers; /* its operators delete keys, and restore old ones */
         usec_t heartbeat;
         usec_t election_timeout;
         usec_t request_timeout;
@@ -272,7 +276,28 @@ struct hands {
         struct database database;
 };
 
+struct etcd_keys {
+        struct etcd_pair *list; /* by key; the values are owned */
+        size_t n, n_max;
+        uint64_t revision;
+};
+
+struct sim_etcd {
+        struct etcd_keys keys;
+        struct etcd_keys backup;
+        bool has_rebooted;
+        uint64_t life; /* counts its starts, from 1 */
+        usec_t down_until;
+        usec_t full_until;
+};
+
+struct etcd_client {
+        uint64_t connection; /* to this life of etcd; 0: none */
+        uint64_t request; /* the number of the one that is under way, or of the next */
+};
+
 struct engine {
+        struct etcd_client etcd;
         bool running;
         struct node *node;
         uint64_t life;
@@ -302,6 +327,7 @@ struct machine {
         node_id node; /* the member that it is, or was; nobody: it has no log */
         struct members joined; /* whom it was told to join */
         bool wants_to_join;
+        bool is_on_raft; /* although the plan has an etcd */
         uint16_t downgrades_missed; /* bit by machine, when it sent its last hold */
         bool is_earlier; /* its version knows no direct renewals */
         struct members known; /* whom its engine would talk to, when it last said so */
@@ -447,6 +473,11 @@ struct tally {
         uint64_t watches_cleared;
         uint64_t committed;
         uint64_t database_writes;
+        uint64_t etcd_outages;
+        uint64_t etcd_tamperings;
+        uint64_t etcd_repairs;
+        uint64_t etcd_moves;
+        uint64_t etcd_forks; /* seeds in which members have continued the log in two ways */
         uint64_t machine_pauses;
         uint64_t powered_off;
         uint64_t powered_off_paused;
@@ -472,12 +503,14 @@ struct sim {
         struct queue queue;
         struct machine machines[MEMBERS_MAX + 1];
         struct link_state links[MEMBERS_MAX + 1][MEMBERS_MAX + 1];
+        struct sim_etcd etcd;
         struct node_service_config services[SIM_SERVICES_MAX];
         bool faults_stopped;
         bool has_stalled; /* all disks, after the faults had stopped */
         /* all was at rest, and nothing but the loss of a master has happened since; 0: not so */
         usec_t calm_since;
         usec_t lost_at; /* that loss */
+        usec_t undisturbed_until; /* a blip of etcd must not even suspend the master */
         usec_t waited_until; /* when a candidate last waited for it to come back */
         bool over; /* at rest, or a violation */
         bool failed;
@@ -536,6 +569,7 @@ struct sim_options {
         bool members; /* come and go in each seed */
         bool sync; /* replication is synchronous in each seed */
         bool fence; /* each seed has fence devices */
+        bool etcd; /* each seed has an external etcd */
         bool record; /* keep the last lines of the story */
         bool print; /* the whole story to standard output */
 };
@@ -599,6 +633,7 @@ bool engine_takes(struct sim *s, struct occurrence *o);
 void network_start(struct sim *s);
 /* To the machine that @from takes for the member @id. */
 void network_send(struct sim *s, struct machine *from, node_id id, const uint8_t *bytes, size_t n);
+usec_t network_delay(struct sim *s);
 bool network_is_cut(const struct sim *s, node_id from, node_id to);
 void network_cut(struct sim *s, node_id from, node_id to, usec_t length);
 void network_clog(struct sim *s, node_id from, node_id to, usec_t length);
@@ -739,6 +774,8 @@ void observe_verdict(struct sim *s);
 
 /* check.c: what must always hold. */
 void check_engine(struct sim *s, struct machine *m);
+/* The etcd has stored @e. */
+void check_stored(struct sim *s, const struct raft_entry *e);
 /* What a leader appends while its voters have no room. */
 void check_room(struct sim *s, struct machine *m, const struct raft_persist *persist);
 void check_resources(struct sim *s, struct machine *m, size_t service);
@@ -781,6 +818,16 @@ void renewals_check_expired(struct sim *s, const struct node_note *note);
 void renewals_check_appended(struct sim *s, struct machine *m, const struct raft_persist *persist);
 /* At rest, all disks may stall, and the master must go on. Returns for how long, or 0. */
 usec_t renewals_stall_disks(struct sim *s);
+
+/* etcd.c: an external etcd in the place of Raft. */
+void etcd_plan(struct sim_plan *p);
+void etcd_ask(struct sim *s, struct machine *m, const struct etcd_transaction *t);
+void etcd_start_faults(struct sim *s);
+/* Something happens to etcd alone. Returns for how long. */
+usec_t etcd_disturb(struct sim *s, usec_t length);
+/* The manual's remedy if a node has seen an epoch that the log has forgotten. False: not applicable. */
+bool etcd_reboot_after_fork(struct sim *s);
+void etcd_done(struct sim_etcd *e);
 
 /* fence.c */
 void fence_plan(struct sim_plan *p);

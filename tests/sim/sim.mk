@@ -4,7 +4,7 @@ SEEDS ?= 1-2000
 SECONDS ?= 60
 JOBS ?= $(shell nproc)
 
-.PHONY: sim sim-members sim-sync sim-fence sim-self-test mutants
+.PHONY: sim sim-members sim-sync sim-fence sim-etcd sim-self-test mutants
 
 $(BUILD)/sim: $(BUILD)/$(ROOM_sim)/main.o $(call archives,$(NEEDS_sim))
 	@echo "  LD   $@"
@@ -25,6 +25,10 @@ sim-sync: $(BUILD)/sim
 # Fence devices in each seed, and machines that a hypervisor pauses.
 sim-fence: $(BUILD)/sim
 	$(Q)$< --fence --seeds $(SEEDS) --seconds $(SECONDS) --jobs $(JOBS)
+
+# An external etcd in each seed.
+sim-etcd: $(BUILD)/sim
+	$(Q)$< --etcd --seeds $(SEEDS) --seconds $(SECONDS) --jobs $(JOBS)
 
 sim-self-test: $(BUILD)/sim
 	$(Q)$< --self-test --seeds 1-20 --seconds 20

@@ -95,7 +95,7 @@ static void look(struct sim *s, struct occurrence *o)
 
 static void cut_off(struct sim *s, const struct machine *m)
 {
-        for (unsigned i = 1; i <= s->plan.n_machines; i++) {
+        for (unsigned i = s->plan.has_etcd ? SIM_ETCD : 1; i <= s->plan.n_machines; i++) {
                 if (i == m->id)
                         continue;
                 network_cut(s, m->id, (node_id)i, USEC_INFINITY / 2);

@@ -29,6 +29,12 @@ def test_fencing_with_paused_machines(build):
     simulate(build + "/sim", "--fence", "--seeds", "1-200", "--seconds", "60")
 
 
+@pytest.mark.parametrize("options", [pytest.param("--seeds 1-50", marks=pytest.mark.quick), "--seeds 51-300",
+                                     "--seeds 1-100 --sync"])
+def test_external_etcd(build, options):
+    simulate(build + "/sim", "--etcd", *options.split(), "--seconds", "60")
+
+
 def test_members_come_and_go(build):
     simulate(build + "/sim", "--seeds", "100001-100100", "--seconds", "60", "--changes", "500")
 

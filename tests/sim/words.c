@@ -75,6 +75,7 @@ static const char *event_name(enum node_event_type type)
                 [NODE_HANDS_CLOSED] = "the executor has released the service",
                 [NODE_HANDS_ADDRESSES] = "addresses changed",
                 [NODE_HANDS_GATE] = "state of the gate",
+                [NODE_ETCD_ANSWERED] = "answer of etcd",
         };
 
         return names[type];
@@ -142,6 +143,7 @@ void describe_event(const struct node_event *event, const struct describe_names 
         case NODE_ORDER:
         case NODE_RESIGN:
         case NODE_CONFIGURED:
+        case NODE_ETCD_ANSWERED:
                 break;
         }
 }
@@ -213,6 +215,9 @@ void describe_effect(const struct node_effect *effect, const struct describe_nam
         case NODE_SNAPSHOT_WRITE:
                 append(ret, size, "write %zu bytes of snapshot %" PRIu64 " at %" PRIu64, effect->n,
                        effect->snapshot.index, effect->snapshot.offset);
+                break;
+        case NODE_ETCD:
+                append(ret, size, "ask etcd");
                 break;
         case NODE_NOTE:
                 describe_note(&effect->note, names, ret, size);

@@ -507,6 +507,9 @@ static bool understand(struct api *a, struct http_request *r, enum keys_method m
         return true;
 }
 
+/* The one key that failoverctl itself needs. */
+#define DRILL_LOCK "/_drill"
+
 void api_keys(struct api *a, struct http_request *r)
 {
         const char *path = r->path + strlen("/v2/keys");
@@ -524,6 +527,10 @@ void api_keys(struct api *a, struct http_request *r)
         if (keys_clean_path(path, clean, sizeof(clean)) < 0)
                 reply_cause(a, r, INVALID_FIELD, 0,
                             "the key is too long or too deep, or leads above the root");
+        else if (conf_uses_etcd(a->conf) && strcmp(clean, DRILL_LOCK) != 0)
+                api_reply_error(r, 409,
+                            "this cluster uses an external etcd, and has no keys or locks of its own; "
+                            "use that etcd");
         else
                 serve(a, r, method, clean, &request);
 }

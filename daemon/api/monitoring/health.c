@@ -53,7 +53,7 @@ static json_t *describe(const struct health_question *q, struct instant now, boo
 /* Only "alive" and, with a leader, "healthy" can be said of a node without any service. */
 void api_health_without_service(struct api *a, struct http_request *r, health_answer *answer)
 {
-        bool has_leader = raft_leader(node_raft(engine_node(a->engine))) != NODE_NOBODY;
+        bool has_leader = node_is_connected(engine_node(a->engine));
         bool ok = answer == health_is_alive ||
                   (answer == health_is_up && has_leader) ||
                   (answer == health_is_ready && node_is_current(engine_node(a->engine)));
@@ -77,7 +77,7 @@ void api_health(struct api *a, struct http_request *r, health_answer *answer,
         struct health_question q = { .view = &view,
                                      .conf = a->conf,
                                      .service = t->conf,
-                                     .has_leader = raft_leader(node_raft(n)) != NODE_NOBODY,
+                                     .has_leader = node_is_connected(n),
                                      .is_current = node_is_current(n) };
         bool ok;
 

@@ -318,6 +318,8 @@ const struct metric metrics_own[] = {
           "The index of the last committed log entry." },
         { "failoverd_raft_commit_lag_entries", OF_DAEMON, "raft.uncommitted", NULL,
           "Entries of this member's log that are not committed yet." },
+        { "failoverd_etcd_writable", OF_DAEMON, "etcd.writable", NULL,
+          "1 if this member is in step with its external etcd, and may write to it." },
         { "failoverd_quorum_margin", OF_DAEMON, "raft.quorum_margin", NULL,
           "How many more voters can fail; negative without a quorum." },
         { "failoverd_gossip_members", OF_DAEMON, NULL, put_gossip,

@@ -263,10 +263,11 @@ static json_t *raft_json(const struct api *a)
 {
         struct node *n = engine_node(a->engine);
         const struct raft *raft = node_raft(n);
+        bool etcd_leads = conf_uses_etcd(a->conf) && node_is_connected(n);
 
         return json_pack("{s:s, s:o, s:o, s:o, s:b}", "role", raft_role_name(raft_role(raft)),
                          "term", api_json_u64(raft_term(raft)), "leader",
-                         api_json_string(api_member_name(a, raft_leader(raft))), "commit",
+                         api_json_string(etcd_leads ? "etcd" : api_member_name(a, raft_leader(raft))), "commit",
                          api_json_u64(raft_index_committed(raft)), "current", node_is_current(n));
 }
 

@@ -222,12 +222,14 @@ static void add_to_raft(const struct api *a, json_t *o)
 {
         const struct raft *raft = node_raft(engine_node(a->engine));
         const struct raft_members *members = raft_members(raft);
-        json_int_t margin = -(json_int_t)raft_quorum(members);
+        json_int_t margin = conf_uses_etcd(a->conf) ? -1 : -(json_int_t)raft_quorum(members);
 
         for (unsigned i = 0; i < members->n_voters; i++)
                 margin += engine_is_up(a->engine, members->voters[i]);
+        if (conf_uses_etcd(a->conf) && !node_is_connected(engine_node(a->engine)))
+                margin = -1;
         set(o, "removed", json_boolean(engine_is_removed(a->engine)));
-        if (raft_leader(raft) == NODE_NOBODY)
+        if (!node_is_connected(engine_node(a->engine)))
                 set(o, "leaderless_since_ms",
                     api_json_msec(a->stats.leader_since ? a->stats.leader_since
                                                         : a->stats.started));
@@ -304,12 +306,18 @@ void api_add_vitals(struct api *a, json_t *status, struct instant now)
         set(status, "files", json_deep_copy(engine_files(a->engine)));
         if (engine_has_lost_gossip(a->engine))
                 set(status, "gossip_lost", json_true());
+        set(status, "etcd", engine_etcd_json(a->engine));
         add_to_raft(a, json_object_get(status, "raft"));
         json_array_foreach(json_object_get(status, "members"), i, o) {
                 node_id id = a->conf->cluster.members[i]->id;
                 bool is_up = engine_is_up(a->engine, id);
 
                 set(o, "up", json_boolean(is_up));
+                if (node_uses_other_store(engine_node(a->engine), id))
+                        set(o, "other_store", json_true());
+                else if (is_up && conf_uses_etcd(a->conf))
+                        set(o, "etcd_writable",
+                            json_boolean(node_writes_to_etcd(engine_node(a->engine), id)));
                 api_put_fence_device(a, a->conf->cluster.members[i], o);
                 if (is_up && node_disk_hangs(engine_node(a->engine), id))
                         set(o, "disk", json_string("hangs"));

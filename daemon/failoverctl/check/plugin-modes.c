@@ -23,20 +23,28 @@ static bool is_master(const json_t *service, const json_t *node)
         return is(service, "holder", ctl_string(node, "node"));
 }
 
-/* A set of problem codes. */
-#define CODE(code) (UINT64_C(1) << PROBLEM_##code)
-#define ANY_CODE UINT64_MAX
-/* These have modes of their own, where the user's thresholds apply. */
-#define WITH_THRESHOLDS                                                                            \
-        (CODE(CANNOT_FAIL_OVER) | CODE(STANDBY_LAGS) | CODE(DISK_LOW) | CODE(CLOCK_OFFSET))
-_Static_assert(PROBLEM_CODES <= 64, "a set of codes must fit into 64 bits");
+/* A set of problem codes. A complement includes the codes of later versions. */
+struct codes {
+        bool is_complement;
+        const enum problem_code *list; /* ends with PROBLEM_CODES */
+};
 
-static bool is_among(const json_t *problem, uint64_t codes)
+#define CODES(is_complement, ...)                                                                  \
+        ((struct codes){ is_complement, (const enum problem_code[]){ __VA_ARGS__, PROBLEM_CODES } })
+#define ONLY(...) CODES(false, __VA_ARGS__)
+#define ALL_BUT(...) CODES(true, __VA_ARGS__)
+#define ANY_CODE ALL_BUT(PROBLEM_CODES)
+/* The others have modes of their own, where the user's thresholds apply. */
+#define WITHOUT_THRESHOLDS                                                                         \
+        ALL_BUT(PROBLEM_CANNOT_FAIL_OVER, PROBLEM_STANDBY_LAGS, PROBLEM_DISK_LOW,                  \
+                PROBLEM_CLOCK_OFFSET)
+
+static bool is_among(const json_t *problem, struct codes codes)
 {
-        for (enum problem_code code = 0; code < PROBLEM_CODES; code++)
-                if ((codes >> code & 1) && problem_is(problem, code))
-                        return true;
-        return false;
+        for (const enum problem_code *code = codes.list; *code != PROBLEM_CODES; code++)
+                if (problem_is(problem, *code))
+                        return !codes.is_complement;
+        return codes.is_complement;
 }
 
 /* Whether it is about the service that is being judged, or about none if the member is. */
@@ -62,7 +70,7 @@ static void report(struct plugin *p, enum plugin_state state, const json_t *prob
         plugin_add_code(p, state, problem);
 }
 
-static void report_only(struct plugin *p, uint64_t codes)
+static void report_only(struct plugin *p, struct codes codes)
 {
         const json_t *problem;
         size_t i;
@@ -72,19 +80,8 @@ static void report_only(struct plugin *p, uint64_t codes)
                         report(p, state_of(problem), problem);
 }
 
-/* This includes the codes of later versions. */
-static void report_all_but(struct plugin *p, uint64_t codes)
-{
-        const json_t *problem;
-        size_t i;
-
-        json_array_foreach(p->problems, i, problem)
-                if (is_in_scope(p, problem) && !is_among(problem, codes))
-                        report(p, state_of(problem), problem);
-}
-
 /* The first problem of the node or member @name that has one of @codes, or NULL. */
-static const json_t *problem_at(const struct plugin *p, const char *name, uint64_t codes)
+static const json_t *problem_at(const struct plugin *p, const char *name, struct codes codes)
 {
         const json_t *problem;
         size_t i;
@@ -96,12 +93,12 @@ static const json_t *problem_at(const struct plugin *p, const char *name, uint64
         return NULL;
 }
 
-static const json_t *problem_of(const struct plugin *p, const json_t *node, uint64_t codes)
+static const json_t *problem_of(const struct plugin *p, const json_t *node, struct codes codes)
 {
         return problem_at(p, ctl_string(node, "node"), codes);
 }
 
-static unsigned count_nodes_with(const struct plugin *p, const json_t *service, uint64_t codes)
+static unsigned count_nodes_with(const struct plugin *p, const json_t *service, struct codes codes)
 {
         const json_t *node;
         unsigned n = 0;
@@ -119,10 +116,13 @@ static void judge_cluster(struct plugin *p)
         enum plugin_state state = plugin_measure(p, "quorum_margin", (double)margin);
 
         plugin_record(p, "term", (double)ctl_number(raft, "term"), "c");
-        if (ctl_has(raft, "leader"))
+        if (ctl_has(raft, "leader") && json_object_get(p->status, "etcd"))
+                plugin_find(p, state, "etcd answers, %" PRId64 " more of the members can fail",
+                            margin);
+        else if (ctl_has(raft, "leader"))
                 plugin_find(p, state, "%s leads, %" PRId64 " more of the voters can fail",
                             ctl_string(raft, "leader"), margin);
-        report_all_but(p, WITH_THRESHOLDS);
+        report_only(p, WITHOUT_THRESHOLDS);
 }
 
 static void judge_service(struct plugin *p, const json_t *service)
@@ -133,7 +133,7 @@ static void judge_service(struct plugin *p, const json_t *service)
         if (ctl_has(service, "holder"))
                 plugin_find(p, state, "%s holds the lease for another %.1f s",
                             ctl_string(service, "holder"), seconds(left));
-        report_all_but(p, WITH_THRESHOLDS);
+        report_only(p, WITHOUT_THRESHOLDS);
 }
 
 static void judge_prospect(struct plugin *p, const json_t *service)
@@ -161,7 +161,7 @@ static void judge_standby_lag(struct plugin *p, const json_t *node)
 {
         const char *name = ctl_string(node, "node"), *reason = ctl_string(node, "reason");
         const char *unit = ctl_has(node, "gtid") ? "transactions" : "bytes";
-        const json_t *rejoin = problem_of(p, node, CODE(REJOINING));
+        const json_t *rejoin = problem_of(p, node, ONLY(PROBLEM_REJOINING));
         double behind = seconds(ctl_number(node, "lag_ms"));
         char label[2 * NAME_SIZE];
         enum plugin_state state;
@@ -179,7 +179,7 @@ static void judge_standby_lag(struct plugin *p, const json_t *node)
         state = plugin_measure(p, name, behind);
         plugin_find(p, state, "%s is %.1f s and %" PRId64 " %s behind", name, behind,
                     ctl_number(node, "lag"), unit);
-        plugin_add_code(p, state, problem_of(p, node, CODE(STANDBY_LAGS)));
+        plugin_add_code(p, state, problem_of(p, node, ONLY(PROBLEM_STANDBY_LAGS)));
         (void)snprintf(label, sizeof(label), "%s_%s", name, unit);
         plugin_record(p, label, (double)ctl_number(node, "lag"), ctl_has(node, "gtid") ? "" : "B");
 }
@@ -198,20 +198,22 @@ static void judge_lag(struct plugin *p, const json_t *service)
                         judge_standby_lag(p, node);
 }
 
-static void judge_addresses_of_master(struct plugin *p, const json_t *node, uint64_t codes,
+static void judge_addresses_of_master(struct plugin *p, const json_t *node,
                                       enum plugin_state if_well)
 {
-        const json_t *problem = problem_of(p, node, codes | CODE(NODE_SILENT)), *doubt = NULL;
+        const json_t *problem = problem_of(
+                p, node, ONLY(PROBLEM_ADDRESS, PROBLEM_ELASTIC_IP, PROBLEM_NODE_SILENT));
+        const json_t *doubt = NULL;
 
         /* The elastic IP was in place when the cloud last answered. */
         if (problem_is(problem, PROBLEM_ELASTIC_IP) &&
             problem_severity(problem) != PROBLEM_CRITICAL) {
                 doubt = problem;
-                problem = problem_of(p, node, CODE(ADDRESS));
+                problem = problem_of(p, node, ONLY(PROBLEM_ADDRESS));
         }
         /* A holder that does not serve always has a problem, but often that of its database. */
         if (!problem && !is(node, "state", "master"))
-                problem = problem_of(p, node, ~CODE(ELASTIC_IP));
+                problem = problem_of(p, node, ALL_BUT(PROBLEM_ELASTIC_IP));
         if (problem_is_planned(problem) || problem_is(problem, PROBLEM_HANDOVER_PENDING))
                 report(p, PLUGIN_WARNING, problem);
         else if (problem)
@@ -226,8 +228,9 @@ static void judge_address(struct plugin *p, const json_t *service)
 {
         bool has_elastic_ips = ctl_has(service, "elastic_ips");
         /* Nobody knows whether a silent node can still reach the cloud. */
-        uint64_t codes = CODE(ADDRESS) | CODE(ELASTIC_IP) |
-                         (has_elastic_ips ? CODE(NODE_SILENT) : 0);
+        struct codes codes = has_elastic_ips ? ONLY(PROBLEM_ADDRESS, PROBLEM_ELASTIC_IP,
+                                                    PROBLEM_NODE_SILENT)
+                                             : ONLY(PROBLEM_ADDRESS, PROBLEM_ELASTIC_IP);
         unsigned n_troubled = count_nodes_with(p, service, codes);
         enum plugin_state state;
         const json_t *node;
@@ -237,14 +240,13 @@ static void judge_address(struct plugin *p, const json_t *service)
                 plugin_find(p, PLUGIN_OK, "no virtual or elastic IP is configured");
                 return;
         }
-        report_only(p, CODE(NO_MASTER) | CODE(ADDRESS_STRAY) | CODE(ADDRESSES_DIFFER));
+        report_only(p, ONLY(PROBLEM_NO_MASTER, PROBLEM_ADDRESS_STRAY, PROBLEM_ADDRESSES_DIFFER));
         state = plugin_measure(p, "troubled", n_troubled);
         json_array_foreach(json_object_get(service, "nodes"), i, node) {
                 const json_t *problem = problem_of(p, node, codes);
 
                 if (is_master(service, node))
-                        judge_addresses_of_master(p, node, codes,
-                                                  n_troubled > 0 ? PLUGIN_OK : state);
+                        judge_addresses_of_master(p, node, n_troubled > 0 ? PLUGIN_OK : state);
                 else if (problem)
                         report(p, state, problem);
         }
@@ -256,7 +258,7 @@ static void judge_two_masters(struct plugin *p, const json_t *service)
         const json_t *past = json_object_get(service, "two_masters");
         double age = seconds(ctl_number(past, "age_ms"));
 
-        report_only(p, CODE(TWO_MASTERS) | CODE(FENCED));
+        report_only(p, ONLY(PROBLEM_TWO_MASTERS, PROBLEM_FENCED));
         plugin_record(p, "incidents", (double)ctl_number(past, "count"), "c");
         if (ctl_has(past, "age_ms"))
                 plugin_find(p, plugin_measure(p, "age", age),
@@ -267,7 +269,7 @@ static void judge_two_masters(struct plugin *p, const json_t *service)
 
 static void judge_divergence(struct plugin *p, const json_t *service)
 {
-        unsigned n = count_nodes_with(p, service, CODE(DIVERGED));
+        unsigned n = count_nodes_with(p, service, ONLY(PROBLEM_DIVERGED));
         enum plugin_state state = plugin_measure(p, "diverged", n);
         const json_t *node;
         size_t i;
@@ -275,8 +277,8 @@ static void judge_divergence(struct plugin *p, const json_t *service)
         if (n == 0)
                 plugin_find(p, state, "no standby is known to have diverged");
         json_array_foreach(json_object_get(service, "nodes"), i, node) {
-                const json_t *divergence = problem_of(p, node, CODE(DIVERGED));
-                const json_t *silence = problem_of(p, node, CODE(NODE_SILENT));
+                const json_t *divergence = problem_of(p, node, ONLY(PROBLEM_DIVERGED));
+                const json_t *silence = problem_of(p, node, ONLY(PROBLEM_NODE_SILENT));
 
                 if (divergence)
                         report(p, state, divergence);
@@ -290,11 +292,12 @@ static void judge_disk(struct plugin *p, const json_t *disk, const char *whose)
         int64_t size = ctl_number(disk, "size"), left = ctl_number(disk, "free");
         char bytes[32];
 
-        report_only(p, CODE(LOG_DISK) | CODE(DATABASE_DISK));
+        report_only(p, ONLY(PROBLEM_LOG_DISK, PROBLEM_DATABASE_DISK));
         if (size > 0) {
                 int permille = (int)(1000 * (double)left / (double)size);
                 enum plugin_state state = plugin_measure(p, "free", permille / 10.0);
-                const json_t *low = problem_at(p, ctl_string(p->status, "node"), CODE(DISK_LOW));
+                const json_t *low = problem_at(p, ctl_string(p->status, "node"),
+                                               ONLY(PROBLEM_DISK_LOW));
 
                 /* A small share of a large disk is enough for failoverd's own data. */
                 if (!p->service && !p->has_given_range && !low)
@@ -336,7 +339,7 @@ static void judge_clock(struct plugin *p)
                 state = plugin_measure(p, name, distance);
                 plugin_find(p, state, "%s is %.3f s %s %s", name, distance,
                             offset > 0 ? "ahead of" : "behind", here);
-                plugin_add_code(p, state, problem_at(p, name, CODE(CLOCK_OFFSET)));
+                plugin_add_code(p, state, problem_at(p, name, ONLY(PROBLEM_CLOCK_OFFSET)));
         }
         if (p->perfdata.n == 0)
                 plugin_find(p, PLUGIN_UNKNOWN,

@@ -1,5 +1,6 @@
 /* The faults of a drill. */
 #include <errno.h>
+#include <netdb.h>
 #include <pwd.h>
 #include <signal.h>
 #include <string.h>
@@ -13,6 +14,7 @@
 #include "system/proc.h"
 
 _Static_assert((int)CONF_VIPS_MAX <= (int)GATE_ADDRESSES_MAX, "an isolation has room for all");
+_Static_assert((int)CONF_ETCD_ENDPOINTS_MAX <= (int)MEMBERS_MAX, "and for the ports of etcd");
 
 /* An unprivileged process has named it, and perhaps in another PID namespace. */
 static bool is_server(const struct drill_service *s)
@@ -59,6 +61,43 @@ static void choose_traffic(const struct conf *conf, struct netlink_isolation *re
         }
 }
 
+static bool add_addresses(const char *host, struct gate_addresses *ret)
+{
+        struct addrinfo *list;
+        bool ok = true;
+
+        if (getaddrinfo(host, NULL, &(struct addrinfo){ .ai_socktype = SOCK_STREAM }, &list) != 0)
+                return false;
+        for (const struct addrinfo *a = list; ok && a; a = a->ai_next) {
+                char text[NI_MAXHOST];
+                struct address address;
+
+                ok = getnameinfo(a->ai_addr, a->ai_addrlen, text, sizeof(text), NULL, 0,
+                                 NI_NUMERICHOST) == 0 &&
+                     address_parse(text, &address) == 0 && gate_addresses_add(ret, &address);
+        }
+        freeaddrinfo(list);
+        return ok;
+}
+
+/* A master that reaches its etcd keeps the lease. */
+static bool add_etcd(struct drill *d, struct netlink_isolation *ret)
+{
+        const struct conf_etcd *etcd = &d->c->conf->etcd;
+
+        for (size_t i = 0; i < conf_etcd_count_endpoints(etcd); i++) {
+                char host[CONF_VALUE_MAX];
+
+                ret->ports[ret->n_ports++] = conf_etcd_split(etcd->endpoints[i], host);
+                if (!add_addresses(host, &ret->peers))
+                        return drill_fail(
+                                d,
+                                "cannot cut off etcd: %s has no address, or the members and etcd have more than %d together",
+                                host, GATE_ADDRESSES_MAX);
+        }
+        return true;
+}
+
 static bool isolate(struct drill *d)
 {
         _cleanup_(netlink_filter_freep) struct netlink_filter *filter = NULL;
@@ -66,6 +105,8 @@ static bool isolate(struct drill *d)
         int r;
 
         choose_traffic(d->c->conf, &isolation);
+        if (!add_etcd(d, &isolation))
+                return false;
         for (size_t i = 0; i < d->n_services; i++)
                 for (size_t k = 0; k < d->services[i].conf->n_vips; k++)
                         isolation.vips[isolation.n_vips++] = d->services[i].conf->vips[k]->address;

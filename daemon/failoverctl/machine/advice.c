@@ -398,6 +398,8 @@ enum ctl_exit ctl_preflight(struct ctl *c)
                 check_watchdog(&q);
         for (size_t i = 0; is_here(&q) && i < c->conf->n_fences; i++)
                 check_fence(&q, c->conf->fences[i]);
+        if (conf_uses_etcd(c->conf))
+                ctl_check_etcd(c->conf, q.lines);
         if (exit_status == CTL_YES)
                 exit_status = print_findings(&q, true);
         json_decref(q.lines);

@@ -995,6 +995,9 @@ enum ctl_exit ctl_secede(struct ctl *c)
         enum ctl_exit exit_status;
 
         w.timeout = c->options.timeout ? c->options.timeout : SETUP_TIMEOUT;
+        if (c->conf && conf_uses_etcd(c->conf))
+                return print_end(&w, CTL_REFUSED,
+                                 "this cluster uses etcd, so its last node needs no secession; see docs/etcd.md");
         await_cluster(&w);
         exit_status = confirm_secession(&w);
         if (exit_status != CTL_YES)

@@ -343,8 +343,11 @@ static void print_status(const struct ctl *c, const json_t *status, const json_t
         }
         printf("Cluster ");
         ctl_print_colored(c, stdout, CTL_BOLD, "%s", ctl_string(status, "cluster"));
-        printf(", as %s sees it, term %" PRId64 "\n\n", ctl_string(status, "node"),
-               ctl_number(json_object_get(status, "raft"), "term"));
+        printf(", as %s sees it, ", ctl_string(status, "node"));
+        if (json_object_get(status, "etcd"))
+                printf("with etcd at %s\n\n", ctl_string(json_object_get(status, "etcd"), "endpoint"));
+        else
+                printf("term %" PRId64 "\n\n", ctl_number(json_object_get(status, "raft"), "term"));
         print_members(c, status, problems);
         json_array_foreach(json_object_get(status, "services"), i, service)
                 print_service(c, service, is_current(status));

@@ -219,7 +219,7 @@ static const struct bad bad[] = {
           "members: \"w\" is a witness, which cannot hold a service; choose from \"db1\", \"db2\", \"db3\"" },
         { NODE PAIR "\nservice \"orders\" { " POSTGRES "}", 2,
           "service \"orders\": two members cannot decide a failover, because the quorum is lost when either "
-          "fails; add a third member with role = witness, or write mode = manual" },
+          "fails; add a third member with role = witness, use an external etcd, or write mode = manual" },
 
         /* Times */
         { NODE "cluster \"prod\" { " MEMBERS "\n heartbeat = 60ms }", 2,

@@ -45,6 +45,7 @@ static const char healthy[] =
 
 #define DEVICE(result) "'fence': {'state': 'passed', 'tests': [{'by': 'b', 'result': '" result "'}]}"
 #define MEMBER(name, keys) "'members': [{'name': '" name "', 'connected': true, " keys "}]"
+#define ETCD(keys) "'etcd': {'state': 'ready', 'quota': 100, " keys "}"
 #define FENCING(keys) "'can_failover': {'successor': 'b'}, 'fencing': {'policy': 'unverified', " keys "}"
 
 /* The keys to replace in each part. A problem is written CODE@NODE, with "!" if critical and "?" for a notice. */
@@ -55,6 +56,15 @@ static const struct example {
         { "",                        .status = "" },
         { "no_quorum@a!",            .status = "'raft': {'leader': null}", .service = "'can_failover': {'possible': null}" },
         { "removed@a!",              .status = "'raft': {'leader': null, 'removed': true}", .witness = "'connected': false", .standby = "'known': false" },
+        { "",                        .status = ETCD("'size': 1, 'compacted': false") },
+        { "no_quorum@a!",            .status = "'raft': {'leader': null}, 'etcd': {'state': 'unreachable', 'error': 'x', 'advice': 'y'}", .service = "'can_failover': {'possible': null}" },
+        { "etcd@a!",                 .status = ETCD("'writable': false, 'error': 'x', 'advice': 'y'") },
+        { "etcd@a",                  .status = ETCD("'size': 10, 'compacted': false") },
+        { "etcd@a",                  .status = ETCD("'size': 80, 'compacted': true") },
+        { "etcd@a!",                 .status = ETCD("'size': 95, 'compacted': true") },
+        { "etcd@a",                  .status = ETCD("'store_too_large': true") },
+        { "etcd@w!",                 .witness = "'etcd_writable': false" },
+        { "etcd@w!",                 .witness = "'up': false, 'other_store': true" },
         { "not_current@a",           .status = "'raft': {'current': false}", .service = "'holder': null" },
         { "not_current@a fenced@b!", .status = "'raft': {'current': false}", .standby = "'state': 'fenced'" },
         { "",                        .status = MEMBER("a", DEVICE("on")), .service = FENCING("'on_failure': 'wait'") },

@@ -6,7 +6,8 @@ import { count, date } from "./format.js";
 import { mark, worstOf } from "./marks.js";
 import { card } from "./widgets.js";
 
-function quorum({ leader, quorum_margin: margin }) {
+function quorum({ etcd, raft: { leader, quorum_margin: margin } }) {
+  if (etcd) return leader ? `The store is etcd at ${etcd.endpoint}.` : "This member cannot use etcd.";
   if (!leader) return "There is no quorum.";
   return margin > 0 ? `The quorum survives the loss of ${count(margin, "more voter")}.`
     : "The quorum would not survive the loss of another voter.";
@@ -33,5 +34,5 @@ function item(status, member) {
 
 export const membersCard = status => card("members", "Members",
   h("ul", { class: "members" }, status.members.map(member => item(status, member))),
-  h("p", { class: "quiet foot" }, quorum(status.raft), " ", status.tls.peers === "off" ? "TLS is off."
+  h("p", { class: "quiet foot" }, quorum(status), " ", status.tls.peers === "off" ? "TLS is off."
     : `TLS is ${status.tls.peers} for members and ${status.tls.clients} for clients.`));

@@ -1,0 +1,184 @@
+/* Runs the core's transactions in etcd on a thread, and keeps what the status tells about etcd. */
+#include "daemon/etcd/etcd.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "daemon/base/entropy.h"
+#include "daemon/base/journal.h"
+#include "daemon/base/worker.h"
+#include "daemon/engine/internal.h"
+#include "election/base/memory.h"
+
+enum {
+        MEASURE_SECONDS = 60,
+        REPEAT_SECONDS = 10, /* between two complaints in the journal */
+};
+
+struct engine_etcd {
+        struct etcd_client *client; /* the worker's, while it has a job */
+        struct worker *worker;
+        const char *endpoint; /* of the last answer */
+        struct etcd_trouble failure; /* of the last transaction */
+        struct etcd_trouble refusal; /* of the last write that was refused */
+        unsigned n_quiet_seconds;
+        bool has_lost_job; /* later: there was no thread for a transaction */
+
+        struct worker *measurer; /* a slow answer to it must delay no renewal */
+        unsigned n_seconds_to_measure;
+        json_t *measured; /* or NULL */
+};
+
+struct transaction_job {
+        struct job job;
+        struct etcd_client *client;
+        const struct etcd_transaction *transaction;
+        struct etcd_answer answer;
+        struct etcd_trouble trouble;
+};
+
+static void run_transaction(struct job *job)
+{
+        struct transaction_job *j = (struct transaction_job *)job;
+
+        etcd_client_run(j->client, j->transaction, &j->answer, &j->trouble);
+}
+
+static void on_answer(struct job *job, void *userdata)
+{
+        const struct transaction_job *j = (struct transaction_job *)job;
+        struct engine *e = userdata;
+        struct engine_etcd *x = e->etcd;
+
+        x->endpoint = etcd_client_endpoint(x->client);
+        x->failure = j->trouble;
+        if (j->answer.outcome == ETCD_REFUSED)
+                x->refusal = j->trouble;
+        if (j->trouble.text[0] && x->n_quiet_seconds == 0) {
+                (void)log_warning(0, "etcd: %s; %s", j->trouble.text, j->trouble.advice);
+                x->n_quiet_seconds = REPEAT_SECONDS;
+        }
+        engine_feed(e, &(struct node_event){ .type = NODE_ETCD_ANSWERED, .answer = &j->answer });
+}
+
+void engine_etcd_ask(struct engine *e, const struct etcd_transaction *transaction)
+{
+        struct transaction_job *j = must_alloc(1, sizeof(*j));
+
+        *j = (struct transaction_job){ .job = { run_transaction, on_answer },
+                                       .client = e->etcd->client,
+                                       .transaction = transaction };
+        if (worker_add(e->etcd->worker, &j->job))
+                return;
+        e->etcd->has_lost_job = true;
+        engine_come_later(e);
+}
+
+void engine_etcd_later(struct engine *e)
+{
+        struct transaction_job j = { .answer.outcome = ETCD_UNANSWERED,
+                                     .trouble = { "cannot start a thread",
+                                                  "check this machine's memory and its limits" } };
+
+        if (!e->etcd || !e->etcd->has_lost_job)
+                return;
+        e->etcd->has_lost_job = false;
+        on_answer(&j.job, e);
+}
+
+struct measure_job {
+        struct job job;
+        const struct conf_etcd *conf;
+        const char *endpoint;
+        json_t *measured;
+};
+
+static void run_measure(struct job *job)
+{
+        struct measure_job *j = (struct measure_job *)job;
+
+        j->measured = etcd_measure(j->conf, j->endpoint);
+}
+
+static void on_measured(struct job *job, void *userdata)
+{
+        struct engine *e = userdata;
+
+        json_decref(e->etcd->measured);
+        e->etcd->measured = ((struct measure_job *)job)->measured;
+}
+
+void engine_etcd_second(struct engine *e)
+{
+        struct engine_etcd *x = e->etcd;
+        struct measure_job *j;
+
+        if (!x)
+                return;
+        x->n_quiet_seconds -= x->n_quiet_seconds > 0;
+        x->n_seconds_to_measure -= x->n_seconds_to_measure > 0;
+        if (x->n_seconds_to_measure > 0 || node_etcd_view(e->node).state == NODE_ETCD_UNREACHABLE)
+                return;
+        x->n_seconds_to_measure = MEASURE_SECONDS;
+        j = must_alloc(1, sizeof(*j));
+        *j = (struct measure_job){ .job = { run_measure, on_measured },
+                                   .conf = &e->conf->etcd,
+                                   .endpoint = x->endpoint };
+        (void)worker_add(x->measurer, &j->job); /* or next time */
+}
+
+json_t *engine_etcd_json(const struct engine *e)
+{
+        static const char *const states[] = {
+                [NODE_ETCD_UNREACHABLE] = "unreachable",
+                [NODE_ETCD_LOADING] = "loading",
+                [NODE_ETCD_REPAIRING] = "repairing",
+                [NODE_ETCD_WAITING] = "waiting",
+                [NODE_ETCD_FOREIGN] = "foreign",
+                [NODE_ETCD_NEWER] = "newer",
+                [NODE_ETCD_READY] = "ready",
+        };
+        const struct engine_etcd *x = e->etcd;
+        const struct etcd_trouble *trouble;
+        struct node_etcd_view v;
+        json_t *o;
+
+        if (!x)
+                return NULL;
+        v = node_etcd_view(e->node);
+        trouble = v.is_refused && v.state != NODE_ETCD_UNREACHABLE ? &x->refusal : &x->failure;
+        o = json_pack("{s:s, s:s, s:s, s:b, s:b, s:s?, s:s?}", "state", states[v.state], "endpoint",
+                      x->endpoint, "prefix", e->conf->etcd.prefix, "writable",
+                      v.state == NODE_ETCD_READY && !v.is_refused, "store_too_large",
+                      (int)v.is_too_large, "error", trouble->text[0] ? trouble->text : NULL,
+                      "advice", trouble->text[0] ? trouble->advice : NULL);
+        if (x->measured)
+                (void)json_object_update(o, x->measured);
+        return o;
+}
+
+void engine_etcd_start(struct engine *e)
+{
+        struct engine_etcd *x;
+
+        if (!conf_uses_etcd(e->conf))
+                return;
+        x = e->etcd = must_alloc(1, sizeof(*x));
+        x->client = etcd_client_new(&e->conf->etcd, (size_t)entropy_number());
+        x->endpoint = etcd_client_endpoint(x->client);
+        x->worker = worker_new(e->base, e);
+        x->measurer = worker_new(e->base, e);
+}
+
+void engine_etcd_done(struct engine *e)
+{
+        struct engine_etcd *x = TAKE_PTR(e->etcd);
+
+        if (!x)
+                return;
+        worker_free(x->worker);
+        worker_free(x->measurer);
+        etcd_client_free(x->client);
+        json_decref(x->measured);
+        free(x);
+}

@@ -1,0 +1,198 @@
+/*
+ * HTTP by libcurl. It is loaded on first use: the executor is the same program, and the library
+ * would bring thirty others into that privileged process, on every machine and at every start.
+ */
+#include "daemon/etcd/connection.h"
+
+#include <curl/curl.h>
+#include <dlfcn.h>
+#include <errno.h>
+#include <pthread.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "election/base/charset.h"
+#include "election/base/memory.h"
+#include "election/base/words.h"
+
+#define LIBRARY "libcurl.so.4"
+
+enum {
+        ANSWER_MAX = 64 * 1024 * 1024,
+        HEADER_SIZE = 4096, /* a token can be a JWT */
+};
+
+static struct {
+        bool is_loaded;
+        CURLcode (*global_init)(long flags);
+        CURL *(*init)(void);
+        CURLcode (*set)(CURL *curl, CURLoption option, ...);
+        CURLcode (*perform)(CURL *curl);
+        CURLcode (*get)(CURL *curl, CURLINFO info, ...);
+        void (*cleanup)(CURL *curl);
+        const char *(*strerror)(CURLcode code);
+} library;
+
+static bool find(void *handle, const char *name, void *ret_function)
+{
+        void *symbol = dlsym(handle, name);
+
+        memcpy(ret_function, (const void *)&symbol, sizeof(symbol));
+        return symbol != NULL;
+}
+
+static void load(void)
+{
+        void *handle = dlopen(LIBRARY, RTLD_NOW);
+
+        library.is_loaded = handle &&
+                            find(handle, "curl_global_init", (void *)&library.global_init) &&
+                            find(handle, "curl_easy_init", (void *)&library.init) &&
+                            find(handle, "curl_easy_setopt", (void *)&library.set) &&
+                            find(handle, "curl_easy_perform", (void *)&library.perform) &&
+                            find(handle, "curl_easy_getinfo", (void *)&library.get) &&
+                            find(handle, "curl_easy_cleanup", (void *)&library.cleanup) &&
+                            find(handle, "curl_easy_strerror", (void *)&library.strerror) &&
+                            library.global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK;
+}
+
+void etcd_trouble_set(struct etcd_trouble *t, const char *advice, const char *format, ...)
+{
+        va_list args;
+
+        va_start(args, format);
+        words_vprint(t->text, sizeof(t->text), format, args);
+        va_end(args);
+        charset_make_plain(t->text); /* it may quote whoever has answered */
+        words_print(t->advice, sizeof(t->advice), "%s", advice);
+}
+
+static size_t on_bytes(char *bytes, size_t size, size_t n, void *userdata)
+{
+        struct etcd_connection *c = userdata;
+
+        if (c->body.n + size * n > ANSWER_MAX)
+                return 0;
+        buffer_put(&c->body, bytes, size * n);
+        return n;
+}
+
+/* libcurl also comes here when it repeats a request because the old connection has gone. */
+static int on_socket(void *userdata, curl_socket_t fd, curlsocktype purpose)
+{
+        struct etcd_connection *c = userdata;
+
+        (void)fd;
+        (void)purpose;
+        c->has_connected = true;
+        return c->may_connect ? CURL_SOCKOPT_OK : CURL_SOCKOPT_ERROR;
+}
+
+#define SET(option, value) (library.set(c->curl, CURLOPT_##option, value) == CURLE_OK)
+
+static bool set_up(struct etcd_connection *c)
+{
+        const struct conf_etcd *conf = c->conf;
+
+        c->curl = library.init();
+        return c->curl && SET(PROTOCOLS_STR, "http,https") &&
+               SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) && SET(PROXY, "") &&
+               SET(NOSIGNAL, 1L) && SET(MAXCONNECTS, 1L) && SET(WRITEFUNCTION, on_bytes) &&
+               SET(WRITEDATA, c) && SET(SOCKOPTFUNCTION, on_socket) && SET(SOCKOPTDATA, c) &&
+               SET(CA_CACHE_TIMEOUT, 0L) &&
+               (!conf->ca_file[0] || (SET(CAINFO, conf->ca_file) && SET(CAPATH, NULL))) &&
+               (!conf->cert_file[0] ||
+                (SET(SSLCERT, conf->cert_file) && SET(SSLKEY, conf->key_file)));
+}
+
+static CURLcode perform(struct etcd_connection *c, const struct etcd_request *r,
+                        char error[static CURL_ERROR_SIZE])
+{
+        char url[CONF_VALUE_MAX + ETCD_KEY_SIZE], token[HEADER_SIZE];
+        /* Without the first, a member of etcd that has no quorum keeps us waiting. */
+        char leader[] = "Grpc-Metadata-hasleader: true", expect[] = "Expect:";
+        struct curl_slist headers[] = { { leader, &headers[1] },
+                                        { expect, r->token ? &headers[2] : NULL },
+                                        { token, NULL } };
+        CURLcode code = CURLE_FAILED_INIT;
+
+        (void)snprintf(url, sizeof(url), "%s%s", r->endpoint, r->path);
+        (void)snprintf(token, sizeof(token), "Authorization: %s", r->token ? r->token : "");
+        if (SET(URL, url) && SET(HTTPHEADER, headers) && SET(ERRORBUFFER, error) &&
+            SET(TIMEOUT_MS, (long)(r->timeout / USEC_PER_MSEC)) &&
+            (r->body ? SET(POSTFIELDS, r->body) : SET(HTTPGET, 1L)))
+                code = library.perform(c->curl);
+        (void)SET(HTTPHEADER, NULL);
+        (void)SET(ERRORBUFFER, NULL);
+        return code;
+}
+
+static const char *advice_for(const struct etcd_connection *c, const struct etcd_request *r,
+                              CURLcode code)
+{
+        bool is_plain = strncmp(r->endpoint, "http:", strlen("http:")) == 0;
+
+        switch (code) {
+        case CURLE_PEER_FAILED_VERIFICATION:
+                return "set ca_file to the CA of etcd's certificate, and use a name or address that "
+                       "the certificate has";
+        case CURLE_SSL_CACERT_BADFILE:
+        case CURLE_SSL_CERTPROBLEM:
+                return "check ca_file, cert_file and key_file; failoverd's user must be able to read "
+                       "them";
+        case CURLE_GOT_NOTHING:
+        case CURLE_RECV_ERROR:
+        case CURLE_SEND_ERROR:
+        case CURLE_SSL_CONNECT_ERROR:
+        case CURLE_UNSUPPORTED_PROTOCOL:
+                if (is_plain)
+                        return "check that etcd runs, and whether it expects https://";
+                return c->conf->cert_file[0]
+                               ? "check that cert_file has not expired, and that etcd uses TLS there and trusts its CA"
+                               : "check that etcd uses TLS there; if it wants a client "
+                                 "certificate, set cert_file and key_file";
+        default:
+                return "check that etcd runs and has a quorum, and that this machine can reach it";
+        }
+}
+
+int etcd_connection_ask(struct etcd_connection *c, const struct etcd_request *r,
+                        struct etcd_trouble *ret_trouble)
+{
+        static pthread_once_t once = PTHREAD_ONCE_INIT;
+        char error[CURL_ERROR_SIZE] = "";
+        CURLcode code;
+
+        (void)pthread_once(&once, load); /* cannot fail */
+        if (!library.is_loaded || (!c->curl && !set_up(c))) {
+                etcd_connection_done(c);
+                etcd_trouble_set(ret_trouble,
+                                 "install libcurl 7.87 or later, and restart failoverd",
+                                 "cannot use " LIBRARY);
+                return -EIO;
+        }
+        buffer_clear(&c->body);
+        code = perform(c, r, error);
+        buffer_put_u8(&c->body, 0);
+        if (code == CURLE_OK &&
+            library.get(c->curl, CURLINFO_RESPONSE_CODE, &c->status) == CURLE_OK)
+                return 0;
+        if (c->has_connected && !c->may_connect) {
+                etcd_trouble_set(ret_trouble,
+                                 "if this persists, let the proxy in between keep connections open",
+                                 "%s has closed the connection", r->endpoint);
+                return -ENOTCONN;
+        }
+        etcd_trouble_set(ret_trouble, advice_for(c, r, code), "no answer from %s: %s", r->endpoint,
+                         error[0] ? error : library.strerror(code));
+        return -EIO;
+}
+
+void etcd_connection_done(struct etcd_connection *c)
+{
+        if (c->curl)
+                library.cleanup(c->curl);
+        c->curl = NULL;
+        buffer_done(&c->body);
+}

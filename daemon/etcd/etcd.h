@@ -1,0 +1,40 @@
+/*
+ * A client of etcd's v3 JSON gateway. All calls block, so the engine makes them on a thread. A
+ * client may be used by one thread at a time.
+ */
+#pragma once
+
+#include <jansson.h>
+
+#include "conf/conf.h"
+#include "election/base/etcd.h"
+
+enum { ETCD_TEXT_SIZE = 320 };
+
+struct etcd_trouble {
+        char text[ETCD_TEXT_SIZE]; /* empty: there is none */
+        char advice[ETCD_TEXT_SIZE];
+};
+
+struct etcd_client;
+
+/* Keeps @conf. Begins with the endpoint @first, counted round the list. */
+struct etcd_client *etcd_client_new(const struct conf_etcd *conf, size_t first);
+/* Accepts NULL. */
+void etcd_client_free(struct etcd_client *c);
+
+/*
+ * The pairs in @ret are valid until the next call. After ETCD_UNANSWERED, the next call goes to the
+ * next endpoint.
+ */
+void etcd_client_run(struct etcd_client *c, const struct etcd_transaction *t,
+                     struct etcd_answer *ret, struct etcd_trouble *ret_trouble);
+
+/* Where the next call goes. The text lives as long as the configuration. */
+const char *etcd_client_endpoint(const struct etcd_client *c);
+
+/*
+ * Reads etcd's metrics, which need no rights, at @endpoint. Returns a new object with "size", "quota"
+ * and, if etcd tells, "compacted"; or NULL.
+ */
+json_t *etcd_measure(const struct conf_etcd *conf, const char *endpoint);

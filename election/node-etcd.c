@@ -1,0 +1,505 @@
+/*
+ * An external etcd in the place of Raft's elections and replication. Each member still has its own
+ * copy of the log. It appends by a compare-and-swap in etcd, and polls for the entries of the
+ * others. One transaction is under way at a time. The rules E1 to E8 are in docs/leases.md.
+ */
+#include <errno.h>
+#include <string.h>
+
+#include "election/base/backoff.h"
+#include "election/node-internal.h"
+
+#define POLL_INTERVAL_MAX USEC_PER_SEC
+#define REFUSAL_PAUSE USEC_PER_SEC
+#define PROOF_INTERVAL (60 * USEC_PER_SEC) /* a member with nothing to write tests its rights */
+
+enum {
+        POLLS_PER_TTL = 4,
+        CHECKPOINT_ENTRIES = 1000,
+        /* By default, etcd takes requests of 1.5 MiB. */
+        CHECKPOINT_BYTES_MAX = 1024 * 1024,
+        PENDING_BYTES_MAX = 256 * 1024,
+};
+
+struct etcd_mark node_log_end(const struct node *n)
+{
+        return (struct etcd_mark){ raft_index_last(n->raft), raft_term_last(n->raft) };
+}
+
+static usec_t poll_interval(const struct node *n)
+{
+        usec_t interval = POLL_INTERVAL_MAX;
+
+        for (size_t i = 0; i < n->config.n_services; i++)
+                if (service_config(n->services, i)->ttl / POLLS_PER_TTL < interval)
+                        interval = service_config(n->services, i)->ttl / POLLS_PER_TTL;
+        return interval;
+}
+
+static void set_state(struct node *n, enum node_etcd_state state)
+{
+        struct node_etcd *e = &n->etcd;
+        bool was_ready = e->state == NODE_ETCD_READY;
+
+        e->state = state;
+        if (was_ready == (state == NODE_ETCD_READY))
+                return;
+        node_note(n, NODE_NOTE_ETCD)->ok = !was_ready;
+        buffer_clear(&e->pending);
+        node_request_leader_changed(n);
+        service_store_switched(n->services);
+        node_etcd_peers_tell(n);
+}
+
+/* Rule E3: entries may have come and gone unseen, and with them a lease. */
+static void distrust(struct node *n)
+{
+        n->etcd.trusted_since = n->now;
+        n->etcd.needs_term = true;
+        n->etcd.proof_at = n->now;
+        node_promise_assume_all(n);
+        set_state(n, NODE_ETCD_LOADING);
+}
+
+bool node_etcd_is_wary(const struct node *n, const char *service, usec_t ttl)
+{
+        const struct store_lease *l = store_lease(n->store, service);
+
+        if (l && l->ttl > ttl)
+                ttl = l->ttl;
+        return n->config.has_etcd &&
+               !instant_reached(instant_after(n->etcd.trusted_since, ttl), n->now);
+}
+
+/* Reading. */
+
+static void take_entry(const struct raft_entry *entry, void *userdata)
+{
+        struct node *n = userdata;
+
+        node_feed_raft(n, &(struct raft_event){ .type = RAFT_EVENT_DECIDED,
+                                                .now = n->now,
+                                                .commands = entry,
+                                                .n_commands = 1 });
+}
+
+static int into_checkpoint(void *userdata, const uint8_t *bytes, size_t n)
+{
+        struct buffer *b = userdata;
+
+        if (b->n + n > CHECKPOINT_BYTES_MAX)
+                return -EFBIG;
+        buffer_put(b, bytes, n);
+        return 0;
+}
+
+static bool make_checkpoint(struct node *n)
+{
+        struct node_etcd *e = &n->etcd;
+
+        buffer_clear(&e->checkpoint);
+        e->checkpoint_tried = n->index_applied;
+        e->is_too_large = node_snapshot_write_brief(n, into_checkpoint, &e->checkpoint) < 0;
+        return !e->is_too_large;
+}
+
+/* Rule E5: our log is to replace what etcd has. */
+static void need_repair(struct node *n)
+{
+        distrust(n);
+        n->etcd.repaired_at = n->now;
+        (void)make_checkpoint(
+                n); /* people must learn that it is too large before they rely on it */
+        set_state(n, NODE_ETCD_REPAIRING);
+}
+
+/* The log in etcd is longer than ours, and does not continue it. */
+static void load_all(struct node *n, const struct etcd_answer *answer)
+{
+        struct node_etcd *e = &n->etcd;
+        struct buffer snapshot = { 0 };
+
+        if (!e->reads_all) {
+                e->reads_all = true;
+                e->poll_at = n->now;
+                set_state(n, NODE_ETCD_LOADING);
+                return;
+        }
+        e->reads_all = false;
+        distrust(n);
+        node_etcd_peers_forget(n);
+        if (!etcd_log_replay(answer, &e->head, &snapshot) ||
+            !node_snapshot_adopt(n, &snapshot, e->head.index, e->head.term)) {
+                e->is_damaged = true;
+                need_repair(n);
+        }
+        buffer_done(&snapshot);
+}
+
+static void keep_head(struct node_etcd *e, const struct etcd_pair *pair)
+{
+        buffer_clear(&e->head_text);
+        e->head_revision = pair ? pair->revision : 0;
+        e->head_version = pair ? pair->version : 0;
+        if (pair)
+                buffer_put(&e->head_text, pair->value, pair->n);
+}
+
+static bool is_foreign(const struct node *n, const struct etcd_head *head)
+{
+        uint64_t disk = head->disks[n->config.self];
+
+        return head->cluster_id != n->config.cluster_id ||
+               (disk != 0 && disk != n->config.disk_incarnation);
+}
+
+/* Rule E4: whether @head has followed the one that we saw last by appends alone. */
+static bool follows(const struct node_etcd *e, const struct etcd_pair *pair,
+                    const struct etcd_head *head)
+{
+        return head->repair == e->head.repair && head->version == pair->version &&
+               (head->index > e->head.index || pair->revision == e->head_revision);
+}
+
+static void take_log(struct node *n, const struct etcd_answer *answer)
+{
+        struct node_etcd *e = &n->etcd;
+        struct etcd_mark end = node_log_end(n);
+        bool is_level = etcd_log_continue(answer, &e->head, &end, take_entry, n);
+
+        if (!is_level && etcd_mark_wins((struct etcd_mark){ e->head.index, e->head.term }, end)) {
+                if (end.index < e->head.index)
+                        load_all(n, answer);
+                else /* Raft has left us entries that it never committed, and a log cannot shrink */
+                        set_state(n, NODE_ETCD_WAITING);
+                return;
+        }
+        e->reads_all = false;
+        if (is_level && e->head.version == e->head_version)
+                set_state(n, NODE_ETCD_READY);
+        else
+                need_repair(n);
+}
+
+static void take_record(struct node *n, const struct etcd_answer *answer)
+{
+        const struct etcd_pair *pair = etcd_answer_find(answer, ETCD_KEY_HEAD);
+        struct node_etcd *e = &n->etcd;
+        struct etcd_head head = { 0 };
+        int r = pair ? etcd_head_decode(pair->value, pair->n, &head) : -ENOENT;
+
+        if (r == 0 && !follows(e, pair, &head)) {
+                distrust(n);
+                e->repaired_at = n->now;
+        }
+        keep_head(e, pair);
+        e->head = head;
+        e->is_damaged = false;
+        if (r == -EPROTONOSUPPORT)
+                set_state(n, NODE_ETCD_NEWER);
+        else if (r < 0)
+                need_repair(n);
+        else if (is_foreign(n, &head))
+                set_state(n, NODE_ETCD_FOREIGN);
+        else
+                take_log(n, answer);
+}
+
+/* Answers. */
+
+static void take_own_batch(struct node *n, uint64_t revision)
+{
+        struct node_etcd *e = &n->etcd;
+        struct etcd_mark end = node_log_end(n);
+
+        e->head = e->next;
+        keep_head(e, &(struct etcd_pair){ .value = e->next_text.bytes,
+                                          .n = e->next_text.n,
+                                          .revision = revision,
+                                          .version = e->next.version });
+        e->needs_term = e->is_refused = e->is_damaged = false;
+        e->proof_at = instant_after(n->now, PROOF_INTERVAL);
+        if (e->n_sent > 0) {
+                e->pending.n -= e->n_sent;
+                memmove(e->pending.bytes, e->pending.bytes + e->n_sent, e->pending.n);
+        }
+        (void)etcd_batch_continue(e->batch.bytes, e->batch.n, &end, take_entry, n);
+        if (e->state == NODE_ETCD_REPAIRING) {
+                distrust(n);
+                node_note(n, NODE_NOTE_ETCD_REPAIRED)->index = end.index;
+                set_state(n, NODE_ETCD_READY);
+        }
+        node_etcd_peers_tell(n);
+}
+
+static void take_refusal(struct node *n)
+{
+        struct node_etcd *e = &n->etcd;
+
+        e->is_refused = true;
+        e->proof_at = e->write_at = instant_after(n->now, REFUSAL_PAUSE);
+        e->poll_at = n->now;
+        buffer_clear(&e->pending);
+}
+
+static void take_failure(struct node *n)
+{
+        struct node_etcd *e = &n->etcd;
+        usec_t pause = backoff_nth(e->n_failures++, n->config.heartbeat / 4, poll_interval(n));
+
+        e->poll_at = instant_after(n->now, pause);
+        set_state(n, NODE_ETCD_UNREACHABLE);
+}
+
+void node_etcd_answered(struct node *n, const struct etcd_answer *answer)
+{
+        struct node_etcd *e = &n->etcd;
+        bool has_written = e->transaction.success.n > 0;
+
+        e->is_asking = false;
+        buffer_clear(&e->change); /* it was decided on a state that may be outdated now */
+        if (answer->has_reconnected)
+                distrust(n);
+        if (answer->outcome == ETCD_REFUSED && has_written) {
+                take_refusal(n);
+                return;
+        }
+        if (answer->outcome != ETCD_SUCCEEDED && answer->outcome != ETCD_CONFLICT) {
+                take_failure(n);
+                return;
+        }
+        node_etcd_peers_place(n, answer->place);
+        if (!answer->has_reconnected)
+                e->n_failures = 0;
+        if (answer->outcome == ETCD_CONFLICT)
+                take_record(n, answer);
+        else if (has_written)
+                take_own_batch(n, answer->revision);
+        else if (e->state == NODE_ETCD_LOADING)
+                e->poll_at = n->now; /* on a new connection, only a full reading counts */
+        if (e->state == NODE_ETCD_READY && e->has_settled)
+                node_request_confirm_reads(n, e->read_batch, raft_index_last(n->raft));
+}
+
+/* Asking. */
+
+static struct etcd_operation *add(struct etcd_branch *b, enum etcd_action action, const char *key)
+{
+        struct etcd_operation *o = &b->list[b->n++];
+
+        *o = (struct etcd_operation){ .action = action };
+        memcpy(o->key, key, strlen(key) + 1);
+        return o;
+}
+
+static struct etcd_operation *add_put(struct etcd_branch *b, const char *key,
+                                      const struct buffer *value)
+{
+        struct etcd_operation *o = add(b, ETCD_PUT, key);
+
+        o->value = value->bytes;
+        o->n = value->n;
+        return o;
+}
+
+/* For the batches that end at @first or later, and before @end. */
+static void add_range(struct etcd_branch *b, enum etcd_action action, uint64_t first, uint64_t end)
+{
+        struct etcd_operation *o = add(b, action, "");
+
+        etcd_log_key(first, o->key);
+        etcd_log_key(end, o->end);
+}
+
+static void begin_transaction(struct node *n)
+{
+        struct node_etcd *e = &n->etcd;
+        struct etcd_transaction *t = &e->transaction;
+        bool knows_head = e->state != NODE_ETCD_UNREACHABLE && e->state != NODE_ETCD_LOADING;
+
+        *t = (struct etcd_transaction){ .expected = { .key = ETCD_KEY_HEAD,
+                                                      .value = e->head_text.bytes,
+                                                      .n = e->head_text.n,
+                                                      .revision = e->head_revision } };
+        if (!knows_head)
+                t->expected.revision = ETCD_REVISION_IMPOSSIBLE;
+        (void)add(&t->failure, ETCD_GET, ETCD_KEY_HEAD);
+        if (e->reads_all)
+                (void)add(&t->failure, ETCD_GET, ETCD_KEY_CHECKPOINT);
+        add_range(&t->failure, ETCD_GET, e->reads_all ? 0 : raft_index_last(n->raft) + 1,
+                  UINT64_MAX);
+}
+
+static void make_batch(struct node *n)
+{
+        struct node_etcd *e = &n->etcd;
+        struct etcd_mark end = node_log_end(n);
+        struct buffer list = { 0 };
+
+        e->n_sent = e->pending.n;
+        buffer_put(&list, e->pending.bytes, e->pending.n);
+        if (e->change.n > 0)
+                etcd_entry_put(&list, RAFT_ENTRY_MEMBERS, e->change.bytes, e->change.n);
+        if (list.n == 0)
+                etcd_entry_put(&list, RAFT_ENTRY_NOOP, NULL, 0);
+        e->next.term = e->needs_term ? etcd_term_after(raft_term(n->raft), n->config.self,
+                                                       random_next(&e->random))
+                                     : end.term;
+        e->next.index = etcd_batch_encode(end, e->next.term, reader_of(list.bytes, list.n),
+                                          &e->batch);
+        buffer_done(&list);
+}
+
+static void make_head(struct node *n)
+{
+        struct node_etcd *e = &n->etcd;
+
+        e->next.cluster_id = n->config.cluster_id;
+        e->next.version = e->head_version + 1;
+        memset(e->next.disks, 0, sizeof(e->next.disks));
+        for (unsigned i = 0; i < n->members.n; i++)
+                e->next.disks[n->members.list[i].id] = n->members.list[i].incarnation;
+        e->next.disks[n->config.self] = n->config.disk_incarnation;
+        buffer_clear(&e->next_text);
+        etcd_head_encode(&e->next, &e->next_text);
+}
+
+static bool is_checkpoint_due(const struct node *n)
+{
+        const struct node_etcd *e = &n->etcd;
+        uint64_t last = e->is_too_large ? e->checkpoint_tried : e->head.checkpoint;
+
+        return n->index_applied >= last + CHECKPOINT_ENTRIES && e->pending.n <= PENDING_BYTES_MAX;
+}
+
+/* The batches since the previous checkpoint stay, for members that are a little behind. */
+static void add_writes(struct node *n)
+{
+        struct node_etcd *e = &n->etcd;
+        struct etcd_branch *b = &e->transaction.success;
+        bool repairs = e->state == NODE_ETCD_REPAIRING;
+        bool has_checkpoint = (repairs || is_checkpoint_due(n)) && make_checkpoint(n);
+
+        if (repairs && !has_checkpoint)
+                return;
+        e->next = e->head;
+        make_batch(n);
+        if (has_checkpoint) {
+                e->next.checkpoint = n->index_applied;
+                (void)add_put(b, ETCD_KEY_CHECKPOINT, &e->checkpoint);
+                add_range(b, ETCD_DELETE, 0, repairs ? e->next.index : e->head.checkpoint + 1);
+        }
+        if (repairs) {
+                e->next.repair = random_next(&e->random);
+                add_range(b, ETCD_DELETE, e->next.index + 1, UINT64_MAX);
+        }
+        make_head(n);
+        etcd_log_key(e->next.index, add_put(b, "", &e->batch)->key);
+        (void)add_put(b, ETCD_KEY_HEAD, &e->next_text);
+}
+
+static bool may_append(const struct node *n)
+{
+        return n->etcd.state == NODE_ETCD_READY && node_is_member(n, n->config.self) &&
+               n->etcd.has_settled;
+}
+
+static bool may_repair(const struct node *n)
+{
+        return n->etcd.state == NODE_ETCD_REPAIRING && !n->etcd.is_too_large &&
+               node_is_member(n, n->config.self) && node_etcd_peers_have_come(n);
+}
+
+/* Rule E6. A member that cannot read the log in etcd overwrites it, so that the others notice. */
+static struct instant write_due(const struct node *n)
+{
+        const struct node_etcd *e = &n->etcd;
+
+        if (!(may_append(n) || may_repair(n)) || (!e->is_damaged && node_etcd_peer_is_ahead(n)))
+                return INSTANT_FOREVER;
+        if (e->state == NODE_ETCD_REPAIRING || e->pending.n > 0 || e->change.n > 0)
+                return e->write_at;
+        return instant_later(e->write_at, e->proof_at);
+}
+
+struct instant node_etcd_deadline(const struct node *n)
+{
+        if (!n->config.has_etcd || n->etcd.is_asking || n->arrival.reader ||
+            n->writes.generation_durable < n->etcd.departure)
+                return INSTANT_FOREVER;
+        return instant_earlier(n->etcd.poll_at, write_due(n));
+}
+
+void node_etcd_look(struct node *n)
+{
+        struct node_etcd *e = &n->etcd;
+
+        node_etcd_depart(n);
+        if (!instant_reached(node_etcd_deadline(n), n->now) ||
+            n->index_applied < raft_index_last(n->raft))
+                return;
+        begin_transaction(n);
+        if (instant_reached(write_due(n), n->now))
+                add_writes(n);
+        e->is_asking = true;
+        e->read_batch = n->read_batch;
+        e->poll_at = instant_after(n->now, poll_interval(n));
+        node_add(n, NODE_ETCD)->transaction = &e->transaction;
+}
+
+/* For the rest of the node. */
+
+bool node_etcd_propose(struct node *n, const uint8_t *bytes, size_t size)
+{
+        struct node_etcd *e = &n->etcd;
+
+        if (!may_append(n) || !instant_reached(e->write_at, n->now) ||
+            (e->pending.n > 0 && e->pending.n + size > PENDING_BYTES_MAX))
+                return false;
+        etcd_entry_put(&e->pending, RAFT_ENTRY_COMMAND, bytes, size);
+        return true;
+}
+
+void node_etcd_change(struct node *n, const struct raft_membership *m)
+{
+        struct buffer *b = &n->etcd.change;
+
+        buffer_clear(b);
+        raft_members_encode(&m->members, b);
+        buffer_put(b, m->context, m->n_context);
+}
+
+void node_etcd_poll(struct node *n)
+{
+        n->etcd.poll_at = n->now;
+}
+
+struct node_etcd_view node_etcd_view(const struct node *n)
+{
+        const struct node_etcd *e = &n->etcd;
+        bool waits = e->state == NODE_ETCD_REPAIRING
+                             ? !node_etcd_peers_have_come(n)
+                             : e->state == NODE_ETCD_READY && !n->etcd.has_settled;
+
+        return (struct node_etcd_view){ .state = waits ? NODE_ETCD_WAITING : e->state,
+                                        .is_refused = e->is_refused,
+                                        .is_too_large = e->is_too_large };
+}
+
+void node_etcd_start(struct node *n)
+{
+        n->etcd.has_settled = etcd_term_is_ours(raft_term(n->raft)) &&
+                              raft_term(n->raft) == raft_term_last(n->raft);
+        n->etcd.random.state = n->config.seed;
+        n->etcd.trusted_since = n->now;
+}
+
+void node_etcd_done(struct node_etcd *e)
+{
+        buffer_done(&e->head_text);
+        buffer_done(&e->next_text);
+        buffer_done(&e->pending);
+        buffer_done(&e->change);
+        buffer_done(&e->batch);
+        buffer_done(&e->checkpoint);
+}

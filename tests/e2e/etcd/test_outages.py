@@ -1,0 +1,218 @@
+"""etcd fails, or its operator does something to it, while clients write unique values."""
+
+import signal
+
+import pytest
+
+from etcdlab import etcd_of
+from expect import kill_pids, now, run, wait_for
+from harness.selection import databases
+from lab import SERVICE
+from observer import PATIENT, Observer, unused_numbers, whole_again
+from pairlab import Journal, cut, fit_pair, hold_fault
+from synclab import configure, service, wait_for_writes, wait_protected, wait_until_told
+
+PREFIX = "/failoverd/lab/"
+
+
+def outlast_ttl(lab, observer):
+    """The fault lasts for two TTLs."""
+    hold_fault(2 * service(lab.db1)["ttl_ms"] / 1000)
+    observer.wait_for_write()
+
+
+def kill_leader(lab, observer):
+    lab.etcd.kill(lab.etcd.leader())
+    lab.outlast_lease()
+
+
+def lose_quorum(lab, observer):
+    lab.etcd.kill(0, 1)
+    assert "cannot use etcd" in wait_until_told(lab.db1, "cannot use etcd", "status")
+    outlast_ttl(lab, observer)
+    lab.etcd.start()
+
+
+def hang(lab, observer):
+    lab.etcd.signal(signal.SIGSTOP)
+    outlast_ttl(lab, observer)
+    lab.etcd.signal(signal.SIGCONT)
+
+
+def delete_keys(lab, observer):
+    for key in ("head", "log/", "checkpoint", ""):
+        lab.etcd.ctl("del", "--prefix", PREFIX + key)
+        lab.wait_writable()
+    wait_for("the keys to be back", lambda: PREFIX + "head" in lab.etcd.keys())
+
+
+def revoke_lease(lab, observer):
+    """failoverd uses no lease of etcd, but anybody can attach one to its key."""
+    lease = lab.etcd.ctl("lease", "grant", "600").split()[1]
+    journals = [Journal(node) for node in lab.databases()]
+
+    def is_repaired():
+        return any("lacked a part of the log" in journal.text() for journal in journals)
+
+    lab.etcd.ctl("put", "--ignore-value", "--lease", lease, PREFIX + "head")
+    lab.etcd.ctl("lease", "revoke", lease)
+    wait_for("a repair", is_repaired)
+
+
+def compact(lab, observer):
+    lab.etcd.ctl("compact", "--physical", str(lab.etcd.revision()))
+    lab.etcd.ctl("defrag")
+
+
+def fill(lab, observer):
+    lab.etcd.kill()
+    lab.etcd.options = ["--quota-backend-bytes", "4096"]
+    lab.etcd.start()
+    assert "etcdctl alarm disarm" in wait_until_told(lab.db1, "database space exceeded", "status")
+    wait_until_told(lab.db2, "database space exceeded", "status")
+    outlast_ttl(lab, observer)
+    lab.etcd.kill()
+    lab.etcd.options = []
+    lab.etcd.start()
+    lab.etcd.ctl("alarm", "disarm")
+
+
+def restore(lab, observer):
+    snapshot = lab.etcd.save()
+    lab.outlast_lease()
+    lab.etcd.restore(snapshot)
+
+
+def replace(lab, observer):
+    lab.etcd.erase()
+    lab.etcd.start()
+
+
+@databases("postgres", long=["mariadb"])
+@pytest.mark.parametrize("act", [kill_leader, lose_quorum, delete_keys, compact, fill, restore,
+                                 *(pytest.param(a, marks=pytest.mark.long) for a in (hang, revoke_lease, replace))])
+def test_master_serves_without_a_break(lab, act):
+    primary, _ = fit_pair(lab)
+    epoch = service(primary)["epoch"]
+    observer = Observer(lab, PATIENT)
+    since = now()
+    act(lab, observer)
+    lab.wait_writable()
+    lab.outlast_lease()
+    assert whole_again(lab, observer, since, moves_max=0)[0] is primary
+    observer.check_uninterrupted(primary, since)
+    assert [service(node)["epoch"] for node in lab.databases()] == [epoch, epoch]
+    assert not lab.missing(observer.client.acks())
+
+
+@databases("postgres", long=["mariadb"])
+def test_restore_does_not_bring_back_the_former_master(lab):
+    """The snapshot names the old master, which has not heard of its successor, and sees only etcd when it is back."""
+    primary, standby = fit_pair(lab)
+    snapshot = lab.etcd.save()
+    observer = Observer(lab)
+    since = now()
+    cut(primary, standby, lab.etcd)
+    wait_for("a write on the new master", lambda: observer.local[standby].last_ack() > since)
+    lab.etcd.restore(snapshot)
+    cut(primary, standby)
+    wait_for("the old master to read etcd", lambda: etcd_of(primary).get("state") == "ready", poll=0.1)
+    lab.outlast_lease(standby)
+    run(*primary.inside("nft", "delete", "table", "inet", "adverse"))
+    assert whole_again(lab, observer, since)[0] is standby
+
+
+@databases("postgres", long=["mariadb"])
+def test_master_stops_without_etcd_and_standby(lab):
+    """It cannot tell whether the standby still reaches etcd."""
+    primary, standby = fit_pair(lab)
+    observer = Observer(lab)
+    since, journal = now(), Journal(primary)
+    lab.etcd.kill()
+    outlast_ttl(lab, observer)
+    standby.isolate()
+    journal.wait("master -> suspended")
+    standby.heal()
+    lab.etcd.start()
+    whole_again(lab, observer, since)
+
+
+@databases("postgres", long=["mariadb"])
+def test_master_keeps_its_lease_if_only_it_loses_etcd(lab):
+    primary, standby = fit_pair(lab)
+    observer = Observer(lab, PATIENT)
+    since = now()
+    cut(primary, lab.etcd)
+    wait_until_told(standby, primary.name + " cannot write to etcd", "status")
+    outlast_ttl(lab, observer)
+    run(*primary.inside("nft", "delete", "table", "inet", "adverse"))
+    assert whole_again(lab, observer, since, moves_max=0)[0] is primary
+    observer.check_uninterrupted(primary, since)
+
+
+@databases("postgres", long=["mariadb"])
+def test_crashed_server_is_restarted_in_place_without_etcd(lab):
+    primary, standby = fit_pair(lab)
+    observer = Observer(lab)
+    lab.etcd.kill()
+    wait_until_told(primary, standby.name + " cannot write to etcd", "status")
+    since, server = now(), primary.postmaster()
+    kill_pids([server])
+    wait_for("a new server", lambda: primary.postmaster() not in (0, server))
+    observer.wait_for_write()
+    lab.etcd.start()
+    assert whole_again(lab, observer, since, moves_max=0)[0] is primary
+
+
+@pytest.mark.long_lease
+@databases(long=["postgres"])
+def test_no_switchover_to_a_node_that_must_still_wait(lab):
+    primary, standby = fit_pair(lab)
+    lab.etcd.kill()
+    wait_until_told(primary, standby.name + " cannot write to etcd", "status")
+    lab.etcd.start()
+    lab.wait_writable()
+    assert "only just reconnected" in primary.ctl("switchover", SERVICE, "--to", standby.name, check=False)
+    assert primary.is_primary()
+
+
+@databases("postgres", long=["mariadb"])
+def test_drill_cuts_the_master_off_from_etcd_too(lab):
+    primary, standby = fit_pair(lab)
+    lab.write_by_address(unused_numbers())
+    wait_until_told(primary, "would take over", "can-failover", SERVICE)
+    primary.ctl("drill", SERVICE, "isolate", "--yes", "--accept-loss", "1min")
+    assert lab.wait_whole()[0] is standby
+
+
+@pytest.mark.own_lab
+@databases(long=["postgres"])
+def test_survivor_fills_a_new_etcd(lab):
+    primary, standby = fit_pair(lab)
+    standby.die()
+    lab.etcd.erase()
+    lab.etcd.options = ["--initial-cluster-token", "another"]
+    lab.etcd.start()
+    client = lab.write_by_address(unused_numbers())
+    wait_for("the master to be in step", lambda: etcd_of(primary).get("writable"), poll=0.1)
+    wait_for_writes(client)
+
+
+@pytest.mark.own_lab
+@databases("postgres", long=["mariadb"])
+def test_synchronous_replication_pause_and_history_survive_an_empty_etcd(lab):
+    configure(lab, ["replication = sync"])
+    primary, standby = fit_pair(lab)
+    wait_protected(primary, [standby])
+    primary.ctl("pause", SERVICE)
+    replace(lab, None)
+    lab.wait_writable()
+    assert service(standby)["paused"]
+    standby.ctl("resume", SERVICE)
+    client = lab.write_by_address(unused_numbers())
+    wait_for("a write", client.last_ack)
+    primary.die()
+    since = now()
+    wait_for("a write on the new master", lambda: client.last_ack() > since + 1)
+    assert not lab.missing(client.acks())
+    assert "pause" in standby.ctl("history", SERVICE)
