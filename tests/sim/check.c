@@ -35,16 +35,14 @@ static uint64_t entry_digest(const struct raft_entry *e)
 /* One leader a term. */
 static void check_leader(struct sim *s, struct machine *m, uint64_t term)
 {
-        if (s->plan.moves) /* its terms are too large for the table */
-                return;
-        while (s->n_leaders <= term) {
-                MUST_GROW(s->leaders, s->n_leaders, s->n_leaders_max);
-                s->leaders[s->n_leaders++] = NODE_NOBODY;
-        }
-        if (s->leaders[term] != NODE_NOBODY && s->leaders[term] != m->id)
-                sim_fail(s, "two leaders in term %" PRIu64 ": %s and %s", term,
-                         sim_node_name(s, s->leaders[term]), sim_node_name(s, m->id));
-        s->leaders[term] = m->id;
+        for (size_t i = 0; i < s->n_leaders; i++)
+                if (s->leaders[i].term == term && s->leaders[i].id != m->id)
+                        sim_fail(s, "two leaders in term %" PRIu64 ": %s and %s", term,
+                                 sim_node_name(s, s->leaders[i].id), sim_node_name(s, m->id));
+        MUST_GROW(s->leaders, s->n_leaders, s->n_leaders_max);
+        s->leaders[s->n_leaders++] = (struct leadership){ term, m->id };
+        if (term >= s->newest.term)
+                s->newest = (struct leadership){ term, m->id };
 }
 
 /* A member can leave etcd before it has read its own last write. Raft then never sees that entry. */
@@ -74,9 +72,11 @@ static void check_complete(struct sim *s, struct machine *m, uint64_t term)
         if (i <= raft_index_snapshot(node_raft(m->engine.node)))
                 return; /* compared when the snapshot was installed, or its entries were committed */
         e = node_entry_at(m->engine.node, i);
+        if (e && entry_digest(e) == s->committed[i - 1].digest)
+                return;
         if (s->plan.moves && is_left_in_etcd(s, i))
                 s->tally.etcd_forks++;
-        else if (!e || entry_digest(e) != s->committed[i - 1].digest)
+        else
                 sim_fail(s, "%s leads term %" PRIu64 " without the committed entry %zu",
                          sim_node_name(s, m->id), term, i);
 }
@@ -367,7 +367,7 @@ void check_room(struct sim *s, struct machine *m, const struct raft_persist *per
         /* A machine that sleeps learns nothing. */
         usec_t since = m->engine.led_since > m->suspended_until ? m->engine.led_since : m->suspended_until;
 
-        if (raft_role(r) != RAFT_LEADER || persist->first == 0 || s->plan.moves ||
+        if (raft_role(r) != RAFT_LEADER || persist->first == 0 ||
             s->now <= since + FULL_KNOWN_AFTER * s->plan.election_timeout ||
             raft_members(r)->n_voters - n_full(s, m) >= raft_quorum(raft_members(r)))
                 return;

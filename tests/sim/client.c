@@ -240,7 +240,7 @@ static void check_no_quorum(struct sim *s, const struct machine *m, const struct
         /* A stall may outlast the faults. The leader sends no more entries than a few beyond those on the disk. */
         if (m->disk.stalled_until > r->sent)
                 return;
-        leader = sim_machine(s, s->leaders[s->n_leaders - 1]);
+        leader = sim_machine(s, s->newest.id);
         if (!is_overdue && (s->lost_at == 0 || s->now < s->lost_at + LEADERLESS_MIN * election))
                 sim_fail(s, "%s gives a request up too soon", sim_node_name(s, m->id));
         else if (leader->engine.was_leader && !(s->dead >> leader->id & 1) &&

@@ -327,7 +327,7 @@ static void surprise_comes(struct sim *s, struct occurrence *o)
 static void surprise(struct sim *s, struct machine *m)
 {
         usec_t wait = sim_between(s, 1, 4) * s->plan.election_timeout;
-        node_id leader = s->n_leaders > 0 ? s->leaders[s->n_leaders - 1] : NODE_NOBODY;
+        node_id leader = s->newest.id;
         struct occurrence *o;
         node_id other;
 
@@ -530,8 +530,8 @@ static struct machine *some_victim(struct sim *s)
 
         if (drawn < 3 && s->accepting[service] != NODE_NOBODY)
                 return sim_machine(s, s->accepting[service]);
-        if (drawn < 5 && s->n_leaders > 0 && s->leaders[s->n_leaders - 1] != NODE_NOBODY)
-                return sim_machine(s, s->leaders[s->n_leaders - 1]);
+        if (drawn < 5 && s->newest.id != NODE_NOBODY)
+                return sim_machine(s, s->newest.id);
         return sim_machine(s, (node_id)sim_between(s, 1, s->plan.n_machines));
 }
 

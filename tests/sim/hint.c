@@ -67,8 +67,8 @@ static struct machine *some_victim(struct sim *s)
 
         if (drawn < 5 && s->accepting[service] != NODE_NOBODY)
                 return sim_machine(s, s->accepting[service]);
-        if (drawn < 8 && s->n_leaders > 0 && s->leaders[s->n_leaders - 1] != NODE_NOBODY)
-                return sim_machine(s, s->leaders[s->n_leaders - 1]);
+        if (drawn < 8 && s->newest.id != NODE_NOBODY)
+                return sim_machine(s, s->newest.id);
         return sim_machine(s, (node_id)sim_between(s, 1, s->plan.n_machines));
 }
 

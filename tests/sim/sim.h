@@ -525,7 +525,10 @@ struct sim {
         usec_t doomed_at; /* until then, the member list is left alone */
 
         /* What must hold for the whole cluster. */
-        node_id *leaders; /* by term */
+        struct leadership {
+                uint64_t term;
+                node_id id;
+        } *leaders, newest;
         size_t n_leaders;
         size_t n_leaders_max;
         struct committed *committed; /* index 1 first */
