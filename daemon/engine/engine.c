@@ -481,6 +481,17 @@ static void on_peers_event(void *userdata, const struct peers_event *event)
         }
 }
 
+/* With etcd, a peer can connect before we read that it has joined, and the core ignores strangers. */
+static void follow_members(struct engine *e)
+{
+        struct peers_status status;
+
+        engine_members_follow(e);
+        for (unsigned id = 1; e->etcd && e->peers && id <= MEMBERS_MAX; id++)
+                if (peers_status(e->peers, (node_id)id, &status) && status.is_up)
+                        tell_seen(e, (node_id)id);
+}
+
 /* Effects are carried out one after the other; what would begin a new event waits until then. */
 static void on_later(evutil_socket_t fd, short what, void *userdata)
 {
@@ -490,7 +501,7 @@ static void on_later(evutil_socket_t fd, short what, void *userdata)
         (void)what;
         if (e->is_list_new) {
                 e->is_list_new = false;
-                engine_members_follow(e);
+                follow_members(e);
         }
         engine_snapshot_later(e);
         engine_etcd_later(e);

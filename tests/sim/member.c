@@ -126,7 +126,7 @@ void member_check(struct sim *s, const struct machine *m)
 void member_list_changed(struct sim *s, struct machine *m)
 {
         m->known = *member_list(m);
-        if (s->plan.has_etcd) /* it can learn late that a peer was replaced, and then connects anew */
+        if (s->plan.has_etcd) /* the engine then introduces its peers again */
                 memset(m->engine.met, 0, sizeof(m->engine.met));
         fault_aim(s, m, AIM_MEMBERS);
 }
