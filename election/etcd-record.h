@@ -10,25 +10,11 @@
  */
 #pragma once
 
+#include "election/base/etcd-head.h"
 #include "election/base/etcd.h"
 #include "election/raft/raft.h"
 
-#define ETCD_KEY_HEAD "head"
 #define ETCD_KEY_CHECKPOINT "checkpoint"
-
-struct etcd_head {
-        uint64_t cluster_id;
-        uint64_t index; /* of the last entry, */
-        uint64_t term; /* and its term */
-        uint64_t checkpoint; /* the index of the checkpoint */
-        uint64_t version; /* that etcd gives the key by this write; another one: it was put back */
-        uint64_t repair; /* differs after each repair */
-        uint64_t disks[MEMBERS_MAX + 1]; /* the members' data directories, by id; 0: unknown */
-};
-
-void etcd_head_encode(const struct etcd_head *head, struct buffer *b);
-/* Returns 0, -EPROTONOSUPPORT for a later format, or -EBADMSG. */
-int etcd_head_decode(const uint8_t *bytes, size_t n, struct etcd_head *ret);
 
 void etcd_log_key(uint64_t index, char ret[static ETCD_KEY_SIZE]);
 

@@ -8,6 +8,7 @@
 #include "daemon/base/journal.h"
 #include "daemon/base/worker.h"
 #include "daemon/engine/internal.h"
+#include "daemon/tls/tls.h"
 #include "election/base/memory.h"
 
 enum {
@@ -27,6 +28,7 @@ struct engine_etcd {
         struct worker *measurer; /* a slow answer to it must delay no renewal */
         unsigned n_seconds_to_measure;
         json_t *measured; /* or NULL */
+        json_t *expiry; /* of the client certificate, if it is near; or NULL */
 };
 
 struct transaction_job {
@@ -89,41 +91,51 @@ void engine_etcd_later(struct engine *e)
 struct measure_job {
         struct job job;
         const struct conf_etcd *conf;
-        const char *endpoint;
-        json_t *measured;
+        const char *endpoint; /* NULL: none answers */
+        json_t *measured, *expiry;
 };
 
 static void run_measure(struct job *job)
 {
         struct measure_job *j = (struct measure_job *)job;
+        char text[TLS_PROBLEM_SIZE];
 
-        j->measured = etcd_measure(j->conf, j->endpoint);
+        if (j->conf->cert_file[0] &&
+            tls_file_expiry_is_near("etcd's client", j->conf->cert_file, text))
+                j->expiry = json_string(text);
+        if (j->endpoint)
+                j->measured = etcd_measure(j->conf, j->endpoint);
 }
 
 static void on_measured(struct job *job, void *userdata)
 {
-        struct engine *e = userdata;
+        const struct measure_job *j = (struct measure_job *)job;
+        struct engine_etcd *x = ((struct engine *)userdata)->etcd;
 
-        json_decref(e->etcd->measured);
-        e->etcd->measured = ((struct measure_job *)job)->measured;
+        json_decref(x->measured);
+        json_decref(x->expiry);
+        x->measured = j->measured;
+        x->expiry = j->expiry;
 }
 
 void engine_etcd_second(struct engine *e)
 {
         struct engine_etcd *x = e->etcd;
         struct measure_job *j;
+        bool answers;
 
         if (!x)
                 return;
         x->n_quiet_seconds -= x->n_quiet_seconds > 0;
         x->n_seconds_to_measure -= x->n_seconds_to_measure > 0;
-        if (x->n_seconds_to_measure > 0 || node_etcd_view(e->node).state == NODE_ETCD_UNREACHABLE)
+        if (x->n_seconds_to_measure > 0)
                 return;
-        x->n_seconds_to_measure = MEASURE_SECONDS;
+        answers = node_etcd_view(e->node).state != NODE_ETCD_UNREACHABLE;
+        x->n_seconds_to_measure = answers ? MEASURE_SECONDS : 1;
         j = must_alloc(1, sizeof(*j));
         *j = (struct measure_job){ .job = { run_measure, on_measured },
                                    .conf = &e->conf->etcd,
-                                   .endpoint = x->endpoint };
+                                   .endpoint = answers ? x->endpoint : NULL };
         (void)worker_add(x->measurer, &j->job); /* or next time */
 }
 
@@ -154,6 +166,8 @@ json_t *engine_etcd_json(const struct engine *e)
                       "advice", trouble->text[0] ? trouble->advice : NULL);
         if (x->measured)
                 (void)json_object_update(o, x->measured);
+        if (x->expiry)
+                (void)json_object_set(o, "certificate", x->expiry);
         return o;
 }
 
@@ -180,5 +194,6 @@ void engine_etcd_done(struct engine *e)
         worker_free(x->measurer);
         etcd_client_free(x->client);
         json_decref(x->measured);
+        json_decref(x->expiry);
         free(x);
 }

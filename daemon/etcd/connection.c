@@ -101,6 +101,7 @@ static bool set_up(struct etcd_connection *c)
                SET(NOSIGNAL, 1L) && SET(MAXCONNECTS, 1L) && SET(WRITEFUNCTION, on_bytes) &&
                SET(WRITEDATA, c) && SET(SOCKOPTFUNCTION, on_socket) && SET(SOCKOPTDATA, c) &&
                SET(CA_CACHE_TIMEOUT, 0L) &&
+               SET(QUICK_EXIT, 1L) && /* or a name lookup that hangs outlasts the timeout */
                (!conf->ca_file[0] || (SET(CAINFO, conf->ca_file) && SET(CAPATH, NULL))) &&
                (!conf->cert_file[0] ||
                 (SET(SSLCERT, conf->cert_file) && SET(SSLKEY, conf->key_file)));
@@ -129,10 +130,12 @@ static CURLcode perform(struct etcd_connection *c, const struct etcd_request *r,
 }
 
 static const char *advice_for(const struct etcd_connection *c, const struct etcd_request *r,
-                              CURLcode code)
+                              CURLcode code, const char *error)
 {
         bool is_plain = strncmp(r->endpoint, "http:", strlen("http:")) == 0;
 
+        if (code == CURLE_COULDNT_RESOLVE_HOST || strstr(error, "Resolving timed out"))
+                return "check this machine's DNS, or put etcd's names into /etc/hosts";
         switch (code) {
         case CURLE_PEER_FAILED_VERIFICATION:
                 return "set ca_file to the CA of etcd's certificate, and use a name or address that "
@@ -184,8 +187,8 @@ int etcd_connection_ask(struct etcd_connection *c, const struct etcd_request *r,
                                  "%s has closed the connection", r->endpoint);
                 return -ENOTCONN;
         }
-        etcd_trouble_set(ret_trouble, advice_for(c, r, code), "no answer from %s: %s", r->endpoint,
-                         error[0] ? error : library.strerror(code));
+        etcd_trouble_set(ret_trouble, advice_for(c, r, code, error), "no answer from %s: %s",
+                         r->endpoint, error[0] ? error : library.strerror(code));
         return -EIO;
 }
 

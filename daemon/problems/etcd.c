@@ -106,6 +106,9 @@ void problems_of_etcd(const struct subject *s, const json_t *etcd)
                 problem_advise(problem, "%s", text_at(etcd, "advice"));
                 problem_escalate(problem);
         }
+        if (has_text(etcd, "certificate"))
+                problem_advise(problem_add(s, PROBLEM_ETCD, "%s", text_at(etcd, "certificate")),
+                               PROBLEM_ETCD_CERTIFICATE_ADVICE);
         if (is_true(etcd, "store_too_large"))
                 problem_advise(problem_add(s, PROBLEM_ETCD,
                                            "the store has more than 1 MiB, and does not fit into "

@@ -105,6 +105,7 @@ json_t *problems_find(const json_t *status);
  */
 json_t *problems_evidence(const json_t *status, const json_t *problems);
 
+#define PROBLEM_ETCD_CERTIFICATE_ADVICE "renew cert_file of the etcd block; that needs no restart"
 #define PROBLEM_COMPACTION_ADVICE "start etcd with --auto-compaction-retention=1h"
 
 /* Only those of etcd's space, from an object with "size", "quota" and "compacted". */

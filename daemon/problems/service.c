@@ -155,20 +155,36 @@ static bool should_fail_over(const json_t *status, const json_t *service)
                 json_array_size(json_object_get(status, "members")) == 2);
 }
 
+static bool has_etcd_fault(const json_t *list)
+{
+        const json_t *problem;
+        size_t i;
+
+        json_array_foreach(list, i, problem)
+                if (problem_is(problem, PROBLEM_ETCD) &&
+                    problem_severity(problem) == PROBLEM_CRITICAL)
+                        return true;
+        return false;
+}
+
 /* With @is_explained, the list already says what is wrong with a standby. */
 static void judge_failover(const struct subject *s, const json_t *status, const json_t *service,
                            bool is_explained)
 {
         const json_t *prospect = json_object_get(service, "can_failover");
         bool lacks_standby = number_at(prospect, "candidates") == 0;
+        json_t *problem;
 
         if (!is_false(prospect, "possible") || !should_fail_over(status, service))
                 return;
         if (lacks_standby && has_rejoining_node(service))
                 return;
-        problem_add(s, PROBLEM_CANNOT_FAIL_OVER, "service %s cannot fail over: %s", s->service,
-                    lacks_standby && is_explained ? "no standby is ready"
-                                                  : text_at(prospect, "reason"));
+        problem = problem_add(s, PROBLEM_CANNOT_FAIL_OVER, "service %s cannot fail over: %s",
+                              s->service,
+                              lacks_standby && is_explained ? "no standby is ready"
+                                                            : text_at(prospect, "reason"));
+        if (has_etcd_fault(s->list))
+                problem_advise(problem, "solve the problem with etcd first");
 }
 
 static bool has_fault_from(const json_t *list, size_t first)

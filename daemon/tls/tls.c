@@ -175,6 +175,18 @@ bool tls_expiry_is_near(const char *member, const struct tls_dates *dates,
         return true;
 }
 
+bool tls_file_expiry_is_near(const char *member, const char *path,
+                             char ret[static TLS_PROBLEM_SIZE])
+{
+        _cleanup_(certificates_freep) STACK_OF(X509) *chain = NULL;
+        struct tls_dates dates;
+
+        if (certificates_read(path, &chain, ret) < 0)
+                return false;
+        dates = certificates_dates(chain);
+        return tls_expiry_is_near(member, &dates, ret);
+}
+
 int tls_examine(const struct conf *conf, char ret[static TLS_PROBLEM_SIZE])
 {
         _cleanup_(roll_done) struct roll revoked;

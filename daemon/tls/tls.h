@@ -125,6 +125,10 @@ const struct tls_status *tls_status(const struct tls *t);
 bool tls_expiry_is_near(const char *member, const struct tls_dates *dates,
                         char ret[static TLS_PROBLEM_SIZE]);
 
+/* The same for the certificates in the file @path. False too if they cannot be read. */
+bool tls_file_expiry_is_near(const char *member, const char *path,
+                             char ret[static TLS_PROBLEM_SIZE]);
+
 /* A session with the machine at @other. @t is ready, and outlives it. */
 struct tls_session *tls_session_new(struct tls *t, enum tls_side side, const struct address *other);
 void tls_session_free(struct tls_session *s);

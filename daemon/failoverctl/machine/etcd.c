@@ -1,11 +1,16 @@
 /* preflight tries each endpoint of etcd as the engine would, but changes nothing there. */
 #include "daemon/etcd/etcd.h"
 
+#include <errno.h>
+#include <limits.h>
 #include <stdarg.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "daemon/failoverctl/ctl.h"
 #include "daemon/problems/problems.h"
+#include "daemon/tls/tls.h"
+#include "election/base/etcd-head.h"
 #include "election/base/words.h"
 
 __attribute__((format(printf, 3, 4))) static void find(json_t *findings, const char *verdict,
@@ -25,13 +30,15 @@ static void check_files(const struct conf *conf, json_t *findings)
 {
         const struct conf_etcd *e = &conf->etcd;
         const char *const paths[] = { e->ca_file, e->cert_file, e->key_file, e->passfile };
-        char closed[CONF_PATH_SIZE];
+        char closed[CONF_PATH_SIZE], expiry[TLS_PROBLEM_SIZE];
 
         for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++)
                 if (paths[i][0] && conf_file_is_closed(paths[i], S_IROTH, conf->node.user, closed))
                         find(findings, "missing",
                              "etcd: user %s cannot read %s; check the owner and mode of %s",
                              conf->node.user, paths[i], closed);
+        if (e->cert_file[0] && tls_file_expiry_is_near("etcd's client", e->cert_file, expiry))
+                find(findings, "warn", "%s; " PROBLEM_ETCD_CERTIFICATE_ADVICE, expiry);
 }
 
 /* etcd checks rights and space for both branches of a transaction, whichever of them runs. */
@@ -39,18 +46,46 @@ static bool try_endpoint(struct etcd_client *client, struct etcd_answer *ret,
                          struct etcd_trouble *ret_trouble)
 {
         struct etcd_transaction t = {
-                .expected = { .key = "head", .revision = ETCD_REVISION_IMPOSSIBLE },
-                .failure = { .list = { { .action = ETCD_GET, .key = "log/", .end = "log/0" } },
-                             .n = 1 },
+                .expected = { .key = ETCD_KEY_HEAD, .revision = ETCD_REVISION_IMPOSSIBLE },
+                .failure = { .list = { { .action = ETCD_GET, .key = ETCD_KEY_HEAD },
+                                       { .action = ETCD_GET, .key = "log/", .end = "log/0" } },
+                             .n = 2 },
         };
 
         etcd_client_run(client, &t, ret, ret_trouble);
         if (ret->outcome != ETCD_CONFLICT)
                 return false;
-        t.success = (struct etcd_branch){ .list = { { .action = ETCD_PUT, .key = "head" } },
+        t.success = (struct etcd_branch){ .list = { { .action = ETCD_PUT, .key = ETCD_KEY_HEAD } },
                                           .n = 1 };
         etcd_client_run(client, &t, ret, ret_trouble);
         return ret->outcome == ETCD_CONFLICT;
+}
+
+static bool has_never_started(const struct conf *conf)
+{
+        char log[PATH_MAX];
+
+        words_print(log, sizeof(log), "%s/raft", conf->node.data_dir);
+        return access(log, F_OK) < 0 && errno == ENOENT;
+}
+
+/* The upper half of a cluster's id comes from its name, and the rest from its first members. */
+static void check_owner(const struct conf *conf, const struct etcd_answer *answer, json_t *findings)
+{
+        struct etcd_head head;
+
+        if (answer->n_pairs == 0 ||
+            etcd_head_decode(answer->pairs[0].value, answer->pairs[0].n, &head) < 0)
+                return;
+        if (head.cluster_id >> 32 != conf->cluster_id >> 32)
+                find(findings, "missing",
+                     "etcd: the keys below %s belong to another cluster; give each cluster its own prefix",
+                     conf->etcd.prefix);
+        else if (has_never_started(conf))
+                find(findings, "warn",
+                     "etcd has a cluster of this name already, below %s; unless this node is "
+                     "joining it, choose another name or prefix",
+                     conf->etcd.prefix);
 }
 
 static void check_space(const struct conf_etcd *conf, const char *endpoint, json_t *findings)
@@ -101,6 +136,8 @@ void ctl_check_etcd(const struct conf *conf, json_t *findings)
                 } else {
                         find(findings, "ok", "etcd at %s allows reads and writes below %s",
                              etcd->endpoints[i], etcd->prefix);
+                        if (!first)
+                                check_owner(conf, &answer, findings);
                         first = first ? first : etcd->endpoints[i];
                         place = answer.place;
                 }

@@ -5,6 +5,7 @@ import http.server
 import json
 import pathlib
 import shutil
+import socket
 import threading
 import types
 
@@ -12,7 +13,7 @@ import pytest
 
 import singlelab
 from etcdlab import Etcd
-from expect import wait_for
+from expect import run, wait_for
 from singlelab import Daemon, wait_for_master
 from tlslab import Authority
 
@@ -81,6 +82,15 @@ def test_client_certificates(build, etcd):
         wait_status(daemon, "without a common name")
 
 
+@pytest.mark.parametrize("seconds, words", [(3600, "expires on"), (-3600, "expired on")], ids=["soon", "past"])
+def test_client_certificate_that_expires(build, etcd, seconds, words):
+    ca = use_tls(etcd)
+    options = tls_options(ca, ca.issue("db1", seconds=seconds))
+    assert words in preflight(build, etcd, *options)
+    with singlelab.running(build, MEMBER + etcd.block(*options)) as daemon:
+        assert "renew cert_file" in wait_status(daemon, words)
+
+
 def test_server_certificate_that_the_gateway_refuses(build, etcd):
     ca = use_tls(etcd, "serverAuth")
     assert "the usage clientAuth" in preflight(build, etcd, *tls_options(ca, ca.issue("db1")))
@@ -127,6 +137,18 @@ def test_gateway_switched_off_or_nobody_there(build, etcd):
     assert "enable-grpc-gateway: true" in preflight(build, etcd)
 
 
+def test_name_lookup_that_hangs(build, sandbox):
+    for name, text in ("resolv.conf", "nameserver 127.0.0.1\n"), ("nsswitch.conf", "hosts: dns\n"):
+        pathlib.Path(sandbox, name).write_text(text)
+    daemon = Daemon(build, MEMBER + 'etcd { endpoints = "http://etcd.invalid:2379" }\n')
+    script = 'for f in resolv.conf nsswitch.conf; do mount --bind "$0/$f" /etc/$f; done; exec "$@"'
+    with socket.socket(type=socket.SOCK_DGRAM) as silent:
+        silent.bind(("127.0.0.1", 53))
+        out = run("unshare", "-m", "sh", "-c", script, sandbox, daemon.build + "/failoverctl", "-c", daemon.conf,
+                  "preflight", "x", check=False)
+    assert "check this machine's DNS" in out
+
+
 def test_space_and_compaction(build, etcd):
     etcd.options = ["--quota-backend-bytes", str(2 ** 20)]
     etcd.start()
@@ -154,9 +176,13 @@ def test_what_belongs_to_the_built_in_store_is_refused(build, etcd):
 
 def test_prefix_of_another_cluster_is_left_alone(build, etcd):
     etcd.start()
-    with singlelab.running(build, MEMBER + etcd.block()):
+    with singlelab.running(build, MEMBER + etcd.block()) as daemon:
         wait_for_master()
+        assert "own prefix" not in daemon.ctl("preflight", "x")[1]
     before = etcd.keys()
+    renamed = Daemon(build, MEMBER.replace('cluster "t"', 'cluster "u"') + etcd.block('prefix = "%s"' % PREFIX))
+    assert "belong to another cluster" in renamed.ctl("preflight", "x")[1]
+    assert "a cluster of this name already" in preflight(build, etcd)
     other = Daemon(build, MEMBER + etcd.block())
     other.start()
     try:
