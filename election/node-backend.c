@@ -33,6 +33,16 @@ static struct instant may_acquire_at(void *userdata, node_id member, usec_t ttl)
                                     : INSTANT_NEVER;
 }
 
+static bool is_doubted(void *userdata)
+{
+        return node_etcd_peers_are_doubted(userdata);
+}
+
+static void test(void *userdata)
+{
+        node_etcd_peers_test(userdata);
+}
+
 static bool all_spare_kept(void *userdata)
 {
         return node_presence_of_all(userdata);
@@ -262,6 +272,8 @@ static void add_note(void *userdata, const struct service_note *note)
 const struct service_backend node_backend = {
         .state = get_state,
         .may_acquire_at = may_acquire_at,
+        .is_doubted = is_doubted,
+        .test = test,
         .all_spare_kept = all_spare_kept,
         .is_lasting = is_lasting,
         .lease = get_lease,

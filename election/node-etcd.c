@@ -108,8 +108,7 @@ static void need_repair(struct node *n)
 {
         distrust(n);
         n->etcd.repaired_at = n->now;
-        (void)make_checkpoint(
-                n); /* people must learn that it is too large before they rely on it */
+        (void)make_checkpoint(n); /* so that the status shows at once if it is too large */
         set_state(n, NODE_ETCD_REPAIRING);
 }
 
@@ -219,6 +218,7 @@ static void take_own_batch(struct node *n, uint64_t revision)
                                           .version = e->next.version });
         e->needs_term = e->is_refused = e->is_damaged = false;
         e->proof_at = instant_after(n->now, PROOF_INTERVAL);
+        e->n_tests_passed = e->n_tests_begun;
         if (e->n_sent > 0) {
                 e->pending.n -= e->n_sent;
                 memmove(e->pending.bytes, e->pending.bytes + e->n_sent, e->pending.n);
@@ -268,7 +268,7 @@ void node_etcd_answered(struct node *n, const struct etcd_answer *answer)
                 take_failure(n);
                 return;
         }
-        node_etcd_peers_place(n, answer->place);
+        node_etcd_set_place(n, answer->place);
         if (!answer->has_reconnected)
                 e->n_failures = 0;
         if (answer->outcome == ETCD_CONFLICT)
@@ -407,7 +407,7 @@ static bool may_append(const struct node *n)
 static bool may_repair(const struct node *n)
 {
         return n->etcd.state == NODE_ETCD_REPAIRING && !n->etcd.is_too_large &&
-               node_is_member(n, n->config.self) && node_etcd_peers_have_come(n);
+               node_is_member(n, n->config.self) && node_etcd_all_have_moved(n);
 }
 
 /* Rule E6. A member that cannot read the log in etcd overwrites it, so that the others notice. */
@@ -417,7 +417,8 @@ static struct instant write_due(const struct node *n)
 
         if (!(may_append(n) || may_repair(n)) || (!e->is_damaged && node_etcd_peer_is_ahead(n)))
                 return INSTANT_FOREVER;
-        if (e->state == NODE_ETCD_REPAIRING || e->pending.n > 0 || e->change.n > 0)
+        if (e->state == NODE_ETCD_REPAIRING || e->pending.n > 0 || e->change.n > 0 ||
+            e->n_tests_passed < e->n_tests_asked)
                 return e->write_at;
         return instant_later(e->write_at, e->proof_at);
 }
@@ -442,6 +443,7 @@ void node_etcd_look(struct node *n)
         if (instant_reached(write_due(n), n->now))
                 add_writes(n);
         e->is_asking = true;
+        e->n_tests_begun = e->n_tests_asked;
         e->read_batch = n->read_batch;
         e->poll_at = instant_after(n->now, poll_interval(n));
         node_add(n, NODE_ETCD)->transaction = &e->transaction;
@@ -478,7 +480,7 @@ struct node_etcd_view node_etcd_view(const struct node *n)
 {
         const struct node_etcd *e = &n->etcd;
         bool waits = e->state == NODE_ETCD_REPAIRING
-                             ? !node_etcd_peers_have_come(n)
+                             ? !node_etcd_all_have_moved(n)
                              : e->state == NODE_ETCD_READY && !n->etcd.has_settled;
 
         return (struct node_etcd_view){ .state = waits ? NODE_ETCD_WAITING : e->state,
@@ -488,8 +490,7 @@ struct node_etcd_view node_etcd_view(const struct node *n)
 
 void node_etcd_start(struct node *n)
 {
-        n->etcd.has_settled = etcd_term_is_ours(raft_term(n->raft)) &&
-                              raft_term(n->raft) == raft_term_last(n->raft);
+        n->etcd.has_settled = node_etcd_was_last_store(n);
         n->etcd.random.state = n->config.seed;
         n->etcd.trusted_since = n->now;
 }

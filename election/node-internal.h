@@ -68,6 +68,8 @@ struct node_presence {
         usec_t trusted_for; /* then; see trusted_since in struct node_etcd */
         bool has_returned; /* from etcd to Raft */
         bool writes_to_etcd;
+        uint64_t test_asked, test_number; /* its last test of us, and n_tests_asked with it */
+        uint64_t test_passed; /* the last one of ours */
         uint64_t place; /* with etcd: as in its last answer; 0: it has had none */
         struct etcd_mark log_end; /* with etcd, and on the way back from it */
         uint64_t version_shared; /* with etcd: its disk has our changes of keys up to this one */
@@ -243,6 +245,11 @@ struct node_etcd {
         struct instant proof_at; /* we write then, even if there is nothing to write */
         unsigned n_failures; /* in a row */
 
+        /* Before a master gives way, it has the others test whether they can write. */
+        uint64_t test; /* names the one that we wait for; 0: none */
+        struct instant tested_at; /* when the last one ended */
+        uint64_t n_tests_asked, n_tests_begun, n_tests_passed; /* of us, by the others */
+
         /* The last transaction, and what it points to. */
         bool is_asking;
         struct etcd_transaction transaction;
@@ -408,22 +415,31 @@ bool node_etcd_is_wary(const struct node *n, const char *service, usec_t ttl);
 /* node-etcd-peers.c */
 void node_etcd_peer_tell(struct node *n, node_id to);
 void node_etcd_peers_tell(struct node *n);
-/* etcd has answered from @place. */
-void node_etcd_peers_place(struct node *n, uint64_t place);
 void node_etcd_peers_told(struct node *n, node_id from, struct reader *r);
+/* See is_doubted() and test() in service/backend.h. */
+bool node_etcd_peers_are_doubted(const struct node *n);
+void node_etcd_peers_test(struct node *n);
 /* Our log is about to be replaced by another. */
 void node_etcd_peers_forget(struct node *n);
-/* A member that has not announced itself is taken to use Raft. */
-bool node_shares_store(const struct node *n, node_id id);
 bool node_etcd_peer_is_ahead(const struct node *n);
 /* Whether all that could become master have the changes of keys up to @version on their disks. */
 bool node_etcd_peers_have(const struct node *n, uint64_t version);
+
+/* node-etcd-move.c */
+/* Whether our term is that of an entry from etcd, and so records no change of the store. */
+bool node_etcd_was_last_store(const struct node *n);
+/* Whether we use Raft, but we or another member have used etcd since the last election. */
+bool node_etcd_is_returning(const struct node *n);
+/* etcd has answered from @place. */
+void node_etcd_set_place(struct node *n, uint64_t place);
+/* A member that has not announced itself is taken to use Raft. */
+bool node_shares_store(const struct node *n, node_id id);
 /* Rule E8: whether a member that could become master is known to use another store than our etcd. */
 bool node_etcd_has_rival(const struct node *n);
 /* Records on the disk that this member has been started with the other store. */
 void node_etcd_depart(struct node *n);
 /* These two say whether no member can still be continuing our log in the other store. */
-bool node_etcd_peers_have_come(const struct node *n);
+bool node_etcd_all_have_moved(const struct node *n);
 bool node_may_campaign(const struct node *n);
 
 /* node-renewal.c */

@@ -311,6 +311,7 @@ struct failover_view {
         bool is_fenced_first;
         /* By node: when it may take a lease in etcd; INSTANT_FOREVER: it cannot write there. */
         struct instant may_acquire_at[MEMBERS_MAX + 1];
+        bool is_store_doubted; /* the store may have failed, and may_acquire_at not show it yet */
         bool paused;
         bool follows; /* the service is a standby cluster; see following.c */
         node_set stale; /* nodes that must be cloned from a master */
@@ -345,6 +346,7 @@ struct failover_event {
 enum failover_effect_type {
         FAILOVER_CAMPAIGN, /* ask for the lease */
         FAILOVER_RELEASE, /* give it back, @peer is meant to follow or nobody */
+        FAILOVER_TEST_STORE, /* settle is_store_doubted */
         FAILOVER_RUN, /* a step: @step, @id, @deadline, @mode, @bootstrap, @peer */
         FAILOVER_CANCEL, /* step @id is no longer wanted */
         FAILOVER_REPORT, /* tell the others about us at once */

@@ -183,6 +183,8 @@ static const char *target_trouble(const struct failover *f, const struct failove
 
         if (!rank_is_fresh(&f->config, v, f->target))
                 return "it stopped reporting";
+        if (v->may_acquire_at[f->target].usec == INSTANT_FOREVER.usec)
+                return "it cannot write to etcd";
         if (!f->config.has_database || !instant_reached(f->began, r->heard))
                 return NULL;
         if (r->database != FAILOVER_DATABASE_RUNNING)

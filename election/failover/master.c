@@ -427,6 +427,12 @@ static void move(struct failover *f, const struct failover_view *v, const struct
         failover_add(f, FAILOVER_REPORT);
 }
 
+/* After these the master cannot go back, and a successor needs the store. */
+static bool gives_way(enum master_event event)
+{
+        return event == MASTER_DATABASE_LOST || event == MASTER_RECOVERY_LONG || event == MASTER_TARGET_READY;
+}
+
 /* Applies the rule for @event if the state has one. */
 bool happen(struct failover *f, const struct failover_view *v, enum master_event event, const char *detail)
 {
@@ -434,6 +440,10 @@ bool happen(struct failover *f, const struct failover_view *v, enum master_event
 
         if (!rule)
                 return false;
+        if (gives_way(event) && v->is_store_doubted) {
+                failover_add(f, FAILOVER_TEST_STORE);
+                return false;
+        }
         move(f, v, rule, detail);
         return true;
 }

@@ -196,8 +196,10 @@ static bool look_at_recovery(struct failover *f, const struct failover_view *v)
         if (!has_all && f->config.crash_restart)
                 return false;
         limit = instant_after(f->recovers_since, has_all ? FAILOVER_RECOVERY_PATIENCE : FAILOVER_RECOVERY_PATIENCE_MAX);
+        if (instant_reached(limit, v->now))
+                return happen(f, v, MASTER_RECOVERY_LONG, own_report(f, v)->reason);
         f->wake = instant_earlier(f->wake, limit);
-        return instant_reached(limit, v->now) && happen(f, v, MASTER_RECOVERY_LONG, own_report(f, v)->reason);
+        return false;
 }
 
 static const struct failover_verdict *verdict_of(const struct failover_verdict *verdicts,

@@ -165,8 +165,10 @@ void raft_on_decided(struct raft *r, const struct raft_event *event)
                 return;
         }
         take_entries(r, &m);
-        if (raft_log_last_term(&r->log) > r->term)
+        if (raft_log_last_term(&r->log) > r->term) {
                 raft_set_term(r, raft_log_last_term(&r->log));
+                r->vote = r->config.self; /* see raft_has_voted() */
+        }
         raft_set_commit(r, raft_log_last(&r->log));
 }
 

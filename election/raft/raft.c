@@ -411,6 +411,11 @@ enum raft_role raft_role(const struct raft *r)
         return r->role;
 }
 
+bool raft_has_voted(const struct raft *r)
+{
+        return r->vote != NODE_NOBODY;
+}
+
 uint64_t raft_term(const struct raft *r)
 {
         return r->term;

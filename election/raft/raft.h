@@ -279,6 +279,8 @@ struct instant raft_deadline(const struct raft *r);
 
 enum raft_role raft_role(const struct raft *r);
 uint64_t raft_term(const struct raft *r);
+/* In its term. A term that came with a decided entry or a snapshot counts too, even if a crash took that. */
+bool raft_has_voted(const struct raft *r);
 /* Whom this member believes to lead its term, or NODE_NOBODY. */
 node_id raft_leader(const struct raft *r);
 uint64_t raft_index_committed(const struct raft *r);

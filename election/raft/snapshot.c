@@ -47,10 +47,12 @@ void raft_on_compact(struct raft *r, const struct raft_event *event)
 /* What the snapshot says is of a term in which we may not lead, or not know who does. */
 static void make_way(struct raft *r, uint64_t term)
 {
-        if (term > r->term)
+        if (term > r->term) {
                 raft_become_follower(r, term, NODE_NOBODY);
-        else if (r->role != RAFT_FOLLOWER)
+                r->vote = r->config.self; /* see raft_has_voted() */
+        } else if (r->role != RAFT_FOLLOWER) {
                 raft_become_follower(r, r->term, NODE_NOBODY);
+        }
         raft_reset_election_timer(r);
 }
 

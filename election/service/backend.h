@@ -61,6 +61,10 @@ struct service_backend {
         enum service_store_state (*state)(void *userdata);
         /* From when another @member may get a lease. INSTANT_FOREVER: it cannot at present. */
         struct instant (*may_acquire_at)(void *userdata, node_id member, usec_t ttl);
+        /* Whether the store may have failed so recently that may_acquire_at() does not show it. */
+        bool (*is_doubted)(void *userdata);
+        /* Ends that doubt soon, for a moment at least, and calls service_leases_changed() then. */
+        void (*test)(void *userdata);
         /* Rule K1: whether all members are known to spare the lease of a kept master. */
         bool (*all_spare_kept)(void *userdata);
         /* Rule K2: whether no member can take over without knowing the key with this @version. */

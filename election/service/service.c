@@ -197,6 +197,7 @@ void service_refresh(struct service_node *n, size_t service)
         };
         for (unsigned id = 1; id <= MEMBERS_MAX; id++)
                 v->may_acquire_at[id] = n->backend->may_acquire_at(n->userdata, (node_id)id, s->config.ttl);
+        v->is_store_doubted = n->backend->is_doubted(n->userdata);
         v->has_addresses = s->addresses;
         v->sync_answer = s->status.sync;
         v->is_fenced_first = service_fencing_comes_second(n, s);
@@ -335,6 +336,9 @@ static bool carry_out(struct service_node *n, size_t service, const struct failo
                 return false;
         case FAILOVER_RELEASE:
                 service_lease_release(n, service, f->peer);
+                return false;
+        case FAILOVER_TEST_STORE:
+                n->backend->test(n->userdata);
                 return false;
         case FAILOVER_RUN:
                 run_step(n, service, f);

@@ -70,6 +70,12 @@ class Etcd:
     def signal(self, number):
         kill_pids([p.pid for p in self.processes.values()], number)
 
+    def freeze(self):
+        """SIGCONT ends it."""
+        self.signal(signal.SIGSTOP)
+        for process in self.processes.values():
+            os.waitid(os.P_PID, process.pid, os.WSTOPPED)
+
     def ctl(self, *words, member=None, **options):
         endpoints = ",".join(self.endpoint(m) for m in (self.processes if member is None else [member]))
         return run(*self.inside, "env", "ETCDCTL_API=3", "etcdctl", "--endpoints", endpoints, *self.client_options,

@@ -28,13 +28,13 @@ def kill_leader(lab, observer):
 
 def lose_quorum(lab, observer):
     lab.etcd.kill(0, 1)
-    assert "cannot use etcd" in wait_until_told(lab.db1, "cannot use etcd", "status")
+    wait_until_told(lab.db1, "cannot use etcd", "status")
     outlast_ttl(lab, observer)
     lab.etcd.start()
 
 
 def hang(lab, observer):
-    lab.etcd.signal(signal.SIGSTOP)
+    lab.etcd.freeze()
     outlast_ttl(lab, observer)
     lab.etcd.signal(signal.SIGCONT)
 
@@ -69,7 +69,7 @@ def fill(lab, observer):
     lab.etcd.options = ["--quota-backend-bytes", "4096"]
     lab.etcd.start()
     assert "etcdctl alarm disarm" in wait_until_told(lab.db1, "database space exceeded", "status")
-    wait_until_told(lab.db2, "database space exceeded", "status")
+    assert "make a standby ready" not in wait_until_told(lab.db2, "database space exceeded", "status")
     outlast_ttl(lab, observer)
     lab.etcd.kill()
     lab.etcd.options = []
@@ -89,8 +89,8 @@ def replace(lab, observer):
 
 
 @databases("postgres", long=["mariadb"])
-@pytest.mark.parametrize("act", [kill_leader, lose_quorum, delete_keys, compact, fill, restore,
-                                 *(pytest.param(a, marks=pytest.mark.long) for a in (hang, revoke_lease, replace))])
+@pytest.mark.parametrize("act", [kill_leader, lose_quorum, delete_keys, revoke_lease, compact, fill, restore,
+                                 *(pytest.param(a, marks=pytest.mark.long) for a in (hang, replace))])
 def test_master_serves_without_a_break(lab, act):
     primary, _ = fit_pair(lab)
     epoch = service(primary)["epoch"]
@@ -152,15 +152,15 @@ def test_master_keeps_its_lease_if_only_it_loses_etcd(lab):
 
 @databases("postgres", long=["mariadb"])
 def test_crashed_server_is_restarted_in_place_without_etcd(lab):
-    primary, standby = fit_pair(lab)
+    """No node has noticed yet that etcd hangs."""
+    primary, _ = fit_pair(lab)
     observer = Observer(lab)
-    lab.etcd.kill()
-    wait_until_told(primary, standby.name + " cannot write to etcd", "status")
     since, server = now(), primary.postmaster()
+    lab.etcd.freeze()
     kill_pids([server])
     wait_for("a new server", lambda: primary.postmaster() not in (0, server))
     observer.wait_for_write()
-    lab.etcd.start()
+    lab.etcd.signal(signal.SIGCONT)
     assert whole_again(lab, observer, since, moves_max=0)[0] is primary
 
 

@@ -86,6 +86,7 @@ static void draw_view(struct world *w)
         v->demote_at.usec = v->now.usec + draw(w, USEC_PER_SEC) - draw(w, USEC_PER_SEC / 5);
         v->valid_until.usec = v->demote_at.usec + draw(w, USEC_PER_SEC);
         v->paused = draw(w, 8) == 0;
+        v->is_store_doubted = draw(w, 8) == 0;
         v->drain = draw(w, 4) ? FAILOVER_DRAIN_NONE : (enum failover_drain)(1 + draw(w, 2));
         v->drain_id += draw(w, 4) == 0;
         v->drain_until.usec = v->now.usec + draw(w, 90 * USEC_PER_SEC) - draw(w, USEC_PER_SEC);

@@ -462,6 +462,26 @@ static void crashed_database_restarts_when_nobody_else_can_take_over(void **stat
         failover_free(w.f);
 }
 
+static void crashed_database_waits_for_a_test_of_the_store(void **state)
+{
+        struct world w;
+
+        (void)state;
+        for (int works = 0; works < 2; works++) {
+                make_master(&w);
+                w.view.is_store_doubted = true;
+                w.view.reports[1].database = FAILOVER_DATABASE_CRASHED;
+                look(&w);
+                assert_int_equal(failover_state(w.f), FAILOVER_MASTER);
+                assert_non_null(find(&w, FAILOVER_TEST_STORE));
+                w.view.is_store_doubted = !works;
+                w.view.may_acquire_at[2] = works ? INSTANT_NEVER : INSTANT_FOREVER;
+                look(&w);
+                assert_int_equal(failover_state(w.f), works ? FAILOVER_DEMOTING : FAILOVER_RESTARTING);
+                failover_free(w.f);
+        }
+}
+
 /* A new process has the lease of the one before it, and finds that the server hangs. */
 static void resume_with_a_hung_server(struct world *w, bool is_paused, bool has_standby)
 {
@@ -604,6 +624,26 @@ static void switchover_gives_the_lease_only_when_the_target_has_everything(void 
         look(&w);
         assert_int_equal(failover_state(w.f), FAILOVER_RELEASING);
         assert_int_equal(find(&w, FAILOVER_RELEASE)->peer, 2);
+        failover_free(w.f);
+}
+
+static void switchover_is_undone_when_the_store_has_just_failed(void **state)
+{
+        struct world w;
+
+        (void)state;
+        make_master(&w);
+        w.view.is_store_doubted = true;
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100 };
+        look(&w);
+        end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
+        end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, true, 0);
+        end_step(&w, FAILOVER_STEP_DEMOTE, true, 5000);
+        assert_int_equal(failover_state(w.f), FAILOVER_SWITCHING);
+        assert_non_null(find(&w, FAILOVER_TEST_STORE));
+        w.view.may_acquire_at[2] = INSTANT_FOREVER;
+        look(&w);
+        assert_int_equal(failover_state(w.f), FAILOVER_RESTARTING);
         failover_free(w.f);
 }
 
@@ -880,6 +920,24 @@ static void wait_for_target(struct world *w, usec_t length)
         w->view.now.usec += length;
         w->view.demote_at.usec += length;
         w->view.reports[2].heard = w->view.now;
+}
+
+static void only_a_drain_hands_over_to_a_node_that_must_still_wait(void **state)
+{
+        struct world w;
+
+        (void)state;
+        make_master(&w);
+        w.view.may_acquire_at[2] = instant_after(w.view.now, USEC_PER_SEC);
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100 };
+        look(&w);
+        assert_non_null(strstr(find(&w, FAILOVER_END_ORDER)->text, "only just reconnected"));
+        drain(&w, FAILOVER_DRAIN_STOP);
+        end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
+        end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, true, 0);
+        end_step(&w, FAILOVER_STEP_DEMOTE, true, 5000);
+        assert_int_equal(find(&w, FAILOVER_RELEASE)->peer, 2);
+        failover_free(w.f);
 }
 
 static void drain_that_was_undone_is_tried_once(void **state)
@@ -1712,6 +1770,7 @@ int main(void)
                 cmocka_unit_test(lost_lease_closes_address_first),
                 cmocka_unit_test(demotion_begins_at_its_deadline_though_the_lease_still_lives),
                 cmocka_unit_test(crashed_database_moves_when_another_can_take_over),
+                cmocka_unit_test(crashed_database_waits_for_a_test_of_the_store),
                 cmocka_unit_test(crashed_database_restarts_when_nobody_else_can_take_over),
                 cmocka_unit_test(resumed_master_that_hangs_gives_way_to_a_standby),
                 cmocka_unit_test(resumed_master_that_hangs_gets_its_time_without_a_standby),
@@ -1719,6 +1778,7 @@ int main(void)
                 cmocka_unit_test(paused_master_is_left_alone_but_for_its_lease),
                 cmocka_unit_test(database_that_was_restarted_in_a_pause_has_a_moment_to_be_seen),
                 cmocka_unit_test(switchover_gives_the_lease_only_when_the_target_has_everything),
+                cmocka_unit_test(switchover_is_undone_when_the_store_has_just_failed),
                 cmocka_unit_test(switchover_to_a_node_without_its_hook_is_refused),
                 cmocka_unit_test(switchover_is_undone_when_the_target_stays_behind),
                 cmocka_unit_test(switchover_whose_target_is_lost_early_closes_nothing),
@@ -1732,6 +1792,7 @@ int main(void)
                 cmocka_unit_test(switchover_with_a_late_checkpoint_closes_nothing),
                 cmocka_unit_test(switchover_whose_target_the_agent_refuses_closes_nothing),
                 cmocka_unit_test(switchover_goes_on_after_another_error_of_its_checkpoint),
+                cmocka_unit_test(only_a_drain_hands_over_to_a_node_that_must_still_wait),
                 cmocka_unit_test(drain_that_was_undone_is_tried_once),
                 cmocka_unit_test(master_that_nobody_reaches_is_handed_over_after_a_moment),
                 cmocka_unit_test(master_that_nobody_reaches_stays_where_nobody_else_can_serve),

@@ -1,0 +1,84 @@
+/* What a member that uses an etcd makes of its disk when it starts. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "tests/lib/node-rig.h"
+
+/* Only node 1 runs. */
+static void start_with_etcd(struct bench *b)
+{
+        bench_start(b, &(struct bench_setup){ .n_nodes = 2 });
+        bench_stop(b, 1);
+        bench_stop(b, 2);
+        b->config.has_etcd = true;
+        bench_run(b, 1, false);
+}
+
+static void take_entry_of_node_2(struct bench *b)
+{
+        struct node *n = b->machines[1].node;
+        struct buffer list = { 0 }, batch = { 0 }, text = { 0 };
+        struct etcd_head head = { .term = etcd_term_after(raft_term(n->raft), 2, 1), .version = 1 };
+        struct etcd_pair pairs[2] = { { .key = ETCD_KEY_HEAD, .revision = 1, .version = 1 } };
+        const struct etcd_answer answer = {
+                .outcome = ETCD_CONFLICT, .place = 1, .pairs = pairs, .n_pairs = 2
+        };
+
+        etcd_entry_put(&list, RAFT_ENTRY_NOOP, NULL, 0);
+        head.index = etcd_batch_encode(node_log_end(n), head.term, reader_of(list.bytes, list.n),
+                                       &batch);
+        etcd_head_encode(&head, &text);
+        pairs[0].value = text.bytes;
+        pairs[0].n = text.n;
+        etcd_log_key(head.index, pairs[1].key);
+        pairs[1].value = batch.bytes;
+        pairs[1].n = batch.n;
+        bench_feed(b, 1, (struct node_event){ .type = NODE_ETCD_ANSWERED, .answer = &answer });
+        assert_int_equal(b->machines[1].term, head.term);
+        buffer_done(&list);
+        buffer_done(&batch);
+        buffer_done(&text);
+}
+
+static void change_of_the_store_waits_for_the_others_across_a_restart(void **state)
+{
+        struct bench b;
+
+        (void)state;
+        start_with_etcd(&b);
+        bench_stop(&b, 1);
+        bench_run(&b, 1, false);
+        assert_false(b.machines[1].node->etcd.has_settled);
+        bench_done(&b);
+}
+
+static void entry_lost_in_a_crash_is_no_change_of_the_store(void **state)
+{
+        struct bench b;
+        struct bench_machine *m = &b.machines[1];
+
+        (void)state;
+        start_with_etcd(&b);
+        m->node->etcd.has_settled = true; /* node 2 has arrived too */
+        take_entry_of_node_2(&b);
+        bench_stop(&b, 1);
+        free((void *)m->entries[--m->n_entries].bytes);
+        bench_run(&b, 1, false);
+        assert_true(m->node->etcd.has_settled);
+        bench_done(&b);
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test(change_of_the_store_waits_for_the_others_across_a_restart),
+                cmocka_unit_test(entry_lost_in_a_crash_is_no_change_of_the_store),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}
