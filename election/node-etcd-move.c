@@ -111,6 +111,23 @@ bool node_etcd_all_have_moved(const struct node *n)
         return n->etcd.has_settled;
 }
 
+/* The writer of the head that we have read has had time to tell us of it. */
+bool node_etcd_log_is_best(const struct node *n)
+{
+        struct instant fresh = instant_after(n->etcd.head_read_at, ANNOUNCEMENT_WAIT);
+
+        for (unsigned i = 0; i < n->members.n; i++) {
+                node_id id = n->members.list[i].id;
+                const struct node_presence *p = &n->presences[id];
+
+                if (id != n->config.self &&
+                    (!instant_reached(fresh, p->log_told_at) || p->place != n->etcd.place ||
+                     etcd_mark_wins(p->log_end, node_log_end(n))))
+                        return false;
+        }
+        return true;
+}
+
 /* A majority does not have all that etcd has committed, so only the best log may win. */
 bool node_may_campaign(const struct node *n)
 {

@@ -193,6 +193,7 @@ static void take_record(struct node *n, const struct etcd_answer *answer)
         }
         keep_head(e, pair);
         e->head = head;
+        e->head_read_at = n->now;
         e->is_damaged = false;
         if (r == -EPROTONOSUPPORT)
                 set_state(n, NODE_ETCD_NEWER);
@@ -436,6 +437,9 @@ void node_etcd_look(struct node *n)
         struct node_etcd *e = &n->etcd;
 
         node_etcd_depart(n);
+        if (e->state == NODE_ETCD_WAITING && !e->is_asking && node_etcd_log_is_best(n))
+                need_repair(
+                        n); /* nobody will continue the log in etcd, which is from an earlier stay */
         if (!instant_reached(node_etcd_deadline(n), n->now) ||
             n->index_applied < raft_index_last(n->raft))
                 return;

@@ -237,6 +237,7 @@ struct node_etcd {
         struct etcd_head head;
         struct buffer head_text;
         uint64_t head_revision, head_version;
+        struct instant head_read_at;
 
         struct buffer pending; /* a list of entries that are not known to be in the log */
         struct buffer change; /* an entry with a member list, for the next transaction only */
@@ -438,6 +439,8 @@ bool node_shares_store(const struct node *n, node_id id);
 bool node_etcd_has_rival(const struct node *n);
 /* Records on the disk that this member has been started with the other store. */
 void node_etcd_depart(struct node *n);
+/* Whether all members use our etcd, and none has a better log than ours. */
+bool node_etcd_log_is_best(const struct node *n);
 /* These two say whether no member can still be continuing our log in the other store. */
 bool node_etcd_all_have_moved(const struct node *n);
 bool node_may_campaign(const struct node *n);

@@ -423,7 +423,7 @@ static void take_hint(struct node *n, node_id about, enum gossip_evidence eviden
         if (evidence == GOSSIP_IS_WELL)
                 service_hint_well(n->services, about);
         /* One who is merely late, or suspected by somebody, is no reason to do anything. */
-        if (evidence >= GOSSIP_IS_CONFIRMED && service_hint_gone(n->services, about))
+        if (evidence >= GOSSIP_IS_CONFIRMED && service_hint_gone(n->services, about) && node_may_campaign(n))
                 node_feed_raft(n, &(struct raft_event){
                                           .type = RAFT_EVENT_SUSPECT, .now = n->now, .target = about });
 }

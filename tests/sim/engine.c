@@ -271,8 +271,8 @@ static void note_taken(struct sim *s, struct machine *m, const struct node_note 
                 fault_aim(s, m, AIM_MOVED);
                 return;
         case NODE_NOTE_INTRUDER:
-                /* Nobody promotes a database by hand here. A paused machine does write late. */
-                if (!note->ok && s->tally.machine_pauses == 0)
+                /* Nobody promotes by hand here. A paused machine writes late, and a fork loses grants. */
+                if (!note->ok && s->tally.machine_pauses == 0 && s->tally.etcd_forks == 0)
                         sim_fail(s, "%s raises a false alarm: %s writes without the lease",
                                  sim_node_name(s, m->id), sim_node_name(s, note->member));
                 return;

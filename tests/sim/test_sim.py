@@ -35,6 +35,11 @@ def test_external_etcd(build, options):
     simulate(build + "/sim", "--etcd", *options.split(), "--seconds", "60")
 
 
+@pytest.mark.parametrize("seed", ["1459", "2382", "5152", "5918"])
+def test_seed_that_once_failed_with_etcd(build, seed):
+    simulate(build + "/sim", "--etcd", "--seed", seed, "--seconds", "60")
+
+
 def test_members_come_and_go(build):
     simulate(build + "/sim", "--seeds", "100001-100100", "--seconds", "60", "--changes", "500")
 
