@@ -50,7 +50,7 @@ if ! missing=$(dpkg-checkbuilddeps 2>&1); then
                 exit 1
         fi
         apt-get update -q
-        DEBIAN_FRONTEND=noninteractive apt-get build-dep -y -q --no-install-recommends ./
+        packaging/apt-get.sh build-dep ./
 fi
 BUILD=$build/deb/objects dpkg-buildpackage -b -us -uc -nc --jobs-try="$jobs" >"$build/deb/log" 2>&1 || {
         tail -n 40 "$build/deb/log"

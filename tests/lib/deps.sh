@@ -66,7 +66,7 @@ rows()
 is_present()
 {
         case $1 in
-        program) PATH=$PATH${PG_BIN:+:$PG_BIN} command -v "$2" ;;
+        program) PATH=$PATH:${PG_BIN:-$(printf '%s:' /usr/lib/postgresql/*/bin)/bin} command -v "$2" ;;
         header) echo "#include <$2>" | ${CC:-cc} -E - ;;
         library) pkg-config --exists "$2" ;;
         module) python3 -c "import $2" ;;
@@ -129,6 +129,7 @@ release_servers()
                 link=/etc/systemd/system/multi-user.target.wants/$unit
                 [ -L "$link" ] || continue
                 echo "disabling $unit, which the tests do not need at boot"
+                systemctl -q stop "$unit" 2>/dev/null || true # the machine's own policy-rc.d may have let it start
                 systemctl -q disable "$unit" 2>/dev/null || rm -f "$link" # a container may have no systemctl
         done
 }
@@ -184,4 +185,4 @@ done
 echo "installing:$wanted"
 hold_back_servers
 # shellcheck disable=SC2086 # a list of words
-DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends -o DPkg::Lock::Timeout=300 $wanted
+"$(dirname "$0")/../../packaging/apt-get.sh" install $wanted

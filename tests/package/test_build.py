@@ -41,6 +41,20 @@ def test_without_apt_a_complete_system_is_accepted(path_without_apt):
     assert (done.returncode, done.stdout) == (0, "")
 
 
+@pytest.mark.parametrize("plan, is_refused", [("Inst postgresql-15 [15.1] (15.2 Debian)", True),
+                                              ("Remv mysql-community-server [8.0]", True),
+                                              ("Inst postgresql-15 (15.2 Debian)", False),
+                                              ("Inst libpq5 [15.1] (15.2 Debian)", False)])
+def test_installation_spares_a_database_server(tmp_path, plan, is_refused):
+    (tmp_path / "apt-get").write_text('#!/bin/sh\n[ "$1" = --simulate ] && echo "%s" || echo installing\n' % plan)
+    (tmp_path / "apt-get").chmod(0o755)
+    (tmp_path / "postgres").symlink_to(shutil.which("cat"))
+    with subprocess.Popen(tmp_path / "postgres", stdin=subprocess.PIPE):
+        done = attempt("packaging/apt-get.sh", "install", "x", PATH="%s:/usr/bin:/bin" % tmp_path)
+    assert (done.returncode, plan in done.stdout) == (is_refused, is_refused)
+    assert ("installing" in done.stdout) != is_refused
+
+
 def test_missing_cmocka_is_in_the_tier_that_is_advised(tmp_path):
     (tmp_path / "pkg-config").write_text('#!/bin/sh\ncase "$*" in *cmocka*) exit 1 ;; esac\n')
     done = attempt("make", "print-includes", "PKG_CONFIG=sh %s/pkg-config" % tmp_path)
