@@ -159,6 +159,7 @@ $(BUILD)/unit/test-%: $$(call unit_object,$$*) $$(call archives,testlib $$(NEEDS
 
 # Debian's own Python has the packages that tests import. TESTS="a b" selects tests by parts of their names.
 PYTHON ?= /usr/bin/python3
+export PYTEST_DISABLE_PLUGIN_AUTOLOAD = 1
 PYTEST = $(PYTHON) -m pytest --build=$(BUILD) $(if $(TESTS),-k '$(subst $() , or ,$(strip $(TESTS)))')
 SCRIPT = PYTHONPATH=tests:tests/e2e $(PYTHON)
 
@@ -228,7 +229,8 @@ install: all
 	install -m 755 docs/examples/cloud-command.sh docs/examples/redis-guard.py docs/examples/pgbouncer-hook $(DESTDIR)/usr/share/doc/failoverd/examples/
 
 help:
-	@echo 'make demo        show a failover live (root); STAY=1 keeps it up; demo-cloud: with an elastic IP'
+	@echo 'make demo        show a failover live (root); STAY=1 keeps it up'
+	@echo 'make demo-cloud  the same with an elastic IP (root)'
 	@echo 'make             build the programs into build/'
 	@echo 'make deb         build the package for this release of Debian'
 	@echo 'make install     install; DESTDIR= PREFIX=/usr/local'

@@ -41,6 +41,6 @@ def test_interrupted_run_says_that_its_count_is_partial(pytestconfig, tmp_path):
     test = tmp_path / "test_interrupted.py"
     test.write_text("def test_first(): pass\ndef test_second(): raise KeyboardInterrupt\n")
     status, output = start(pytestconfig, sys.executable, "-m", "pytest", "-p", "harness.summary", str(test),
-                           PYTHONPATH="tests")
+                           PYTHONPATH="tests", PYTEST_DISABLE_PLUGIN_AUTOLOAD="1")
     assert status == pytest.ExitCode.INTERRUPTED
     assert output.endswith("not all tests are counted.\n1 passed, 0 failed\n")

@@ -12,6 +12,7 @@ trap 'exit 130' INT # pytest handles Ctrl-C, so the shell would go on
 
 build=${BUILD:-build}
 cores=$(nproc)
+export PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 # pytest.ini names the plugins; others may reorder tests
 unset MAKEFLAGS MFLAGS MAKELEVEL # the builds below choose their own variables, and use all cores
 
 # Warnings are errors. A failed build ends the run, because nothing after it would mean anything.

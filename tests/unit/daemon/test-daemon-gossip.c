@@ -20,6 +20,8 @@
 #include "daemon/gossip/rpc.h"
 #include "election/gossip/wire/msgpack.h"
 #include "tests/lib/deadline.h"
+#include "tests/lib/ipv6.h"
+#include "tests/lib/skip.h"
 #include "tests/lib/tempdir.h"
 
 #define KEY "AAECAwQFBgcICQoLDA0ODw=="
@@ -195,6 +197,8 @@ static void two_members_meet_over_ipv4(void **state)
 static void two_members_meet_over_ipv6(void **state)
 {
         (void)state;
+        if (!has_ipv6())
+                skip_because("no IPv6");
         meet("::1", "");
 }
 

@@ -24,6 +24,7 @@
 #include "election/base/memory.h"
 #include "election/base/random.h"
 #include "tests/lib/deadline.h"
+#include "tests/lib/ipv6.h"
 #include "tests/lib/skip.h"
 
 enum {
@@ -985,17 +986,6 @@ static void member_that_does_not_answer_is_tried_again(void **state)
         assert_true(peers_status(f->members[1].p, 2, &status));
         assert_string_equal(status.reason, "it does not answer");
         (void)raw_accept(f, listen_fd);
-}
-
-static bool has_ipv6(void)
-{
-        struct sockaddr_in6 address = { .sin6_family = AF_INET6, .sin6_addr = in6addr_loopback };
-        int fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
-        bool yes = fd >= 0 && bind(fd, (struct sockaddr *)&address, sizeof(address)) == 0;
-
-        if (fd >= 0)
-                (void)close(fd);
-        return yes;
 }
 
 static void members_talk_over_ipv6(void **state)
