@@ -84,7 +84,8 @@ void node_etcd_depart(struct node *n)
         uint64_t term = raft_term(n->raft);
         bool is_recorded = etcd_term_is_ours(term) && !node_etcd_was_last_store(n);
 
-        if (n->config.has_etcd && !e->has_settled)
+        /* Until etcd has continued our log, a member that goes back can undo the majority. */
+        if (n->config.has_etcd && !(e->has_settled && node_etcd_was_last_store(n)))
                 e->has_settled = e->place != 0 && has_majority_left_raft(n);
         if (is_recorded || (n->config.has_etcd ? e->has_settled : !etcd_term_is_ours(term)) ||
             raft_role(n->raft) != RAFT_FOLLOWER || raft_leader(n->raft) != NODE_NOBODY)

@@ -64,7 +64,7 @@ static void entry_lost_in_a_crash_is_no_change_of_the_store(void **state)
 
         (void)state;
         start_with_etcd(&b);
-        m->node->etcd.has_settled = true; /* node 2 has arrived too */
+        m->node->presences[2].place = 1; /* node 2 has arrived too */
         take_entry_of_node_2(&b);
         bench_stop(&b, 1);
         free((void *)m->entries[--m->n_entries].bytes);
