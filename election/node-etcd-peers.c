@@ -143,6 +143,26 @@ bool node_etcd_peer_is_ahead(const struct node *n)
         return false;
 }
 
+bool node_etcd_peers_vouch(const struct node *n)
+{
+        struct etcd_mark end = node_log_end(n);
+        const struct store_lease *l;
+
+        for (size_t i = 0; (l = store_lease_at(n->store, i)) != NULL; i++)
+                if (l->holder == n->config.self || l->state != STORE_LEASE_HELD)
+                        return false;
+        for (unsigned i = 0; i < n->members.n; i++) {
+                const struct member *m = &n->members.list[i];
+                const struct node_presence *p = &n->presences[m->id];
+
+                if (m->id != n->config.self && m->kind == MEMBER_FULL &&
+                    (!node_shares_store(n, m->id) || p->log_end.index != end.index ||
+                     p->log_end.term != end.term))
+                        return false;
+        }
+        return n->etcd.has_settled && n->index_applied == end.index;
+}
+
 bool node_etcd_peers_have(const struct node *n, uint64_t version)
 {
         for (unsigned i = 0; i < n->members.n; i++) {

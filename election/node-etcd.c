@@ -250,6 +250,9 @@ static void take_failure(struct node *n)
 
         e->poll_at = instant_after(n->now, pause);
         set_state(n, NODE_ETCD_UNREACHABLE);
+        if (!n->current && node_etcd_peers_vouch(n))
+                node_set_current(
+                        n); /* so a standby starts its database, for which commits may wait */
 }
 
 void node_etcd_answered(struct node *n, const struct etcd_answer *answer)

@@ -422,6 +422,8 @@ bool node_etcd_peers_are_doubted(const struct node *n);
 void node_etcd_peers_test(struct node *n);
 /* Our log is about to be replaced by another. */
 void node_etcd_peers_forget(struct node *n);
+/* Whether others hold all leases, and each member that could write has a log that ends like ours. */
+bool node_etcd_peers_vouch(const struct node *n);
 bool node_etcd_peer_is_ahead(const struct node *n);
 /* Whether all that could become master have the changes of keys up to @version on their disks. */
 bool node_etcd_peers_have(const struct node *n, uint64_t version);
@@ -550,6 +552,8 @@ void node_keep_clear(struct node *n);
 void node_keep_free(struct node *n);
 
 /* node-request.c */
+/* Our copy has all that was stored before this process started. */
+void node_set_current(struct node *n);
 void node_request_write(struct node *n, uint64_t request, const struct store_key_command *key);
 void node_request_read(struct node *n, uint64_t request, enum node_request_kind kind);
 void node_request_forget(struct node *n, uint64_t request);

@@ -282,14 +282,19 @@ void node_request_decided(struct node *n, uint64_t sequence, bool is_appended, b
         }
 }
 
+void node_set_current(struct node *n)
+{
+        if (n->current)
+                return;
+        n->current = true;
+        node_note(n, NODE_NOTE_CURRENT)->index = n->index_applied;
+        service_store_caught_up(n->services);
+}
+
 static void serve_read(struct node *n, struct node_request *q)
 {
         if (q->kind == NODE_REQUEST_CATCH_UP) {
-                if (!n->current) {
-                        n->current = true;
-                        node_note(n, NODE_NOTE_CURRENT)->index = n->index_applied;
-                        service_store_caught_up(n->services);
-                }
+                node_set_current(n);
         } else if (!q->forgotten) {
                 node_answer(n, q->request, NODE_OK, NULL, NULL);
         }

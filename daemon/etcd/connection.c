@@ -182,9 +182,10 @@ int etcd_connection_ask(struct etcd_connection *c, const struct etcd_request *r,
             library.get(c->curl, CURLINFO_RESPONSE_CODE, &c->status) == CURLE_OK)
                 return 0;
         if (c->has_connected && !c->may_connect) {
-                etcd_trouble_set(ret_trouble,
-                                 "if this persists, let the proxy in between keep connections open",
-                                 "%s has closed the connection", r->endpoint);
+                etcd_trouble_set(
+                        ret_trouble,
+                        "this is normal when etcd restarts; a proxy must keep connections open",
+                        "%s has closed the connection", r->endpoint);
                 return -ENOTCONN;
         }
         etcd_trouble_set(ret_trouble, advice_for(c, r, code, error), "no answer from %s: %s",

@@ -305,6 +305,7 @@ void plan_promotion(struct failover *f, const struct failover_view *v);
 void plan_addresses(struct failover *f, const struct failover_view *v);
 void plan_restart(struct failover *f, const struct failover_view *v);
 void plan_renewal(struct failover *f, const struct failover_view *v);
+void plan_forced_restart(struct failover *f, const struct failover_view *v);
 void plan_undo(struct failover *f, const struct failover_view *v);
 void plan_handover(struct failover *f, const struct failover_view *v);
 void plan_demotion(struct failover *f, const struct failover_view *v, enum failover_mode mode);

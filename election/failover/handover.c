@@ -41,6 +41,17 @@ static bool may_hand_over(const struct failover *f, const struct failover_view *
         return f->config.automatic || v->drain == FAILOVER_DRAIN_MOVE;
 }
 
+/* A target that has just reconnected to etcd must wait. Clients are served meanwhile, if there is time. */
+static bool waits_for_target(struct failover *f, const struct failover_view *v)
+{
+        struct instant ready = v->may_acquire_at[f->target];
+
+        if (instant_reached(ready, v->now) || instant_until(ready, v->now) > instant_until(v->drain_until, v->now) / 2)
+                return false;
+        f->wake = instant_earlier(f->wake, ready);
+        return true;
+}
+
 /* One hand-over is tried for each drain: it costs an outage, also where it has to be undone. */
 bool look_at_drain(struct failover *f, const struct failover_view *v)
 {
@@ -57,6 +68,8 @@ bool look_at_drain(struct failover *f, const struct failover_view *v)
         }
         f->is_ordered = false;
         if (is_new && may_hand_over(f, v) && target_find(f, v, &f->target, why_not)) {
+                if (waits_for_target(f, v))
+                        return false;
                 f->drain_tried = v->drain_id;
                 return happen(f, v, MASTER_DRAINED, "");
         }

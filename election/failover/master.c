@@ -219,6 +219,12 @@ static void restart(struct failover *f, const struct failover_view *v)
         set_deadline(f, v, FAILOVER_RECOVERY_LIMIT);
 }
 
+static void restart_by_force(struct failover *f, const struct failover_view *v)
+{
+        plan_forced_restart(f, v);
+        set_deadline(f, v, FAILOVER_RECOVERY_LIMIT);
+}
+
 static void renew(struct failover *f, const struct failover_view *v)
 {
         set_cause(f, FAILOVER_CAUSE_RESTART, "the operator restarted the database");
@@ -330,6 +336,8 @@ static const struct master_rule rules[] = {
         { FAILOVER_MASTER,      MASTER_DATABASE_READ_ONLY, restart,    FAILOVER_RESTARTING,  "the database has restarted and accepts no writes: making it writable" },
 
         { FAILOVER_RESTARTING,  MASTER_STEPS_DONE,     rule,           FAILOVER_MASTER,      "the database is running again" },
+        { FAILOVER_RESTARTING,  MASTER_DATABASE_LOST,  demote,         FAILOVER_DEMOTING,    "the database failed and another node can take over" },
+        { FAILOVER_RESTARTING,  MASTER_DATABASE_RESTARTABLE, restart_by_force, FAILOVER_RESTARTING, "trying again, because no other node can take the lease" },
         { FAILOVER_RESTARTING,  MASTER_RECOVERY_LONG,  close_by_force, FAILOVER_DEMOTING,    "the database is slow to recover, and another node can take over" },
         { FAILOVER_RESTARTING,  MASTER_STEPS_FAILED,   demote,         FAILOVER_DEMOTING,    "the database could not be restarted" },
         { FAILOVER_RESTARTING,  MASTER_TIMED_OUT,      demote,         FAILOVER_DEMOTING,    "the database did not start in time" },

@@ -124,6 +124,11 @@ void plan_undo(struct failover *f, const struct failover_view *v)
         close_and_open(f, v, FAILOVER_MODE_IMMEDIATE);
 }
 
+void plan_forced_restart(struct failover *f, const struct failover_view *v)
+{
+        close_and_open(f, v, FAILOVER_MODE_KILL);
+}
+
 /* The addresses stay: clients are refused for a moment, and find the same machine again. */
 void plan_renewal(struct failover *f, const struct failover_view *v)
 {

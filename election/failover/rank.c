@@ -247,7 +247,7 @@ static bool is_eligible_for(const struct failover_config *c, const struct failov
                 return false;
         if (v->may_acquire_at[ret->node].usec == INSTANT_FOREVER.usec)
                 return reject(ret, "it cannot write to etcd");
-        /* A master that is shutting down cannot wait, and a late successor is better than none. */
+        /* A master that is shutting down waits if it can, and a late successor is better than none. */
         if (purpose == FOR_SWITCHOVER && v->drain == FAILOVER_DRAIN_NONE &&
             !instant_reached(v->may_acquire_at[ret->node], v->now))
                 return reject(ret, "it has only just reconnected to etcd; try again after one TTL");

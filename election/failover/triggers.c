@@ -133,6 +133,25 @@ static bool resumes_hung_server(const struct failover *f, const struct failover_
                own_report(f, v)->database == FAILOVER_DATABASE_HUNG;
 }
 
+/* A standby can become ready during that minute. */
+static bool restarts_hung_server(const struct failover *f, const struct failover_view *v)
+{
+        return f->state == FAILOVER_RESTARTING && f->plan_step != 0 && f->plan.steps[0] == FAILOVER_STEP_RESTART &&
+               own_report(f, v)->database == FAILOVER_DATABASE_HUNG;
+}
+
+/* While no other node can write to etcd, a lease that is given up may be lost to all. */
+static bool must_keep_restarting(const struct failover *f, const struct failover_view *v)
+{
+        for (unsigned i = 0; i < f->config.n_members; i++) {
+                node_id id = f->config.members[i];
+
+                if (id != f->config.self && v->may_acquire_at[id].usec != INSTANT_FOREVER.usec)
+                        return false;
+        }
+        return f->state == FAILOVER_RESTARTING && f->config.n_members > 1 && v->drain != FAILOVER_DRAIN_STOP;
+}
+
 static bool look_at_database(struct failover *f, const struct failover_view *v)
 {
         const char *trouble;
@@ -141,7 +160,8 @@ static bool look_at_database(struct failover *f, const struct failover_view *v)
         if (f->was_paused && !v->paused)
                 f->resumed_at = v->now;
         f->was_paused = v->paused;
-        if ((f->state != FAILOVER_MASTER && !resumes_hung_server(f, v)) || !f->config.has_database)
+        if ((f->state != FAILOVER_MASTER && !resumes_hung_server(f, v) && !restarts_hung_server(f, v)) ||
+            !f->config.has_database)
                 return false;
         if (own_report(f, v)->disk != FAILOVER_DISK_WELL)
                 return look_at_disk(f, v);
@@ -252,7 +272,7 @@ static bool look_at_clock(struct failover *f, const struct failover_view *v)
                 return false;
         if (f->state == FAILOVER_SWITCHING)
                 return look_at_late_handover(f, v);
-        return happen(f, v, MASTER_TIMED_OUT, "");
+        return happen(f, v, must_keep_restarting(f, v) ? MASTER_DATABASE_RESTARTABLE : MASTER_TIMED_OUT, "");
 }
 
 /* Looks at the world until nothing in it moves the state any more. */
@@ -367,7 +387,10 @@ static void step_ended(struct failover *f, const struct failover_event *event,
                 hooks_bar(f, v, event->text ? event->text : "");
         if (!ok && !may_fail(v, step)) {
                 f->plan_step = 0;
-                (void)happen(f, v, MASTER_STEPS_FAILED, event->text ? event->text : "");
+                if (must_keep_restarting(f, v))
+                        set_deadline(f, v, FAILOVER_FENCE_RETRY);
+                else
+                        (void)happen(f, v, MASTER_STEPS_FAILED, event->text ? event->text : "");
                 return;
         }
         if (!ok && instant_reached(f->deadline, v->now))

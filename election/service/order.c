@@ -13,6 +13,7 @@
 #define SCHEDULE_GRACE (300 * USEC_PER_SEC) /* by which a scheduled switchover may be late */
 #define RESTART_ASKED_TTL (10 * USEC_PER_SEC) /* a node that was away must not restart long afterwards */
 #define STALE_RETRY USEC_PER_SEC
+#define END_RETRY (2 * USEC_PER_SEC)
 #define RESTART_TTL (2 * 3600 * USEC_PER_SEC)
 
 static struct service_value system_key(const struct service_node *n, enum service_key key, const struct node_service *s)
@@ -156,14 +157,32 @@ static void record_setback(struct service_node *n, const struct node_service *s,
                                                         .details = details });
 }
 
-void service_order_ended(struct service_node *n, const struct node_service *s, const struct failover_effect *f)
+static void write_end(struct service_node *n, struct node_service *s)
+{
+        struct node_deferred *d = &s->deferred;
+
+        d->ended_written_at = n->now;
+        service_key_write(n, s, SERVICE_KEY_ORDER,
+                          (struct service_write){ .action = SERVICE_DELETE, .value = "", .if_version = d->ended_id });
+        write_system(n, s, SERVICE_KEY_RESULT, SERVICE_PUT, d->ended_result, HISTORY_TTL);
+}
+
+/* The store may have been down when the order ended. A former master leaves it to its successor. */
+static void look_at_ended_order(struct service_node *n, struct node_service *s)
+{
+        if (s->view.order.type != FAILOVER_ORDER_NONE && s->view.order.id == s->deferred.ended_id &&
+            failover_state(s->failover) == FAILOVER_MASTER && service_store_is_reachable(n) &&
+            instant_reached(instant_after(s->deferred.ended_written_at, END_RETRY), n->now))
+                write_end(n, s);
+}
+
+void service_order_ended(struct service_node *n, struct node_service *s, const struct failover_effect *f)
 {
         const struct service_result result = { .epoch = s->view.order.epoch, .ok = f->ok, .text = f->text };
-        char value[SERVICE_KEY_VALUE_SIZE];
 
-        write_system(n, s, SERVICE_KEY_ORDER, SERVICE_DELETE, "", 0);
-        service_result_print(&result, value);
-        write_system(n, s, SERVICE_KEY_RESULT, SERVICE_PUT, value, HISTORY_TTL);
+        s->deferred.ended_id = s->view.order.id;
+        service_result_print(&result, s->deferred.ended_result);
+        write_end(n, s);
         if (!f->ok)
                 record_setback(n, s, f->text);
 }
@@ -358,6 +377,7 @@ void service_order_restarted(struct service_node *n, struct node_service *s, con
 
 void service_order_look(struct service_node *n, size_t service)
 {
+        look_at_ended_order(n, &n->services[service]);
         look_at_schedule(n, service);
         look_at_restart(n, service);
         leave_stale(n, &n->services[service]);

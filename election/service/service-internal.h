@@ -47,6 +47,9 @@ struct node_deferred {
         uint64_t schedule_id, schedule_taken; /* 0: there is none */
         uint64_t restart_id, restart_taken;
         bool is_restarting; /* and the outcome is to be written into that key */
+        uint64_t ended_id; /* of the last order that has ended here, */
+        char ended_result[SERVICE_KEY_VALUE_SIZE]; /* and how */
+        struct instant ended_written_at;
 };
 
 /* What this process knows of the key kept/SERVICE; see pause.c. */
@@ -258,7 +261,7 @@ void service_order_look(struct service_node *n, size_t service);
 void service_order_restarted(struct service_node *n, struct node_service *s,
                              const struct failover_effect *f);
 /* What became of the order that stands in the view. */
-void service_order_ended(struct service_node *n, const struct node_service *s,
+void service_order_ended(struct service_node *n, struct node_service *s,
                          const struct failover_effect *f);
 /* There is another master. */
 void service_order_follows(struct service_node *n, const struct node_service *s, bool follows);

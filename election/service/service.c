@@ -287,6 +287,8 @@ static void run_step(struct service_node *n, size_t service, const struct failov
         struct node_service *s = &n->services[service];
         struct service_effect e = { .type = SERVICE_EFFECT_RUN, .service = service, .epoch = s->view.epoch };
 
+        if (e.epoch < s->holder.epoch) /* the log has forked, and the executor would refuse to stop the service */
+                e.epoch = s->holder.epoch;
         e.sync = sync_order_for(&s->view.sync, n->config.self);
         e.run = (struct node_run){ .id = f->id,
                                    .step = f->step,

@@ -164,6 +164,19 @@ def test_crashed_server_is_restarted_in_place_without_etcd(lab):
     assert whole_again(lab, observer, since, moves_max=0)[0] is primary
 
 
+@databases("postgres", long=["mariadb"])
+def test_standby_comes_back_from_a_reboot_without_etcd(lab):
+    """Synchronous commits would wait for it."""
+    primary, standby = fit_pair(lab)
+    lab.etcd.kill()
+    wait_until_told(primary, standby.name + " cannot write to etcd", "status")
+    standby.die()
+    standby.boot()
+    wait_for("the standby to stream", standby.streams, poll=0.1)
+    lab.etcd.start()
+    lab.wait_whole()
+
+
 @pytest.mark.long_lease
 @databases(long=["postgres"])
 def test_no_switchover_to_a_node_that_must_still_wait(lab):

@@ -482,6 +482,45 @@ static void crashed_database_waits_for_a_test_of_the_store(void **state)
         }
 }
 
+static void hang_without_etcd(struct world *w)
+{
+        make_master(w);
+        w->view.may_acquire_at[2] = INSTANT_FOREVER;
+        w->view.reports[1].database = FAILOVER_DATABASE_HUNG;
+        look(w);
+        assert_int_equal(failover_state(w->f), FAILOVER_RESTARTING);
+}
+
+static void failed_restart_is_repeated_while_nobody_can_take_the_lease(void **state)
+{
+        struct world w;
+
+        (void)state;
+        hang_without_etcd(&w);
+        end_step(&w, FAILOVER_STEP_RESTART, false, 0);
+        w.view.now = failover_deadline(w.f);
+        look(&w);
+        assert_int_equal(find_step(&w, FAILOVER_STEP_DEMOTE)->mode, FAILOVER_MODE_KILL);
+        w.view.reports[1] = primary(20, 5000);
+        end_step(&w, FAILOVER_STEP_DEMOTE, true, 0);
+        end_step(&w, FAILOVER_STEP_RESTART, true, 0);
+        end_step(&w, FAILOVER_STEP_ADDRESS_ADD, true, 0);
+        assert_int_equal(failover_state(w.f), FAILOVER_MASTER);
+        failover_free(w.f);
+}
+
+static void hung_database_gives_way_as_soon_as_another_can_take_over(void **state)
+{
+        struct world w;
+
+        (void)state;
+        hang_without_etcd(&w);
+        w.view.may_acquire_at[2] = INSTANT_NEVER;
+        look(&w);
+        assert_int_equal(failover_state(w.f), FAILOVER_DEMOTING);
+        failover_free(w.f);
+}
+
 /* A new process has the lease of the one before it, and finds that the server hangs. */
 static void resume_with_a_hung_server(struct world *w, bool is_paused, bool has_standby)
 {
@@ -933,6 +972,10 @@ static void only_a_drain_hands_over_to_a_node_that_must_still_wait(void **state)
         look(&w);
         assert_non_null(strstr(find(&w, FAILOVER_END_ORDER)->text, "only just reconnected"));
         drain(&w, FAILOVER_DRAIN_STOP);
+        assert_int_equal(failover_state(w.f), FAILOVER_MASTER);
+        assert_string_equal(failover_stays(w.f), "");
+        w.view.drain_until = w.view.may_acquire_at[2]; /* no time to wait */
+        look(&w);
         end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
         end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, true, 0);
         end_step(&w, FAILOVER_STEP_DEMOTE, true, 5000);
@@ -1771,6 +1814,8 @@ int main(void)
                 cmocka_unit_test(demotion_begins_at_its_deadline_though_the_lease_still_lives),
                 cmocka_unit_test(crashed_database_moves_when_another_can_take_over),
                 cmocka_unit_test(crashed_database_waits_for_a_test_of_the_store),
+                cmocka_unit_test(failed_restart_is_repeated_while_nobody_can_take_the_lease),
+                cmocka_unit_test(hung_database_gives_way_as_soon_as_another_can_take_over),
                 cmocka_unit_test(crashed_database_restarts_when_nobody_else_can_take_over),
                 cmocka_unit_test(resumed_master_that_hangs_gives_way_to_a_standby),
                 cmocka_unit_test(resumed_master_that_hangs_gets_its_time_without_a_standby),

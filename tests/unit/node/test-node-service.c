@@ -253,6 +253,25 @@ static void order_that_the_master_refuses_does_not_stand_in_the_way_of_the_next(
         bench_done(&b);
 }
 
+static void end_of_an_order_is_written_again_after_an_outage(void **state)
+{
+        struct bench b;
+
+        (void)state;
+        start_databases(&b);
+        b.machines[2].status.healthy = false;
+        say_status(&b, 2);
+        b.drop_proposals = true;
+        (void)bench_order(&b, 3, NODE_ORDER_SWITCHOVER, 2);
+        bench_wait(&b, BENCH_REQUEST + USEC_PER_SEC);
+        assert_string_not_equal(system_value(&b, "/_failoverd/order/service0"), "");
+        b.drop_proposals = false;
+        bench_wait(&b, 3 * USEC_PER_SEC);
+        assert_string_equal(system_value(&b, "/_failoverd/order/service0"), "");
+        assert_non_null(strstr(system_value(&b, "/_failoverd/result/service0"), "not healthy"));
+        bench_done(&b);
+}
+
 static void dead_master_is_replaced_and_rejoins(void **state)
 {
         struct bench b;
@@ -574,6 +593,7 @@ int main(void)
                 cmocka_unit_test(orders_that_cannot_be_are_refused_with_their_reason),
                 cmocka_unit_test(
                         order_that_the_master_refuses_does_not_stand_in_the_way_of_the_next),
+                cmocka_unit_test(end_of_an_order_is_written_again_after_an_outage),
                 cmocka_unit_test(dead_master_is_replaced_and_rejoins),
                 cmocka_unit_test(hint_has_the_standby_ready_when_the_lease_is_free),
                 cmocka_unit_test(silence_has_the_standby_ready_once_the_master_has_closed),

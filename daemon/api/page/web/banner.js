@@ -43,7 +43,7 @@ function gone(status) {
 }
 
 function blind(status, problem) {
-  const since = problem.code === "no_quorum" && status.raft.leaderless_since_ms;
+  const since = problem.code === "no_quorum" && !status.etcd && status.raft.leaderless_since_ms;
   return {
     level: "critical",
     title: since ? `${status.node} has had no quorum since ${time(since)}` : capital(problem.text),
