@@ -3,9 +3,14 @@
 # or upgrade one while it runs. A running server cannot load the libraries of a newer build.
 set -eu
 
-# By default, a newer libpq-dev would bring all installed packages of PostgreSQL along.
-set -- -y -q --no-install-recommends -o APT::Get::Upgrade-By-Source-Package=false -o DPkg::Lock::Timeout=300 "$@"
-plan=$(LC_ALL=C apt-get --simulate "$@" 2>&1) || true # the real run reports the error
+POSTGRESQL='postgresql-[0-9]+'
+MYSQL='(mariadb|mysql|mysql-community|percona-server)-server[^ ]*'
+# By default, a newer libpq-dev brings all installed packages of PostgreSQL along.
+SPARING=-oAPT::Get::Upgrade-By-Source-Package=false
+
+simulate() {
+        plan=$(LC_ALL=C apt-get --simulate "$@" 2>&1) || true # the real run reports the error
+}
 
 check() { # check PACKAGES PROCESSES
         harm="Remv ($1) "
@@ -16,6 +21,13 @@ check() { # check PACKAGES PROCESSES
         exit 1
 }
 
-check 'postgresql-[0-9]+' 'postgres'
-check '(mariadb|mysql|mysql-community|percona-server)-server[^ ]*' 'mariadbd|mysqld'
+set -- -y -q --no-install-recommends -oDPkg::Lock::Timeout=300 "$@"
+simulate "$SPARING" "$@"
+if echo "$plan" | grep -qE "^Inst ($POSTGRESQL|$MYSQL) \["; then
+        simulate "$@" # half an upgrade would break the server
+else
+        set -- "$SPARING" "$@"
+fi
+check "$POSTGRESQL" postgres
+check "$MYSQL" 'mariadbd|mysqld'
 DEBIAN_FRONTEND=noninteractive exec apt-get "$@"
