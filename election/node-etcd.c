@@ -160,6 +160,15 @@ static bool follows(const struct node_etcd *e, const struct etcd_pair *pair,
                (head->index > e->head.index || pair->revision == e->head_revision);
 }
 
+/* Whether the others have continued the log without us, and we are no longer a member there. */
+static bool is_left_out(const struct node *n)
+{
+        const struct etcd_head *head = &n->etcd.head;
+        const struct raft_entry *ours = raft_entry_at(n->raft, head->index);
+
+        return head->disks[n->config.self] == 0 && !(ours && ours->term == head->term);
+}
+
 static void take_log(struct node *n, const struct etcd_answer *answer)
 {
         struct node_etcd *e = &n->etcd;
@@ -176,6 +185,8 @@ static void take_log(struct node *n, const struct etcd_answer *answer)
         e->reads_all = false;
         if (is_level && e->head.version == e->head_version)
                 set_state(n, NODE_ETCD_READY);
+        else if (!is_level && is_left_out(n))
+                set_state(n, NODE_ETCD_FOREIGN);
         else
                 need_repair(n);
 }
@@ -250,9 +261,9 @@ static void take_failure(struct node *n)
 
         e->poll_at = instant_after(n->now, pause);
         set_state(n, NODE_ETCD_UNREACHABLE);
+        /* A standby must start its database even so, because commits may be waiting for it. */
         if (!n->current && node_etcd_peers_vouch(n))
-                node_set_current(
-                        n); /* so a standby starts its database, for which commits may wait */
+                node_set_current(n);
 }
 
 void node_etcd_answered(struct node *n, const struct etcd_answer *answer)
@@ -440,9 +451,9 @@ void node_etcd_look(struct node *n)
         struct node_etcd *e = &n->etcd;
 
         node_etcd_depart(n);
+        /* Nobody will continue a log that is left in etcd from an earlier stay. */
         if (e->state == NODE_ETCD_WAITING && !e->is_asking && node_etcd_log_is_best(n))
-                need_repair(
-                        n); /* nobody will continue the log in etcd, which is from an earlier stay */
+                need_repair(n);
         if (!instant_reached(node_etcd_deadline(n), n->now) ||
             n->index_applied < raft_index_last(n->raft))
                 return;

@@ -1,4 +1,4 @@
-/* What a member that uses an etcd makes of its disk when it starts. */
+/* What a member that uses an etcd makes of its own disk, and of a log that differs from it. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -19,19 +19,19 @@ static void start_with_etcd(struct bench *b)
         bench_run(b, 1, false);
 }
 
-static void take_entry_of_node_2(struct bench *b)
+/* etcd's log ends with an entry of node 2 that follows @before. Its head names no disk. */
+static void read_entry_of_node_2(struct bench *b, struct etcd_mark before)
 {
-        struct node *n = b->machines[1].node;
         struct buffer list = { 0 }, batch = { 0 }, text = { 0 };
-        struct etcd_head head = { .term = etcd_term_after(raft_term(n->raft), 2, 1), .version = 1 };
+        struct etcd_head head = { .term = etcd_term_after(b->machines[1].term, 2, 1),
+                                  .version = 1 };
         struct etcd_pair pairs[2] = { { .key = ETCD_KEY_HEAD, .revision = 1, .version = 1 } };
         const struct etcd_answer answer = {
                 .outcome = ETCD_CONFLICT, .place = 1, .pairs = pairs, .n_pairs = 2
         };
 
         etcd_entry_put(&list, RAFT_ENTRY_NOOP, NULL, 0);
-        head.index = etcd_batch_encode(node_log_end(n), head.term, reader_of(list.bytes, list.n),
-                                       &batch);
+        head.index = etcd_batch_encode(before, head.term, reader_of(list.bytes, list.n), &batch);
         etcd_head_encode(&head, &text);
         pairs[0].value = text.bytes;
         pairs[0].n = text.n;
@@ -39,10 +39,19 @@ static void take_entry_of_node_2(struct bench *b)
         pairs[1].value = batch.bytes;
         pairs[1].n = batch.n;
         bench_feed(b, 1, (struct node_event){ .type = NODE_ETCD_ANSWERED, .answer = &answer });
-        assert_int_equal(b->machines[1].term, head.term);
         buffer_done(&list);
         buffer_done(&batch);
         buffer_done(&text);
+}
+
+static void take_entry_of_node_2(struct bench *b)
+{
+        struct node *n = b->machines[1].node;
+        struct etcd_mark end = node_log_end(n);
+
+        n->presences[2].place = 1; /* node 2 has arrived too */
+        read_entry_of_node_2(b, end);
+        assert_int_equal(node_log_end(n).index, end.index + 1);
 }
 
 static void change_of_the_store_waits_for_the_others_across_a_restart(void **state)
@@ -64,7 +73,6 @@ static void entry_lost_in_a_crash_is_no_change_of_the_store(void **state)
 
         (void)state;
         start_with_etcd(&b);
-        m->node->presences[2].place = 1; /* node 2 has arrived too */
         take_entry_of_node_2(&b);
         bench_stop(&b, 1);
         free((void *)m->entries[--m->n_entries].bytes);
@@ -73,11 +81,25 @@ static void entry_lost_in_a_crash_is_no_change_of_the_store(void **state)
         bench_done(&b);
 }
 
+static void removed_member_leaves_a_shorter_log_alone(void **state)
+{
+        struct bench b;
+
+        (void)state;
+        start_with_etcd(&b);
+        take_entry_of_node_2(&b);
+        take_entry_of_node_2(&b);
+        read_entry_of_node_2(&b, (struct etcd_mark){ 0 });
+        assert_int_equal(node_etcd_view(b.machines[1].node).state, NODE_ETCD_FOREIGN);
+        bench_done(&b);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(change_of_the_store_waits_for_the_others_across_a_restart),
                 cmocka_unit_test(entry_lost_in_a_crash_is_no_change_of_the_store),
+                cmocka_unit_test(removed_member_leaves_a_shorter_log_alone),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
