@@ -193,13 +193,13 @@ static void own_address_that_came_later_survives_removal(void **state)
         struct vip vip = make_vip("10.2.0.100", 24);
 
         for (int promote = 0; promote <= 1; promote++) {
-                assert_int_equal(namespace_run("sysctl -qw net.ipv4.conf.d0.promote_secondaries=%d", promote), 0);
+                assert_int_equal(namespace_run("echo %d >/proc/sys/net/ipv4/conf/d0/promote_secondaries", promote), 0);
                 assert_int_equal(netlink_vip_set(*state, &vip, 30), 0);
                 assert_int_equal(namespace_run("ip addr add 10.2.0.1/24 dev d0"), 0);
                 assert_int_equal(netlink_vip_remove(*state, &vip), 0);
                 assert_int_equal(namespace_run("ip -4 addr show dev d0 | grep -q 'inet 10.2.0.1/24 '"), 0);
                 assert_int_equal(namespace_run("ip route show | grep -q '^10.2.0.0/24 dev d0 .*src 10.2.0.1'"), 0);
-                assert_int_equal(namespace_run("sysctl -n net.ipv4.conf.d0.promote_secondaries | grep -qx %d",
+                assert_int_equal(namespace_run("grep -qx %d /proc/sys/net/ipv4/conf/d0/promote_secondaries",
                                                promote), 0);
                 assert_int_equal(namespace_run("ip addr del 10.2.0.1/24 dev d0"), 0);
         }
