@@ -17,7 +17,7 @@ VALGRIND = ["valgrind", "-q", "--error-exitcode=9", "--leak-check=full", "--erro
 # Valgrind is thirty times slower: random tests get fewer seeds, and those that move many megabytes are left out.
 VALGRIND_SIZES = {"RAFT_SEEDS": "60", "WAL_SEEDS": "10", "NODE_SNAPSHOT_TESTS": "11"}
 # What the shell and sysctl print when a test cannot change a setting of its network namespace.
-SYSCTL_REFUSED = re.compile(r"/proc/sys/net/\S+: Read-only file system|^sysctl: .*key", re.M)
+SYSCTL_REFUSED = re.compile(r"/proc/sys/net/\S+: Read-only file system")
 
 TIMING = {
     "test-failoverctl-guard": ["the_deadline_ends_the_command_with_term", "a_stopped_command_is_ended",
