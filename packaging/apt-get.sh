@@ -1,6 +1,6 @@
 #!/bin/sh
 # apt-get.sh install|build-dep ARGUMENT...: runs apt-get without questions, unless that would remove a database server,
-# or upgrade one while it runs. A running server cannot load the libraries of a newer build.
+# or upgrade one that runs or that systemd may start. A running server cannot load the libraries of a newer build.
 set -eu
 
 POSTGRESQL='postgresql-[0-9]+'
@@ -14,7 +14,9 @@ simulate() {
 
 check() { # check PACKAGES PROCESSES
         harm="Remv ($1) "
-        ! grep -qsxE "$2" /proc/[0-9]*/comm || harm="$harm|Inst ($1) \["
+        if [ -d /run/systemd/system ] || grep -qsxE "$2" /proc/[0-9]*/comm; then
+                harm="$harm|Inst ($1) \["
+        fi
         hit=$(echo "$plan" | grep -E "^($harm)") || return 0
         printf 'Nothing was installed, because apt would remove or upgrade your database server:\n%s\n' "$hit" >&2
         echo 'Upgrade the server yourself and try again, or use another machine.' >&2

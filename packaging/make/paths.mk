@@ -11,6 +11,8 @@ $(foreach name,BUILD DESTDIR PREFIX,$(if $(call plain_path,$($(name)),Set $(name
 # Only the recipes that use this fail in a checkout with such a path.
 ABSOLUTE_BUILD = $(call plain_path,$(abspath $(BUILD)),Set BUILD to an absolute path without one)
 
-ifneq ($(shell [ ! -d '$(BUILD)' ] || [ -x '$(BUILD)' ] || echo closed),)
-$(error $(BUILD) is closed to you. Run make as its owner, or choose another folder with BUILD=)
+ifneq ($(filter-out help deps install uninstall print-%,$(or $(MAKECMDGOALS),all)),)
+ifneq ($(shell [ ! -d '$(BUILD)' ] || [ -w '$(BUILD)' ] || echo closed),)
+$(error You cannot write to $(BUILD). Run make as its owner, or choose another folder with BUILD=)
+endif
 endif
