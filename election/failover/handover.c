@@ -52,6 +52,25 @@ static bool waits_for_target(struct failover *f, const struct failover_view *v)
         return true;
 }
 
+/* After a restart of etcd, the members reconnect within a second or two of each other. */
+static bool waits_for_reconnection(struct failover *f, const struct failover_view *v)
+{
+        usec_t spare = instant_until(v->drain_until, v->now) / 4;
+
+        if (f->drain_seen != v->drain_id)
+                f->reconnect_by = instant_after(v->now, spare < FAILOVER_RECONNECT_WAIT ? spare : FAILOVER_RECONNECT_WAIT);
+        f->drain_seen = v->drain_id;
+        for (unsigned i = 0; i < f->config.n_members && !instant_reached(f->reconnect_by, v->now); i++) {
+                node_id id = f->config.members[i];
+
+                if (v->may_acquire_at[id].usec == INSTANT_FOREVER.usec && rank_is_fresh(&f->config, v, id)) {
+                        f->wake = instant_earlier(f->wake, f->reconnect_by);
+                        return true;
+                }
+        }
+        return false;
+}
+
 /* One hand-over is tried for each drain: it costs an outage, also where it has to be undone. */
 bool look_at_drain(struct failover *f, const struct failover_view *v)
 {
@@ -73,6 +92,8 @@ bool look_at_drain(struct failover *f, const struct failover_view *v)
                 f->drain_tried = v->drain_id;
                 return happen(f, v, MASTER_DRAINED, "");
         }
+        if (is_new && may_hand_over(f, v) && waits_for_reconnection(f, v))
+                return false;
         if (!f->stays[0])
                 set_stays(f, "%s", why_not);
         f->target = NODE_NOBODY;

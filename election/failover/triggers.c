@@ -290,6 +290,7 @@ static void look(struct failover *f, const struct failover_view *v)
         size_t i = 0;
 
         f->wake = INSTANT_FOREVER;
+        target_watch(f, v);
         while (i < sizeof(looks) / sizeof(looks[0])) {
                 bool moved = looks[i](f, v);
 
