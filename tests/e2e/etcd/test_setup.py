@@ -138,14 +138,14 @@ def test_gateway_switched_off_or_nobody_there(build, etcd):
 
 
 def test_name_lookup_that_hangs(build, sandbox):
-    for name, text in ("resolv.conf", "nameserver 127.0.0.1\n"), ("nsswitch.conf", "hosts: dns\n"):
+    for name, text in ("resolv.conf", "nameserver 127.0.0.1\noptions timeout:30\n"), ("nsswitch.conf", "hosts: dns\n"):
         pathlib.Path(sandbox, name).write_text(text)
     daemon = Daemon(build, MEMBER + 'etcd { endpoints = "http://etcd.invalid:2379" }\n')
     script = 'for f in resolv.conf nsswitch.conf; do mount --bind "$0/$f" /etc/$f; done; exec "$@"'
     with socket.socket(type=socket.SOCK_DGRAM) as silent:
         silent.bind(("127.0.0.1", 53))
         out = run("unshare", "-m", "sh", "-c", script, sandbox, daemon.build + "/failoverctl", "-c", daemon.conf,
-                  "preflight", "x", check=False)
+                  "preflight", "x", check=False, timeout=25)
     assert "check this machine's DNS" in out
 
 
