@@ -55,6 +55,24 @@ static bool is_lasting(void *userdata, uint64_t version)
         return !n->config.has_etcd || node_etcd_peers_have(n, version);
 }
 
+static node_set may_stand_by(void *userdata, node_set recorded)
+{
+        const struct node *n = userdata;
+        node_set set = 0;
+
+        if (!n->config.has_etcd)
+                return 0;
+        for (unsigned i = 0; i < n->members.n; i++) {
+                node_id id = n->members.list[i].id;
+                const struct node_presence *p = &n->presences[id];
+
+                if (p->log_told_at.usec == INSTANT_NEVER.usec ? node_set_has(recorded, id)
+                                                              : p->can_stand_by)
+                        set |= node_set_of(id);
+        }
+        return set & (node_set)~node_set_of(n->config.self);
+}
+
 static const struct store_lease *get_lease(void *userdata, const char *service)
 {
         const struct node *n = userdata;
@@ -276,6 +294,7 @@ const struct service_backend node_backend = {
         .test = test,
         .all_spare_kept = all_spare_kept,
         .is_lasting = is_lasting,
+        .may_stand_by = may_stand_by,
         .lease = get_lease,
         .position = get_position,
         .acquire = acquire,

@@ -6,19 +6,24 @@
 #include "election/node-internal.h"
 
 #define TEST_VALIDITY (100 * USEC_PER_MSEC)
+#define TEST_LIMIT (5 * USEC_PER_SEC)
 
 /* The bits are a format. */
 enum {
         END_DURABLE = 1 << 0,
         END_WRITES = 1 << 1,
         END_RETURNED = 1 << 2, /* the sender uses Raft */
+        END_CAN_STAND_BY = 1 << 3,
 };
 
 bool node_writes_to_etcd(const struct node *n, node_id id)
 {
-        return id == n->config.self ? n->etcd.state == NODE_ETCD_READY && !n->etcd.is_refused &&
-                                              n->etcd.has_settled
-                                    : n->presences[id].writes_to_etcd && node_shares_store(n, id);
+        const struct node_presence *p = &n->presences[id];
+
+        if (id == n->config.self)
+                return n->etcd.state == NODE_ETCD_READY && !n->etcd.is_refused &&
+                       n->etcd.has_settled;
+        return p->writes_to_etcd && p->test_passed >= p->test_missed && node_shares_store(n, id);
 }
 
 void node_etcd_peer_tell(struct node *n, node_id to)
@@ -37,7 +42,7 @@ void node_etcd_peer_tell(struct node *n, node_id to)
         buffer_put_u64(b, raft_index_last(n->raft));
         buffer_put_u64(b, raft_term_last(n->raft));
         buffer_put_u64(b, instant_until(n->now, n->etcd.trusted_since));
-        buffer_put_u8(b, (uint8_t)((is_durable ? END_DURABLE : 0) |
+        buffer_put_u8(b, (uint8_t)(END_CAN_STAND_BY | (is_durable ? END_DURABLE : 0) |
                                    (node_writes_to_etcd(n, n->config.self) ? END_WRITES : 0) |
                                    (has_returned ? END_RETURNED : 0)));
         buffer_put_u64(b, n->etcd.test);
@@ -66,16 +71,24 @@ void node_etcd_peers_test(struct node *n)
         node_etcd_peers_tell(n);
 }
 
-/* Our test ends when each candidate has passed it, has said that it cannot write, or is silent. */
+/*
+ * Our test ends when each candidate has passed it, has said that it cannot write, or is silent. One
+ * that takes too long, as under rule E6, counts as unable to write until it has passed.
+ */
 static void judge_test(struct node *n)
 {
+        bool is_late = instant_reached((struct instant){ n->etcd.test + TEST_LIMIT }, n->now);
+
         for (unsigned i = 0; i < n->members.n; i++) {
                 const struct member *m = &n->members.list[i];
+                struct node_presence *p = &n->presences[m->id];
 
-                if (m->id != n->config.self && m->kind == MEMBER_FULL && node_hears(n, m->id) &&
-                    node_writes_to_etcd(n, m->id) &&
-                    n->presences[m->id].test_passed != n->etcd.test)
+                if (m->id == n->config.self || m->kind != MEMBER_FULL || !node_hears(n, m->id) ||
+                    !node_writes_to_etcd(n, m->id) || p->test_passed == n->etcd.test)
+                        continue;
+                if (!is_late)
                         return;
+                p->test_missed = n->etcd.test;
         }
         n->etcd.test = 0;
         n->etcd.tested_at = n->now;
@@ -119,6 +132,7 @@ void node_etcd_peers_told(struct node *n, node_id from, struct reader *r)
         p->log_told_at = n->now;
         p->trusted_for = trusted_for;
         p->writes_to_etcd = flags & END_WRITES;
+        p->can_stand_by = flags & END_CAN_STAND_BY;
         p->has_returned = flags & END_RETURNED;
         if ((flags & END_DURABLE) && index == n->index_applied && term == n->term_applied)
                 p->version_shared = store_index(n->store);

@@ -68,8 +68,10 @@ struct node_presence {
         usec_t trusted_for; /* then; see trusted_since in struct node_etcd */
         bool has_returned; /* from etcd to Raft */
         bool writes_to_etcd;
+        bool can_stand_by; /* it knows rule E9 */
         uint64_t test_asked, test_number; /* its last test of us, and n_tests_asked with it */
         uint64_t test_passed; /* the last one of ours */
+        uint64_t test_missed; /* the last one of ours that it did not pass in time */
         uint64_t place; /* with etcd: as in its last answer; 0: it has had none */
         struct etcd_mark log_end; /* with etcd, and on the way back from it */
         uint64_t version_shared; /* with etcd: its disk has our changes of keys up to this one */

@@ -11,14 +11,25 @@
 /* An idle log gets an entry this often, so that a member notices if its disk hangs. */
 #define IDLE_LOG_INTERVAL (5 * USEC_PER_SEC)
 
-/* Rule E7. */
-static struct instant confirmed_by_all(const struct node *n, const struct node_renewed *h)
+/* Rule E7: the other members that can expire a lease in etcd. */
+static node_set rivals(const struct node *n, node_set bystanders)
 {
-        struct instant oldest = h->confirmed[n->config.self];
+        node_set set = 0;
 
         for (unsigned i = 0; i < n->members.n; i++)
                 if (n->members.list[i].kind == MEMBER_FULL)
-                        oldest = instant_earlier(oldest, h->confirmed[n->members.list[i].id]);
+                        set |= node_set_of(n->members.list[i].id);
+        return set & (node_set) ~(bystanders | node_set_of(n->config.self));
+}
+
+static struct instant confirmed_by_all(const struct node *n, const struct node_renewed *h,
+                                       node_set others)
+{
+        struct instant oldest = h->confirmed[n->config.self];
+
+        for (unsigned id = 1; id <= MEMBERS_MAX; id++)
+                if (node_set_has(others, (node_id)id))
+                        oldest = instant_earlier(oldest, h->confirmed[id]);
         return oldest;
 }
 
@@ -41,14 +52,18 @@ static struct instant confirmed_by_majority(const struct node *n, const struct n
 }
 
 /* The newest stamp that enough members have confirmed, or INSTANT_NEVER. */
-static struct instant newest_confirmed(const struct node *n, const struct node_renewed *h)
+static struct instant newest_confirmed(const struct node *n, size_t service, node_set bystanders)
 {
-        return n->config.has_etcd ? confirmed_by_all(n, h) : confirmed_by_majority(n, h);
+        const struct node_renewed *h = &n->renewals.services[service];
+
+        return n->config.has_etcd ? confirmed_by_all(n, h, rivals(n, bystanders))
+                                  : confirmed_by_majority(n, h);
 }
 
 bool node_renewal_is_confirmed(const struct node *n, size_t service, struct instant since)
 {
-        return instant_reached(since, newest_confirmed(n, &n->renewals.services[service]));
+        return instant_reached(
+                since, newest_confirmed(n, service, service_bystanders(n->services, service)));
 }
 
 /*
@@ -69,7 +84,7 @@ static void count(struct node *n, size_t service, node_id from, struct instant s
         renewal.sequence = stamp.usec;
         if (node_promise_make(n, &renewal))
                 h->confirmed[self] = instant_later(h->confirmed[self], stamp);
-        confirmed = newest_confirmed(n, h);
+        confirmed = newest_confirmed(n, service, service_bystanders(n->services, service));
         if (confirmed.usec != INSTANT_NEVER.usec)
                 service_lease_confirmed(n->services, service, confirmed);
 }
@@ -82,7 +97,8 @@ static void add_direct(struct node *n, const struct service_renewal *r)
         renewal.sequence = n->now.usec;
         node_promise_put(&n->renewals.direct, &renewal);
         node_rest_travel_along(n, r->service);
-        if (node_quorum(n) == 1)
+        if (n->config.has_etcd ? rivals(n, service_bystanders(n->services, r->service)) == 0
+                               : node_quorum(n) == 1)
                 count(n, r->service, n->config.self, n->now);
 }
 
@@ -114,10 +130,10 @@ static bool position_is_logged(const struct node *n, const struct store_renewal 
                 memcmp(l->position, renewal->position, l->n_position) == 0);
 }
 
-/* Whether the previous direct renewal has found no majority. */
+/* Whether the previous direct renewal has found no majority, or has missed a bystander. */
 static bool is_unconfirmed(const struct node *n, const struct service_renewal *r)
 {
-        struct instant confirmed = newest_confirmed(n, &n->renewals.services[r->service]);
+        struct instant confirmed = newest_confirmed(n, r->service, 0);
 
         return instant_reached(instant_after(confirmed, 2 * r->interval), n->now);
 }

@@ -609,6 +609,7 @@ void node_step(struct node *n, const struct node_event *event, struct node_effec
         service_look(n->services);
         node_resign_look(n);
         service_pause_look(n->services);
+        service_bystanders_look(n->services);
         node_renewal_look(n);
         node_promise_look(n);
         node_expiry_look(n);

@@ -50,7 +50,8 @@ static void on_master_confirmed(struct call *c, const struct node_effect *answer
                 return;
         }
         l = store_lease(node_store(engine_node(a->engine)), c->target.conf->name);
-        if (l && l->state == STORE_LEASE_HELD && conf_member_by_id(a->conf, l->holder))
+        if (l && l->state == STORE_LEASE_HELD && conf_member_by_id(a->conf, l->holder) &&
+            !node_lease_is_abandoned(engine_node(a->engine), l, clock_now()))
                 api_reply_json(c->request, HTTP_OK, master_json(a, &c->target, l));
         else
                 api_reply_json(c->request, HTTP_OK,

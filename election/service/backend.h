@@ -69,6 +69,8 @@ struct service_backend {
         bool (*all_spare_kept)(void *userdata);
         /* Rule K2: whether no member can take over without knowing the key with this @version. */
         bool (*is_lasting)(void *userdata, uint64_t version);
+        /* Rule E9: the members that can be made bystanders. Those in @recorded are so already. */
+        node_set (*may_stand_by)(void *userdata, node_set recorded);
 
         /* NULL if the service has never had a master. */
         const struct store_lease *(*lease)(void *userdata, const char *service);
@@ -133,7 +135,12 @@ uint64_t service_lease_epoch(const struct service_node *n, size_t service);
 /* A renewal of that epoch with the current position, and without a sequence. */
 void service_lease_renewal(const struct service_node *n, size_t service, struct store_renewal *ret);
 
-/* A backend asks these two before it expires a lease. Rule K1: the master is kept. */
+/* Rule E9: the members whose confirmations our lease does not need. */
+node_set service_bystanders(struct service_node *n, size_t service);
+
+/* A backend asks these three before it expires a lease. Rule K1: the master is kept. */
 bool service_pause_spares(const struct service_node *n, const char *service, uint64_t epoch);
+/* Rule E9: the expiry is left to others. */
+bool service_bystanders_include_us(const struct service_node *n, const char *service);
 /* Rule S6: the holder gets more time to answer. */
 bool service_suspend_awaits(const struct service_node *n, size_t service);

@@ -388,7 +388,8 @@ static void renew(struct service_node *n, size_t service)
         struct service_renewal r = { .service = service,
                                      .old_incarnation = s->holder.old_incarnation,
                                      .may_confirm = may_renew_directly(n, s),
-                                     .must_store = service_pause_needs_entry(n, s),
+                                     .must_store = service_pause_needs_entry(n, s) ||
+                                                   service_bystanders_need_entry(n, s),
                                      .interval = renew_interval(n, s),
                                      .position_at = s->status_at };
         uint64_t request;

@@ -130,6 +130,7 @@ void service_order_read_all(struct service_node *n)
                         s->view.order.id = order.version;
                 s->view.paused = pause.text != NULL;
                 service_pause_read(n, s, pause.text);
+                service_bystanders_read(n, s);
                 service_sync_read(n, i);
                 read_follows(n, i);
                 read_stale(n, s);

@@ -63,6 +63,15 @@ struct node_pause {
         struct instant retry_at;
 };
 
+/* The key bystanders/SERVICE. */
+struct node_bystanders {
+        uint64_t version; /* 0: there is none */
+        node_set members;
+        uint64_t epoch_own; /* that it names, if this process wrote it and relies on it; else 0 */
+        uint64_t renewed_seen; /* `renewed` of the lease when this version was first seen */
+        struct instant retry_at;
+};
+
 struct node_service {
         struct node_service_config config;
         struct failover *failover; /* NULL where this node is no member of the service */
@@ -70,6 +79,7 @@ struct node_service {
         struct failover_intruder intruders[MEMBERS_MAX + 1]; /* by node */
         struct node_holder holder;
         struct node_pause pause;
+        struct node_bystanders bystanders;
         struct node_database_status status;
         struct instant status_at; /* it came */
         struct failover_findings findings;
@@ -191,6 +201,11 @@ struct instant service_lease_deadline(const struct service_node *n);
 /* The last known position of the master of @l, from the record or from a direct renewal. */
 bool service_lease_position(const struct service_node *n, const struct store_lease *l,
                             struct failover_position *ret);
+
+/* bystanders.c */
+void service_bystanders_read(struct service_node *n, struct node_service *s);
+/* Whether the next renewal must reach the record. */
+bool service_bystanders_need_entry(const struct service_node *n, const struct node_service *s);
 
 /* pause.c */
 /* Whether this node is the master, and would continue without a quorum. */

@@ -268,13 +268,14 @@ void service_lease_adopt(struct service_node *n, const struct node_adopted *adop
 
 /*
  * A step begins with service_set_time(), which ignores a @wall of 0. The caller then reports what
- * has happened, and ends the step with the next five functions, in this order.
+ * has happened, and ends the step with the next six functions, in this order.
  */
 void service_set_time(struct service_node *n, struct instant now, uint64_t wall);
 void service_look(struct service_node *n);
 /* If this returns true, the services have left, and the drain waits for service_drain_settle(). */
 bool service_drain_look(struct service_node *n);
 void service_pause_look(struct service_node *n);
+void service_bystanders_look(struct service_node *n);
 void service_lease_renew(struct service_node *n);
 void service_history_look(struct service_node *n);
 /* When the next step is due if nothing happens. */

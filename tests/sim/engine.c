@@ -78,6 +78,8 @@ static void configure_services(const struct sim *s, const struct machine *m,
                 ret[i] = s->services[i];
                 ret[i].failover.self = m->node;
                 ret[i].failover.priority = s->plan.priorities ? m->node : 0;
+                if (m->lists_two)
+                        ret[i].failover.n_members = 2;
                 fence_configure(s, m, &ret[i]);
         }
 }
@@ -228,6 +230,17 @@ static void step_noted(struct sim *s, struct machine *m, const struct node_note 
         fault_aim(s, m, AIM_STEP_ENDED);
 }
 
+/* Whether the accused member is still master by a grant that the forked log of @m lacks. */
+static bool has_lost_grant(const struct sim *s, const struct machine *m,
+                           const struct node_note *note)
+{
+        const struct store_lease *l =
+                store_lease(node_store(m->engine.node), s->services[note->service].name);
+
+        return s->tally.etcd_forks > 0 && s->accepting[note->service] == note->member && l &&
+               s->machines[note->member].hands[note->service].epoch > l->epoch;
+}
+
 static void note_taken(struct sim *s, struct machine *m, const struct node_note *note)
 {
         switch (note->type) {
@@ -271,8 +284,8 @@ static void note_taken(struct sim *s, struct machine *m, const struct node_note 
                 fault_aim(s, m, AIM_MOVED);
                 return;
         case NODE_NOTE_INTRUDER:
-                /* Nobody promotes by hand here. A paused machine writes late, and a fork loses grants. */
-                if (!note->ok && s->tally.machine_pauses == 0 && s->tally.etcd_forks == 0)
+                /* Nobody promotes a database by hand here. A paused machine does write late. */
+                if (!note->ok && s->tally.machine_pauses == 0 && !has_lost_grant(s, m, note))
                         sim_fail(s, "%s raises a false alarm: %s writes without the lease",
                                  sim_node_name(s, m->id), sim_node_name(s, note->member));
                 return;

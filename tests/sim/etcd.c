@@ -403,8 +403,29 @@ static void move_some(struct sim *s, struct occurrence *o)
         queue_plan_again(&s->queue, o, s->now + 1 + fault_length(s, sim_about(s, s->plan.ttl)));
 }
 
+static void relist(struct sim *s, struct machine *m, bool lists_two)
+{
+        if (m->lists_two == lists_two)
+                return;
+        STORY(s, m, "now lists %s candidates", lists_two ? "two" : "three");
+        m->lists_two = lists_two;
+        s->tally.etcd_relistings++;
+        engine_crash(s, m);
+}
+
+/* Rule E9. The third machine remains a candidate by its own file. In the end all agree again. */
+static void relist_some(struct sim *s, struct occurrence *o)
+{
+        for (node_id id = 1; id <= 2; id++)
+                relist(s, sim_machine(s, id), !s->faults_stopped && sim_chance(s, 900));
+        if (!s->faults_stopped)
+                queue_plan_again(&s->queue, o, s->now + 1 + fault_length(s, 2 * s->plan.ttl));
+}
+
 void etcd_start_faults(struct sim *s)
 {
+        if (s->plan.relists)
+                (void)sim_plan_at(s, s->now + 1, relist_some, NULL);
         if (s->plan.moves)
                 sim_plan_at(s, s->now + 1, move_some, NULL)->number = 1;
         (void)sim_plan_at(s, s->now + sim_about(s, s->plan.ttl), strike, NULL);
@@ -442,6 +463,8 @@ void etcd_plan(struct sim_plan *p)
         p->large_permille = p->earlier_permille = 0;
         p->fault_weight[FAULT_DISK_ROT] = p->fault_weight[FAULT_DISK_COPY] = 0;
         p->fault_every *= 1 + random_below(&r, 4);
+        p->relists = p->change_every == 0 && p->n_candidates == 3 && p->sync.mode == SYNC_ASYNC &&
+                     !p->moves && random_below(&r, 2) == 0;
         p->setup_max += 2 * p->ttl;
         /* One clock decides about an expiry. */
         for (unsigned i = 1; i <= MEMBERS_MAX; i++)

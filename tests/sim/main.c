@@ -270,6 +270,7 @@ static const struct {
         { "keys deleted or restored in etcd",     offsetof(struct tally, etcd_tamperings),     false },
         { "repairs of etcd by a member",          offsetof(struct tally, etcd_repairs),        false },
         { "moves of a member to the other store", offsetof(struct tally, etcd_moves),          false },
+        { "changes of a member's candidates",     offsetof(struct tally, etcd_relistings),     false },
         { "seeds in which the log has forked",    offsetof(struct tally, etcd_forks),          false },
         { "machines paused with their clocks",    offsetof(struct tally, machine_pauses),      false },
         { "machines powered off by a successor",  offsetof(struct tally, powered_off),         false },

@@ -118,6 +118,7 @@ struct sim_plan {
         bool only_blips; /* no fault gives a reason to shut the master down: see blips.c */
         bool has_etcd;
         bool moves; /* operators move members between the two stores, in any order */
+        bool relists; /* operators take the third candidate off the others' lists, and put it back */
         bool tampers; /* its operators delete keys, and restore old ones */
         usec_t heartbeat;
         usec_t election_timeout;
@@ -328,6 +329,7 @@ struct machine {
         struct members joined; /* whom it was told to join */
         bool wants_to_join;
         bool is_on_raft; /* although the plan has an etcd */
+        bool lists_two; /* its services lack the third candidate */
         uint16_t downgrades_missed; /* bit by machine, when it sent its last hold */
         bool is_earlier; /* its version knows no direct renewals */
         struct members known; /* whom its engine would talk to, when it last said so */
@@ -476,7 +478,7 @@ struct tally {
         uint64_t etcd_outages;
         uint64_t etcd_tamperings;
         uint64_t etcd_repairs;
-        uint64_t etcd_moves;
+        uint64_t etcd_moves, etcd_relistings;
         uint64_t etcd_forks; /* seeds in which members have continued the log in two ways */
         uint64_t machine_pauses;
         uint64_t powered_off;

@@ -35,7 +35,7 @@ def test_external_etcd(build, options):
     simulate(build + "/sim", "--etcd", *options.split(), "--seconds", "60")
 
 
-@pytest.mark.parametrize("seed", ["1459", "2382", "5152", "5918", "8532"])
+@pytest.mark.parametrize("seed", ["1459", "2382", "4046", "5152", "5918", "8532"])
 def test_seed_that_once_failed_with_etcd(build, seed):
     simulate(build + "/sim", "--etcd", "--seed", seed, "--seconds", "60")
 

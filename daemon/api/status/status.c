@@ -177,8 +177,8 @@ static json_t *service_json(struct api *a, const struct api_target *t, struct in
 {
         struct node *n = engine_node(a->engine);
         const struct store_lease *l = store_lease(node_store(n), t->conf->name);
-        const char *holder = l && l->state != STORE_LEASE_FREE ? api_member_name(a, l->holder)
-                                                               : NULL;
+        bool is_held = l && l->state != STORE_LEASE_FREE && !node_lease_is_abandoned(n, l, now);
+        const char *holder = is_held ? api_member_name(a, l->holder) : NULL;
         struct node_service_view v;
         json_t *o;
 

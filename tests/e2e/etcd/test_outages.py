@@ -164,6 +164,26 @@ def test_crashed_server_is_restarted_in_place_without_etcd(lab):
     assert whole_again(lab, observer, since, moves_max=0)[0] is primary
 
 
+@databases(long=["postgres"])
+def test_crashed_server_is_restarted_in_place_if_the_standby_may_not_write(lab):
+    """The standby reaches etcd, but must leave it to the master, which alone has the last entries (rule E6)."""
+    primary, standby = fit_pair(lab)
+    observer = Observer(lab)
+    since, server = now(), primary.postmaster()
+    cut(standby, lab.etcd)
+    snapshot = lab.etcd.save()
+    lab.outlast_lease(primary)
+    cut(primary, lab.etcd)
+    lab.etcd.restore(snapshot)
+    run(*standby.inside("nft", "delete", "table", "inet", "adverse"))
+    wait_for("the standby to read etcd", lambda: etcd_of(standby).get("state") == "ready", poll=0.1)
+    kill_pids([server])
+    wait_for("a new server", lambda: primary.postmaster() not in (0, server))
+    observer.wait_for_write()
+    run(*primary.inside("nft", "delete", "table", "inet", "adverse"))
+    assert whole_again(lab, observer, since, moves_max=0)[0] is primary
+
+
 @databases("postgres", long=["mariadb"])
 def test_standby_comes_back_from_a_reboot_without_etcd(lab):
     """Synchronous commits would wait for it."""

@@ -1,0 +1,113 @@
+/*
+ * Rule E9 of docs/leases.md: the master records which members its service does not list. Those
+ * bystanders expire no lease of the service, whatever their own files say, so the master can do
+ * without their confirmations.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "election/service/service-internal.h"
+
+#define RETRY_INTERVAL USEC_PER_SEC
+
+/* The key bystanders/SERVICE. All is 0 if there is none. */
+struct record {
+        uint64_t version;
+        uint64_t epoch;
+        uint64_t incarnation;
+        node_set members;
+};
+
+static struct record record_of(const struct service_node *n, const char *service)
+{
+        struct service_value key = service_key_get(n, SERVICE_KEY_BYSTANDERS, service);
+        struct record r = { .version = key.version };
+
+        if (!key.text || sscanf(key.text, "%" SCNu64 " %" SCNu64 " %" SCNu16, &r.epoch,
+                                &r.incarnation, &r.members) != 3)
+                return (struct record){ .version = key.version };
+        return r;
+}
+
+/* If only bystanders are left in the cluster, nobody else could expire the lease. */
+bool service_bystanders_include_us(const struct service_node *n, const char *service)
+{
+        const struct store_lease *l = n->backend->lease(n->userdata, service);
+        node_set members = record_of(n, service).members;
+
+        return node_set_has(members, n->config.self) && (n->members.full & ~members) != 0 &&
+               !(l && l->holder == n->config.self);
+}
+
+void service_bystanders_read(struct service_node *n, struct node_service *s)
+{
+        struct record r = record_of(n, s->config.name);
+        const struct store_lease *l = service_lease(n, s);
+
+        if (r.version == s->bystanders.version && r.members == s->bystanders.members)
+                return;
+        s->bystanders = (struct node_bystanders){
+                .version = r.version,
+                .members = r.members,
+                .epoch_own = r.incarnation == n->config.incarnation ? r.epoch : 0,
+                .renewed_seen = l ? l->renewed : 0,
+        };
+}
+
+static bool is_own(const struct node_service *s, const struct store_lease *l)
+{
+        return l && s->bystanders.members != 0 && s->bystanders.epoch_own == l->epoch &&
+               l->epoch == s->holder.epoch;
+}
+
+bool service_bystanders_need_entry(const struct service_node *n, const struct node_service *s)
+{
+        const struct store_lease *l = service_lease(n, s);
+
+        return is_own(s, l) && l->renewed <= s->bystanders.renewed_seen;
+}
+
+/* An expiry that a bystander proposed before it knew the record names an older renewal (rule L5). */
+node_set service_bystanders(struct service_node *n, size_t service)
+{
+        const struct node_service *s = &n->services[service];
+        const struct store_lease *l = service_lease(n, s);
+
+        service_order_read_all(n);
+        return is_own(s, l) && l->renewed > s->bystanders.renewed_seen ? s->bystanders.members : 0;
+}
+
+/* Only the version that we have seen is changed, however late the request arrives. */
+static void look_at_service(struct service_node *n, struct node_service *s)
+{
+        struct node_bystanders *b = &s->bystanders;
+        node_set wanted = n->members.full & n->backend->may_stand_by(n->userdata, b->members);
+        char value[SERVICE_KEY_VALUE_SIZE];
+
+        for (unsigned i = 0; i < s->config.failover.n_members; i++)
+                wanted &= (node_set)~node_set_of(s->config.failover.members[i]);
+        if (wanted == b->members && (wanted == 0 || b->epoch_own == s->holder.epoch))
+                return;
+        b->epoch_own = 0; /* our request may replace the record unseen */
+        b->retry_at = instant_after(n->now, RETRY_INTERVAL);
+        (void)snprintf(value, sizeof(value), "%" PRIu64 " %" PRIu64 " %u", s->holder.epoch,
+                       n->config.incarnation, wanted);
+        service_key_write(n, s, SERVICE_KEY_BYSTANDERS,
+                          (struct service_write){ .action = SERVICE_PUT,
+                                                  .value = value,
+                                                  .if_absent = b->version == 0,
+                                                  .if_version = b->version });
+}
+
+void service_bystanders_look(struct service_node *n)
+{
+        if (!n->current || !service_store_is_reachable(n))
+                return;
+        service_order_read_all(n);
+        for (size_t i = 0; i < n->config.n_services; i++) {
+                struct node_service *s = &n->services[i];
+
+                if (service_lease_wanted(s) && instant_reached(s->bystanders.retry_at, n->now))
+                        look_at_service(n, s);
+        }
+}

@@ -1,0 +1,58 @@
+"""A third member with role = member, which the service does not list (rule E9)."""
+
+import signal
+
+import pytest
+
+from etcdlab import PostgresLab
+from expect import now, wait_for
+from lab import SERVICE
+from observer import PATIENT, Observer, whole_again
+from pairlab import fit_pair, hold_fault
+from synclab import service
+
+
+class LabOfThree(PostgresLab):
+    def configuration(self, node):
+        return super().configuration(node).replace("  role = witness", "")
+
+
+@pytest.fixture
+def lab(build):
+    with LabOfThree(build=build, extra='  members = { "db1", "db2" }\n', keeps_witness=True,
+                    etcd_options=["timeout = 3s"]) as lab:
+        lab.users_of_etcd = set(lab.nodes.values())
+        for node in lab.nodes.values():
+            with open(node.conf, "w", encoding="ascii") as file:
+                file.write(lab.configuration(node))
+        yield lab.start_pair()
+
+
+def test_master_needs_only_the_members_of_its_service(lab):
+    primary, standby = fit_pair(lab)
+    observer = Observer(lab, PATIENT)
+    since = now()
+    lab.witness.die()
+    lab.etcd.freeze()
+    hold_fault(2 * service(primary)["ttl_ms"] / 1000)
+    observer.wait_for_write()
+    lab.etcd.signal(signal.SIGCONT)
+    lab.witness.boot()
+    assert whole_again(lab, observer, since, moves_max=0)[0] is primary
+    observer.check_uninterrupted(primary, since)
+
+
+@pytest.mark.long
+def test_bystander_expires_the_lease_only_when_the_others_are_removed(lab):
+    primary, standby = fit_pair(lab)
+    third = lab.witness
+    assert "switch over first" in third.ctl("member", "remove", primary.name, check=False)
+    standby.die()
+    primary.die()
+    hold_fault(2 * service(third)["ttl_ms"] / 1000)
+    assert "expired" not in third.log()
+    assert not (third.ctl_json("who-is-master", SERVICE) or {}).get("master")
+    assert "no master" in third.ctl("status", check=False)
+    for node in (primary, standby):
+        third.ctl("member", "remove", node.name)
+    wait_for("the lease to expire", lambda: "expired" in third.log())
