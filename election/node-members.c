@@ -312,7 +312,7 @@ static struct decision remove_member(struct node *n, const struct node_change *c
         if (!m)
                 return refuse("unknown member \"%s\"", c->name);
         l = lease_of(n, m->id);
-        if (l && !node_lease_is_abandoned(n, l, n->now))
+        if (l)
                 return refuse("\"%s\" is master of %s; switch over first", c->name, l->service);
         if (member_votes(m) && raft_members(n->raft)->n_voters == 1)
                 return refuse("\"%s\" is the last voter", c->name);

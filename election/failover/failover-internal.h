@@ -22,7 +22,7 @@ enum {
 #define FAILOVER_CLONE_LIMIT (USEC_PER_SEC * 3600 * 24)
 #define FAILOVER_SWITCH_LIMIT (10 * USEC_PER_SEC) /* until the target has everything */
 #define FAILOVER_ORDER_PATIENCE (2 * USEC_PER_SEC) /* with a target that is rejoining */
-#define FAILOVER_RECONNECT_WAIT (3 * USEC_PER_SEC) /* of a drain, for a target without etcd */
+#define FAILOVER_RECONNECT_WAIT (5 * USEC_PER_SEC) /* of a drain, for a target without etcd */
 #define FAILOVER_TARGET_GRACE (500 * USEC_PER_MSEC) /* for what the target still has on its way */
 #define FAILOVER_COLD_PAUSE                                                                        \
         (2 * USEC_PER_SEC) /* until a stopped database is started though another is fit */
@@ -183,12 +183,6 @@ struct failover_fencing {
         } promotion;
 };
 
-/* What the master knows of a standby's replication. */
-struct failover_progress {
-        uint64_t lsn;
-        struct instant at; /* when it last received something, or lacked nothing */
-};
-
 struct failover {
         struct failover_config config;
         enum failover_state state;
@@ -205,7 +199,6 @@ struct failover {
         uint64_t drain_tried; /* the drain for which a hand-over was begun */
         uint64_t drain_seen; /* the last one that found no target */
         struct instant reconnect_by; /* until then it waits for one to reconnect to etcd */
-        struct failover_progress progress[MEMBERS_MAX + 1];
         struct instant recovers_since; /* the master's own database; NEVER: it does not */
         /* then it is handed over, because nobody reaches it; NEVER: all is well */
         struct instant unaddressed_until;
@@ -233,6 +226,8 @@ struct failover {
         uint64_t planned_epoch;
         struct instant planned_since;
         char stays[FAILOVER_REASON_SIZE]; /* why the last drain left it here */
+        bool awaits_target; /* a switchover serves clients until its target has reached `goal` */
+        struct failover_position goal;
         struct failover_position closed; /* where the clean stop of a switchover ended */
         struct instant closed_at; /* when that was known */
         uint64_t order_answered; /* id of the order that was answered last */
@@ -434,7 +429,6 @@ bool arrival_needs_old_master(const struct failover *f, const struct failover_vi
 void arrival_look(struct failover *f, const struct failover_view *v);
 
 /* target.c: to whom a master can hand over. */
-void target_watch(struct failover *f, const struct failover_view *v);
 bool target_is_fit(const struct failover *f, const struct failover_view *v, node_id target,
                    char ret_why_not[static FAILOVER_REASON_SIZE]);
 /* The best one that is fit; else what is in the way. */

@@ -52,7 +52,7 @@ static bool waits_for_target(struct failover *f, const struct failover_view *v)
         return true;
 }
 
-/* After a restart of etcd, the members reconnect within a second or two of each other. */
+/* After a restart of etcd, the members reconnect within seconds of each other. */
 static bool waits_for_reconnection(struct failover *f, const struct failover_view *v)
 {
         usec_t spare = instant_until(v->drain_until, v->now) / 4;
@@ -271,6 +271,11 @@ bool look_at_target(struct failover *f, const struct failover_view *v)
         }
         if (trouble)
                 return happen(f, v, MASTER_TIMED_OUT, trouble);
+        if (f->awaits_target && position_missing(&v->reports[f->target].position, &f->goal) == 0) {
+                f->awaits_target = false;
+                set_deadline(f, v, FAILOVER_SWITCH_LIMIT);
+                plan_next(f, v);
+        }
         return f->plan_done && target_has_everything(f, v) && happen(f, v, MASTER_TARGET_READY, "");
 }
 
@@ -283,6 +288,8 @@ static bool target_is_behind(const struct failover *f, const struct failover_vie
 /* A stop goes on when the time for one thing is over; an order is given up as long as that costs nothing. */
 bool look_at_late_handover(struct failover *f, const struct failover_view *v)
 {
+        if (f->awaits_target)
+                return happen(f, v, MASTER_TARGET_LOST, "it does not receive the master's changes in time");
         if (!is_stopping(f, v))
                 return happen(f, v, is_serving(f)            ? MASTER_CHECKPOINT_LATE
                                     : target_is_behind(f, v) ? MASTER_TIMED_OUT

@@ -191,6 +191,7 @@ static void hand_over(struct failover *f, const struct failover_view *v)
 {
         f->began = v->now;
         f->closed = (struct failover_position){ 0 };
+        f->awaits_target = false;
         planned_begin(f, v, f->is_ordered ? CONDITION_SWITCHOVER : 0);
         plan_handover(f, v);
         set_deadline(f, v, FAILOVER_STEP_LIMIT);

@@ -5,9 +5,6 @@
 #include "election/base/words.h"
 #include "election/failover/failover-internal.h"
 
-#define STALL_PATIENCE USEC_PER_SEC
-#define STALL_LOOKS 2 /* at its database, on top of that */
-
 __attribute__((format(printf, 2, 3))) static bool object(char *ret_why_not, const char *format, ...)
 {
         va_list ap;
@@ -30,29 +27,6 @@ static bool would_strand_elastic(const struct failover *f, const struct failover
             (health_is_only_red(f, v) && v->drain != FAILOVER_DRAIN_STOP))
                 return there->state == FAILOVER_ELASTIC_UNKNOWN || there->obstacle[0];
         return health_is_good(f, v) && v->drain != FAILOVER_DRAIN_STOP;
-}
-
-void target_watch(struct failover *f, const struct failover_view *v)
-{
-        for (unsigned i = 0; i < f->config.n_members; i++) {
-                node_id node = f->config.members[i];
-                const struct failover_report *r = &v->reports[node];
-
-                if (f->state != FAILOVER_MASTER || !r->streaming ||
-                    r->position.lsn != f->progress[node].lsn ||
-                    position_missing(&r->position, &own_report(f, v)->position) == 0)
-                        f->progress[node] = (struct failover_progress){ r->position.lsn, v->now };
-        }
-}
-
-/* Its connection is open, but nothing arrives. A switchover would stop the master in vain. */
-static bool is_stalled(const struct failover *f, const struct failover_view *v, node_id node)
-{
-        usec_t patience = STALL_PATIENCE + STALL_LOOKS * f->config.health_interval;
-
-        return f->progress[node].lsn == v->reports[node].position.lsn &&
-               instant_reached(instant_after(f->progress[node].at, patience),
-                               v->reports[node].heard);
 }
 
 /* @verdict is about a member of the service. */
@@ -86,10 +60,6 @@ static bool is_fit(const struct failover *f, const struct failover_view *v,
                 return true;
         if (!r->streaming || r->upstream != f->config.self)
                 return object(ret_why_not, "%s is not streaming from the master", name);
-        if (missing > 0 && order_is_current(v, FAILOVER_ORDER_SWITCHOVER) &&
-            is_stalled(f, v, verdict->node))
-                return object(ret_why_not, "%s is connected to the master, but receives nothing",
-                              name);
         if (missing <= missing_max)
                 return true;
         position_print_distance(&own->position, missing, distance);

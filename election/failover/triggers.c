@@ -290,7 +290,6 @@ static void look(struct failover *f, const struct failover_view *v)
         size_t i = 0;
 
         f->wake = INSTANT_FOREVER;
-        target_watch(f, v);
         while (i < sizeof(looks) / sizeof(looks[0])) {
                 bool moved = looks[i](f, v);
 
@@ -316,6 +315,11 @@ static void handover_step_ended(struct failover *f, const struct failover_event 
                 f->deadline = v->drain_until;
         else if (had_own_time)
                 set_deadline(f, v, FAILOVER_SWITCH_LIMIT);
+        /* A standby can look connected and receive nothing. */
+        if (step == FAILOVER_STEP_CHECKPOINT && f->is_ordered && !order_forces(v, f->target)) {
+                f->awaits_target = true;
+                f->goal = own_report(f, v)->position;
+        }
         if (step == FAILOVER_STEP_DEMOTE) {
                 f->closed = event->position;
                 f->closed_at = v->now;
@@ -398,7 +402,10 @@ static void step_ended(struct failover *f, const struct failover_event *event,
                 return; /* that is looked at next */
         if (f->state == FAILOVER_SWITCHING)
                 handover_step_ended(f, event, v, step);
-        plan_next(f, v);
+        if (f->state == FAILOVER_SWITCHING && f->awaits_target)
+                f->plan_step = 0;
+        else
+                plan_next(f, v);
 }
 
 void failover_step(struct failover *f, const struct failover_event *event,

@@ -972,7 +972,7 @@ static void stop_waits_briefly_for_a_node_to_reconnect_to_etcd(void **state)
                 drain(&w, FAILOVER_DRAIN_STOP);
                 assert_int_equal(failover_state(w.f), FAILOVER_MASTER);
                 assert_string_equal(failover_stays(w.f), "");
-                wait_for_target(&w, 3 * USEC_PER_SEC);
+                wait_for_target(&w, 5 * USEC_PER_SEC);
                 w.view.may_acquire_at[2] = reconnects ? INSTANT_NEVER : INSTANT_FOREVER;
                 look(&w);
                 assert_int_equal(failover_state(w.f), FAILOVER_SWITCHING);
@@ -981,7 +981,7 @@ static void stop_waits_briefly_for_a_node_to_reconnect_to_etcd(void **state)
         }
 }
 
-static void switchover_to_a_node_that_receives_nothing_is_refused(void **state)
+static void switchover_serves_clients_until_the_target_has_caught_up(void **state)
 {
         struct world w;
 
@@ -989,14 +989,16 @@ static void switchover_to_a_node_that_receives_nothing_is_refused(void **state)
         for (int receives = 0; receives < 2; receives++) {
                 make_master(&w);
                 w.view.reports[1].position.lsn += 100;
-                look(&w);
-                wait_for_target(&w, 2 * USEC_PER_SEC);
-                w.view.reports[2].position.lsn += (uint64_t)receives;
                 w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100 };
                 look(&w);
+                end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
+                assert_null(find_step(&w, FAILOVER_STEP_ADDRESS_REMOVE));
+                wait_for_target(&w, 10 * USEC_PER_SEC);
+                w.view.reports[1].position.lsn += 100;
+                w.view.reports[2].position.lsn += receives ? 100 : 99;
+                look(&w);
+                assert_int_equal(find_step(&w, FAILOVER_STEP_ADDRESS_REMOVE) != NULL, receives);
                 assert_int_equal(failover_state(w.f), receives ? FAILOVER_SWITCHING : FAILOVER_MASTER);
-                if (!receives)
-                        assert_non_null(strstr(find(&w, FAILOVER_END_ORDER)->text, "receives nothing"));
                 failover_free(w.f);
         }
 }
@@ -1878,7 +1880,7 @@ int main(void)
                 cmocka_unit_test(switchover_whose_target_the_agent_refuses_closes_nothing),
                 cmocka_unit_test(switchover_goes_on_after_another_error_of_its_checkpoint),
                 cmocka_unit_test(stop_waits_briefly_for_a_node_to_reconnect_to_etcd),
-                cmocka_unit_test(switchover_to_a_node_that_receives_nothing_is_refused),
+                cmocka_unit_test(switchover_serves_clients_until_the_target_has_caught_up),
                 cmocka_unit_test(only_a_drain_hands_over_to_a_node_that_must_still_wait),
                 cmocka_unit_test(drain_that_was_undone_is_tried_once),
                 cmocka_unit_test(master_that_nobody_reaches_is_handed_over_after_a_moment),
