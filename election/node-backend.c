@@ -70,7 +70,7 @@ static node_set may_stand_by(void *userdata, node_set recorded)
                                                               : p->can_stand_by)
                         set |= node_set_of(id);
         }
-        return set & (node_set)~node_set_of(n->config.self);
+        return set;
 }
 
 static const struct store_lease *get_lease(void *userdata, const char *service)

@@ -243,13 +243,6 @@ static void propose_agreed(struct node *n)
         node_propose(n, &c);
 }
 
-bool node_lease_is_abandoned(const struct node *n, const struct store_lease *l, struct instant now)
-{
-        return n->config.has_etcd && instant_reached(instant_after(l->noted, l->ttl), now) &&
-               service_bystanders_include_us(n->services, l->service) &&
-               !service_pause_spares(n->services, l->service, l->epoch);
-}
-
 /* Removes the leases that are over, but must not be expired yet. Returns how many are left. */
 static size_t drop_spared(const struct node *n, struct store_expiry *due, size_t n_due)
 {
@@ -261,7 +254,7 @@ static size_t drop_spared(const struct node *n, struct store_expiry *due, size_t
                 if (due[i].kind == STORE_LEASE_MASTER &&
                     service_pause_spares(n->services, due[i].name, due[i].epoch))
                         continue; /* rule K1 */
-                if (due[i].kind == STORE_LEASE_MASTER && n->config.has_etcd &&
+                if (due[i].kind == STORE_LEASE_MASTER &&
                     service_bystanders_include_us(n->services, due[i].name))
                         continue; /* rule E9 */
                 if (due[i].kind != STORE_LEASE_MASTER || service == n->config.n_services ||

@@ -419,9 +419,6 @@ const struct node_watchdog *node_watchdog_of(const struct node *n, node_id id);
 void node_service_view(const struct node *n, size_t service, struct instant now,
                        struct node_service_view *ret);
 
-/* Whether the held lease @l has run out, but we are a bystander and may not expire it (rule E9). */
-bool node_lease_is_abandoned(const struct node *n, const struct store_lease *l, struct instant now);
-
 struct node_drain_view node_drain_view(const struct node *n);
 
 /* The verdict about each member as the next master; @ret holds MEMBERS_MAX. Returns how many. */

@@ -43,6 +43,7 @@ static void on_master_confirmed(struct call *c, const struct node_effect *answer
 {
         struct api *a = c->api;
         const struct store_lease *l;
+        struct node_service_view v;
 
         if (answer->outcome != NODE_OK) {
                 api_reply_outcome(c->request, answer);
@@ -50,8 +51,11 @@ static void on_master_confirmed(struct call *c, const struct node_effect *answer
                 return;
         }
         l = store_lease(node_store(engine_node(a->engine)), c->target.conf->name);
-        if (l && l->state == STORE_LEASE_HELD && conf_member_by_id(a->conf, l->holder) &&
-            !node_lease_is_abandoned(engine_node(a->engine), l, clock_now()))
+        node_service_view(engine_node(a->engine), c->target.service, clock_now(), &v);
+        if (v.is_master_unknown)
+                api_reply_error(c->request, HTTP_SERVUNAVAIL,
+                                "unknown: the last master does not answer, but may still be serving");
+        else if (l && l->state == STORE_LEASE_HELD && conf_member_by_id(a->conf, l->holder))
                 api_reply_json(c->request, HTTP_OK, master_json(a, &c->target, l));
         else
                 api_reply_json(c->request, HTTP_OK,

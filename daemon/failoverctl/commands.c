@@ -53,8 +53,8 @@ static const struct ctl_command commands[] = {
           "until the master has also confirmed the end of the pause." },
         { "resume", "SERVICE", "end a pause",
           1, 1, CTL_OPTION_MASTER_OFF | CTL_OPTION_YES, false, true, ctl_resume_service,
-          "After pause --keep-master, use --master-is-off only if the master really is off. If it is running\n"
-          "but cut off, there will be two masters. Commits that no standby has received are lost." },
+          "Use --master-is-off only if the master really is off. If it is running but cut off, there will\n"
+          "be two masters. Commits that no standby has received are lost." },
         { "why-not", "SERVICE [NODE]", "show which nodes could take over, and why others could not",
           1, 2, 0, false, true, ctl_why_not,
           "Exit status with NODE: 0 it could take over, 1 it could not." },

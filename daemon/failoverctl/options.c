@@ -309,7 +309,7 @@ static const struct ctl_option_row rows[] = {
         { "no-coalesce",     0,   CTL_OPTION_COALESCE,  FLAG(no_coalesce),   NULL,             "run handlers for every event, not only the latest of a name" },
         { "for-stop",        0,   CTL_OPTION_FOR_STOP,  FLAG(for_stop),      NULL,             "prepare for failoverd to stop on this node" },
         { "keep-master",     0,   CTL_OPTION_KEEP_MASTER, FLAG(keep_master), NULL,             "the master continues even without a quorum" },
-        { "master-is-off",   0,   CTL_OPTION_MASTER_OFF, FLAG(master_is_off), NULL,            "after pause --keep-master: the master is off, do not wait for it" },
+        { "master-is-off",   0,   CTL_OPTION_MASTER_OFF, FLAG(master_is_off), NULL,            "the master is powered off: do not wait for it" },
 };
 /* clang-format on */
 

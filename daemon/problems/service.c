@@ -73,6 +73,14 @@ static void judge_lease(const struct subject *s, const json_t *service)
                                        has_any_database(service)
                                                ? "--adopt\" on the machine with the data"
                                                : "--initdb\" on one machine");
+        } else if (is_true(service, "master_unknown")) {
+                problem_advise(
+                        problem_add(
+                                s, PROBLEM_NO_MASTER,
+                                "the master of service %s does not answer: it is either down, or serves without etcd",
+                                s->service),
+                        "check the nodes of that service; only if all of them are powered off, run \"failoverctl resume %s --master-is-off\"",
+                        s->service);
         } else if (!has_text(service, "holder")) {
                 problem_advise(
                         problem_add(s, PROBLEM_NO_MASTER, "service %s has no master", s->service),

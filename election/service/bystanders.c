@@ -29,14 +29,25 @@ static struct record record_of(const struct service_node *n, const char *service
         return r;
 }
 
-/* If only bystanders are left in the cluster, nobody else could expire the lease. */
 bool service_bystanders_include_us(const struct service_node *n, const char *service)
 {
         const struct store_lease *l = n->backend->lease(n->userdata, service);
-        node_set members = record_of(n, service).members;
+        node_set members;
 
-        return node_set_has(members, n->config.self) && (n->members.full & ~members) != 0 &&
-               !(l && l->holder == n->config.self);
+        if (!l || l->state == STORE_LEASE_FREE || l->holder == n->config.self)
+                return false;
+        members = record_of(n, service).members;
+        return node_set_has(members, n->config.self) &&
+               node_set_has(n->backend->may_stand_by(n->userdata, members), n->config.self);
+}
+
+bool service_bystanders_miss_master(const struct service_node *n, const struct node_service *s,
+                                    struct instant now)
+{
+        const struct store_lease *l = service_lease(n, s);
+
+        return l && instant_reached(instant_after(l->noted, l->ttl), now) &&
+               service_bystanders_include_us(n, s->config.name);
 }
 
 void service_bystanders_read(struct service_node *n, struct node_service *s)
@@ -84,6 +95,7 @@ static void look_at_service(struct service_node *n, struct node_service *s)
         node_set wanted = n->members.full & n->backend->may_stand_by(n->userdata, b->members);
         char value[SERVICE_KEY_VALUE_SIZE];
 
+        wanted &= (node_set)~node_set_of(n->config.self);
         for (unsigned i = 0; i < s->config.failover.n_members; i++)
                 wanted &= (node_set)~node_set_of(s->config.failover.members[i]);
         if (wanted == b->members && (wanted == 0 || b->epoch_own == s->holder.epoch))

@@ -435,12 +435,14 @@ static void promote(struct service_node *n, const struct service_event *event)
                 set_key(n, event, SERVICE_KEY_FOLLOWS, SERVICE_DELETE);
 }
 
-/* Rule K4. */
+/* Rules K4 and E9. */
 static void forget_master(struct service_node *n, const struct service_event *event)
 {
         const struct node_service *s = &n->services[event->service];
         bool is_kept = system_key(n, SERVICE_KEY_KEPT, s).text != NULL;
 
+        if (service_bystanders_miss_master(n, s, n->now))
+                write_system(n, s, SERVICE_KEY_BYSTANDERS, SERVICE_DELETE, "", 0);
         if (is_kept)
                 write_system(n, s, SERVICE_KEY_PAUSED, SERVICE_DELETE, "", 0);
         set_key(n, event, is_kept ? SERVICE_KEY_KEPT : SERVICE_KEY_PAUSED, SERVICE_DELETE);

@@ -203,6 +203,9 @@ bool service_lease_position(const struct service_node *n, const struct store_lea
                             struct failover_position *ret);
 
 /* bystanders.c */
+/* Whether we are a bystander, and have seen no renewal for a TTL. The master may still be serving. */
+bool service_bystanders_miss_master(const struct service_node *n, const struct node_service *s,
+                                    struct instant now);
 void service_bystanders_read(struct service_node *n, struct node_service *s);
 /* Whether the next renewal must reach the record. */
 bool service_bystanders_need_entry(const struct service_node *n, const struct node_service *s);

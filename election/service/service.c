@@ -197,6 +197,8 @@ void service_refresh(struct service_node *n, size_t service)
         };
         for (unsigned id = 1; id <= MEMBERS_MAX; id++)
                 v->may_acquire_at[id] = n->backend->may_acquire_at(n->userdata, (node_id)id, s->config.ttl);
+        v->is_bystander = node_set_has(s->bystanders.members, n->config.self) &&
+                          service_bystanders_include_us(n, s->config.name);
         v->is_store_doubted = n->backend->is_doubted(n->userdata);
         v->has_addresses = s->addresses;
         v->sync_answer = s->status.sync;
@@ -878,6 +880,7 @@ void service_view(const struct service_node *n, size_t service, struct instant n
                 .stale = s->view.stale,
                 .is_kept = s->view.lease != FAILOVER_LEASE_FREE && service_pause_spares(n, s->config.name, s->view.epoch),
                 .is_keep_pending = s->pause.is_ordered && !s->view.reports[s->view.holder].is_kept,
+                .is_master_unknown = service_bystanders_miss_master(n, s, now),
                 .addresses = s->addresses,
                 .order = s->view.order,
                 .hooks_limit = failover_hooks_limit(&s->config.failover),

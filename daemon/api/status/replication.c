@@ -60,8 +60,8 @@ static bool lacks_standbys(const struct api_target *t, const struct node_service
 {
         unsigned n = 0;
 
-        if (v->lease == FAILOVER_LEASE_FREE || v->holder != v->sync.master ||
-            v->reports[v->holder].state != FAILOVER_MASTER)
+        if (v->lease == FAILOVER_LEASE_FREE || v->is_master_unknown ||
+            v->holder != v->sync.master || v->reports[v->holder].state != FAILOVER_MASTER)
                 return false;
         for (node_id id = 1; id <= (node_id)MEMBERS_MAX; id++)
                 n += node_set_has(v->sync.order.standbys, id) && is_heard(t, &v->reports[id]) &&
@@ -131,7 +131,7 @@ static json_t *loss_json(const struct api *a, const struct api_target *t,
         unsigned n = node_why_not(engine_node(a->engine), t->service, clock_now(), verdicts);
 
         /* It needs no lease to go on, so its last position bounds nothing. */
-        if (v->is_kept && !is_heard(t, &v->reports[v->holder]))
+        if ((v->is_kept || v->is_master_unknown) && !is_heard(t, &v->reports[v->holder]))
                 return json_null();
         for (unsigned i = 0; i < n; i++) {
                 node_id id = verdicts[i].node;

@@ -177,12 +177,13 @@ static json_t *service_json(struct api *a, const struct api_target *t, struct in
 {
         struct node *n = engine_node(a->engine);
         const struct store_lease *l = store_lease(node_store(n), t->conf->name);
-        bool is_held = l && l->state != STORE_LEASE_FREE && !node_lease_is_abandoned(n, l, now);
-        const char *holder = is_held ? api_member_name(a, l->holder) : NULL;
+        const char *holder = NULL;
         struct node_service_view v;
         json_t *o;
 
         node_service_view(n, t->service, now, &v);
+        if (l && l->state != STORE_LEASE_FREE && !v.is_master_unknown)
+                holder = api_member_name(a, l->holder);
         o = json_pack("{s:s, s:s, s:s, s:o, s:o, s:o, s:o, s:b, s:b, s:b}", "name", t->conf->name,
                       "mode", t->conf->mode == CONF_AUTOMATIC ? "automatic" : "manual", "lease",
                       lease_name(l), "holder", api_json_string(holder), "epoch",
@@ -200,6 +201,8 @@ static json_t *service_json(struct api *a, const struct api_target *t, struct in
                 (void)json_object_set_new(o, "custom_agent", json_true());
         if (v.follows)
                 (void)json_object_set_new(o, "standby_cluster", json_true());
+        if (v.is_master_unknown)
+                (void)json_object_set_new(o, "master_unknown", json_true());
         if (v.is_kept)
                 (void)json_object_set_new(o, "master_kept", json_true());
         if (v.is_kept && v.is_keep_pending)

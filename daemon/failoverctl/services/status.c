@@ -282,7 +282,7 @@ static void print_service(const struct ctl *c, const json_t *service, bool is_kn
         const json_t *node;
         size_t i;
 
-        print_service_head(c, service, is_known);
+        print_service_head(c, service, is_known && !ctl_bool(service, "master_unknown"));
         put_headings(&t, headings, has_database ? 8 : ctl_bool(service, "observed") ? 4 : 2);
         json_array_foreach(json_object_get(service, "nodes"), i, node)
                 put_node(&t, service, node);

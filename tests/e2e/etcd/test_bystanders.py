@@ -8,8 +8,8 @@ from etcdlab import PostgresLab
 from expect import now, wait_for
 from lab import SERVICE
 from observer import PATIENT, Observer, whole_again
-from pairlab import fit_pair, hold_fault
-from synclab import service
+from pairlab import cut, fit_pair, hold_fault
+from synclab import service, wait_until_told
 
 
 class LabOfThree(PostgresLab):
@@ -43,16 +43,22 @@ def test_master_needs_only_the_members_of_its_service(lab):
 
 
 @pytest.mark.long
-def test_bystander_expires_the_lease_only_when_the_others_are_removed(lab):
+def test_bystander_takes_over_only_when_the_operator_vouches_for_the_master(lab):
     primary, standby = fit_pair(lab)
     third = lab.witness
+    for node in (primary, standby):
+        cut(node, third, lab.etcd)
+    third.stop()
+    with open(third.conf, "w", encoding="ascii") as file:
+        file.write(lab.configuration(third).replace('"db1", "db2" }', '"witness" }'))
+    third.start()
+    wait_until_told(third, "master unknown", "status")
+    assert "may still be serving" in third.ctl("who-is-master", SERVICE, check=False)
     assert "switch over first" in third.ctl("member", "remove", primary.name, check=False)
+    hold_fault(2 * service(third)["ttl_ms"] / 1000)
+    assert service(third)["lease"] == "held" and primary.is_primary() and primary.has_address()
     standby.die()
     primary.die()
-    hold_fault(2 * service(third)["ttl_ms"] / 1000)
-    assert "expired" not in third.log()
-    assert not (third.ctl_json("who-is-master", SERVICE) or {}).get("master")
-    assert "no master" in third.ctl("status", check=False)
-    for node in (primary, standby):
-        third.ctl("member", "remove", node.name)
-    wait_for("the lease to expire", lambda: "expired" in third.log())
+    third.ctl("resume", SERVICE, "--master-is-off")
+    wait_for("the lease to expire", lambda: service(third)["lease"] == "free", poll=0.1)
+    third.ctl("member", "remove", primary.name)
