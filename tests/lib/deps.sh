@@ -173,8 +173,12 @@ fi
 
 apt-get update -q
 wanted=$required
+# One call for all packages: each call can take a second.
+# shellcheck disable=SC2086 # a list of words
+available=$([ -z "$optional" ] || LC_ALL=C apt-cache policy $optional |
+        awk -F : '/^[^ ]/ { package = $1 } /^ *Candidate: [^(]/ { print package }')
 for package in $optional; do
-        if LC_ALL=C apt-cache policy "$package" | grep -q '^ *Candidate: [^(]'; then
+        if echo "$available" | grep -qxF "$package"; then
                 wanted="$wanted $package"
         else
                 echo "This release has no package $package; tests that need it will be skipped." >&2
