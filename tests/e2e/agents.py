@@ -32,6 +32,11 @@ def clock():
             - read(time.CLOCK_MONOTONIC)) // 1000
 
 
+def as_user(name):
+    """Cheaper than subprocess's user=, which forks the whole worker."""
+    return ["setpriv", "--reuid", name, "--regid", name, "--clear-groups"]
+
+
 def free_port():
     """None of the recent ones: the kernel may offer a port again until its server has started."""
     while True:
@@ -196,7 +201,7 @@ class Node:
 
     def inside(self, *command):
         """A command of the database's user there."""
-        command = ["setpriv", "--reuid", USER, "--regid", USER, "--clear-groups", *command]
+        command = [*as_user(USER), *command]
         if self.etc:
             command = ["unshare", "-m", "sh", "-euc", 'mount --bind "$0" /etc/postgresql; exec "$@"',
                        self.etc, *command]
@@ -222,9 +227,8 @@ class Node:
         return self.agent
 
     def sql(self, query, ok=True, database="postgres"):
-        r = subprocess.run([BIN + "/psql", "-XqAt", "-h", self.world.dir, "-p", str(self.port),
-                            "-v", "ON_ERROR_STOP=1", "-d", database, "-c", query], user=USER,
-                           group=USER, extra_groups=[], capture_output=True, text=True,
+        r = subprocess.run([*as_user(USER), BIN + "/psql", "-XqAt", "-h", self.world.dir, "-p", str(self.port),
+                            "-v", "ON_ERROR_STOP=1", "-d", database, "-c", query], capture_output=True, text=True,
                            timeout=LIMIT, cwd="/")
         if ok and r.returncode != 0:
             raise AssertionError("%s on %s: %s" % (query, self.name, r.stderr))

@@ -1,5 +1,6 @@
 """What a test waits for and compares, and how it runs commands."""
 
+import contextlib
 import http.client
 import os
 import signal
@@ -54,6 +55,20 @@ def run(*command, check=True, timeout=60, **options):
     if check and result.returncode != 0:
         raise Failure("%s: status %d\n%s" % (" ".join(command), result.returncode, result.stdout))
     return result.stdout
+
+
+def pids_in(namespace):
+    """Like "ip netns pids", without the cost of starting a program."""
+    try:
+        wanted = os.stat("/run/netns/" + namespace)
+    except FileNotFoundError:
+        return []
+    found = []
+    for name in filter(str.isdigit, os.listdir("/proc")):
+        with contextlib.suppress(OSError):
+            if os.path.samestat(os.stat("/proc/%s/ns/net" % name), wanted):
+                found.append(int(name))
+    return found
 
 
 def kill_pids(pids, number=signal.SIGKILL):

@@ -15,7 +15,7 @@ import threading
 import time
 
 import environment
-from expect import LIMIT, Failure, check, kill_pids, now, run, wait_for
+from expect import LIMIT, Failure, check, kill_pids, now, pids_in, run, wait_for
 
 VIP = "10.77.0.100"
 SERVICE = "orders"
@@ -183,7 +183,7 @@ class Node:
             self.supervisor = None
 
     def pids(self):
-        return [int(p) for p in run("ip", "netns", "pids", self.namespace, check=False).split()]
+        return pids_in(self.namespace)
 
     def die(self):
         """The machine is gone: its link is cut and nothing in it goes on."""
@@ -279,9 +279,8 @@ class Node:
 
     def sql(self, statement, check=True):
         """Asks this node's own database over its socket."""
-        return run(*self.inside("setpriv", "--reuid", "postgres", "--regid", "postgres", "--clear-groups",
-                                self.lab.bin + "/psql", "-XAtq", "-h", self.socket_dir, "-p", str(PORT),
-                                "-d", "postgres", "-c", statement),
+        return run("setpriv", "--reuid", "postgres", "--regid", "postgres", "--clear-groups", self.lab.bin + "/psql",
+                   "-XAtq", "-h", self.socket_dir, "-p", str(PORT), "-d", "postgres", "-c", statement,
                    check=check, cwd="/").strip()  # that user may not enter the folder of the build
 
     def is_primary(self):
@@ -594,8 +593,8 @@ service "%s" {
                 node.supervisor = None
         for namespace in [n.namespace for n in self.nodes.values()] + [self.client, self.switch]:
             for _ in range(200):
-                pids = run("ip", "netns", "pids", namespace, check=False).split()
-                if not pids or not pids[0].isdigit():
+                pids = pids_in(namespace)
+                if not pids:
                     break
                 kill_pids(pids)
                 time.sleep(0.01)

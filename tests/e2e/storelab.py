@@ -21,7 +21,7 @@ import tempfile
 import time
 import urllib.parse
 
-from expect import LIMIT, check, equal, kill_pids, now, run, wait_for
+from expect import LIMIT, check, equal, kill_pids, now, pids_in, run, wait_for
 
 API, RAFT = 4001, 7001
 NETWORK = "10.79.0."
@@ -89,7 +89,7 @@ class Machine:
         return child
 
     def pids(self):
-        return [int(p) for p in run("ip", "netns", "pids", self.name, check=False).split()]
+        return pids_in(self.name)
 
     def kill(self, number=signal.SIGKILL):
         """All processes of the machine at once, until none is left."""

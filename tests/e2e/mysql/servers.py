@@ -65,8 +65,8 @@ class Node(agents.Node):
                 "members": [n.member() for n in self.world.nodes]}
 
     def sql(self, query, ok=True, user=USER):
-        r = subprocess.run([*CLIENT, "-S", self.socket, "-NBe", query], user=user, group=user,
-                           extra_groups=[], capture_output=True, text=True, timeout=LIMIT, cwd="/")
+        r = subprocess.run([*agents.as_user(user), *CLIENT, "-S", self.socket, "-NBe", query],
+                           capture_output=True, text=True, timeout=LIMIT, cwd="/")
         if ok and r.returncode != 0:
             raise AssertionError("%s on %s: %s" % (query, self.name, r.stderr))
         return r.stdout.strip() if r.returncode == 0 else None
