@@ -221,7 +221,7 @@ class Pair(Network):
     def check_handed_over(self, old: Machine, service=SERVICE):
         """The last change of the master had not to wait for a lease."""
         lines = self.witness.run("failoverctl", "history", service).splitlines()
-        last = [line for line in lines if line.split()[1] == "epoch"][-1]
+        last = [line for line in lines if line.split()[1:2] == ["epoch"]][-1]
         check(last.endswith("handed over by " + old.name), "the last change was " + last)
 
     def errors(self, since):
