@@ -12,7 +12,8 @@ from xdist.scheduler import LoadScopeScheduling
 # Tests of one file run on one worker, unless they differ in one of these parameters.
 GROUPS = ("postgres", "mariadb", "mysql", "redis", "sanitized", "valgrind")
 # These start first, or one worker would still be busy with them when the others have finished.
-SLOWEST = ("tests/machines/", "tests/package/", "tests/docs/", "tests/lint/", "tests/sim/")
+SLOWEST = ("tests/machines/", "tests/e2e/mysql/test_debians.py", "tests/package/", "tests/docs/", "tests/lint/",
+           "tests/sim/")
 PACKAGES = {"postgres": ["postgresql-common"], "mariadb": ["mariadb-server", "mariadb-backup"], "mysql": [],
             "redis": ["redis-server"]}
 

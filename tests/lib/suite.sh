@@ -10,6 +10,9 @@ make_root()
 
         "$here/tests/lib/deps.sh" build debootstrap
         [ -e "$script" ] || script=/usr/share/debootstrap/scripts/sid
+        mkdir -p "$root.part/etc/dpkg/dpkg.cfg.d"
+        printf '%s\n' force-unsafe-io 'path-exclude=/usr/share/doc/*' 'path-exclude=/usr/share/locale/*' \
+                >"$root.part/etc/dpkg/dpkg.cfg.d/failoverd-tests"
         debootstrap --variant=minbase --keyring="$keys" "$suite" "$root.part" "$mirror" "$script" || return
         cp /etc/resolv.conf "$root.part/etc/"
         for file in /etc/apt/apt.conf.d/99*; do # how this machine reaches its packages
@@ -31,7 +34,8 @@ install_packages()
                 python3 python3-pytest python3-pytest-xdist python3-pytest-timeout "$@"
         [ "$(cat "$root/etc/failoverd-test-packages" 2>/dev/null)" != "$*" ] || return 0
         export DEBIAN_FRONTEND=noninteractive LC_ALL=C
-        inside "$root" sh -c 'apt-get update && apt-get install -y --no-install-recommends "$@"' sh "$@" || return
+        inside "$root" sh -c 'apt-get update -o Acquire::Languages=none &&
+                apt-get install -y --no-install-recommends "$@"' sh "$@" || return
         echo "$*" >"$root/etc/failoverd-test-packages"
 }
 

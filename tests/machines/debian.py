@@ -91,6 +91,9 @@ def bare_system() -> str:
     """The folder with Debian and nothing more."""
     with _made_once("debian-" + RELEASE.name) as (path, part):
         if part:
+            os.makedirs(part + "/etc/dpkg/dpkg.cfg.d")
+            with open(part + "/etc/dpkg/dpkg.cfg.d/failoverd-tests", "w", encoding="ascii") as file:
+                file.write("force-unsafe-io\n")  # no fsync for each file
             command("debootstrap", "--variant=minbase", "--include=" + BARE, RELEASE.name, part, _mirror(),
                     timeout=900)
             os.unlink(part + "/etc/hostname")  # that of this machine
