@@ -307,7 +307,9 @@ class Network:
 
     def __enter__(self) -> "Network":
         try:
-            self.folder = tempfile.mkdtemp(prefix="machines-", dir=CACHE)
+            # A lab's temporary folder is in memory if there is enough. A plain /tmp may be too small for the disks.
+            place = tempfile.gettempdir()
+            self.folder = tempfile.mkdtemp(prefix="machines-", dir=place if os.path.ismount(place) else CACHE)
             switch = self.namespace("switch")
             command("ip", "netns", "add", switch)
             command("ip", "-n", switch, "link", "add", "br0", "type", "bridge")

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from expect import Failure, check, equal, now, run, wait_for
-from lab import Writer
+from lab import Writer, postgres_programs
 from machines import debian
 from machines.debian import Machine, Network
 from package.deb import BUILD_LIMIT, ROOT, build_package
@@ -147,7 +147,8 @@ class Pair(Network):
 
     def ask(self, machine: Machine, query):
         """The answer of its database, by the machine's own address, or nothing."""
-        psql = self.client("env", "PGCONNECT_TIMEOUT=2", "PGPASSWORD=app", "psql", "-XAtq", "-h", machine.address,
+        program = postgres_programs() + "/psql"  # the one in PATH is a slow Perl script
+        psql = self.client("env", "PGCONNECT_TIMEOUT=2", "PGPASSWORD=app", program, "-XAtq", "-h", machine.address,
                            "-U", "app", "-d", "postgres", "-c", query)
         return run(*psql, check=False, cwd="/").strip()
 
