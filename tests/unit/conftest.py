@@ -13,7 +13,8 @@ from harness import init, isolation
 from harness.labs import build_folder
 from harness.selection import skip_if_not_built
 
-VALGRIND = ["valgrind", "-q", "--error-exitcode=9", "--leak-check=full", "--errors-for-leak-kinds=definite"]
+VALGRIND = ["valgrind", "-q", "--error-exitcode=9", "--leak-check=full", "--errors-for-leak-kinds=definite",
+            "--read-inline-info=no"]
 # Valgrind is thirty times slower: random tests get fewer seeds, and those that move many megabytes are left out.
 VALGRIND_SIZES = {"RAFT_SEEDS": "60", "WAL_SEEDS": "10", "NODE_SNAPSHOT_TESTS": "11"}
 # What the shell prints when a test cannot change a setting of its network namespace.
