@@ -190,7 +190,7 @@ check:
 	$(Q)BUILD=$(BUILD) tests/lib/check.sh run quick
 
 check-rest:
-	$(Q)tests/lib/deps.sh all
+	$(Q)tests/lib/deps.sh check
 	$(Q)BUILD=$(BUILD) tests/lib/check.sh run rest
 
 check-all:

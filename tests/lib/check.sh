@@ -13,6 +13,7 @@ trap 'exit 130' INT # pytest handles Ctrl-C, so the shell would go on
 build=${BUILD:-build}
 cores=$(nproc)
 export PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 # pytest.ini names the plugins; others may reorder tests
+unset PYTHONDONTWRITEBYTECODE # or each worker of each phase compiles the tests again
 unset MAKEFLAGS MFLAGS MAKELEVEL # the builds below choose their own variables, and use all cores
 
 # Warnings are errors. A failed build ends the run, because nothing after it would mean anything.
@@ -46,7 +47,8 @@ compile_rest() {
         compile "$build/clang" CC=clang CFLAGS=-O0 everything && compile "$build" fuzzers
 }
 
-# Clang's analyzer takes minutes, and gets the CPU time that builds and labs leave. Its test skips the files that passed.
+# Clang's analyzer takes minutes, and gets the CPU time that apt, builds and labs leave. Its test skips the files
+# that passed.
 analyze_meanwhile() {
         chrt --idle 0 "${PYTHON:-/usr/bin/python3}" tests/lint/checkers.py analyzer &>/dev/null &
         trap 'jobs -rp | xargs -r kill' EXIT
@@ -74,14 +76,17 @@ run() {
                 exit 1
         fi
         [ "$(id -u)" -eq 0 ] || echo 'Not root: all tests of clusters will be skipped.'
-        [ "$tier" = quick ] || analyze_meanwhile
+        if [ "$tier" = rest ]; then
+                analyze_meanwhile # first, because apt uses only one core
+                tests/lib/deps.sh all || exit 1
+        fi
         "compile_$tier" || return
 
         # Without root the workers would share one network, and with it their ports.
         [ "$(id -u)" -eq 0 ] || cores=0
         phase labs "${LABS:-$((3 * cores))}" 'not busy and not timing' # labs mostly wait
         wait
-        phase busy "$cores" busy
+        phase busy "$((cores ? cores + 1 : 0))" busy # some unit tests wait for timers
         phase timing 0 timing
 }
 
