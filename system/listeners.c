@@ -1,19 +1,23 @@
-/* The descriptors of a process name sockets by inode, and so do the tables of its network. */
+/* The descriptors of a process name sockets by inode, and so does sock_diag(7). */
 #include "system/listeners.h"
 
 #include <dirent.h>
+#include <linux/inet_diag.h>
+#include <linux/netlink.h>
+#include <linux/sock_diag.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
+
+#include "election/base/cleanup.h"
+#include "system/io.h"
 
 enum {
         DESCRIPTORS_MAX = 2048, /* servers open their listeners early */
-        WORD_DIGITS = 8, /* an address is printed as words in host order */
-        COLUMN_LOCAL = 1,
-        COLUMN_STATE = 3,
-        COLUMN_INODE = 9,
+        PART_SIZE = 8192, /* netlink(7): enough for a part of a dump */
 };
 
 struct search {
@@ -53,64 +57,60 @@ static bool has_inode(const struct search *s, unsigned long inode)
         return false;
 }
 
-/* "0100007F:1538" */
-static void add_endpoint(struct search *s, int family, const char *text)
+static void add_endpoint(struct search *s, const struct inet_diag_msg *m)
 {
-        struct endpoint *e = &s->found[s->n];
-        size_t n_words = family == AF_INET ? 1 : 4;
+        struct endpoint *e = &s->found[s->n++];
 
-        if (strcspn(text, ":") != n_words * WORD_DIGITS || !strchr(text, ':'))
-                return;
         memset(e, 0, sizeof(*e));
-        e->address.family = family;
-        for (size_t i = 0; i < n_words; i++, text += WORD_DIGITS) {
-                char word[WORD_DIGITS + 1] = "";
-
-                memcpy(word, text, WORD_DIGITS);
-                e->address.v6.s6_addr32[i] = (uint32_t)strtoul(word, NULL, 16);
-        }
-        e->port = (uint16_t)strtoul(text + 1, NULL, 16);
-        if (family == AF_INET6 && IN6_IS_ADDR_V4MAPPED(&e->address.v6)) {
+        e->address.family = m->idiag_family;
+        memcpy(&e->address.v6, m->id.idiag_src, address_size(&e->address));
+        e->port = ntohs(m->id.idiag_sport);
+        if (m->idiag_family == AF_INET6 && IN6_IS_ADDR_V4MAPPED(&e->address.v6)) {
                 e->address.family = AF_INET;
                 e->address.v4.s_addr = e->address.v6.s6_addr32[3];
         }
-        s->n++;
 }
 
-/* Returns whether the line is that of a listener. */
-static bool take_line(struct search *s, int family, char *line)
+/* Returns whether the list goes on. The kernel has the next part ready when recv() returns. */
+static bool read_part(struct search *s, int netlink)
 {
-        const char *columns[COLUMN_INODE + 1];
-        char *rest = NULL;
+        struct nlmsghdr part[PART_SIZE / sizeof(struct nlmsghdr)];
+        ssize_t left = recv(netlink, part, sizeof(part), 0);
 
-        for (size_t i = 0; i <= COLUMN_INODE; i++) {
-                columns[i] = strtok_r(i == 0 ? line : NULL, " ", &rest);
-                if (!columns[i])
-                        return false;
-        }
-        if (strtoul(columns[COLUMN_STATE], NULL, 16) != TCP_LISTEN)
+        if (left <= 0)
                 return false;
-        if (has_inode(s, strtoul(columns[COLUMN_INODE], NULL, 10)))
-                add_endpoint(s, family, columns[COLUMN_LOCAL]);
+        for (struct nlmsghdr *h = part; NLMSG_OK(h, left); h = NLMSG_NEXT(h, left)) {
+                const struct inet_diag_msg *m = NLMSG_DATA(h);
+
+                if (h->nlmsg_type != SOCK_DIAG_BY_FAMILY)
+                        return false;
+                if (s->n < s->max && has_inode(s, m->idiag_inode))
+                        add_endpoint(s, m);
+        }
         return true;
 }
 
-/* The listeners come first, after the heading. The connections behind them can be very many. */
-static void read_table(struct search *s, int family)
+/* Reading /proc/net/tcp would walk the table of all connections, which takes milliseconds. */
+static void read_listeners(struct search *s, uint8_t family)
 {
-        char line[256];
-        FILE *file;
+        const struct {
+                struct nlmsghdr head;
+                struct inet_diag_req_v2 body;
+        } question = {
+                { .nlmsg_len = sizeof(question),
+                  .nlmsg_type = SOCK_DIAG_BY_FAMILY,
+                  .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP },
+                { .sdiag_family = family,
+                  .sdiag_protocol = IPPROTO_TCP,
+                  .idiag_states = 1U << TCP_LISTEN },
+        };
+        _cleanup_(closep) int netlink = socket(
+                AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_SOCK_DIAG);
 
-        (void)snprintf(line, sizeof(line), "/proc/%d/net/%s", (int)s->pid,
-                       family == AF_INET ? "tcp" : "tcp6"); /* fits */
-        file = fopen(line, "re");
-        if (!file)
+        if (netlink < 0 || send(netlink, &question, sizeof(question), 0) < 0)
                 return;
-        if (fgets(line, sizeof(line), file))
-                while (s->n < s->max && fgets(line, sizeof(line), file) &&
-                       take_line(s, family, line))
-                        ;
-        (void)fclose(file); /* only read from */
+        while (read_part(s, netlink))
+                ;
 }
 
 size_t listeners_of(pid_t pid, struct endpoint *ret, size_t max)
@@ -118,7 +118,7 @@ size_t listeners_of(pid_t pid, struct endpoint *ret, size_t max)
         struct search s = { .pid = pid, .found = ret, .max = max };
 
         read_inodes(&s);
-        read_table(&s, AF_INET);
-        read_table(&s, AF_INET6);
+        read_listeners(&s, AF_INET);
+        read_listeners(&s, AF_INET6);
         return s.n;
 }

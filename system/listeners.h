@@ -1,4 +1,4 @@
-/* Where a process accepts TCP connections, as /proc shows it. */
+/* Where a process accepts TCP connections in our network namespace. */
 #pragma once
 
 #include <stddef.h>

@@ -1,8 +1,9 @@
-/* The listeners of a process, found through /proc. */
+/* The listeners of a process. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -80,11 +81,29 @@ static void only_own_listeners_count_and_only_so_many(void **state)
         assert_int_equal(listeners_of(child, found, 4), 0);
 }
 
+static void list_may_come_in_several_parts(void **state)
+{
+        enum { MANY = 300 };
+        struct endpoint found[MANY + 1];
+        int fds[MANY];
+        char text[32];
+
+        (void)state;
+        for (int i = 0; i < MANY; i++) {
+                (void)snprintf(text, sizeof(text), "127.0.0.1:%d", 2000 + i);
+                fds[i] = listen_at(text);
+        }
+        assert_int_equal(listeners_of(getpid(), found, MANY + 1), MANY);
+        for (int i = 0; i < MANY; i++)
+                assert_int_equal(close(fds[i]), 0);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(each_kind_of_address_is_read),
                 cmocka_unit_test(only_own_listeners_count_and_only_so_many),
+                cmocka_unit_test(list_may_come_in_several_parts),
         };
 
         return namespace_enter() < 0 ? EXIT_FAILURE : cmocka_run_group_tests(tests, NULL, NULL);
