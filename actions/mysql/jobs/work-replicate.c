@@ -26,15 +26,12 @@ static int start_applier(struct work *w, MYSQL *m, const struct replica *here)
         return r < 0 ? r : replica_run(w, m, "START REPLICA SQL_THREAD");
 }
 
-int work_freeze(struct work *w)
+static int freeze(struct work *w, MYSQL *m)
 {
-        _cleanup_(sql_closep) MYSQL *m = NULL;
         struct replica here;
         int r;
 
-        r = sql_connect_here(w, &m);
-        if (r == 0)
-                r = events_disable(w, m);
+        r = events_disable(w, m);
         if (r == 0)
                 r = semi_sync_end(w, m);
         if (r == 0)
@@ -48,6 +45,14 @@ int work_freeze(struct work *w)
                 return r;
         /* What it has acknowledged before a restart shows only when it is applied. */
         return w->sync->id != 0 ? start_applier(w, m, &here) : replica_keep_received(w, m, &here);
+}
+
+int work_freeze(struct work *w)
+{
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+        int r = sql_connect_here(w, &m);
+
+        return r < 0 ? r : freeze(w, m);
 }
 
 int work_unfreeze(struct work *w)
@@ -79,9 +84,9 @@ int work_apply(struct work *w)
         bool is_started = false, is_done = false;
         int r;
 
-        r = work_freeze(w);
+        r = sql_connect_here(w, &m);
         if (r == 0)
-                r = sql_connect_here(w, &m);
+                r = freeze(w, m);
         while (r == 0 && !is_done) {
                 r = replica_read(w, m, &here);
                 if (r < 0 || !here.has_source)
