@@ -122,6 +122,8 @@ static void put_database(struct ctl_cell *row, const json_t *service, const json
                          problems_node_is_delayed(node) ? ", replay delayed" : "");
         else if (ctl_has(node, "commits_wait_for"))
                 ctl_cell(&row[7], CTL_RED, "commits wait");
+        else if (is_holder(service, node) && strcmp(ctl_string(node, "database"), "hung") == 0)
+                ctl_cell(&row[7], CTL_RED, "does not answer");
         else if (is_holder(service, node) && ctl_bool(node, "writable") &&
                  ctl_bool(json_object_get(service, "replication"), "waits"))
                 ctl_cell(&row[7], CTL_RED, "commits wait");

@@ -119,6 +119,8 @@ static void draw_node(const json_t *service, const json_t *node, struct sheet *s
                 sheet_put(s, CTL_RED, "release unverified");
         else if (!ctl_bool(service, "database"))
                 sheet_put(s, CTL_PLAIN, "%s", ctl_string(node, "role"));
+        else if (is_holder(service, node) && strcmp(ctl_string(node, "database"), "hung") == 0)
+                sheet_put(s, CTL_RED, "does not answer");
         else if (is_holder(service, node))
                 sheet_put(s, CTL_PLAIN, "%s",
                           ctl_bool(node, "writable") ? "writable" : "not writable");
