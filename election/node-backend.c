@@ -25,10 +25,12 @@ static struct instant may_acquire_at(void *userdata, node_id member, usec_t ttl)
         const struct node *n = userdata;
         const struct node_presence *p = &n->presences[member];
 
-        if (!n->config.has_etcd || member == n->config.self)
+        if (!n->config.has_etcd)
                 return INSTANT_NEVER;
         if (!node_writes_to_etcd(n, member))
                 return INSTANT_FOREVER;
+        if (member == n->config.self) /* see may_acquire() */
+                return INSTANT_NEVER;
         return p->trusted_for < ttl ? instant_after(p->log_told_at, ttl - p->trusted_for)
                                     : INSTANT_NEVER;
 }

@@ -196,7 +196,7 @@ static void add_suspension(const struct subject *s)
                         s, PROBLEM_MASTER_NOT_SERVING,
                         "%s is suspended: it cannot renew the lease of service %s, so clients wait",
                         s->node, s->service),
-                "it needs a majority of the members with working disks, or its etcd, and then continues unless another node has taken over");
+                "it needs a majority of the members with working disks (with etcd: either etcd or all nodes of the service), and then continues unless another node has taken over");
 }
 
 static bool holds_without_serving(const struct subject *s, const json_t *node)

@@ -63,7 +63,8 @@ static bool waits_for_reconnection(struct failover *f, const struct failover_vie
         for (unsigned i = 0; i < f->config.n_members && !instant_reached(f->reconnect_by, v->now); i++) {
                 node_id id = f->config.members[i];
 
-                if (v->may_acquire_at[id].usec == INSTANT_FOREVER.usec && rank_is_fresh(&f->config, v, id)) {
+                if (id != f->config.self && v->may_acquire_at[id].usec == INSTANT_FOREVER.usec &&
+                    rank_is_fresh(&f->config, v, id)) {
                         f->wake = instant_earlier(f->wake, f->reconnect_by);
                         return true;
                 }

@@ -315,7 +315,7 @@ static const struct master_rule rules[] = {
         { FAILOVER_CAMPAIGNING, MASTER_LEASE_OURS,     promote,        FAILOVER_PROMOTING,   "the lease was granted" },
         { FAILOVER_CAMPAIGNING, MASTER_LEASE_THEIRS,   rest,           FAILOVER_STANDBY,     "another node got the lease first" },
         { FAILOVER_CAMPAIGNING, MASTER_LEASE_EARLIER,  demote,         FAILOVER_DEMOTING,    "the lease was granted too late to be used" },
-        { FAILOVER_CAMPAIGNING, MASTER_TIMED_OUT,      rest,           FAILOVER_STANDBY,     "no answer to the request for the lease" },
+        { FAILOVER_CAMPAIGNING, MASTER_TIMED_OUT,      rest,           FAILOVER_STANDBY,     "the lease has not been granted yet" },
 
         { FAILOVER_PROMOTING,   MASTER_STEPS_DONE,     rule,           FAILOVER_MASTER,      "the promotion is complete" },
         { FAILOVER_PROMOTING,   MASTER_STEPS_FAILED,   demote,         FAILOVER_DEMOTING,    "the promotion failed" },

@@ -59,7 +59,7 @@ struct service_renewal {
  */
 struct service_backend {
         enum service_store_state (*state)(void *userdata);
-        /* From when another @member may get a lease. INSTANT_FOREVER: it cannot at present. */
+        /* From when @member may get a lease. INSTANT_FOREVER: it cannot at present. */
         struct instant (*may_acquire_at)(void *userdata, node_id member, usec_t ttl);
         /* Whether the store may have failed so recently that may_acquire_at() does not show it. */
         bool (*is_doubted)(void *userdata);

@@ -29,6 +29,8 @@ def kill_leader(lab, observer):
 def lose_quorum(lab, observer):
     lab.etcd.kill(0, 1)
     wait_until_told(lab.db1, "cannot use etcd", "status")
+    for node in lab.databases():
+        wait_until_told(node, "cannot take over now", "status")
     outlast_ttl(lab, observer)
     lab.etcd.start()
 
