@@ -364,6 +364,30 @@ static void rewind_unseen(struct sim *s, node_id id, usec_t length)
         sim_plan_at(s, s->now + length, rewind_comes, NULL)->number = 2 * s->plan.ttl;
 }
 
+/* @number says whether the backup has been taken. */
+static void renewal_vanishes(struct sim *s, struct occurrence *o)
+{
+        if (s->faults_stopped)
+                return;
+        if (o->number++ == 0) {
+                take_backup(s, 0);
+                queue_plan_again(&s->queue, o, s->now + s->plan.renew);
+                return;
+        }
+        put_back(s, 0);
+        s->tally.etcd_tamperings++;
+        cut_off(s, o->machine->id, fault_length(s, 2 * s->plan.ttl), true);
+}
+
+/* Rule E4: the master renews only in etcd, which forgets that. One member repairs it before the other looks. */
+static void lose_last_renewal(struct sim *s, node_id master)
+{
+        for (node_id other = 1; other <= (node_id)s->plan.n_machines; other++)
+                if (other != master)
+                        network_cut(s, master, other, fault_length(s, s->plan.ttl));
+        (void)sim_plan_at(s, s->now + s->plan.ttl / 2, renewal_vanishes, sim_machine(s, master));
+}
+
 static void strike(struct sim *s, struct occurrence *o)
 {
         node_id id = (node_id)sim_between(s, 1, s->plan.n_machines);
@@ -373,6 +397,9 @@ static void strike(struct sim *s, struct occurrence *o)
                 return;
         if (sim_chance(s, 400))
                 cut_off(s, id, length, sim_chance(s, 500));
+        else if (s->plan.tampers && s->plan.n_candidates > 2 && s->accepting[0] != NODE_NOBODY &&
+                 sim_chance(s, 300))
+                lose_last_renewal(s, s->accepting[0]);
         else if (s->plan.tampers && sim_chance(s, 300))
                 rewind_unseen(s, id, length);
         else
