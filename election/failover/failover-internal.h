@@ -428,6 +428,10 @@ node_id arrival_failed_on(const struct failover *f, const struct failover_view *
 bool arrival_needs_old_master(const struct failover *f, const struct failover_view *v);
 void arrival_look(struct failover *f, const struct failover_view *v);
 
+/* handover.c */
+/* Whether a hand-over is under way, but has not turned clients away yet. */
+bool handover_still_serves(const struct failover *f);
+
 /* target.c: to whom a master can hand over. */
 bool target_is_fit(const struct failover *f, const struct failover_view *v, node_id target,
                    char ret_why_not[static FAILOVER_REASON_SIZE]);

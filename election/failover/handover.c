@@ -248,10 +248,9 @@ static bool target_has_everything(const struct failover *f, const struct failove
                instant_reached(f->closed_at, r->heard);
 }
 
-/* Whether clients are still served in a hand-over. */
-static bool is_serving(const struct failover *f)
+bool handover_still_serves(const struct failover *f)
 {
-        return f->plan.current < f->plan.n &&
+        return f->state == FAILOVER_SWITCHING && f->plan.current < f->plan.n &&
                (f->plan.steps[f->plan.current] == FAILOVER_STEP_CHECKPOINT ||
                 f->plan.steps[f->plan.current] == FAILOVER_STEP_BEFORE_DEMOTE);
 }
@@ -263,7 +262,7 @@ bool look_at_target(struct failover *f, const struct failover_view *v)
         if (f->state != FAILOVER_SWITCHING || f->target == NODE_NOBODY)
                 return false;
         trouble = target_trouble(f, v);
-        if (trouble && is_serving(f))
+        if (trouble && handover_still_serves(f))
                 return happen(f, v, MASTER_TARGET_LOST, trouble);
         if (trouble && is_stopping(f, v)) {
                 set_stays(f, "%s was to take over: %s", failover_member(&f->config, f->target), trouble);
@@ -292,10 +291,10 @@ bool look_at_late_handover(struct failover *f, const struct failover_view *v)
         if (f->awaits_target)
                 return happen(f, v, MASTER_TARGET_LOST, "it does not receive the master's changes in time");
         if (!is_stopping(f, v))
-                return happen(f, v, is_serving(f)            ? MASTER_CHECKPOINT_LATE
+                return happen(f, v, handover_still_serves(f) ? MASTER_CHECKPOINT_LATE
                                     : target_is_behind(f, v) ? MASTER_TIMED_OUT
                                                              : MASTER_CLOSE_LATE, "");
-        if (is_serving(f)) {
+        if (handover_still_serves(f)) {
                 f->deadline = v->drain_until;
                 plan_next(f, v);
                 return true;

@@ -229,8 +229,10 @@ static bool is_serving(const struct failover *f, const struct failover_view *v)
 {
         const struct failover_report *own = own_report(f, v);
 
-        return (f->state == FAILOVER_MASTER || f->state == FAILOVER_PROMOTING) && own->writable &&
-               own->database == FAILOVER_DATABASE_RUNNING && own->disk == FAILOVER_DISK_WELL;
+        return (f->state == FAILOVER_MASTER || f->state == FAILOVER_PROMOTING ||
+                handover_still_serves(f)) &&
+               own->writable && own->database == FAILOVER_DATABASE_RUNNING &&
+               own->disk == FAILOVER_DISK_WELL;
 }
 
 void sync_look(struct failover *f, const struct failover_view *v)

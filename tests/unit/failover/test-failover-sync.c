@@ -201,6 +201,20 @@ static bool writes_after(struct world *w, usec_t length)
         return writes(w);
 }
 
+static void a_switchover_does_not_keep_commits_waiting_for_its_target(void **state)
+{
+        struct world w;
+
+        (void)state;
+        promote_and_choose_the_second(&w, &config);
+        answer(&w);
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, w.view.epoch, 2, 100 };
+        assert_false(writes_after(&w, 0));
+        assert_int_equal(failover_state(w.f), FAILOVER_SWITCHING);
+        assert_true(writes_after(&w, config.ttl));
+        failover_free(w.f);
+}
+
 static void a_standby_gets_time_to_retransmit_after_a_suspension(void **state)
 {
         struct failover_config c = config;
@@ -465,6 +479,7 @@ int main(void)
                 cmocka_unit_test(a_standby_restarts_when_commits_no_longer_wait_for_it),
                 cmocka_unit_test(a_restart_does_not_wait_in_vain),
                 cmocka_unit_test(a_leaving_standby_is_not_restarted_when_the_master_is_lost),
+                cmocka_unit_test(a_switchover_does_not_keep_commits_waiting_for_its_target),
                 cmocka_unit_test(a_standby_gets_time_to_retransmit_after_a_suspension),
                 cmocka_unit_test(only_a_final_position_vouches),
                 cmocka_unit_test(a_never_promoted_standby_needs_an_operator_or_was_the_master),
