@@ -301,6 +301,20 @@ static struct decision hand_over_first(struct node *n)
         return (struct decision){ .verdict = VERDICT_AGAIN };
 }
 
+/* A lease that has run out is about to be expired, unless its holder may be serving unseen. */
+static struct decision decide_on_holder(const struct node *n, const struct member *m,
+                                        const struct store_lease *l)
+{
+        if (!n->config.has_etcd || !instant_reached(instant_after(l->noted, l->ttl), n->now))
+                return refuse("\"%s\" is master of %s; switch over first", m->name, l->service);
+        if (service_bystanders_include_us(n->services, l->service) ||
+            service_pause_spares(n->services, l->service, l->epoch))
+                return refuse("\"%s\" may still be serving; if it is powered off, run "
+                              "failoverctl resume %s --master-is-off first",
+                              m->name, l->service);
+        return (struct decision){ .verdict = VERDICT_AGAIN };
+}
+
 static struct decision remove_member(struct node *n, const struct node_change *c, bool is_repeated)
 {
         const struct member *m = members_by_name(&n->members, c->name);
@@ -313,7 +327,7 @@ static struct decision remove_member(struct node *n, const struct node_change *c
                 return refuse("unknown member \"%s\"", c->name);
         l = lease_of(n, m->id);
         if (l)
-                return refuse("\"%s\" is master of %s; switch over first", c->name, l->service);
+                return decide_on_holder(n, m, l);
         if (member_votes(m) && raft_members(n->raft)->n_voters == 1)
                 return refuse("\"%s\" is the last voter", c->name);
         members_remove(&next, m->id);

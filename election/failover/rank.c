@@ -247,7 +247,7 @@ static bool is_eligible_for(const struct failover_config *c, const struct failov
                 return false;
         if (v->may_acquire_at[ret->node].usec == INSTANT_FOREVER.usec && (ret->node != c->self || purpose == FOR_PEOPLE))
                 return reject(ret, "it cannot write to etcd");
-        if (purpose == FOR_PEOPLE && v->is_bystander && ret->node == c->self)
+        if (v->is_bystander && ret->node == c->self)
                 return reject(ret, "the option \"members\" on the master does not list it");
         /* A master that is shutting down waits if it can, and a late successor is better than none. */
         if (purpose == FOR_SWITCHOVER && v->drain == FAILOVER_DRAIN_NONE &&

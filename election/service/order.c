@@ -439,13 +439,16 @@ static void promote(struct service_node *n, const struct service_event *event)
 static void forget_master(struct service_node *n, const struct service_event *event)
 {
         const struct node_service *s = &n->services[event->service];
-        bool is_kept = system_key(n, SERVICE_KEY_KEPT, s).text != NULL;
+        enum service_key keys[3] = { SERVICE_KEY_PAUSED };
+        size_t n_keys = 1;
 
+        if (system_key(n, SERVICE_KEY_KEPT, s).text)
+                keys[n_keys++] = SERVICE_KEY_KEPT;
         if (service_bystanders_miss_master(n, s, n->now))
-                write_system(n, s, SERVICE_KEY_BYSTANDERS, SERVICE_DELETE, "", 0);
-        if (is_kept)
-                write_system(n, s, SERVICE_KEY_PAUSED, SERVICE_DELETE, "", 0);
-        set_key(n, event, is_kept ? SERVICE_KEY_KEPT : SERVICE_KEY_PAUSED, SERVICE_DELETE);
+                keys[n_keys++] = SERVICE_KEY_BYSTANDERS;
+        for (size_t i = 0; i + 1 < n_keys; i++)
+                write_system(n, s, keys[i], SERVICE_DELETE, "", 0);
+        set_key(n, event, keys[n_keys - 1], SERVICE_DELETE); /* the answer waits for the last one */
 }
 
 void service_order_take(struct service_node *n, const struct service_event *event)

@@ -469,7 +469,8 @@ enum ctl_exit ctl_failover(struct ctl *c)
 /* Scripts are warned, not asked. */
 static bool confirms_master_is_off(const struct ctl *c)
 {
-        fputs("failoverctl: warning: a standby that takes over lacks all commits that it has not received, "
+        fputs("failoverctl: warning: if the master is still running, there will be two masters\n"
+              "failoverctl: warning: a standby that takes over lacks all commits that it has not received, "
               "regardless of max_loss\n",
               stderr);
         return !isatty(STDIN_FILENO) || ctl_is_confirmed(c, "Is the master's machine off, and do you accept that loss?", LOSS);

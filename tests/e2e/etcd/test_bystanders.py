@@ -5,7 +5,7 @@ import signal
 import pytest
 
 from etcdlab import PostgresLab
-from expect import now, wait_for
+from expect import now
 from lab import SERVICE
 from observer import PATIENT, Observer, whole_again
 from pairlab import cut, fit_pair, hold_fault
@@ -54,11 +54,11 @@ def test_bystander_takes_over_only_when_the_operator_vouches_for_the_master(lab)
     third.start()
     wait_until_told(third, "master unknown", "status")
     assert "may still be serving" in third.ctl("who-is-master", SERVICE, check=False)
-    assert "switch over first" in third.ctl("member", "remove", primary.name, check=False)
+    assert "--master-is-off first" in third.ctl("member", "remove", primary.name, check=False)
     hold_fault(2 * service(third)["ttl_ms"] / 1000)
     assert service(third)["lease"] == "held" and primary.is_primary() and primary.has_address()
     standby.die()
     primary.die()
-    third.ctl("resume", SERVICE, "--master-is-off")
-    wait_for("the lease to expire", lambda: service(third)["lease"] == "free", poll=0.1)
+    assert third.ctl("resume", SERVICE, "--master-is-off").endswith("is resumed\n")
     third.ctl("member", "remove", primary.name)
+    assert service(third)["lease"] == "free"
