@@ -346,6 +346,7 @@ static const struct master_rule rules[] = {
         { FAILOVER_SWITCHING,   MASTER_TARGET_READY,   give_to_target, FAILOVER_RELEASING,   "shut down, and the target has all data" },
         { FAILOVER_SWITCHING,   MASTER_STEPS_DONE,     release,        FAILOVER_RELEASING,   "shut down cleanly, ready for the next master" },
         { FAILOVER_SWITCHING,   MASTER_TARGET_LOST,    stay,           FAILOVER_MASTER,      "the target failed before anything was shut down" },
+        { FAILOVER_SWITCHING,   MASTER_DATABASE_RESTARTABLE, stay,     FAILOVER_MASTER,      "the database failed before the switchover had shut it down" },
         { FAILOVER_SWITCHING,   MASTER_VETOED,         stay,           FAILOVER_MASTER,      "before_demote failed, and nothing was shut down" },
         { FAILOVER_SWITCHING,   MASTER_CHECKPOINT_LATE, stay,          FAILOVER_MASTER,      "the checkpoint took too long, and nothing was shut down" },
         { FAILOVER_SWITCHING,   MASTER_STEPS_FAILED,   demote,         FAILOVER_DEMOTING,    "the switchover failed during the shutdown" },

@@ -160,6 +160,9 @@ static bool look_at_database(struct failover *f, const struct failover_view *v)
         if (f->was_paused && !v->paused)
                 f->resumed_at = v->now;
         f->was_paused = v->paused;
+        trouble = database_trouble(own_report(f, v));
+        if (f->state == FAILOVER_SWITCHING && f->awaits_target && trouble)
+                return happen(f, v, MASTER_DATABASE_RESTARTABLE, trouble);
         if ((f->state != FAILOVER_MASTER && !resumes_hung_server(f, v) && !restarts_hung_server(f, v)) ||
             !f->config.has_database)
                 return false;
@@ -169,7 +172,6 @@ static bool look_at_database(struct failover *f, const struct failover_view *v)
                 return happen(f, v, MASTER_DATABASE_READ_ONLY, "");
         if (v->paused)
                 return false;
-        trouble = database_trouble(own_report(f, v));
         if (!trouble || has_just_resumed(f, v))
                 return false;
         if (f->config.crash_restart || !f->config.automatic || !rank_finds_other(f, v, &other))

@@ -1003,6 +1003,23 @@ static void switchover_serves_clients_until_the_target_has_caught_up(void **stat
         }
 }
 
+static void crash_ends_the_wait_for_the_target(void **state)
+{
+        struct world w;
+
+        (void)state;
+        make_master(&w);
+        w.view.reports[1].position.lsn += 100;
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100 };
+        look(&w);
+        end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
+        w.view.reports[1].database = FAILOVER_DATABASE_CRASHED;
+        look(&w);
+        assert_int_equal(failover_state(w.f), FAILOVER_DEMOTING);
+        assert_non_null(strstr(find(&w, FAILOVER_END_ORDER)->text, "undone: the database failed"));
+        failover_free(w.f);
+}
+
 static void only_a_drain_hands_over_to_a_node_that_must_still_wait(void **state)
 {
         struct world w;
@@ -1881,6 +1898,7 @@ int main(void)
                 cmocka_unit_test(switchover_goes_on_after_another_error_of_its_checkpoint),
                 cmocka_unit_test(stop_waits_briefly_for_a_node_to_reconnect_to_etcd),
                 cmocka_unit_test(switchover_serves_clients_until_the_target_has_caught_up),
+                cmocka_unit_test(crash_ends_the_wait_for_the_target),
                 cmocka_unit_test(only_a_drain_hands_over_to_a_node_that_must_still_wait),
                 cmocka_unit_test(drain_that_was_undone_is_tried_once),
                 cmocka_unit_test(master_that_nobody_reaches_is_handed_over_after_a_moment),
