@@ -64,6 +64,9 @@ static void on_tick(void *userdata)
 
 int health_follow(struct agent *a)
 {
+        /* Otherwise reloads in quick succession would postpone the check for ever. */
+        if (a->health.tick.interval == a->settings.health_interval)
+                return 0;
         return cadence_start(&a->health.tick, a->settings.health_interval);
 }
 
