@@ -47,8 +47,8 @@ compile_rest() {
         compile "$build/clang" CC=clang CFLAGS=-O0 everything && compile "$build" fuzzers
 }
 
-# Clang's analyzer takes minutes, and gets the CPU time that apt, builds and labs leave. Its test skips the files
-# that passed.
+# Clang's analyzer takes minutes, and gets the CPU time that apt, builds, labs and timing tests leave. Its test
+# skips the files that passed.
 analyze_meanwhile() {
         chrt --idle 0 "${PYTHON:-/usr/bin/python3}" tests/lint/checkers.py analyzer &>/dev/null &
         trap 'jobs -rp | xargs -r kill' EXIT
@@ -85,9 +85,9 @@ run() {
         # Without root the workers would share one network, and with it their ports.
         [ "$(id -u)" -eq 0 ] || cores=0
         phase labs "${LABS:-$((3 * cores))}" 'not busy and not timing' # labs mostly wait
+        phase timing 0 timing
         wait
         phase busy "$((cores ? cores + 1 : 0))" busy # some unit tests wait for timers
-        phase timing 0 timing
 }
 
 sum() {
