@@ -4,10 +4,7 @@ of its own (init.py). Within those, each lab gets a sandbox."""
 import contextlib
 import ctypes
 import fcntl
-import functools
-import glob
 import os
-import pathlib
 import shlex
 import shutil
 import socket
@@ -24,7 +21,6 @@ from harness import init
 CLONE_NEWNET = 0x40000000
 SIOCSIFFLAGS, IFF_UP = 0x8914, 1
 TMPFS_MEMORY_MIN_KIB = 8 << 20
-INITDB_CACHE = "/run/failoverd-tests"
 
 ISOLATED_PYTHON = [sys.executable, init.__file__, sys.executable]
 libc = ctypes.CDLL(None, use_errno=True)
@@ -126,30 +122,12 @@ def no_proxies():
         yield
 
 
-@functools.cache
-def cache_initdb():
-    """Mounts initdb.sh over each initdb of Debian, for as long as this process's mount namespace exists."""
-    os.makedirs(INITDB_CACHE, exist_ok=True)
-    run("mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", INITDB_CACHE)
-    text = pathlib.Path(__file__).with_name("initdb.sh").read_text(encoding="ascii")
-    for program in glob.glob("/usr/lib/postgresql/*/bin/initdb"):
-        folder = pathlib.Path(INITDB_CACHE, program.split("/")[4])
-        folder.mkdir()
-        shutil.chown(folder, "postgres")
-        shutil.copy(program, folder)
-        script = folder / "initdb.sh"
-        script.write_text(text.replace("@CACHE@", str(folder)), encoding="ascii")
-        script.chmod(0o755)
-        run("mount", "--bind", str(script), program)
-
-
 @contextlib.contextmanager
 def sandbox(on_disk=False):
     """An empty network with no way out, with its own names for namespaces and its own shared memory. Yields the
     temporary folder. Whatever was started in the sandbox is killed when it ends."""
     if not init.is_isolated():
         pytest.skip("needs root")
-    cache_initdb()
     shared_memory = contextlib.nullcontext() if init.needs_shared_memory() else tmpfs("/dev/shm")
     with temporary_folder(on_disk) as folder, tmpfs("/run/netns"), shared_memory, private_network(), \
             no_proxies(), no_leftover_processes():
