@@ -145,6 +145,13 @@ static bool is_at_masters_site(const struct failover_view *v, node_id node)
         return v->reports[node].site[0] != '\0' && strcmp(v->reports[node].site, v->reports[v->holder].site) == 0;
 }
 
+/* Such as the master before an outage of the network, or before a restart of all nodes. */
+static bool was_sound_master(const struct failover_config *c, const struct failover_view *v, node_id node)
+{
+        return c->has_database && v->lease == FAILOVER_LEASE_FREE && node == v->holder &&
+               !failover_cause_is_fault(v->reports[node].yielded);
+}
+
 bool rank_is_unhealthy(const struct failover_config *c, const struct failover_view *v, node_id node)
 {
         const struct failover_report *r = &v->reports[node];
@@ -180,6 +187,8 @@ static bool goes_before(const struct failover_config *c, const struct failover_v
                 return ra->failover_slots > rb->failover_slots;
         if (ra->priority != rb->priority)
                 return ra->priority > rb->priority;
+        if (was_sound_master(c, v, a->node) != was_sound_master(c, v, b->node))
+                return was_sound_master(c, v, a->node);
         if (is_at_masters_site(v, a->node) != is_at_masters_site(v, b->node))
                 return is_at_masters_site(v, a->node);
         return a->node < b->node;
@@ -207,6 +216,8 @@ static void describe_place(const struct failover_config *c, const struct failove
                 (void)reject(ret, "fit, but %s behind the best", text);
         else if (v->reports[ret->node].failover_slots < v->reports[best->node].failover_slots)
                 (void)reject(ret, "fit, with fewer failover slots than the best");
+        else if (was_sound_master(c, v, best->node))
+                (void)reject(ret, "fit, but the last master is preferred");
         else if (is_at_masters_site(v, best->node) && !is_at_masters_site(v, ret->node))
                 (void)reject(ret, "fit, but not at the master's site");
         else

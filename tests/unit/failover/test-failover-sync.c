@@ -131,6 +131,20 @@ static void the_site_of_the_master_wins_among_equals(void **state)
         assert_int_equal(best(&v).node, 1);
 }
 
+static void the_last_master_wins_among_equals_unless_it_failed(void **state)
+{
+        struct failover_view v = after_the_master();
+
+        (void)state;
+        v.reports[3] = v.reports[1];
+        assert_int_equal(best(&v).node, 3);
+        v.reports[2].priority++;
+        assert_int_equal(best(&v).node, 2);
+        v.reports[2].priority--;
+        v.reports[3].yielded = FAILOVER_CAUSE_UNHEALTHY;
+        assert_int_equal(best(&v).node, 1);
+}
+
 static void a_lease_out_of_turn_is_given_back(void **state)
 {
         struct world w;
@@ -487,6 +501,7 @@ int main(void)
                         commits_wait_for_no_excluded_standby_and_last_for_a_never_promoted_one),
                 cmocka_unit_test(data_from_a_backup_need_an_operator),
                 cmocka_unit_test(the_site_of_the_master_wins_among_equals),
+                cmocka_unit_test(the_last_master_wins_among_equals_unless_it_failed),
                 cmocka_unit_test(a_lease_out_of_turn_is_given_back),
                 cmocka_unit_test(a_returning_standby_is_not_waited_for_until_it_has_caught_up),
                 cmocka_unit_test(a_name_in_another_case_can_acknowledge_too),
