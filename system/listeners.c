@@ -2,23 +2,14 @@
 #include "system/listeners.h"
 
 #include <dirent.h>
-#include <linux/inet_diag.h>
-#include <linux/netlink.h>
-#include <linux/sock_diag.h>
-#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
-#include "election/base/cleanup.h"
-#include "system/io.h"
+#include "system/tcp-diag.h"
 
-enum {
-        DESCRIPTORS_MAX = 2048, /* servers open their listeners early */
-        PART_SIZE = 8192, /* netlink(7): enough for a part of a dump */
-};
+enum { DESCRIPTORS_MAX = 2048 }; /* servers open their listeners early */
 
 struct search {
         pid_t pid;
@@ -57,10 +48,14 @@ static bool has_inode(const struct search *s, unsigned long inode)
         return false;
 }
 
-static void add_endpoint(struct search *s, const struct inet_diag_msg *m)
+static void take_listener(const struct inet_diag_msg *m, void *userdata)
 {
-        struct endpoint *e = &s->found[s->n++];
+        struct search *s = userdata;
+        struct endpoint *e;
 
+        if (s->n == s->max || !has_inode(s, m->idiag_inode))
+                return;
+        e = &s->found[s->n++];
         memset(e, 0, sizeof(*e));
         e->address.family = m->idiag_family;
         memcpy(&e->address.v6, m->id.idiag_src, address_size(&e->address));
@@ -71,54 +66,15 @@ static void add_endpoint(struct search *s, const struct inet_diag_msg *m)
         }
 }
 
-/* Returns whether the list goes on. The kernel has the next part ready when recv() returns. */
-static bool read_part(struct search *s, int netlink)
-{
-        struct nlmsghdr part[PART_SIZE / sizeof(struct nlmsghdr)];
-        ssize_t left = recv(netlink, part, sizeof(part), 0);
-
-        if (left <= 0)
-                return false;
-        for (struct nlmsghdr *h = part; NLMSG_OK(h, left); h = NLMSG_NEXT(h, left)) {
-                const struct inet_diag_msg *m = NLMSG_DATA(h);
-
-                if (h->nlmsg_type != SOCK_DIAG_BY_FAMILY)
-                        return false;
-                if (s->n < s->max && has_inode(s, m->idiag_inode))
-                        add_endpoint(s, m);
-        }
-        return true;
-}
-
 /* Reading /proc/net/tcp would walk the table of all connections, which takes milliseconds. */
-static void read_listeners(struct search *s, uint8_t family)
-{
-        const struct {
-                struct nlmsghdr head;
-                struct inet_diag_req_v2 body;
-        } question = {
-                { .nlmsg_len = sizeof(question),
-                  .nlmsg_type = SOCK_DIAG_BY_FAMILY,
-                  .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP },
-                { .sdiag_family = family,
-                  .sdiag_protocol = IPPROTO_TCP,
-                  .idiag_states = 1U << TCP_LISTEN },
-        };
-        _cleanup_(closep) int netlink = socket(
-                AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_SOCK_DIAG);
-
-        if (netlink < 0 || send(netlink, &question, sizeof(question), 0) < 0)
-                return;
-        while (read_part(s, netlink))
-                ;
-}
-
-size_t listeners_of(pid_t pid, struct endpoint *ret, size_t max)
+int listeners_of(pid_t pid, struct endpoint *ret, size_t max)
 {
         struct search s = { .pid = pid, .found = ret, .max = max };
+        int r;
 
         read_inodes(&s);
-        read_listeners(&s, AF_INET);
-        read_listeners(&s, AF_INET6);
-        return s.n;
+        r = tcp_diag_list_listeners(AF_INET, take_listener, &s);
+        if (r == 0)
+                r = tcp_diag_list_listeners(AF_INET6, take_listener, &s);
+        return r < 0 ? r : (int)s.n;
 }

@@ -61,17 +61,23 @@ static void fill_stuck(const struct agent *a, struct status *s)
 }
 
 /* A server opens its ports while it starts, so they are looked up only when it has come further. */
-static void fill_listeners(const struct status *last, struct status *s)
+static void fill_listeners(struct agent *a, struct status *s)
 {
+        const struct status *last = &a->sent;
+
         if (s->postmaster == last->postmaster && s->state == last->state && s->role == last->role) {
                 memcpy(s->listeners, last->listeners, sizeof(s->listeners));
                 s->n_listeners = last->n_listeners;
         } else if (s->postmaster > 0) {
-                s->n_listeners = listeners_of(s->postmaster, s->listeners, STATUS_LISTENERS_MAX);
+                int n = listeners_of(s->postmaster, s->listeners, STATUS_LISTENERS_MAX);
+
+                if (n < 0)
+                        agent_log(a, "warning", "cannot list the server's ports, so the gate can guard only the configured one: %s", strerror(-n));
+                s->n_listeners = n < 0 ? 0 : (size_t)n;
         }
 }
 
-static struct status status_now(const struct agent *a)
+static struct status status_now(struct agent *a)
 {
         struct status s;
 
@@ -89,7 +95,7 @@ static struct status status_now(const struct agent *a)
         a->database->describe(a, &s);
         if (a->watch.stuck)
                 fill_stuck(a, &s);
-        fill_listeners(&a->sent, &s);
+        fill_listeners(a, &s);
         return s;
 }
 
@@ -177,7 +183,7 @@ void status_send(struct agent *a, bool always)
                                             disk_fullest(&a->disk)));
 }
 
-static bool may_leave_out(const struct agent *a)
+static bool may_leave_out(struct agent *a)
 {
         struct status s;
 

@@ -1,10 +1,12 @@
 /* The listeners of a process. */
+#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -98,12 +100,28 @@ static void list_may_come_in_several_parts(void **state)
                 assert_int_equal(close(fds[i]), 0);
 }
 
+static void failure_is_not_an_empty_list(void **state)
+{
+        struct rlimit before, none = { 0 };
+        struct endpoint found;
+        int r;
+
+        (void)state;
+        assert_int_equal(getrlimit(RLIMIT_NOFILE, &before), 0);
+        none.rlim_max = before.rlim_max;
+        assert_int_equal(setrlimit(RLIMIT_NOFILE, &none), 0);
+        r = listeners_of(getpid(), &found, 1);
+        assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
+        assert_int_equal(r, -EMFILE);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(each_kind_of_address_is_read),
                 cmocka_unit_test(only_own_listeners_count_and_only_so_many),
                 cmocka_unit_test(list_may_come_in_several_parts),
+                cmocka_unit_test(failure_is_not_an_empty_list),
         };
 
         return namespace_enter() < 0 ? EXIT_FAILURE : cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,83 @@
+/* The kernel has each part of its answer ready when the last call returns, so nothing here waits. */
+#include "system/tcp-diag.h"
+
+#include <errno.h>
+#include <linux/netlink.h>
+#include <linux/sock_diag.h>
+#include <netinet/tcp.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "election/base/cleanup.h"
+#include "system/io.h"
+
+enum { PART_SIZE = 8192 }; /* netlink(7): enough for a part of a dump */
+
+static int read_answer(int netlink, tcp_diag_visitor *visit, void *userdata)
+{
+        for (;;) {
+                struct nlmsghdr part[PART_SIZE / sizeof(struct nlmsghdr)];
+                ssize_t left = recv(netlink, part, sizeof(part), 0);
+
+                if (left < 0)
+                        return -errno;
+                for (struct nlmsghdr *h = part; NLMSG_OK(h, left); h = NLMSG_NEXT(h, left)) {
+                        if (h->nlmsg_type == NLMSG_DONE || h->nlmsg_type == NLMSG_ERROR)
+                                return *(const int *)NLMSG_DATA(h); /* 0 or a negative errno */
+                        visit(NLMSG_DATA(h), userdata);
+                        if (!(h->nlmsg_flags & NLM_F_MULTI))
+                                return 0;
+                }
+        }
+}
+
+static int ask(const struct inet_diag_req_v2 *request, uint16_t flags, tcp_diag_visitor *visit,
+               void *userdata)
+{
+        const struct {
+                struct nlmsghdr head;
+                struct inet_diag_req_v2 body;
+        } question = {
+                { .nlmsg_len = sizeof(question),
+                  .nlmsg_type = SOCK_DIAG_BY_FAMILY,
+                  .nlmsg_flags = NLM_F_REQUEST | flags },
+                *request,
+        };
+        _cleanup_(closep) int netlink = socket(
+                AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_SOCK_DIAG);
+
+        if (netlink < 0 || send(netlink, &question, sizeof(question), 0) < 0)
+                return -errno;
+        return read_answer(netlink, visit, userdata);
+}
+
+int tcp_diag_list_listeners(uint8_t family, tcp_diag_visitor *visit, void *userdata)
+{
+        const struct inet_diag_req_v2 request = { .sdiag_family = family,
+                                                  .sdiag_protocol = IPPROTO_TCP,
+                                                  .idiag_states = 1U << TCP_LISTEN };
+
+        return ask(&request, NLM_F_DUMP, visit, userdata);
+}
+
+static void copy_socket(const struct inet_diag_msg *found, void *userdata)
+{
+        *(struct inet_diag_msg *)userdata = *found;
+}
+
+int tcp_diag_find(const struct endpoint *local, const struct endpoint *remote,
+                  struct inet_diag_msg *ret)
+{
+        struct inet_diag_req_v2 request = {
+                .sdiag_family = (uint8_t)local->address.family,
+                .sdiag_protocol = IPPROTO_TCP,
+                .id = { .idiag_sport = htons(local->port),
+                        .idiag_dport = htons(remote->port),
+                        .idiag_cookie = { INET_DIAG_NOCOOKIE, INET_DIAG_NOCOOKIE } },
+        };
+
+        memcpy(request.id.idiag_src, &local->address.v6, address_size(&local->address));
+        memcpy(request.id.idiag_dst, &remote->address.v6, address_size(&remote->address));
+        *ret = (struct inet_diag_msg){ 0 };
+        return ask(&request, 0, copy_socket, ret);
+}

@@ -1,0 +1,16 @@
+/* Asking the kernel about the TCP sockets of our network namespace: sock_diag(7). */
+#pragma once
+
+#include <linux/inet_diag.h>
+#include <stdint.h>
+
+#include "election/base/endpoint.h"
+
+typedef void tcp_diag_visitor(const struct inet_diag_msg *found, void *userdata);
+
+/* Calls @visit for each listener of @family. Returns 0 or a negative errno. */
+int tcp_diag_list_listeners(uint8_t family, tcp_diag_visitor *visit, void *userdata);
+
+/* The socket at @local that is connected to @remote, or else a listener at @local. -ENOENT if there is neither. */
+int tcp_diag_find(const struct endpoint *local, const struct endpoint *remote,
+                  struct inet_diag_msg *ret);
