@@ -57,7 +57,7 @@ static bool is_lasting(void *userdata, uint64_t version)
         return !n->config.has_etcd || node_etcd_peers_have(n, version);
 }
 
-static node_set may_stand_by(void *userdata, node_set recorded)
+static node_set possible_bystanders(void *userdata, node_set recorded)
 {
         const struct node *n = userdata;
         node_set set = 0;
@@ -296,7 +296,7 @@ const struct service_backend node_backend = {
         .test = test,
         .all_spare_kept = all_spare_kept,
         .is_lasting = is_lasting,
-        .may_stand_by = may_stand_by,
+        .possible_bystanders = possible_bystanders,
         .lease = get_lease,
         .position = get_position,
         .acquire = acquire,

@@ -70,7 +70,7 @@ struct service_backend {
         /* Rule K2: whether no member can take over without knowing the key with this @version. */
         bool (*is_lasting)(void *userdata, uint64_t version);
         /* Rule E9: the members that can be made bystanders. Those in @recorded are so already. */
-        node_set (*may_stand_by)(void *userdata, node_set recorded);
+        node_set (*possible_bystanders)(void *userdata, node_set recorded);
 
         /* NULL if the service has never had a master. */
         const struct store_lease *(*lease)(void *userdata, const char *service);

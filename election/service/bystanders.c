@@ -38,7 +38,7 @@ bool service_bystanders_include_us(const struct service_node *n, const char *ser
                 return false;
         members = record_of(n, service).members;
         return node_set_has(members, n->config.self) &&
-               node_set_has(n->backend->may_stand_by(n->userdata, members), n->config.self);
+               node_set_has(n->backend->possible_bystanders(n->userdata, members), n->config.self);
 }
 
 bool service_bystanders_miss_master(const struct service_node *n, const struct node_service *s,
@@ -92,7 +92,8 @@ node_set service_bystanders(struct service_node *n, size_t service)
 static void look_at_service(struct service_node *n, struct node_service *s)
 {
         struct node_bystanders *b = &s->bystanders;
-        node_set wanted = n->members.full & n->backend->may_stand_by(n->userdata, b->members);
+        node_set wanted = n->members.full &
+                          n->backend->possible_bystanders(n->userdata, b->members);
         char value[SERVICE_KEY_VALUE_SIZE];
 
         wanted &= (node_set)~node_set_of(n->config.self);
