@@ -203,14 +203,13 @@ static unsigned count_dead(const struct sim *s)
 bool heal_can_spare(const struct sim *s, const struct machine *m)
 {
         unsigned n_spare = s->plan.has_etcd ? s->plan.n_nodes - 1 : (s->plan.n_nodes - 1) / 2;
-        unsigned n_successors = s->plan.relists ? 2 : s->plan.n_candidates; /* not a bystander */
 
         if (!is_alive(s, m->id) || count_dead(s) >= n_spare || s->plan.moves)
                 return false;
         for (size_t k = 0; m->id <= s->plan.n_candidates && k < s->plan.n_services; k++) {
                 bool other = false;
 
-                for (unsigned i = 1; i <= n_successors; i++)
+                for (unsigned i = 1; i <= s->plan.n_candidates; i++)
                         if (i != m->id && is_alive(s, i) &&
                             (!s->plan.has_database || has_the_data(m, &s->machines[i], k)))
                                 other = true;

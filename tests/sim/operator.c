@@ -60,7 +60,8 @@ static void end_maintenance(struct sim *s, size_t service)
                 if (!can_be_asked(s, m))
                         continue;
                 v = view_of(s, m, service);
-                is_off = v.is_kept && node_is_current(m->engine.node) && (s->dead >> v.holder & 1);
+                is_off = (v.is_kept || v.is_master_unknown) && node_is_current(m->engine.node) &&
+                         (s->dead >> v.holder & 1);
                 if ((v.paused || is_off) && may_order(s, m->id, service)) {
                         client_order(s, m, is_off ? NODE_ORDER_MASTER_IS_OFF : NODE_ORDER_RESUME,
                                      service, NODE_NOBODY);
