@@ -90,13 +90,20 @@ static bool is_dead(char state)
         return state == 'Z' || state == 'X' || state == 'x';
 }
 
-uint64_t proc_start(pid_t pid)
+uint64_t proc_look(pid_t pid, bool *ret_stopped)
 {
         struct proc_stat stat;
+        bool lives = read_stat(pid, &stat) == 0 && !is_dead(stat.state);
 
-        if (read_stat(pid, &stat) < 0 || is_dead(stat.state))
-                return 0;
-        return stat.start;
+        *ret_stopped = lives && (stat.state == 'T' || stat.state == 't');
+        return lives ? stat.start : 0;
+}
+
+uint64_t proc_start(pid_t pid)
+{
+        bool stopped;
+
+        return proc_look(pid, &stopped);
 }
 
 pid_t proc_parent(pid_t pid)
@@ -115,9 +122,9 @@ bool proc_is_asleep(pid_t pid)
 
 bool proc_is_stopped(pid_t pid)
 {
-        struct proc_stat stat;
+        bool stopped;
 
-        return read_stat(pid, &stat) == 0 && (stat.state == 'T' || stat.state == 't');
+        return proc_look(pid, &stopped) != 0 && stopped;
 }
 
 static bool has_kill_pending(const char *status, const char *field)

@@ -16,6 +16,9 @@ pid_t proc_next(DIR *proc);
 /* Start of process @pid in clock ticks since boot; 0 if it is gone, or has ended and is not waited for. */
 uint64_t proc_start(pid_t pid);
 
+/* Both proc_start() and proc_is_stopped(), from one reading. */
+uint64_t proc_look(pid_t pid, bool *ret_stopped);
+
 /* Who has started it; 0 likewise. */
 pid_t proc_parent(pid_t pid);
 

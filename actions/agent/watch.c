@@ -205,8 +205,7 @@ void watch_look(struct agent *a)
                 w->port = p.port;
                 w->is_stopping = p.is_stopping;
         }
-        w->stopped = proc_is_stopped(w->pid);
-        if (proc_start(w->pid) != w->start)
+        if (proc_look(w->pid, &w->stopped) != w->start)
                 watch_reap(a);
         else if (a->database->seen)
                 a->database->seen(a);
