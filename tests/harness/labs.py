@@ -23,6 +23,16 @@ def pytest_runtest_makereport(item):
         item.stash[FAILED] = True
 
 
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_call(item):
+    """A lab from an ordinary fixture never sees the failure of its test. lend() looks after the shared ones."""
+    if (yield).excinfo is None:
+        return
+    lab, held = item.funcargs.get("lab"), item.funcargs.get("bench")
+    if hasattr(lab, "keep_logs") and not (held and held.lab is lab):
+        lab.keep_logs(item.name)
+
+
 def build_folder(config):
     return os.path.join(config.rootpath, config.option.build)
 
