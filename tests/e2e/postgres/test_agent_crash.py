@@ -178,3 +178,13 @@ def test_second_agent_without_a_hold_takes_over_as_well(w):
     second.greeted()
     first.process.wait(LIMIT)
     second.wait_status(state="running", role="primary", writable=True)
+
+
+def test_reloads_in_quick_succession_do_not_postpone_the_health_check(w):
+    def has_checked():
+        agent.send(node.hello())
+        return len(agent.all("status")) >= wanted
+
+    node, agent, _ = w.primary()
+    wanted = len(agent.all("status")) + 10
+    wait_for("ten more statuses", has_checked)
