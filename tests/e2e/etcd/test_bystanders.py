@@ -42,8 +42,7 @@ def test_master_needs_only_the_members_of_its_service(lab):
     observer.check_uninterrupted(primary, since)
 
 
-@pytest.mark.long
-def test_bystander_takes_over_only_when_the_operator_vouches_for_the_master(lab):
+def test_bystander_frees_the_lease_only_when_the_operator_vouches_for_the_master(lab):
     primary, standby = fit_pair(lab)
     third = lab.witness
     for node in (primary, standby):
