@@ -40,7 +40,7 @@ static int await_present(struct work *w, MYSQL *here, MYSQL *there)
                 if (instant_reached(tell_at, clock_now())) {
                         work_log("info",
                                  "the switchover is waiting for %s to apply what it has received; "
-                                 "clients are still being served",
+                                 "the primary keeps running",
                                  name);
                         tell_at = INSTANT_FOREVER;
                 }
