@@ -188,10 +188,19 @@ def test_crashed_server_is_restarted_in_place_if_the_standby_may_not_write(lab):
 
 @databases("postgres", long=["mariadb"])
 def test_standby_comes_back_from_a_reboot_without_etcd(lab):
-    """Synchronous commits would wait for it."""
+    """Synchronous commits would wait for it. One that has missed the master's last entry waits for etcd."""
+    def etcd_fails_with_equal_logs():
+        lab.etcd.kill()
+        for node in primary, standby:
+            wait_until_told(node, node.name + " cannot use etcd", "status")
+        if len({node.ctl_json("status")["raft"]["commit"] for node in (primary, standby)}) == 1:
+            return True
+        lab.etcd.start()
+        lab.wait_whole()
+        return False
+
     primary, standby = fit_pair(lab)
-    lab.etcd.kill()
-    wait_until_told(primary, standby.name + " cannot write to etcd", "status")
+    wait_for("an outage that finds both logs equal", etcd_fails_with_equal_logs)
     standby.die()
     standby.boot()
     wait_for("the standby to stream", standby.streams, poll=0.1)
