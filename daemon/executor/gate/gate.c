@@ -15,9 +15,6 @@
 #define STALL_MAX (5 * USEC_PER_MSEC)
 #define STALL_TRIES 3
 
-/* How late we may begin a release, and still find the gate open. */
-#define RESERVE (250 * USEC_PER_MSEC)
-
 /* A transaction that fails blocks for some 20 ms. */
 #define RETRY_PAUSE USEC_PER_SEC
 
@@ -118,21 +115,6 @@ static int put(struct service *s, const struct netlink_gate *rules, usec_t open_
         return 0;
 }
 
-/*
- * The transaction is the most expensive part of a renewal, so it is left out while the timeout reaches well into the release.
- * A release then extends the timeout to the end of its hold.
- */
-static bool lasts_long_enough(const struct service *s)
-{
-        const struct service_gate *g = &s->gate;
-        struct instant needed = g->closes_at;
-
-        if (s->grip == GRIP_HELD)
-                needed = instant_earlier(needed, instant_after(s->hold.demote_at, RESERVE));
-        return instant_reached(needed, g->open_until) &&
-               instant_reached(g->open_until, g->closes_at); /* G1 */
-}
-
 static int keep_open(struct service *s, const struct netlink_gate *rules)
 {
         struct service_gate *g = &s->gate;
@@ -140,7 +122,7 @@ static int keep_open(struct service *s, const struct netlink_gate *rules)
         unsigned n = 0;
         int r;
 
-        if (has_rules(g, rules) && lasts_long_enough(s))
+        if (has_rules(g, rules) && g->open_until.usec == g->closes_at.usec)
                 return 0;
         do {
                 began = clock_now();

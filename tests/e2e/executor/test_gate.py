@@ -1,7 +1,6 @@
 """When the executor sets, renews and removes the kernel's gate. The unit tests show what its rules do."""
 import contextlib
 import ctypes
-import json
 import os
 import re
 import select
@@ -155,22 +154,6 @@ def test_a_standby_is_not_guarded_before_its_promotion_is_asked_for(host, server
     equal(tables(), set(), "the tables after the release")
     server.accept()[0].sendall(b"x")
     equal(reader.recv(1), b"x", "what the reader gets")
-
-
-def test_its_timeout_is_extended_only_when_needed_and_never_outlasts_the_hold(host, server):
-    def part_left_after_hold(demote, close):
-        """All three are parts of the TTL."""
-        hold(engine, demote_in=demote * engine.ttl, close_in=close * engine.ttl)
-        catch_up(engine)
-        items = json.loads(nft("-j", "list", "ruleset"))["nftables"]
-        return max(e["elem"]["expires"] for item in items for e in item.get("set", {}).get("elem", [])
-                   if isinstance(e, dict) and "elem" in e) / engine.ttl
-
-    engine, agent = begin(host)
-    promote(engine, agent)
-    assert 0.4 < part_left_after_hold(0.2, 0.6) <= 0.6
-    assert 0.4 < part_left_after_hold(0.3, 0.9) <= 0.6
-    assert 0.7 < part_left_after_hold(0.7, 0.9) <= 0.9
 
 
 def test_it_closes_without_the_executor_and_no_answer_gets_out_later(host, server):
