@@ -79,13 +79,13 @@ static bool has_all(const struct failover *f, const struct failover_view *v)
         return v->holder == f->config.self && v->has_recorded && !had_more(f, v);
 }
 
-/* A server runs for some looks before it counts as healthy; that matters if it has more than @own. */
-static bool is_coming_up(const struct failover_report *r, const struct failover_report *own)
+/* A server runs for some health checks before it counts as healthy. */
+static bool is_coming_up(const struct failover_report *r)
 {
         enum failover_database_state d = r->database;
 
         if (d == FAILOVER_DATABASE_RUNNING)
-                return !r->healthy && position_order(&r->position, &own->position) > 0;
+                return !r->healthy;
         return d == FAILOVER_DATABASE_DOWN || d == FAILOVER_DATABASE_CRASHED || d == FAILOVER_DATABASE_STARTING ||
                d == FAILOVER_DATABASE_UNKNOWN;
 }
@@ -104,7 +104,7 @@ static bool returns_from_outage(const struct failover *f, const struct failover_
         if (!rank_is_fresh(&f->config, v, v->holder))
                 return !v->expired;
         return last->state != FAILOVER_FENCED && !last->drained && !(last->conditions & CONDITION_BARRED) &&
-               !failover_cause_is_fault(last->yielded) && is_coming_up(last, own_report(f, v));
+               !failover_cause_is_fault(last->yielded) && is_coming_up(last);
 }
 
 /*
@@ -113,8 +113,10 @@ static bool returns_from_outage(const struct failover *f, const struct failover_
  */
 static bool starts_beside_us(const struct failover *f, const struct failover_view *v, node_id node)
 {
-        return f->started_round == v->freed && rank_is_fresh(&f->config, v, node) &&
-               is_coming_up(&v->reports[node], own_report(f, v));
+        const struct failover_report *r = &v->reports[node];
+
+        return f->started_round == v->freed && rank_is_fresh(&f->config, v, node) && is_coming_up(r) &&
+               (r->database != FAILOVER_DATABASE_RUNNING || position_order(&r->position, &own_report(f, v)->position) > 0);
 }
 
 static bool others_may_still_start(struct failover *f, const struct failover_view *v)

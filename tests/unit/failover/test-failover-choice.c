@@ -153,6 +153,23 @@ static void only_a_master_that_was_cut_off_is_waited_for(void **state)
         failover_free(w.f);
 }
 
+static void master_that_returns_with_the_same_data_gets_the_time_to_become_healthy(void **state)
+{
+        struct world w;
+
+        (void)state;
+        lose_master(&w, 30 * USEC_PER_SEC);
+        w.view.reports[OTHER].database = FAILOVER_DATABASE_RUNNING;
+        w.view.reports[OTHER].position = w.view.reports[SELF].position;
+        w.view.reports[OTHER].healthy = false;
+        pass(&w, USEC_PER_SEC);
+        assert_int_equal(failover_state(w.f), FAILOVER_CANDIDATE);
+        w.view.reports[OTHER].healthy = true;
+        pass(&w, INTERVAL);
+        assert_int_equal(failover_state(w.f), FAILOVER_CANDIDATE);
+        failover_free(w.f);
+}
+
 static void last_master_whose_database_does_not_start_is_not_waited_for(void **state)
 {
         struct world last, w;
@@ -327,6 +344,8 @@ int main(void)
                 cmocka_unit_test(third_best_leaves_a_turn_to_each_better_one),
                 cmocka_unit_test(after_a_cold_start_one_with_more_gets_the_time_to_become_healthy),
                 cmocka_unit_test(only_a_master_that_was_cut_off_is_waited_for),
+                cmocka_unit_test(
+                        master_that_returns_with_the_same_data_gets_the_time_to_become_healthy),
                 cmocka_unit_test(last_master_whose_database_does_not_start_is_not_waited_for),
                 cmocka_unit_test(standby_of_a_former_master_follows_the_new_one),
                 cmocka_unit_test(quick_failures_do_not_give_a_rejoin_more_time),
