@@ -139,7 +139,8 @@ static void add_no_quorum(const struct subject *s, const json_t *status)
                         "repair the storage of failoverd's data directories");
         else
                 problem_add(s, PROBLEM_NO_QUORUM,
-                            "no quorum: %s cannot reach a majority of the members", s->node);
+                            "no quorum: %s cannot reach a majority of the members, or their leader",
+                            s->node);
 }
 
 void problems_of_cluster(json_t *list, const json_t *status)
