@@ -22,7 +22,7 @@ bool node_writes_to_etcd(const struct node *n, node_id id)
 
         if (id == n->config.self)
                 return n->etcd.state == NODE_ETCD_READY && !n->etcd.is_refused &&
-                       n->etcd.has_settled;
+                       !node_etcd_is_slow(n) && n->etcd.has_settled;
         return p->writes_to_etcd && p->test_passed >= p->test_missed && node_shares_store(n, id);
 }
 

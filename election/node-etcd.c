@@ -11,10 +11,13 @@
 
 #define POLL_INTERVAL_MAX USEC_PER_SEC
 #define REFUSAL_PAUSE USEC_PER_SEC
+#define SLOW_MIN (200 * USEC_PER_MSEC)
 #define PROOF_INTERVAL (60 * USEC_PER_SEC) /* a member with nothing to write tests its rights */
 
 enum {
         POLLS_PER_TTL = 4,
+        ANSWERS_PER_TTL = 5, /* a grant can take three, and a promotion must follow */
+        SLOW_IN_A_ROW = 3,
         CHECKPOINT_ENTRIES = 1000,
         /* By default, etcd takes requests of 1.5 MiB. */
         CHECKPOINT_BYTES_MAX = 1024 * 1024,
@@ -26,14 +29,41 @@ struct etcd_mark node_log_end(const struct node *n)
         return (struct etcd_mark){ raft_index_last(n->raft), raft_term_last(n->raft) };
 }
 
-static usec_t poll_interval(const struct node *n)
+static usec_t shortest_ttl(const struct node *n)
 {
-        usec_t interval = POLL_INTERVAL_MAX;
+        usec_t ttl = USEC_INFINITY;
 
         for (size_t i = 0; i < n->config.n_services; i++)
-                if (service_config(n->services, i)->ttl / POLLS_PER_TTL < interval)
-                        interval = service_config(n->services, i)->ttl / POLLS_PER_TTL;
-        return interval;
+                if (service_config(n->services, i)->ttl < ttl)
+                        ttl = service_config(n->services, i)->ttl;
+        return ttl;
+}
+
+static usec_t poll_interval(const struct node *n)
+{
+        usec_t interval = shortest_ttl(n) / POLLS_PER_TTL;
+
+        return interval < POLL_INTERVAL_MAX ? interval : POLL_INTERVAL_MAX;
+}
+
+bool node_etcd_is_slow(const struct node *n)
+{
+        return n->etcd.n_slow == SLOW_IN_A_ROW;
+}
+
+/* A lease that is granted too late is given back, so no master may give way to a member with a slow etcd. */
+static void judge_speed(struct node *n)
+{
+        struct node_etcd *e = &n->etcd;
+        usec_t took = instant_until(n->now, e->asked_at);
+        bool was_slow = node_etcd_is_slow(n);
+
+        if (took <= SLOW_MIN || took <= shortest_ttl(n) / ANSWERS_PER_TTL)
+                e->n_slow = 0;
+        else if (!was_slow)
+                e->n_slow++;
+        if (was_slow != node_etcd_is_slow(n))
+                node_etcd_peers_tell(n);
 }
 
 static void set_state(struct node *n, enum node_etcd_state state)
@@ -284,6 +314,7 @@ void node_etcd_answered(struct node *n, const struct etcd_answer *answer)
                 return;
         }
         node_etcd_set_place(n, answer->place);
+        judge_speed(n);
         if (!answer->has_reconnected)
                 e->n_failures = 0;
         if (answer->outcome == ETCD_CONFLICT)
@@ -461,6 +492,7 @@ void node_etcd_look(struct node *n)
         if (instant_reached(write_due(n), n->now))
                 add_writes(n);
         e->is_asking = true;
+        e->asked_at = n->now;
         e->n_tests_begun = e->n_tests_asked;
         e->read_batch = n->read_batch;
         e->poll_at = instant_after(n->now, poll_interval(n));
@@ -503,6 +535,7 @@ struct node_etcd_view node_etcd_view(const struct node *n)
 
         return (struct node_etcd_view){ .state = waits ? NODE_ETCD_WAITING : e->state,
                                         .is_refused = e->is_refused,
+                                        .is_slow = node_etcd_is_slow(n),
                                         .is_too_large = e->is_too_large };
 }
 

@@ -247,6 +247,7 @@ struct node_etcd {
         struct instant write_at; /* not before */
         struct instant proof_at; /* we write then, even if there is nothing to write */
         unsigned n_failures; /* in a row */
+        unsigned n_slow; /* answers in a row */
 
         /* Before a master gives way, it has the others test whether they can write. */
         uint64_t test; /* names the one that we wait for; 0: none */
@@ -255,6 +256,7 @@ struct node_etcd {
 
         /* The last transaction, and what it points to. */
         bool is_asking;
+        struct instant asked_at;
         struct etcd_transaction transaction;
         struct etcd_head next;
         struct buffer next_text, batch, checkpoint;
@@ -410,6 +412,7 @@ struct instant node_etcd_deadline(const struct node *n);
 bool node_etcd_propose(struct node *n, const uint8_t *bytes, size_t size);
 /* Tries once to append @m to the log as it is now. */
 void node_etcd_change(struct node *n, const struct raft_membership *m);
+bool node_etcd_is_slow(const struct node *n);
 /* Reads from etcd as soon as possible. */
 void node_etcd_poll(struct node *n);
 /* Rule E3: whether another member may hold a lease of @service that we do not know. */

@@ -350,6 +350,7 @@ enum node_etcd_state {
 struct node_etcd_view {
         enum node_etcd_state state;
         bool is_refused; /* our last write was */
+        bool is_slow; /* its answers come too late for a lease to be used */
         bool is_too_large; /* the store does not fit into a checkpoint */
 };
 

@@ -159,11 +159,12 @@ json_t *engine_etcd_json(const struct engine *e)
                 return NULL;
         v = node_etcd_view(e->node);
         trouble = v.is_refused && v.state != NODE_ETCD_UNREACHABLE ? &x->refusal : &x->failure;
-        o = json_pack("{s:s, s:s, s:s, s:b, s:b, s:s?, s:s?}", "state", states[v.state], "endpoint",
-                      x->endpoint, "prefix", e->conf->etcd.prefix, "writable",
-                      v.state == NODE_ETCD_READY && !v.is_refused, "store_too_large",
-                      (int)v.is_too_large, "error", trouble->text[0] ? trouble->text : NULL,
-                      "advice", trouble->text[0] ? trouble->advice : NULL);
+        o = json_pack("{s:s, s:s, s:s, s:b, s:b, s:b, s:s?, s:s?}", "state", states[v.state],
+                      "endpoint", x->endpoint, "prefix", e->conf->etcd.prefix, "writable",
+                      v.state == NODE_ETCD_READY && !v.is_refused, "slow", (int)v.is_slow,
+                      "store_too_large", (int)v.is_too_large, "error",
+                      trouble->text[0] ? trouble->text : NULL, "advice",
+                      trouble->text[0] ? trouble->advice : NULL);
         if (x->measured)
                 (void)json_object_update(o, x->measured);
         if (x->expiry)

@@ -105,6 +105,15 @@ void problems_of_etcd(const struct subject *s, const json_t *etcd)
 
                 problem_advise(problem, "%s", text_at(etcd, "advice"));
                 problem_escalate(problem);
+        } else if (is_true(etcd, "slow")) {
+                json_t *problem = problem_add(
+                        s, PROBLEM_ETCD,
+                        "etcd answers %s too slowly for a failover: it takes more than a fifth of the TTL",
+                        s->node);
+
+                problem_advise(problem,
+                               "check etcd's disks and load, and the network to it, or raise ttl");
+                problem_escalate(problem);
         }
         if (has_text(etcd, "certificate"))
                 problem_advise(problem_add(s, PROBLEM_ETCD, "%s", text_at(etcd, "certificate")),

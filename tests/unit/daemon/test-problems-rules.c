@@ -63,6 +63,7 @@ static const struct example {
         { "etcd@a",                  .status = ETCD("'size': 80, 'compacted': true") },
         { "etcd@a!",                 .status = ETCD("'size': 95, 'compacted': true") },
         { "etcd@a",                  .status = ETCD("'store_too_large': true") },
+        { "etcd@a!",                 .status = ETCD("'slow': true") },
         { "etcd@a",                  .status = ETCD("'certificate': 'it expires'") },
         { "etcd@w!",                 .witness = "'etcd_writable': false" },
         { "etcd@w!",                 .witness = "'up': false, 'other_store': true" },

@@ -12,7 +12,7 @@
 /* Only node 1 runs. */
 static void start_with_etcd(struct bench *b)
 {
-        bench_start(b, &(struct bench_setup){ .n_nodes = 2 });
+        bench_start(b, &(struct bench_setup){ .n_nodes = 2, .n_services = 1, .n_candidates = 2 });
         bench_stop(b, 1);
         bench_stop(b, 2);
         b->config.has_etcd = true;
@@ -94,12 +94,41 @@ static void removed_member_leaves_a_shorter_log_alone(void **state)
         bench_done(&b);
 }
 
+static bool writes_after_answer(struct bench *b, usec_t delay)
+{
+        struct node *n = b->machines[1].node;
+
+        while (!n->etcd.is_asking)
+                bench_wait(b, USEC_PER_MSEC);
+        bench_wait(b, delay);
+        take_entry_of_node_2(b);
+        return node_writes_to_etcd(n, 1);
+}
+
+static void member_with_a_slow_etcd_is_no_successor(void **state)
+{
+        struct bench b;
+
+        (void)state;
+        start_with_etcd(&b);
+        assert_true(writes_after_answer(&b, 0));
+        for (int i = 0; i < 3; i++)
+                assert_true(writes_after_answer(&b, BENCH_TTL / 6));
+        assert_true(writes_after_answer(&b, BENCH_TTL / 4));
+        assert_true(writes_after_answer(&b, BENCH_TTL / 4));
+        assert_false(writes_after_answer(&b, BENCH_TTL / 4));
+        assert_true(node_etcd_view(b.machines[1].node).is_slow);
+        assert_true(writes_after_answer(&b, 0));
+        bench_done(&b);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(change_of_the_store_waits_for_the_others_across_a_restart),
                 cmocka_unit_test(entry_lost_in_a_crash_is_no_change_of_the_store),
                 cmocka_unit_test(removed_member_leaves_a_shorter_log_alone),
+                cmocka_unit_test(member_with_a_slow_etcd_is_no_successor),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
