@@ -160,7 +160,7 @@ struct failover_sync {
 struct failover_suspension {
         uint64_t epoch; /* that is suspended */
         struct instant began; /* when clients were cut off; a stalled process notices that later */
-        bool is_noticed_late; /* only after the gate had closed by itself */
+        bool is_noticed_late; /* so late that the gate may have closed by itself */
         struct instant campaign_at; /* the next request for a free lease */
         struct instant settles_at; /* TCP backs off for about as long as the outage has lasted */
 };

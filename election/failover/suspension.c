@@ -6,6 +6,8 @@
 
 #include "election/failover/moves.h"
 
+#define GATE_MARGIN (100 * USEC_PER_MSEC)
+
 bool failover_may_suspend(const struct failover *f)
 {
         return f->config.suspend_timeout > 0 && !f->leads &&
@@ -20,13 +22,22 @@ bool suspension_begins(const struct failover *f, const struct failover_view *v)
                !instant_reached(v->tenure.suspend_until, v->now);
 }
 
+/* The gate closes a little before the lease ends, and the next hold needs a moment to reach it. */
+static bool gate_may_close(const struct failover_view *v)
+{
+        usec_t margin = instant_until(v->valid_until, v->demote_at) / 2;
+
+        return instant_reached(
+                instant_before(v->valid_until, margin < GATE_MARGIN ? margin : GATE_MARGIN),
+                v->now);
+}
+
 void suspension_begin(struct failover *f, const struct failover_view *v)
 {
         plan_drop(f);
         f->suspension = (struct failover_suspension){ .epoch = v->epoch,
                                                       .began = v->demote_at,
-                                                      .is_noticed_late = instant_reached(
-                                                              v->valid_until, v->now) };
+                                                      .is_noticed_late = gate_may_close(v) };
         f->deadline = v->tenure.suspend_until;
 }
 
@@ -60,9 +71,10 @@ void suspension_ended(struct failover *f, const struct failover_view *v,
         e->took = instant_until(v->now, f->suspension.began);
         /* If the executor and the agent stalled too, nobody froze the server. */
         if (f->suspension.is_noticed_late && e->ok)
-                failover_text(e,
-                              "failoverd stalled beyond its lease, and the master has continued; "
-                              "the gate may have reset connections");
+                failover_text(
+                        e,
+                        "failoverd stalled for most or all of its lease, and the master has continued; "
+                        "the gate may have reset connections");
         else if (f->suspension.is_noticed_late)
                 failover_text(
                         e,

@@ -121,6 +121,16 @@ static void suspension_includes_the_time_for_which_the_process_stalled(void **st
         assert_non_null(strstr(find(w, FAILOVER_SUSPENSION)->text, "may have reset connections"));
 }
 
+static void stall_until_just_before_the_end_of_the_lease_is_reported(void **state)
+{
+        struct world *w = *state;
+
+        pass(w, instant_until(w->view.valid_until, w->view.now) - 50 * USEC_PER_MSEC);
+        hold(w, EPOCH, 0);
+        assert_continues(w);
+        assert_non_null(strstr(find(w, FAILOVER_SUSPENSION)->text, "may have reset connections"));
+}
+
 static void a_stall_is_not_reported_as_a_frozen_server(void **state)
 {
         struct world *w = *state;
@@ -237,6 +247,7 @@ int main(void)
         const struct CMUnitTest tests[] = {
                 TEST(renewal_ends_the_suspension_without_a_step),
                 TEST(suspension_includes_the_time_for_which_the_process_stalled),
+                TEST(stall_until_just_before_the_end_of_the_lease_is_reported),
                 TEST(a_stall_is_not_reported_as_a_frozen_server),
                 TEST(hands_that_cannot_suspend_mean_a_shutdown),
                 TEST(lease_that_is_taken_early_means_a_shutdown),
