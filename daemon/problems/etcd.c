@@ -85,7 +85,8 @@ void problems_of_members_store(const struct subject *s, const char *here, const 
                                "docs/etcd.md; if %s is gone for good, restart failoverd on %s",
                                s->node, here);
         } else if (is_false(member, "etcd_writable") && strcmp(s->node, here) != 0) {
-                problem = problem_add(s, PROBLEM_ETCD, "%s cannot write to etcd", s->node);
+                problem = problem_add(s, PROBLEM_ETCD,
+                                      "%s cannot write to etcd, or only too slowly", s->node);
                 problem_advise(
                         problem,
                         "run \"failoverctl status\" there for the cause, and keep all nodes up meanwhile");

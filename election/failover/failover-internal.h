@@ -448,6 +448,9 @@ bool target_find_for_elastic(const struct failover *f, const struct failover_vie
 /* As failover_rank(), for a hand-over: that gives its target everything, synchronous standby or not. */
 unsigned rank_targets(const struct failover_config *c, const struct failover_view *v,
                       struct failover_verdict *ret);
+/* As failover_rank(), for a forecast. */
+unsigned rank_prospects(const struct failover_config *c, const struct failover_view *v,
+                        struct failover_verdict *ret);
 bool rank_finds_other(const struct failover *f, const struct failover_view *v, node_id *ret);
 bool rank_is_fresh(const struct failover_config *c, const struct failover_view *v, node_id node);
 /*

@@ -249,15 +249,18 @@ static void add_doubt(const struct failover_config *c, const struct failover_vie
         }
 }
 
-enum purpose { FOR_FAILOVER, FOR_SWITCHOVER, FOR_PEOPLE };
+enum purpose { FOR_FAILOVER, FOR_SWITCHOVER, FOR_PROSPECT, FOR_PEOPLE };
 
 static bool is_eligible_for(const struct failover_config *c, const struct failover_view *v, enum purpose purpose,
                             struct failover_verdict *ret)
 {
+        /* This node asks for a free lease even without a usable etcd, but promises nobody that it will get it. */
+        bool tries_anyway = ret->node == c->self && (purpose == FOR_FAILOVER || purpose == FOR_SWITCHOVER);
+
         if (!fit(c, v, ret))
                 return false;
-        if (v->may_acquire_at[ret->node].usec == INSTANT_FOREVER.usec && (ret->node != c->self || purpose == FOR_PEOPLE))
-                return reject(ret, "it cannot write to etcd");
+        if (v->may_acquire_at[ret->node].usec == INSTANT_FOREVER.usec && !tries_anyway)
+                return reject(ret, "it cannot write to etcd, or only too slowly");
         if (v->is_bystander && ret->node == c->self)
                 return reject(ret, "the option \"members\" on the master does not list it");
         /* A master that is shutting down waits if it can, and a late successor is better than none. */
@@ -311,6 +314,11 @@ unsigned failover_why_not(const struct failover_config *c, const struct failover
 unsigned rank_targets(const struct failover_config *c, const struct failover_view *v, struct failover_verdict *ret)
 {
         return rank(c, v, FOR_SWITCHOVER, ret);
+}
+
+unsigned rank_prospects(const struct failover_config *c, const struct failover_view *v, struct failover_verdict *ret)
+{
+        return rank(c, v, FOR_PROSPECT, ret);
 }
 
 bool rank_finds_other(const struct failover *f, const struct failover_view *v, node_id *ret)

@@ -51,6 +51,17 @@ static void the_master_is_not_its_own_successor(void **state)
         assert_prospect(&w, NODE_NOBODY, "the service has no other node");
 }
 
+static void a_standby_without_etcd_does_not_count_on_itself(void **state)
+{
+        struct world w = whole;
+
+        (void)state;
+        w.config.self = 2;
+        w.view.may_acquire_at[2] = INSTANT_FOREVER;
+        assert_prospect(&w, NODE_NOBODY,
+                        "no standby is ready; b: it cannot write to etcd, or only too slowly");
+}
+
 static void each_obstacle_is_named(void **state)
 {
         struct world w = whole;
@@ -135,6 +146,7 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(the_master_is_not_its_own_successor),
+                cmocka_unit_test(a_standby_without_etcd_does_not_count_on_itself),
                 cmocka_unit_test(each_obstacle_is_named),
                 cmocka_unit_test(a_red_standby_is_named_if_it_is_the_last_resort),
                 cmocka_unit_test(who_reaches_the_cloud_is_chosen_as_foreseen),
