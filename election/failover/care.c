@@ -205,6 +205,9 @@ static bool may_freeze_early(struct failover *f, const struct failover_view *v)
         if (v->lease != FAILOVER_LEASE_THEIRS || !f->config.automatic ||
             own->database != FAILOVER_DATABASE_RUNNING || own->role != FAILOVER_ROLE_STANDBY)
                 return false;
+        /* The first rejoin may be rewinding, which a mere hint must not interrupt. */
+        if (f->care_kind == FAILOVER_STEP_REJOIN && f->streamed_epoch != v->epoch)
+                return false;
         if (!instant_reached(v->closed_by, v->now)) {
                 f->wake = instant_earlier(f->wake, v->closed_by);
                 if (own->streaming)
@@ -342,6 +345,8 @@ static void look_whether_apart(struct failover *f, const struct failover_view *v
 {
         const struct failover_report *own = own_report(f, v);
 
+        if (own->streaming && own->upstream == v->holder)
+                f->streamed_epoch = v->epoch;
         if (v->lease != FAILOVER_LEASE_THEIRS || (own->streaming && own->healthy && own->upstream == v->holder))
                 f->apart_since = INSTANT_NEVER;
         else if (f->apart_since.usec == INSTANT_NEVER.usec)

@@ -278,6 +278,7 @@ struct failover {
         unsigned turn_rank; /* this one */
         uint64_t served_epoch; /* the last mastership that we have seen at work */
         uint64_t unheard_epoch; /* its master may have served since we last heard it; otherwise 0 */
+        uint64_t streamed_epoch; /* of the last master that the database here has streamed from */
         bool has_listened; /* this process has looked at the master before */
         /* for whom, and why, although we could take the lease; or empty */
         char waits[FAILOVER_REASON_SIZE];

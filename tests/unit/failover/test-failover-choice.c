@@ -190,6 +190,32 @@ static void last_master_whose_database_does_not_start_is_not_waited_for(void **s
         failover_free(w.f);
 }
 
+/* The standby does not stream, and begins a rejoin. Then comes a hint that the master is gone. */
+static bool hint_ends_rejoin(node_id upstream_before)
+{
+        struct world w;
+        bool freezes;
+
+        follow(&w, upstream_before);
+        if (upstream_before != NODE_NOBODY) {
+                w.view.reports[SELF] = standby(NODE_NOBODY, 5000);
+                look(&w);
+        }
+        assert_non_null(find_step(&w, FAILOVER_STEP_REJOIN));
+        w.view.doubted = true;
+        look(&w);
+        freezes = find_step(&w, FAILOVER_STEP_FREEZE) != NULL;
+        failover_free(w.f);
+        return freezes;
+}
+
+static void hint_does_not_interrupt_the_first_rejoin_to_a_master(void **state)
+{
+        (void)state;
+        assert_true(hint_ends_rejoin(OTHER));
+        assert_false(hint_ends_rejoin(NODE_NOBODY));
+}
+
 static void standby_of_a_former_master_follows_the_new_one(void **state)
 {
         struct world w;
@@ -347,6 +373,7 @@ int main(void)
                 cmocka_unit_test(
                         master_that_returns_with_the_same_data_gets_the_time_to_become_healthy),
                 cmocka_unit_test(last_master_whose_database_does_not_start_is_not_waited_for),
+                cmocka_unit_test(hint_does_not_interrupt_the_first_rejoin_to_a_master),
                 cmocka_unit_test(standby_of_a_former_master_follows_the_new_one),
                 cmocka_unit_test(quick_failures_do_not_give_a_rejoin_more_time),
                 cmocka_unit_test(a_clone_of_several_hours_finishes_after_a_few_attempts),
