@@ -26,7 +26,8 @@ def pytest_runtest_makereport(item):
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_call(item):
     """A lab from an ordinary fixture never sees the failure of its test. lend() looks after the shared ones."""
-    if (yield).excinfo is None:
+    failure = (yield).excinfo
+    if not failure or failure[0] is pytest.skip.Exception or not isinstance(item, pytest.Function):
         return
     lab, held = item.funcargs.get("lab"), item.funcargs.get("bench")
     if hasattr(lab, "keep_logs") and not (held and held.lab is lab):
