@@ -281,8 +281,8 @@ static void carry_out_all(struct engine *e, const struct node_effects *effects)
                         carry_out(e, &effects->list[i]);
 }
 
-/* Lets one event happen at the time that it is now (rule L4: the clock is read after it came). */
-static void step(struct engine *e, struct node_event *event)
+/* Reads the clock after the event has arrived (rule L4). Returns the number of effects. */
+static size_t step(struct engine *e, struct node_event *event)
 {
         struct node_effects effects;
 
@@ -291,6 +291,7 @@ static void step(struct engine *e, struct node_event *event)
         event->wall = clock_wall();
         node_step(e->node, event, &effects);
         carry_out_all(e, &effects);
+        return effects.n;
 }
 
 static bool is_leader(const struct engine *e)
@@ -303,7 +304,7 @@ static void end_turn(struct engine *e)
 {
         e->is_in_turn = false;
         if (instant_reached(node_deadline(e->node), clock_now()))
-                step(e, &(struct node_event){ .type = NODE_TIMEOUT });
+                (void)step(e, &(struct node_event){ .type = NODE_TIMEOUT });
         peers_flush(e->peers);
         arm_timer(e);
         if (e->is_ending && !is_leader(e))
@@ -319,12 +320,17 @@ static void begin_turn(struct engine *e)
 
 void engine_feed(struct engine *e, struct node_event *event)
 {
+        size_t n_effects;
+
         event->more = true;
-        step(e, event);
-        if (!e->is_in_turn)
-                begin_turn(e);
-        else if (instant_reached(instant_after(e->turn_began, TURN_MAX), e->now))
-                end_turn(e); /* the others do not wait until we have read all that there is */
+        n_effects = step(e, event);
+        if (e->is_in_turn) {
+                if (instant_reached(instant_after(e->turn_began, TURN_MAX), e->now))
+                        end_turn(e); /* the others do not wait until we have read everything */
+        } else if (n_effects > 0 || e->is_ending ||
+                   node_deadline(e->node).usec != e->timer_at.usec) {
+                begin_turn(e); /* otherwise there is nothing to flush, and the timer is right */
+        }
 }
 
 void engine_history_add(struct engine *e, const struct history_event *event)
