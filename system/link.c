@@ -184,11 +184,16 @@ void link_read(struct link *l)
                 ;
 }
 
-static ssize_t write_some(int fd, const struct evbuffer_iovec *part)
+/* Returns how many bytes the other side took, which may be none. */
+static ssize_t write_some(int fd, const void *bytes, size_t size)
 {
-        ssize_t n = send(fd, part->iov_base, part->iov_len, MSG_NOSIGNAL | MSG_DONTWAIT);
+        ssize_t n = send(fd, bytes, size, MSG_NOSIGNAL | MSG_DONTWAIT);
 
-        return n < 0 && errno == ENOTSOCK ? write(fd, part->iov_base, part->iov_len) : n;
+        if (n < 0 && errno == ENOTSOCK)
+                n = write(fd, bytes, size);
+        if (n >= 0)
+                return n;
+        return errno == EINTR || errno == EAGAIN ? 0 : -errno;
 }
 
 /* Writes what the other side takes. What it will never take is forgotten: reading ends, too, and tells the owner. */
@@ -198,15 +203,11 @@ static int flush_queue(struct link *l)
         ssize_t n;
 
         while (evbuffer_peek(l->out, -1, NULL, &part, 1) > 0) {
-                n = write_some(l->fd_out, &part);
-                if (n < 0 && (errno == EINTR || errno == EAGAIN))
-                        return 0;
-                if (n < 0) {
-                        int error = errno;
-
+                n = write_some(l->fd_out, part.iov_base, part.iov_len);
+                if (n < 0)
                         (void)evbuffer_drain(l->out, evbuffer_get_length(l->out));
-                        return -error;
-                }
+                if (n <= 0)
+                        return (int)n;
                 if (evbuffer_drain(l->out, (size_t)n) < 0)
                         return -ENOMEM;
         }
@@ -278,6 +279,7 @@ int link_send(struct link *l, json_t *message)
 {
         char line[LINK_LINE_MAX];
         size_t n = json_dumpb(message, line, sizeof(line), JSON_COMPACT);
+        ssize_t sent;
         int r;
 
         json_decref(message);
@@ -288,7 +290,12 @@ int link_send(struct link *l, json_t *message)
         line[n++] = '\n';
         if (evbuffer_get_length(l->out) + n > LINK_QUEUE_MAX)
                 return -ENOBUFS;
-        if (evbuffer_add(l->out, line, n) < 0)
+        sent = link_is_flushed(l) ? write_some(l->fd_out, line, n) : 0;
+        if (sent < 0)
+                return (int)sent;
+        if ((size_t)sent == n)
+                return 0;
+        if (evbuffer_add(l->out, line + sent, n - (size_t)sent) < 0)
                 return -ENOMEM;
         r = flush_queue(l);
         if (r < 0)
