@@ -181,7 +181,7 @@ static int service_init(struct service *s, struct executor *x, const struct conf
 
         s->executor = x;
         s->conf = conf;
-        s->timer_fd = -1;
+        s->hold_fd = s->timer_fd = -1;
         service_watchdog_new(s);
         service_gate_new(s);
         r = grip_new(s);

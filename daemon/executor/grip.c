@@ -471,6 +471,7 @@ void grip_done(struct service *s)
 {
         if (s->timer)
                 event_free(s->timer);
+        hold_file_close(s);
         if (s->timer_fd >= 0)
                 (void)close(s->timer_fd); /* a timer */
 }

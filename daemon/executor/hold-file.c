@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "daemon/base/journal.h"
@@ -41,30 +42,47 @@ static json_t *content_of(const struct service *s)
  * A renewal changes only digits, and a new file would cost several times as much. No signal can tear
  * a write within one page, and only our successor reads the file.
  */
-static bool overwrite(const struct service *s, const char *name, const json_t *content)
+static bool overwrite(const struct service *s, const json_t *content)
 {
         char text[HOLD_FILE_MAX];
         size_t n = json_dumpb(content, text, sizeof(text), JSON_COMPACT);
-        int fd = openat(s->executor->run_fd, name, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
-        bool is_done = fd >= 0 && n > 0 && n <= sizeof(text) &&
-                       lseek(fd, 0, SEEK_END) == (off_t)n && pwrite(fd, text, n, 0) == (ssize_t)n;
+        struct stat file;
 
-        return fd >= 0 && close(fd) == 0 && is_done;
+        return s->hold_fd >= 0 && n > 0 && n <= sizeof(text) && fstat(s->hold_fd, &file) == 0 &&
+               file.st_nlink > 0 && file.st_size == (off_t)n &&
+               pwrite(s->hold_fd, text, n, 0) == (ssize_t)n;
+}
+
+void hold_file_close(struct service *s)
+{
+        if (s->hold_fd >= 0)
+                (void)close(s->hold_fd); /* every write was checked */
+        s->hold_fd = -1;
+}
+
+static int replace(struct service *s, json_t *content)
+{
+        char name[NOTE_NAME_SIZE];
+        int r;
+
+        print_name(s, name);
+        hold_file_close(s);
+        r = files_write_note(s->executor, name, json_incref(content), JSON_COMPACT, 0644);
+        if (r < 0)
+                return r;
+        s->has_hold_file = true;
+        /* If this fails, the next renewal replaces the file again. */
+        s->hold_fd = openat(s->executor->run_fd, name, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
+        return 0;
 }
 
 void hold_file_write(struct service *s)
 {
         json_t *content = content_of(s);
-        char name[NOTE_NAME_SIZE];
-        int r = 0;
+        int r = overwrite(s, content) ? 0 : replace(s, content);
 
-        print_name(s, name);
-        if (!overwrite(s, name, content))
-                r = files_write_note(s->executor, name, json_incref(content), JSON_COMPACT, 0644);
         json_decref(content);
-        if (r == 0)
-                s->has_hold_file = true;
-        else
+        if (r < 0)
                 (void)log_warning(r, "cannot write the hold file of %s", s->conf->name);
 }
 
@@ -74,6 +92,7 @@ void hold_file_remove(struct service *s)
 
         if (!s->has_hold_file)
                 return;
+        hold_file_close(s);
         print_name(s, name);
         if (unlinkat(s->executor->run_fd, name, 0) < 0 && errno != ENOENT)
                 (void)log_warning(-errno, "cannot remove %s/%s", s->executor->conf->node.run_dir,

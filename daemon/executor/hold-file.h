@@ -18,3 +18,6 @@ enum hold_file hold_file_read(struct service *s);
 void hold_file_write(struct service *s);
 
 void hold_file_remove(struct service *s);
+
+/* Leaves the file to a successor. */
+void hold_file_close(struct service *s);
