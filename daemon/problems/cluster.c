@@ -140,7 +140,7 @@ static void add_no_quorum(const struct subject *s, const json_t *status)
         else
                 problem_add(
                         s, PROBLEM_NO_QUORUM,
-                        "no quorum: %s cannot reach a majority of the members, or the one that leads them",
+                        "no quorum: %s cannot reach a working majority of the members",
                         s->node);
 }
 
