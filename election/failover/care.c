@@ -340,8 +340,8 @@ bool failover_is_ahead(const struct failover *f)
         return f->is_ahead;
 }
 
-/* Since when the database does not follow a master whom it should follow. */
-static void look_whether_apart(struct failover *f, const struct failover_view *v)
+/* Notes which master the database last streamed from, and since when it has not followed this one. */
+static void look_whether_following(struct failover *f, const struct failover_view *v)
 {
         const struct failover_report *own = own_report(f, v);
 
@@ -385,7 +385,7 @@ void care_look(struct failover *f, const struct failover_view *v)
         bootstrap_look(f, v);
         if (!f->config.has_database || v->lease == FAILOVER_LEASE_UNUSED)
                 return;
-        look_whether_apart(f, v);
+        look_whether_following(f, v);
         look_whether_ahead(f, v);
         look_whether_served(f, v);
         if (close_intruder(f, v))

@@ -98,8 +98,9 @@ static bool writes_after_answer(struct bench *b, usec_t delay)
 {
         struct node *n = b->machines[1].node;
 
-        while (!n->etcd.is_asking)
+        for (int msec = 0; msec < 10000 && !n->etcd.is_asking; msec++)
                 bench_wait(b, USEC_PER_MSEC);
+        assert_true(n->etcd.is_asking);
         bench_wait(b, delay);
         take_entry_of_node_2(b);
         return node_writes_to_etcd(n, 1);
