@@ -216,6 +216,8 @@ static void describe_place(const struct failover_config *c, const struct failove
                 (void)reject(ret, "fit, but %s behind the best", text);
         else if (v->reports[ret->node].failover_slots < v->reports[best->node].failover_slots)
                 (void)reject(ret, "fit, with fewer failover slots than the best");
+        else if (v->reports[ret->node].priority < v->reports[best->node].priority)
+                (void)reject(ret, "fit, but the best is preferred by priority");
         else if (was_sound_master(c, v, best->node))
                 (void)reject(ret, "fit, but the last master is preferred");
         else if (is_at_masters_site(v, best->node) && !is_at_masters_site(v, ret->node))

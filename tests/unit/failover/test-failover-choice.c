@@ -12,18 +12,18 @@ enum {
 };
 
 /* A service of three databases. */
+static const struct failover_config config = { .self = SELF,
+                                               .members = { SELF, OTHER, THIRD },
+                                               .n_members = 3,
+                                               .names = { NULL, "db1", "db2", "db3" },
+                                               .has_database = true,
+                                               .automatic = true,
+                                               .max_loss = 1000,
+                                               .ttl = 3 * USEC_PER_SEC,
+                                               .report_interval = INTERVAL };
+
 static void setup(struct world *w)
 {
-        const struct failover_config config = { .self = SELF,
-                                                .members = { SELF, OTHER, THIRD },
-                                                .n_members = 3,
-                                                .names = { NULL, "db1", "db2", "db3" },
-                                                .has_database = true,
-                                                .automatic = true,
-                                                .max_loss = 1000,
-                                                .ttl = 3 * USEC_PER_SEC,
-                                                .report_interval = INTERVAL };
-
         *w = (struct world){ .view = { .now = { USEC_PER_SEC }, .epoch = EPOCH } };
         w->f = failover_new(&config, w->view.now);
 }
@@ -167,6 +167,23 @@ static void master_that_returns_with_the_same_data_gets_the_time_to_become_healt
         w.view.reports[OTHER].healthy = true;
         pass(&w, INTERVAL);
         assert_int_equal(failover_state(w.f), FAILOVER_CANDIDATE);
+        failover_free(w.f);
+}
+
+static void priority_is_given_as_the_reason_before_the_last_master(void **state)
+{
+        struct failover_verdict verdicts[MEMBERS_MAX];
+        struct world w;
+
+        (void)state;
+        lose_master(&w, 30 * USEC_PER_SEC);
+        w.view.reports[OTHER] = w.view.reports[SELF];
+        w.view.reports[OTHER].heard = w.view.now;
+        (void)failover_rank(&config, &w.view, verdicts);
+        assert_string_equal(verdicts[1].reason, "fit, but the last master is preferred");
+        w.view.reports[OTHER].priority++;
+        (void)failover_rank(&config, &w.view, verdicts);
+        assert_string_equal(verdicts[1].reason, "fit, but the best is preferred by priority");
         failover_free(w.f);
 }
 
@@ -372,6 +389,7 @@ int main(void)
                 cmocka_unit_test(only_a_master_that_was_cut_off_is_waited_for),
                 cmocka_unit_test(
                         master_that_returns_with_the_same_data_gets_the_time_to_become_healthy),
+                cmocka_unit_test(priority_is_given_as_the_reason_before_the_last_master),
                 cmocka_unit_test(last_master_whose_database_does_not_start_is_not_waited_for),
                 cmocka_unit_test(hint_does_not_interrupt_the_first_rejoin_to_a_master),
                 cmocka_unit_test(standby_of_a_former_master_follows_the_new_one),
