@@ -25,11 +25,16 @@ def relay(browser: socket.socket, node: Node) -> None:
         copy(member, browser)
 
 
+def enter(namespace: str) -> None:
+    """Moves this thread, and those that it starts later, into a network namespace."""
+    with open("/run/netns/" + namespace, "rb") as file:
+        if ctypes.CDLL(None, use_errno=True).setns(file.fileno(), CLONE_NEWNET) < 0:
+            raise OSError(ctypes.get_errno(), "cannot enter the network of the lab")
+
+
 def serve(listener: socket.socket, node: Node) -> None:
     """This thread and its children connect from the client's machine, where nobody has a local user's rights."""
-    with open("/run/netns/" + node.lab.client, "rb") as namespace:
-        if ctypes.CDLL(None, use_errno=True).setns(namespace.fileno(), CLONE_NEWNET) < 0:
-            raise OSError(ctypes.get_errno(), "cannot enter the network of the lab")
+    enter(node.lab.client)
     while True:
         threading.Thread(target=relay, args=(listener.accept()[0], node), daemon=True).start()
 

@@ -188,7 +188,7 @@ def test_crashed_server_is_restarted_in_place_if_the_standby_may_not_write(lab):
 
 @databases("postgres", long=["mariadb"])
 def test_standby_comes_back_from_a_reboot_without_etcd(lab):
-    """Synchronous commits would wait for it. One that has missed the master's last entry waits for etcd."""
+    """Synchronous commits would wait for it."""
     def etcd_fails_with_equal_logs():
         lab.etcd.kill()
         for node in primary, standby:
@@ -206,6 +206,25 @@ def test_standby_comes_back_from_a_reboot_without_etcd(lab):
     wait_for("the standby to stream", standby.streams, poll=0.1)
     lab.etcd.start()
     lab.wait_whole()
+
+
+@databases("postgres", long=["mariadb"])
+def test_standby_that_missed_a_change_waits_for_etcd_after_a_reboot(lab):
+    """The change is a pause, so the standby must not start its database. It confirms the master's lease meanwhile."""
+    primary, standby = fit_pair(lab)
+    standby.die()
+    primary.ctl("pause", SERVICE)
+    lab.etcd.kill()
+    standby.boot()
+    wait_until_told(standby, standby.name + " cannot use etcd", "status")
+    observer = Observer(lab, PATIENT)
+    since = now()
+    outlast_ttl(lab, observer)
+    assert not standby.streams()
+    lab.etcd.start()
+    lab.wait_writable()
+    primary.ctl("resume", SERVICE)
+    assert whole_again(lab, observer, since, moves_max=0)[0] is primary
 
 
 @pytest.mark.long_lease
