@@ -138,10 +138,9 @@ static void add_no_quorum(const struct subject *s, const json_t *status)
                                 "no quorum: hung disks keep the members from electing a leader"),
                         "repair the storage of failoverd's data directories");
         else
-                problem_add(
-                        s, PROBLEM_NO_QUORUM,
-                        "no quorum: %s cannot reach a working majority of the members",
-                        s->node);
+                problem_add(s, PROBLEM_NO_QUORUM,
+                            "no quorum: %s cannot reach a working majority of the members",
+                            s->node);
 }
 
 void problems_of_cluster(json_t *list, const json_t *status)
