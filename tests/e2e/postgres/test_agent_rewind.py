@@ -238,6 +238,7 @@ def test_half_a_rewind_is_never_started_where_no_copy_is_allowed(w):
         done = a1.run(step, 2, ok=False, **args)
         assert "cop" in done["error"] or "clone" in done["error"], done
         assert not one.processes(), "%s has started a server" % step
+    assert "the last rewind did not finish" in done["error"], done
     assert not copies(a1)
     a1.end()
     a1 = one.start_agent()

@@ -259,12 +259,17 @@ static bool is_new_copy(const struct work *w)
         return file_exists(label);
 }
 
-static enum need decide(const struct work *w, const struct source *s)
+static bool was_rewind_interrupted(const struct work *w)
 {
         char mark[PATH_SIZE];
 
         work_state_path(w, WORK_REWIND_MARK, mark);
-        if (w->found->absent || w->order.details->clone_now || w->order.details->copy || file_exists(mark))
+        return file_exists(mark);
+}
+
+static enum need decide(const struct work *w, const struct source *s)
+{
+        if (w->found->absent || w->order.details->clone_now || w->order.details->copy || was_rewind_interrupted(w))
                 return NEED_CLONE;
         if (is_new_copy(w) && !w->order.details->force)
                 return NEED_NOTHING;
@@ -361,6 +366,8 @@ static int rejoin(struct work *w)
                 return source_make_slot(w, &s);
         case NEED_CLONE:
                 lost_tell(w, &s);
+                if (was_rewind_interrupted(w))
+                        (void)work_fail(w, "the last rewind did not finish, so the data are unusable");
                 return clone_if_allowed(w);
         case NEED_REWIND:
                 break;
