@@ -177,6 +177,6 @@ void problems_of_cluster(json_t *list, const json_t *status)
         if (!is_true(raft, "current"))
                 problem_add(&s, PROBLEM_NOT_CURRENT,
                             "%s has not caught up with the cluster since its start, so its view of "
-                            "the services is outdated",
+                            "the services is outdated, and it starts no database",
                             s.node);
 }

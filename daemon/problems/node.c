@@ -189,8 +189,17 @@ static void add_not_serving(const struct subject *s, const json_t *node, const c
                             s->service, text_at(node, "state"), colon_before(reason), reason);
 }
 
-static void add_suspension(const struct subject *s)
+static void add_suspension(const struct subject *s, const json_t *service)
 {
+        if (!s->is_master && has_text(service, "holder")) {
+                problem_advise(
+                        problem_add(s, PROBLEM_MASTER_NOT_SERVING,
+                                    "%s is suspended, and has not learned yet that %s has taken "
+                                    "over service %s",
+                                    s->node, text_at(service, "holder"), s->service),
+                        "it rejoins as a standby when it can read the cluster's store again");
+                return;
+        }
         problem_advise(
                 problem_add(
                         s, PROBLEM_MASTER_NOT_SERVING,
@@ -326,7 +335,7 @@ void problems_of_node(const struct subject *s, const json_t *status, const json_
                 return;
         }
         if (is_word(node, "state", "suspended")) {
-                add_suspension(s); /* its frozen server would fail every other rule */
+                add_suspension(s, service); /* its frozen server would fail every other rule */
                 return;
         }
         if (has_text(node, "vips_differ_from"))

@@ -257,6 +257,13 @@ void problems_of_service(json_t *list, const json_t *status, const json_t *servi
         judge_disk_here(&here, json_object_get(service, "disk_here"));
         if (!is_true(raft, "current") || is_true(raft, "removed"))
                 return; /* all else comes from an old log */
+        if (has_text(service, "reported_master")) {
+                problem_add(
+                        &here, PROBLEM_NOT_CURRENT,
+                        "%s reports that it has taken over service %s; the view of %s is outdated",
+                        text_at(service, "reported_master"), s.service, here.node);
+                return;
+        }
         judge_lease(&s, service);
         judge_strays(&s, service, json_object_get(status, "members"));
         if (lacks_vote(raft, service)) {

@@ -291,6 +291,8 @@ struct failover_view {
         bool expired; /* it was freed because it ran out */
         struct instant freed_at; /* when this node learnt it */
         node_id reserved_for;
+        /* Only in a forecast: standbys that have reached this position keep up with the master. */
+        struct failover_position in_step_from;
         bool has_recorded; /* the last master's position is known */
         struct failover_position recorded;
         struct instant recorded_at; /* when this node learnt it; it may be any older */

@@ -159,6 +159,20 @@ bool rank_is_unhealthy(const struct failover_config *c, const struct failover_vi
         return !c->has_database && !r->healthy && r->database != FAILOVER_DATABASE_UNKNOWN;
 }
 
+static bool keeps_up(const struct failover_view *v, node_id node)
+{
+        const struct failover_report *r = &v->reports[node];
+
+        return position_is_known(&v->in_step_from) && r->streaming && r->n_errant == 0 &&
+               position_order(&r->position, &v->in_step_from) >= 0;
+}
+
+/* While the master writes, the positions of such standbys differ only by the age of their reports. */
+static bool are_in_step(const struct failover_view *v, node_id a, node_id b)
+{
+        return keeps_up(v, a) && keeps_up(v, b);
+}
+
 /* Whether @a goes before @b among the eligible: health and data first, then what people prefer. */
 static bool goes_before(const struct failover_config *c, const struct failover_view *v,
                         const struct failover_verdict *a, const struct failover_verdict *b)
@@ -177,7 +191,7 @@ static bool goes_before(const struct failover_config *c, const struct failover_v
         /* Whoever follows one that has transactions of its own gets them, or cannot follow. */
         if ((ra->n_errant > 0) != (rb->n_errant > 0))
                 return rb->n_errant > 0;
-        if (order != 0)
+        if (order != 0 && !are_in_step(v, a->node, b->node))
                 return order > 0;
         if (is_red(ra) != is_red(rb))
                 return is_red(rb);
@@ -212,12 +226,12 @@ static void describe_place(const struct failover_config *c, const struct failove
                 (void)reject(ret, "fit");
         else if (relation == POSITION_DIVERGED)
                 (void)reject(ret, "fit, but on an older timeline than the best");
-        else if (relation == POSITION_BEHIND)
+        else if (relation == POSITION_BEHIND && !are_in_step(v, ret->node, best->node))
                 (void)reject(ret, "fit, but %s behind the best", text);
         else if (v->reports[ret->node].failover_slots < v->reports[best->node].failover_slots)
                 (void)reject(ret, "fit, with fewer failover slots than the best");
         else if (v->reports[ret->node].priority < v->reports[best->node].priority)
-                (void)reject(ret, "fit, but the best is preferred by priority");
+                (void)reject(ret, "fit, but with a lower priority than the best");
         else if (was_sound_master(c, v, best->node))
                 (void)reject(ret, "fit, but the last master is preferred");
         else if (is_at_masters_site(v, best->node) && !is_at_masters_site(v, ret->node))

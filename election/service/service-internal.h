@@ -34,6 +34,15 @@ struct node_holder {
         struct node_stamp stamps[NODE_STAMPS_MAX]; /* ring by sequence */
 };
 
+enum { PACE_REPORTS = 3 }; /* between two samples: longer than a position takes to be reported */
+
+/* The last two samples of the master's position. They inform people; no decision uses them. */
+struct node_pace {
+        uint64_t epoch;
+        struct failover_position older, newer;
+        struct instant due;
+};
+
 /* Whether a member is taken for gone, by what is said about it. */
 struct node_doubt {
         bool stands; /* it was not seen since */
@@ -94,6 +103,7 @@ struct node_service {
         bool addresses;
         char objection[FAILOVER_REASON_SIZE]; /* to the last order; its answer points here */
         /* how the last attempt failed to start the database, or to make it follow */
+        struct node_pace pace;
         char why_apart[FAILOVER_REASON_SIZE];
         struct failover_elastic elastic;
         enum gate_state gate;

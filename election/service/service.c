@@ -143,6 +143,10 @@ static void own_report(struct service_node *n, struct node_service *s)
                             n->watchdog.why_unusable);
         else if (r->conditions & CONDITION_BARRED)
                 memcpy(r->reason, failover_bar(s->failover), sizeof(r->reason));
+        else if (!n->current && (d->state == FAILOVER_DATABASE_DOWN ||
+                                 d->state == FAILOVER_DATABASE_CRASHED))
+                words_print(r->reason, sizeof(r->reason),
+                            "it is not started until its node can read the cluster's store");
         else if (failover_waits(s->failover)[0] != '\0')
                 memcpy(r->reason, failover_waits(s->failover), sizeof(r->reason));
         else if (failover_is_stale(s->failover, &s->view))
@@ -425,12 +429,27 @@ static void look(struct service_node *n, size_t service)
         s->looked_at = true;
 }
 
+static void sample_pace(const struct service_node *n, struct node_service *s)
+{
+        const struct failover_report *master = &s->view.reports[s->view.holder];
+        struct node_pace *p = &s->pace;
+
+        if (p->epoch != s->view.epoch)
+                *p = (struct node_pace){ .epoch = s->view.epoch };
+        if (master->state != FAILOVER_MASTER || !instant_reached(p->due, n->now))
+                return;
+        p->older = p->newer;
+        p->newer = master->position;
+        p->due = instant_after(n->now, PACE_REPORTS * s->config.failover.report_interval);
+}
+
 void service_look(struct service_node *n)
 {
         service_order_read_all(n);
         for (size_t i = 0; i < n->config.n_services; i++) {
                 struct node_service *s = &n->services[i];
 
+                sample_pace(n, s);
                 if (!s->failover) {
                         if (!s->looked_at)
                                 service_refresh(n, i);
@@ -861,12 +880,31 @@ bool service_any_replicates(const struct service_node *n)
         return false;
 }
 
+/* A node that has become master in an epoch that this member cannot read in the store. */
+static node_id find_successor(const struct service_node *n, const struct node_service *s)
+{
+        uint64_t epoch = s->view.epoch;
+        node_id successor = NODE_NOBODY;
+
+        for (node_id id = 1; id <= MEMBERS_MAX && !knows_holder(n); id++) {
+                const struct failover_report *r = &s->view.reports[id];
+
+                if (r->known && r->state == FAILOVER_MASTER && r->epoch > epoch) {
+                        epoch = r->epoch;
+                        successor = id;
+                }
+        }
+        return successor == s->view.holder ? NODE_NOBODY : successor;
+}
+
 void service_view(const struct service_node *n, size_t service, struct instant now,
                   struct node_service_view *ret)
 {
         const struct node_service *s = &n->services[service];
+        node_id successor;
 
         assert(service < n->config.n_services);
+        successor = find_successor(n, s);
         *ret = (struct node_service_view){
                 .name = s->config.name,
                 .state = s->failover ? failover_state(s->failover) : FAILOVER_STANDBY,
@@ -880,7 +918,9 @@ void service_view(const struct service_node *n, size_t service, struct instant n
                 .stale = s->view.stale,
                 .is_kept = s->view.lease != FAILOVER_LEASE_FREE && service_pause_spares(n, s->config.name, s->view.epoch),
                 .is_keep_pending = s->pause.is_ordered && !s->view.reports[s->view.holder].is_kept,
-                .is_master_unknown = service_bystanders_miss_master(n, s, now),
+                .successor = successor,
+                .is_master_unknown = successor != NODE_NOBODY ||
+                                     service_bystanders_miss_master(n, s, now),
                 .addresses = s->addresses,
                 .order = s->view.order,
                 .hooks_limit = failover_hooks_limit(&s->config.failover),
@@ -903,22 +943,30 @@ struct failover_config service_judge(const struct service_node *n, size_t servic
         return config;
 }
 
+static struct failover_view view_for_forecast(const struct node_service *s, struct instant now)
+{
+        struct failover_view view = s->view;
+
+        view.now = now;
+        if (view.lease != FAILOVER_LEASE_FREE && s->pace.epoch == view.epoch)
+                view.in_step_from = s->pace.older;
+        return view;
+}
+
 unsigned service_why_not(const struct service_node *n, size_t service, struct instant now,
                          struct failover_verdict *ret)
 {
-        struct failover_view view = n->services[service].view;
+        struct failover_view view = view_for_forecast(&n->services[service], now);
         struct failover_config config = service_judge(n, service);
 
-        view.now = now;
         return failover_why_not(&config, &view, ret);
 }
 
 void service_foresee(const struct service_node *n, size_t service, struct instant now,
                      const struct failover_voters *voters, struct failover_prospect *ret)
 {
-        struct failover_view view = n->services[service].view;
+        struct failover_view view = view_for_forecast(&n->services[service], now);
         struct failover_config config = service_judge(n, service);
 
-        view.now = now;
         failover_foresee(&config, &view, voters, ret);
 }

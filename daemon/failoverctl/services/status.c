@@ -147,7 +147,8 @@ static void put_node(struct ctl_table *t, const json_t *service, const json_t *n
         }
         if (problems_node_is_silent(service, node))
                 ctl_cell(&row[1], CTL_RED, "silent, was %s", ctl_state_words(state));
-        else if (strcmp(state, "master") == 0 && !is_holder(service, node))
+        else if (strcmp(state, "master") == 0 && !is_holder(service, node) &&
+                 !ctl_has(service, "reported_master"))
                 ctl_cell(&row[1], CTL_YELLOW, "was master");
         else if (strcmp(state, "master") == 0 && ctl_bool(service, "standby_cluster"))
                 ctl_cell(&row[1], CTL_GREEN, "leader");

@@ -111,8 +111,10 @@ static void draw_node(const json_t *service, const json_t *node, struct sheet *s
                 return;
         }
         sheet_cell(s, CTL_PLAIN, 12,
-                   strcmp(state, "master") == 0 && !is_holder(service, node) ? "was master"
-                                                                             : state);
+                   strcmp(state, "master") == 0 && !is_holder(service, node) &&
+                                   !ctl_has(service, "reported_master")
+                           ? "was master"
+                           : state);
         if (is_suspended(node))
                 sheet_put(s, CTL_RED, "clients wait");
         else if (strcmp(state, "fenced") == 0)

@@ -125,6 +125,21 @@ def test_restore_does_not_bring_back_the_former_master(lab):
 
 
 @databases("postgres", long=["mariadb"])
+def test_old_master_without_etcd_reports_its_successor(lab):
+    primary, standby = fit_pair(lab)
+    observer = Observer(lab)
+    since = now()
+    cut(primary, standby, lab.etcd)
+    wait_for("a write on the new master", lambda: observer.local[standby].last_ack() > since)
+    cut(primary, lab.etcd)
+    status = wait_until_told(primary, standby.name + " reports that it has taken over", "status")
+    assert "master unknown" in status and "was master" not in status and "[diverged]" not in status
+    assert "clients wait" not in standby.ctl("status", check=False)
+    run(*primary.inside("nft", "delete", "table", "inet", "adverse"))
+    assert whole_again(lab, observer, since)[0] is standby
+
+
+@databases("postgres", long=["mariadb"])
 def test_master_stops_without_etcd_and_standby(lab):
     """It cannot tell whether the standby still reaches etcd."""
     primary, standby = fit_pair(lab)
@@ -221,6 +236,7 @@ def test_standby_that_missed_a_change_waits_for_etcd_after_a_reboot(lab):
     since = now()
     outlast_ttl(lab, observer)
     assert not standby.streams()
+    wait_until_told(primary, "it is not started until its node can read the cluster's store", "status")
     lab.etcd.start()
     lab.wait_writable()
     primary.ctl("resume", SERVICE)

@@ -183,7 +183,7 @@ static void priority_is_given_as_the_reason_before_the_last_master(void **state)
         assert_string_equal(verdicts[1].reason, "fit, but the last master is preferred");
         w.view.reports[OTHER].priority++;
         (void)failover_rank(&config, &w.view, verdicts);
-        assert_string_equal(verdicts[1].reason, "fit, but the best is preferred by priority");
+        assert_string_equal(verdicts[1].reason, "fit, but with a lower priority than the best");
         failover_free(w.f);
 }
 

@@ -8,7 +8,7 @@ function stateOf(service, node) {
   if (!node.known) return "no report";
   const state = node.state === "fenced" ? "fenced (release unverified)" : node.state;
   if (!node.reporting) return `silent, was ${state}`;
-  return state === "master" && node.node !== service.holder ? "was master" : state;
+  return state === "master" && node.node !== (service.reported_master ?? service.holder) ? "was master" : state;
 }
 
 function databaseOf(service, node) {
