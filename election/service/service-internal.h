@@ -102,8 +102,8 @@ struct node_service {
         bool has_campaigned; /* since the last grant to anybody */
         bool addresses;
         char objection[FAILOVER_REASON_SIZE]; /* to the last order; its answer points here */
-        /* how the last attempt failed to start the database, or to make it follow */
         struct node_pace pace;
+        /* how the last attempt failed to start the database, or to make it follow */
         char why_apart[FAILOVER_REASON_SIZE];
         struct failover_elastic elastic;
         enum gate_state gate;
