@@ -17,6 +17,7 @@ struct notes {
         unsigned attempts; /* of rejoining */
         uint64_t replayed; /* where the rejoining server was when it last moved */
         struct instant moved;
+        struct instant awaited_until; /* the pg_ctl that has started the server */
         struct instant checked; /* when the ancestry was compared */
         bool cloned;
         bool from_backup; /* by clone_command */

@@ -2,8 +2,12 @@
 #include "actions/postgres/stages.h"
 
 #include <signal.h>
+#include <string.h>
+
+#include "system/proc.h"
 
 #define START_LIMIT (60 * USEC_PER_SEC)
+#define PG_CTL_PATIENCE (5 * USEC_PER_SEC)
 
 enum progress stage_explain(struct agent *a, struct step *s)
 {
@@ -83,7 +87,7 @@ const struct step_kind step_renew = {
 
 /* --- Starting the crashed primary again, in place */
 
-static step_stage restart_renew;
+static step_stage restart_await_pg_ctl;
 
 static enum progress restart_work(struct agent *a, struct step *s)
 {
@@ -130,7 +134,20 @@ static enum progress restart_compare(struct agent *a, struct step *s)
         if (progress != STEP_NEXT || !s->found->limits_hidden)
                 return progress;
         agent_log(a, "info", "%s: starting the server again", s->found->doubt);
-        return step_goto(s, restart_renew);
+        return step_goto(s, restart_await_pg_ctl);
+}
+
+/* pg_ctl reports a failure if its server ends before it has seen it running. */
+static enum progress restart_await_pg_ctl(struct agent *a, struct step *s)
+{
+        char parent[sizeof("pg_ctl\n") + 1];
+
+        if (s->fresh)
+                s->notes->awaited_until = instant_after(clock_now(), PG_CTL_PATIENCE);
+        if (instant_reached(s->notes->awaited_until, clock_now()) ||
+            proc_read(proc_parent(a->watch.pid), "comm", parent, sizeof(parent)) < 0)
+                return STEP_NEXT;
+        return strcmp(parent, "pg_ctl\n") == 0 ? STEP_WAIT : STEP_NEXT;
 }
 
 /* By the signal alone: a close would leave the mark of a standby, and this is the primary. */
@@ -155,7 +172,7 @@ static enum progress restart_verify(struct agent *a, struct step *s)
 static step_stage *const restart_stages[] = {
         restart_work, stage_known, restart_compare, stage_open, restart_opened, stage_guarded, restart_verify,
         /* Only reached from where the old settings are found. */
-        restart_renew, NULL,
+        restart_await_pg_ctl, restart_renew, NULL,
 };
 
 const struct step_kind step_restart = {

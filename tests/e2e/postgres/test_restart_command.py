@@ -2,6 +2,7 @@
 effect. "make bench" measures how long clients wait."""
 
 import os
+import signal
 import subprocess
 
 import pytest
@@ -10,6 +11,7 @@ from expect import check, equal, now, run, wait_for
 from harness.labs import shared_lab
 from lab import SERVICE, Lab
 from observer import unused_numbers
+from pairlab import hold_fault
 
 pytestmark = pytest.mark.needs("postgresql-common")
 
@@ -109,9 +111,24 @@ def test_paused_service_is_restarted_and_stays_paused(lab):
     equal(lab.wait_whole()[0].name, primary.name, "the primary")
 
 
-def by_hand(node, action):
+def pg_ctl(node, action):
     user = ["setpriv", "--reuid", "postgres", "--regid", "postgres", "--clear-groups"]
-    run(*node.inside(*user, node.lab.bin + "/pg_ctl", "-D", node.data_dir, "-l", "/dev/null", "-w", action), cwd="/")
+    return node.inside(*user, node.lab.bin + "/pg_ctl", "-D", node.data_dir, "-l", "/dev/null", "-w", action)
+
+
+def by_hand(node, action):
+    run(*pg_ctl(node, action), cwd="/")
+
+
+def restart_by_a_slow_pg_ctl(node):
+    """On a busy machine, pg_ctl can be late to see that its server is up."""
+    old = node.postmaster()
+    with subprocess.Popen(pg_ctl(node, "restart"), cwd="/") as command:
+        wait_for("a new server", lambda: node.postmaster() not in (0, old), poll=0.002)
+        command.send_signal(signal.SIGSTOP)
+        hold_fault(0.5)
+        command.send_signal(signal.SIGCONT)
+    equal(command.returncode, 0, "the status of pg_ctl")
 
 
 def test_restart_by_hand_in_a_pause_takes_the_files(lab):
@@ -126,7 +143,7 @@ def test_restart_by_hand_in_a_pause_takes_the_files(lab):
     connections = more_connections(lab)
     set_in_file(primary, "max_connections = " + connections)
     primary.ctl("pause", SERVICE)
-    by_hand(primary, "restart")
+    restart_by_a_slow_pg_ctl(primary)
     primary.ctl("resume", SERVICE)
     wait_for("writes with the new value", lambda: primary.is_primary() and
              primary.sql("SHOW max_connections", check=False) == connections, poll=0.1)
