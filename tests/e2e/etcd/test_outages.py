@@ -259,7 +259,7 @@ def test_no_switchover_to_a_node_that_must_still_wait(lab):
 def test_drill_cuts_the_master_off_from_etcd_too(lab):
     primary, standby = fit_pair(lab)
     lab.write_by_address(unused_numbers())
-    wait_until_told(primary, "would take over", "can-failover", SERVICE)
+    wait_until_told(primary, "All is well", "status")
     primary.ctl("drill", SERVICE, "isolate", "--yes", "--accept-loss", "1min")
     assert lab.wait_whole()[0] is standby
 
