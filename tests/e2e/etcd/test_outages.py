@@ -134,7 +134,7 @@ def test_old_master_without_etcd_reports_its_successor(lab):
     cut(primary, lab.etcd)
     status = wait_until_told(primary, standby.name + " reports that it has taken over", "status")
     assert "master unknown" in status and "was master" not in status and "[diverged]" not in status
-    assert "clients wait" not in standby.ctl("status", check=False)
+    assert "clients wait" not in wait_until_told(standby, primary.name + " is suspended", "status")
     run(*primary.inside("nft", "delete", "table", "inet", "adverse"))
     assert whole_again(lab, observer, since)[0] is standby
 
