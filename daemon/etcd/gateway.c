@@ -15,6 +15,8 @@
 #include "election/base/memory.h"
 #include "election/base/words.h"
 
+enum { HTTP_STATUS_UNAVAILABLE = 503 };
+
 static json_t *bytes_json(const void *bytes, size_t n)
 {
         _cleanup_(freep) unsigned char *text = must_alloc(n / 3 * 4 + 5, 1);
@@ -134,9 +136,6 @@ bool etcd_answer_read(const char *prefix, const json_t *body, struct etcd_pairs 
 
 /* Errors. Their codes differ between releases, and several causes share one, so we go by the text. */
 
-#define GATEWAY_ADVICE                                                                             \
-        "give etcd's own certificate the usage clientAuth too: its gateway is a client of its server"
-
 /* clang-format off */
 static const struct {
         const char *phrase;
@@ -154,9 +153,6 @@ static const struct {
         { "too large",                     ETCD_ERROR_REFUSAL, "raise etcd's --max-request-bytes to its default" },
         { "CommonName of client",          ETCD_ERROR_OTHER,
           "use a client certificate without a common name, and log in with user and passfile" },
-        { "bad certificate",               ETCD_ERROR_OTHER, GATEWAY_ADVICE },
-        { "connection closed",             ETCD_ERROR_OTHER, "if this persists, " GATEWAY_ADVICE },
-        { "connection error",              ETCD_ERROR_OTHER, "if this persists, " GATEWAY_ADVICE },
         { "to an HTTPS server",            ETCD_ERROR_OTHER, "write https:// in endpoints" },
         { "404 page not found",            ETCD_ERROR_OTHER,
           "switch etcd's JSON gateway on with \"enable-grpc-gateway: true\", and use its port for HTTP clients" },
@@ -164,11 +160,22 @@ static const struct {
 };
 /* clang-format on */
 
+/*
+ * The gateway is a client of its own server. If the server refuses its certificate, the message
+ * depends on when the connection breaks. The server's own messages have a prefix.
+ */
+static bool has_lost_tls_to_server(const char *endpoint, long status, const char *message)
+{
+        return status == HTTP_STATUS_UNAVAILABLE && !strstr(message, "etcdserver:") &&
+               strncmp(endpoint, "https:", strlen("https:")) == 0;
+}
+
 enum etcd_error etcd_error_read(const struct conf_etcd *conf, const char *endpoint, long status,
                                 const char *body, struct etcd_trouble *ret)
 {
         json_t *error = json_loads(body, 0, NULL);
         const char *message = json_string_value(json_object_get(error, "message"));
+        const char *advice;
         char grant[ETCD_TEXT_SIZE];
         size_t i = 0;
 
@@ -180,8 +187,12 @@ enum etcd_error etcd_error_read(const struct conf_etcd *conf, const char *endpoi
                     "give the user's role the prefix: etcdctl role grant-permission ROLE --prefix "
                     "readwrite %s",
                     conf->prefix);
-        etcd_trouble_set(ret, errors[i].advice ? errors[i].advice : grant, "%s answers %ld: %.*s",
-                         endpoint, status, (int)strcspn(message, "\r\n"), message);
+        advice = errors[i].advice ? errors[i].advice : grant;
+        if (has_lost_tls_to_server(endpoint, status, message))
+                advice = "if this persists, give etcd's own certificate the usage clientAuth too: "
+                         "its gateway is a client of its server";
+        etcd_trouble_set(ret, advice, "%s answers %ld: %.*s", endpoint, status,
+                         (int)strcspn(message, "\r\n"), message);
         json_decref(error);
         return errors[i].error;
 }

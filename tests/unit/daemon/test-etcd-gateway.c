@@ -1,0 +1,60 @@
+/* Each error of etcd's gateway gets the advice for its cause. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include <stdio.h>
+#include <string.h>
+
+#include "daemon/etcd/gateway.h"
+
+enum { UNAVAILABLE = 503 };
+
+static bool blames_certificate(const char *endpoint, long status, const char *message)
+{
+        static const struct conf_etcd conf;
+        struct etcd_trouble trouble;
+        char body[ETCD_TEXT_SIZE];
+
+        (void)snprintf(body, sizeof(body), "{\"message\": \"%s\"}", message);
+        assert_int_equal(etcd_error_read(&conf, endpoint, status, body, &trouble),
+                         ETCD_ERROR_OTHER);
+        assert_non_null(strstr(trouble.text, message));
+        return strstr(trouble.advice, "clientAuth");
+}
+
+static void any_broken_connection_of_the_gateway_may_be_a_refused_certificate(void **state)
+{
+        static const char *const messages[] = {
+                "connection error: desc = remote error: tls: bad certificate",
+                "connection closed",
+                "use of closed network connection",
+                "write tcp 127.0.0.1:40000->127.0.0.1:2379: write: broken pipe",
+                "transport is closing",
+        };
+
+        (void)state;
+        for (size_t i = 0; i < sizeof(messages) / sizeof(messages[0]); i++)
+                assert_true(blames_certificate("https://etcd:2379", UNAVAILABLE, messages[i]));
+}
+
+static void other_errors_do_not_blame_the_certificate(void **state)
+{
+        (void)state;
+        assert_false(blames_certificate("https://etcd:2379", UNAVAILABLE, "etcdserver: no leader"));
+        assert_false(blames_certificate("https://etcd:2379", 504, "context deadline exceeded"));
+        assert_false(blames_certificate("http://etcd:2379", UNAVAILABLE, "connection closed"));
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test(any_broken_connection_of_the_gateway_may_be_a_refused_certificate),
+                cmocka_unit_test(other_errors_do_not_blame_the_certificate),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}
