@@ -185,10 +185,18 @@ void service_look_again(struct service_node *n); /* at all services */
 /* Brings the view of the service up to now. */
 void service_refresh(struct service_node *n, size_t service);
 void service_step(struct service_node *n, size_t service, const struct failover_event *event);
-/* The configuration by which this node judges the others. Outside of the service, it goes by what it has heard. */
-struct failover_config service_judge(const struct service_node *n, size_t service);
+bool service_knows_holder(const struct service_node *n);
 /* Whether @node can be master of the service. */
 bool service_has(const struct failover_config *c, node_id node);
+
+/* own-report.c */
+/* Updates this node's report in the view. */
+void service_own_report(struct service_node *n, struct node_service *s);
+bool service_status_is_outdated(const struct service_node *n, const struct node_service *s);
+
+/* view.c */
+/* The configuration by which this node judges the others. Outside of the service, it goes by what it has heard. */
+struct failover_config service_judge(const struct service_node *n, size_t service);
 
 /* store.c */
 struct service_value service_key_get(const struct service_node *n, enum service_key key,

@@ -11,157 +11,6 @@
 #include "election/base/words.h"
 #include "election/service/service-internal.h"
 
-/* The executor says each second how its database is. One that stands still may have closed it before. */
-static bool is_outdated(const struct service_node *n, const struct node_service *s)
-{
-        return instant_reached(instant_after(s->status_at, 2 * USEC_PER_SEC), n->now);
-}
-
-/* Databases that do not run, or whose disk fails, are no matter of health; see triggers.c. */
-static bool is_unhealthy(const struct node_service *s)
-{
-        const struct node_database_status *d = &s->status;
-
-        if (d->healthy || d->unsure)
-                return false;
-        return s->config.failover.has_database
-                       ? d->state == FAILOVER_DATABASE_RUNNING && d->disk == FAILOVER_DISK_WELL
-                       : d->state != FAILOVER_DATABASE_UNKNOWN;
-}
-
-/* Transactions of its own come first: they are the cause of most that a standby then complains about. */
-static void put_reason(struct failover_report *r, const char *errant, const char *reason)
-{
-        words_print(r->reason, sizeof(r->reason), "%s%s%s", errant,
-                    errant[0] && reason[0] ? "; " : "", reason);
-}
-
-/* It streams, and its agent knows what is wrong with it, so waiting will not help. */
-static bool has_joined_unfit(const struct node_service *s)
-{
-        return s->status.streaming && is_unhealthy(s) && s->status.reason[0] != '\0';
-}
-
-/* A switchover waits for a node that is rejoining, so that counts only if nothing else is in the way. */
-static unsigned conditions_of(const struct service_node *n, const struct node_service *s)
-{
-        unsigned conditions = 0;
-
-        if (service_lacks_watchdog(n, s))
-                conditions |= CONDITION_NO_WATCHDOG | CONDITION_BARRED;
-        if (s->address_problem[0] != '\0')
-                conditions |= CONDITION_ADDRESS;
-        if (failover_bar(s->failover)[0] != '\0')
-                conditions |= CONDITION_BARRED;
-        if (failover_is_ahead(s->failover) || failover_is_stale(s->failover, &s->view))
-                conditions |= CONDITION_AHEAD;
-        if (conditions == 0 && !has_joined_unfit(s) && failover_is_rejoining(s->failover, &s->view))
-                conditions |= CONDITION_REJOINING;
-        if (s->status.delay > 0)
-                conditions |= CONDITION_NEVER_PROMOTED | CONDITION_NEVER_SYNCHRONOUS;
-        if (s->view.drain == FAILOVER_DRAIN_STOP || failover_is_leaving(s->failover))
-                conditions |= CONDITION_LEAVING;
-        return conditions | s->config.failover.exclusions | failover_planned(s->failover, &s->view);
-}
-
-/*
- * A switchover freezes no standby, so MariaDB and MySQL keep calling the old master until the
- * promotion stops their receiver. The agent cannot know before that step that this is no fault.
- */
-static bool calls_old_master(const struct node_service *s)
-{
-        const struct node_database_status *d = &s->status;
-
-        return failover_state(s->failover) == FAILOVER_PROMOTING &&
-               position_counts_transactions(&d->position) && d->role == FAILOVER_ROLE_STANDBY &&
-               d->healthy && !d->streaming && !d->frozen;
-}
-
-static void own_report(struct service_node *n, struct node_service *s)
-{
-        struct failover_report *r = &s->view.reports[n->config.self];
-        const struct node_database_status *d = &s->status;
-        const char *errant;
-
-        *r = (struct failover_report){
-                .known = true,
-                .heard = n->now,
-                .wall = n->wall,
-                .state = failover_state(s->failover),
-                .database = d->state,
-                .role = d->role,
-                .healthy = d->healthy,
-                .unhealthy = is_unhealthy(s),
-                .writable = d->writable,
-                .streaming = d->streaming,
-                .failover_slots = d->failover_slots,
-                .delay = d->delay,
-                .clean = d->clean,
-                .outdated = d->outdated,
-                .disk = d->disk,
-                .closed = failover_is_closed(s->failover),
-                .drained = service_drain_of(n, (size_t)(s - n->services)) != FAILOVER_DRAIN_NONE ||
-                           failover_hands_over(s->failover) || s->address_problem[0] != '\0',
-                .round = d->streaming ? 0 : failover_frozen_round(s->failover, &s->view),
-                /* After a start the hands may hold a lease that the log here has not come to. */
-                .epoch = s->holder.epoch > s->view.epoch ? s->holder.epoch : s->view.epoch,
-                .position = d->position,
-                .sync_id = d->sync.id,
-                .elastic = s->elastic,
-                .gate = s->gate,
-                .is_kept = service_pause_keeps(n, s),
-                .can_follow = true,
-                .vips_digest = s->config.failover.vips_digest,
-                .yielded = failover_yielded(s->failover),
-                .upstream = d->upstream,
-                .priority = s->config.failover.priority
-        };
-        r->checks = failover_stands_by(r->state) ? s->findings.as_standby : s->findings.as_master;
-        if (s->readers.checks.color > r->checks.color)
-                r->checks = s->readers.checks;
-        r->n_errant = failover_errant(s->failover, &errant);
-        r->frozen = r->round != 0 && r->round == s->view.freed && !(d->has_more && sync_exists(&s->view.sync));
-        memcpy(r->site, s->config.failover.site, sizeof(r->site));
-        memcpy(r->escape, d->escape, sizeof(r->escape));
-        memcpy(r->pending_restart, d->pending_restart, sizeof(r->pending_restart));
-        for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++) {
-                r->proofs[kind] = d->proofs[kind];
-                r->proofs[kind].age += instant_until(n->now, s->status_at);
-        }
-        /* Whoever is no master has closed it, or does so now: an old answer is no reason for an alarm elsewhere. */
-        if ((r->state == FAILOVER_STANDBY || r->state == FAILOVER_CANDIDATE) && is_outdated(n, s))
-                r->writable = false;
-        if (failover_is_ahead(s->failover) || failover_is_stale(s->failover, &s->view))
-                r->healthy = r->streaming = false;
-        if (!s->config.failover.has_database || r->state == FAILOVER_SUSPENDED)
-                r->writable = r->state == FAILOVER_MASTER;
-        r->conditions = conditions_of(n, s) | r->checks.conditions;
-        if (r->conditions & CONDITION_ADDRESS)
-                memcpy(r->reason, s->address_problem, sizeof(r->reason));
-        else if (r->conditions & CONDITION_NO_WATCHDOG)
-                words_print(r->reason, sizeof(r->reason), "its required watchdog is unusable: %s",
-                            n->watchdog.why_unusable);
-        else if (r->conditions & CONDITION_BARRED)
-                memcpy(r->reason, failover_bar(s->failover), sizeof(r->reason));
-        else if (!n->current && (d->state == FAILOVER_DATABASE_DOWN ||
-                                 d->state == FAILOVER_DATABASE_CRASHED))
-                words_print(r->reason, sizeof(r->reason),
-                            "it is not started until its node can read the cluster's store");
-        else if (failover_waits(s->failover)[0] != '\0')
-                memcpy(r->reason, failover_waits(s->failover), sizeof(r->reason));
-        else if (failover_is_stale(s->failover, &s->view))
-                put_reason(r, REASON_STALE, s->why_apart);
-        else if (r->conditions & CONDITION_AHEAD)
-                memcpy(r->reason, REASON_AHEAD, sizeof(REASON_AHEAD));
-        else if (r->conditions & CONDITION_REJOINING)
-                memcpy(r->reason, REASON_REJOINING, sizeof(REASON_REJOINING));
-        else if (d->reason[0] == '\0' && !d->streaming &&
-                 (s->view.lease == FAILOVER_LEASE_THEIRS || d->state != FAILOVER_DATABASE_RUNNING))
-                put_reason(r, errant, s->why_apart);
-        else
-                put_reason(r, errant, calls_old_master(s) ? "" : d->reason);
-}
-
 /*
  * When the holder of @l has closed by its own deadlines, unless it renews. It may have done so without our
  * knowledge while we had no leader: one that lives does it again as soon as there is one.
@@ -225,11 +74,11 @@ void service_refresh(struct service_node *n, size_t service)
                         s->over_at = instant_after(l->noted, l->ttl);
         }
         if (s->failover)
-                own_report(n, s);
+                service_own_report(n, s);
 }
 
 /* Before we have caught up, or while the store's changes do not reach us, we do not know who has the lease by now. */
-static bool knows_holder(const struct service_node *n)
+bool service_knows_holder(const struct service_node *n)
 {
         return n->current && n->backend->state(n->userdata) == SERVICE_STORE_REACHABLE;
 }
@@ -237,7 +86,7 @@ static bool knows_holder(const struct service_node *n)
 /* What the executor said while it held the lease of an earlier engine is no news, if it has stood still since. */
 static bool knows_own_database(const struct service_node *n, const struct node_service *s)
 {
-        return !is_outdated(n, s) &&
+        return !service_status_is_outdated(n, s) &&
                (s->holder.old_incarnation == 0 || instant_reached(s->holder.close_by, s->status_at));
 }
 
@@ -248,7 +97,7 @@ static void look_for_intruder(struct service_node *n, size_t service, node_id id
 
         if (!s->config.failover.has_database)
                 return;
-        if (!n->current || !(id == n->config.self ? knows_own_database(n, s) : knows_holder(n))) {
+        if (!n->current || !(id == n->config.self ? knows_own_database(n, s) : service_knows_holder(n))) {
                 i->suspected = i->certain; /* from the beginning when we know it again */
                 return;
         }
@@ -267,7 +116,7 @@ static void send_report(struct service_node *n, size_t service)
 {
         struct node_service *s = &n->services[service];
 
-        own_report(n, s);
+        service_own_report(n, s);
         s->report_at = instant_after(n->now, s->config.failover.report_interval);
         n->backend->report(n->userdata, s->config.name, &s->view.reports[n->config.self]);
 }
@@ -878,95 +727,4 @@ bool service_any_replicates(const struct service_node *n)
                 if (n->services[i].status.streaming && n->services[i].status.upstream != NODE_NOBODY)
                         return true;
         return false;
-}
-
-/* A node that has become master in an epoch that this member cannot read in the store. */
-static node_id find_successor(const struct service_node *n, const struct node_service *s)
-{
-        uint64_t epoch = s->view.epoch;
-        node_id successor = NODE_NOBODY;
-
-        for (node_id id = 1; id <= MEMBERS_MAX && !knows_holder(n); id++) {
-                const struct failover_report *r = &s->view.reports[id];
-
-                if (r->known && r->state == FAILOVER_MASTER && r->epoch > epoch) {
-                        epoch = r->epoch;
-                        successor = id;
-                }
-        }
-        return successor == s->view.holder ? NODE_NOBODY : successor;
-}
-
-void service_view(const struct service_node *n, size_t service, struct instant now,
-                  struct node_service_view *ret)
-{
-        const struct node_service *s = &n->services[service];
-        node_id successor;
-
-        assert(service < n->config.n_services);
-        successor = find_successor(n, s);
-        *ret = (struct node_service_view){
-                .name = s->config.name,
-                .state = s->failover ? failover_state(s->failover) : FAILOVER_STANDBY,
-                .since = s->failover ? failover_since(s->failover) : n->started,
-                .valid_until = s->holder.valid_until,
-                .epoch = s->view.epoch,
-                .lease = service_lease_state(n, service),
-                .holder = s->view.holder,
-                .paused = s->view.paused,
-                .follows = s->view.follows,
-                .stale = s->view.stale,
-                .is_kept = s->view.lease != FAILOVER_LEASE_FREE && service_pause_spares(n, s->config.name, s->view.epoch),
-                .is_keep_pending = s->pause.is_ordered && !s->view.reports[s->view.holder].is_kept,
-                .successor = successor,
-                .is_master_unknown = successor != NODE_NOBODY ||
-                                     service_bystanders_miss_master(n, s, now),
-                .addresses = s->addresses,
-                .order = s->view.order,
-                .hooks_limit = failover_hooks_limit(&s->config.failover),
-                .sync = s->view.sync,
-                .fencing = s->view.fencing,
-        };
-        ret->holds = ret->lease == FAILOVER_LEASE_OURS && !instant_reached(ret->valid_until, now);
-        if (s->failover)
-                memcpy(ret->stays, failover_stays(s->failover), sizeof(ret->stays));
-        memcpy(ret->reports, s->view.reports, sizeof(ret->reports));
-        for (node_id id = 0; id <= MEMBERS_MAX; id++)
-                ret->intruders[id] = s->intruders[id].certain;
-}
-
-struct failover_config service_judge(const struct service_node *n, size_t service)
-{
-        struct failover_config config = n->services[service].config.failover;
-
-        config.self = n->services[service].failover ? n->config.self : NODE_NOBODY;
-        return config;
-}
-
-static struct failover_view view_for_forecast(const struct node_service *s, struct instant now)
-{
-        struct failover_view view = s->view;
-
-        view.now = now;
-        if (view.lease != FAILOVER_LEASE_FREE && s->pace.epoch == view.epoch)
-                view.in_step_from = s->pace.older;
-        return view;
-}
-
-unsigned service_why_not(const struct service_node *n, size_t service, struct instant now,
-                         struct failover_verdict *ret)
-{
-        struct failover_view view = view_for_forecast(&n->services[service], now);
-        struct failover_config config = service_judge(n, service);
-
-        return failover_why_not(&config, &view, ret);
-}
-
-void service_foresee(const struct service_node *n, size_t service, struct instant now,
-                     const struct failover_voters *voters, struct failover_prospect *ret)
-{
-        struct failover_view view = view_for_forecast(&n->services[service], now);
-        struct failover_config config = service_judge(n, service);
-
-        failover_foresee(&config, &view, voters, ret);
 }

@@ -1,0 +1,97 @@
+/* A service as the status and the forecasts show it. */
+#include <assert.h>
+#include <string.h>
+
+#include "election/service/service-internal.h"
+
+/* A node that has become master in an epoch that this member cannot read in the store. */
+static node_id find_successor(const struct service_node *n, const struct node_service *s)
+{
+        uint64_t epoch = s->view.epoch;
+        node_id successor = NODE_NOBODY;
+
+        for (node_id id = 1; id <= MEMBERS_MAX && !service_knows_holder(n); id++) {
+                const struct failover_report *r = &s->view.reports[id];
+
+                if (r->known && r->state == FAILOVER_MASTER && r->epoch > epoch) {
+                        epoch = r->epoch;
+                        successor = id;
+                }
+        }
+        return successor == s->view.holder ? NODE_NOBODY : successor;
+}
+
+void service_view(const struct service_node *n, size_t service, struct instant now,
+                  struct node_service_view *ret)
+{
+        const struct node_service *s = &n->services[service];
+        node_id successor;
+
+        assert(service < n->config.n_services);
+        successor = find_successor(n, s);
+        *ret = (struct node_service_view){
+                .name = s->config.name,
+                .state = s->failover ? failover_state(s->failover) : FAILOVER_STANDBY,
+                .since = s->failover ? failover_since(s->failover) : n->started,
+                .valid_until = s->holder.valid_until,
+                .epoch = s->view.epoch,
+                .lease = service_lease_state(n, service),
+                .holder = s->view.holder,
+                .paused = s->view.paused,
+                .follows = s->view.follows,
+                .stale = s->view.stale,
+                .is_kept = s->view.lease != FAILOVER_LEASE_FREE &&
+                           service_pause_spares(n, s->config.name, s->view.epoch),
+                .is_keep_pending = s->pause.is_ordered && !s->view.reports[s->view.holder].is_kept,
+                .successor = successor,
+                .is_master_unknown = successor != NODE_NOBODY ||
+                                     service_bystanders_miss_master(n, s, now),
+                .addresses = s->addresses,
+                .order = s->view.order,
+                .hooks_limit = failover_hooks_limit(&s->config.failover),
+                .sync = s->view.sync,
+                .fencing = s->view.fencing,
+        };
+        ret->holds = ret->lease == FAILOVER_LEASE_OURS && !instant_reached(ret->valid_until, now);
+        if (s->failover)
+                memcpy(ret->stays, failover_stays(s->failover), sizeof(ret->stays));
+        memcpy(ret->reports, s->view.reports, sizeof(ret->reports));
+        for (node_id id = 0; id <= MEMBERS_MAX; id++)
+                ret->intruders[id] = s->intruders[id].certain;
+}
+
+struct failover_config service_judge(const struct service_node *n, size_t service)
+{
+        struct failover_config config = n->services[service].config.failover;
+
+        config.self = n->services[service].failover ? n->config.self : NODE_NOBODY;
+        return config;
+}
+
+static struct failover_view view_for_forecast(const struct node_service *s, struct instant now)
+{
+        struct failover_view view = s->view;
+
+        view.now = now;
+        if (view.lease != FAILOVER_LEASE_FREE && s->pace.epoch == view.epoch)
+                view.in_step_from = s->pace.older;
+        return view;
+}
+
+unsigned service_why_not(const struct service_node *n, size_t service, struct instant now,
+                         struct failover_verdict *ret)
+{
+        struct failover_view view = view_for_forecast(&n->services[service], now);
+        struct failover_config config = service_judge(n, service);
+
+        return failover_why_not(&config, &view, ret);
+}
+
+void service_foresee(const struct service_node *n, size_t service, struct instant now,
+                     const struct failover_voters *voters, struct failover_prospect *ret)
+{
+        struct failover_view view = view_for_forecast(&n->services[service], now);
+        struct failover_config config = service_judge(n, service);
+
+        failover_foresee(&config, &view, voters, ret);
+}
