@@ -79,6 +79,8 @@ bool engine_is_connected(const struct engine *e, node_id id, char *ret_reason, s
 bool engine_is_up(const struct engine *e, node_id id);
 /* Whether the cluster has removed this member. It informs people; no decision uses it. */
 bool engine_is_removed(const struct engine *e);
+/* Why this member cannot judge the services, as words to follow its name; or NULL. */
+const char *engine_why_uninformed(const struct engine *e);
 /* What the death of its master would do to @service. False if this member cannot know: the reason says why. */
 bool engine_foresee(const struct engine *e, size_t service, struct failover_prospect *ret);
 /* How often hooks without must_succeed have failed at @step, which did not fail for that. */

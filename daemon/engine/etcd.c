@@ -58,6 +58,9 @@ static void on_answer(struct job *job, void *userdata)
                 x->refusal = j->trouble;
         if (j->trouble.text[0] && x->n_quiet_seconds == 0) {
                 (void)log_warning(0, "etcd: %s; %s", j->trouble.text, j->trouble.advice);
+                if (!node_is_current(e->node))
+                        log_info("this member starts no database until it has read etcd, or has "
+                                 "learnt from the others that it has missed no change");
                 x->n_quiet_seconds = REPEAT_SECONDS;
         }
         engine_feed(e, &(struct node_event){ .type = NODE_ETCD_ANSWERED, .answer = &j->answer });

@@ -29,7 +29,7 @@ bool engine_is_up(const struct engine *e, node_id id)
                gossiped.status != GOSSIP_FAILED;
 }
 
-static const char *why_uninformed(const struct engine *e)
+const char *engine_why_uninformed(const struct engine *e)
 {
         const struct raft *raft = node_raft(e->node);
 
@@ -46,7 +46,7 @@ bool engine_foresee(const struct engine *e, size_t service, struct failover_pros
 {
         const struct raft_members *members = raft_members(node_raft(e->node));
         struct failover_voters voters = { .quorum = e->etcd ? 0 : raft_quorum(members) };
-        const char *why = why_uninformed(e);
+        const char *why = engine_why_uninformed(e);
 
         if (why) {
                 *ret = (struct failover_prospect){ .successor = NODE_NOBODY };

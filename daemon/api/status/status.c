@@ -357,6 +357,7 @@ json_t *api_why_not(struct api *a, const struct api_target *t)
 {
         struct failover_verdict verdicts[MEMBERS_MAX];
         unsigned n = node_why_not(engine_node(a->engine), t->service, clock_now(), verdicts);
+        const char *uninformed = engine_why_uninformed(a->engine);
         struct node_service_view view;
         json_t *list = json_array(), *answer;
 
@@ -376,6 +377,8 @@ json_t *api_why_not(struct api *a, const struct api_target *t)
         }
         answer = json_pack("{s:s, s:o, s:b}", "service", t->conf->name, "verdicts", list, "lease_is_free",
                            view.lease == FAILOVER_LEASE_FREE);
+        if (uninformed)
+                (void)json_object_set_new(answer, "uninformed", json_sprintf("%s %s", a->conf->node.name, uninformed));
         api_put_replication(a, t, answer);
         return answer;
 }

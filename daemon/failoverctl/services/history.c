@@ -175,6 +175,8 @@ static enum ctl_exit print_verdicts(struct ctl *c, const json_t *body, const cha
                 ctl_print_elastic(json_object_get(body, "verdicts"), node);
         if (!c->options.json && !node)
                 explain(body);
+        if (!c->options.json && ctl_has(body, "uninformed"))
+                printf("! %s, so these verdicts may be outdated; ask another member\n", ctl_string(body, "uninformed"));
         ctl_table_done(&t);
         return exit_status;
 }

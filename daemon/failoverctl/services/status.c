@@ -19,12 +19,6 @@ static bool is_current(const json_t *status)
         return ctl_bool(json_object_get(status, "raft"), "current");
 }
 
-static bool is_holder(const json_t *service, const json_t *node)
-{
-        return ctl_has(service, "holder") &&
-               strcmp(ctl_string(service, "holder"), ctl_string(node, "node")) == 0;
-}
-
 /* For people. */
 
 static void put_headings(struct ctl_table *t, const char *const *headings, size_t n)
@@ -108,7 +102,7 @@ static void put_database(struct ctl_cell *row, const json_t *service, const json
         if (ctl_number(node, "timeline") > 0)
                 ctl_cell(&row[4], CTL_PLAIN, "%" PRId64, ctl_number(node, "timeline"));
         ctl_cell(&row[5], CTL_PLAIN, "%s", ctl_string(node, "lsn"));
-        if (ctl_has(node, "lag") && !is_holder(service, node) &&
+        if (ctl_has(node, "lag") && !ctl_is_holder(service, node) &&
             strcmp(ctl_string(node, "database"), "running") == 0)
                 ctl_cell(&row[6], CTL_PLAIN, "%s", print_lag(node, lag));
         if (problems_node_is_silent(service, node)) {
@@ -118,16 +112,16 @@ static void put_database(struct ctl_cell *row, const json_t *service, const json
         if (ctl_bool(node, "streaming"))
                 ctl_cell(&row[7], CTL_PLAIN, "streams from %s%s",
                          ctl_has(node, "upstream") ? ctl_string(node, "upstream")
-                         : is_holder(service, node) ? "the upstream" : "somewhere",
+                         : ctl_is_holder(service, node) ? "the upstream" : "somewhere",
                          problems_node_is_delayed(node) ? ", replay delayed" : "");
         else if (ctl_has(node, "commits_wait_for"))
                 ctl_cell(&row[7], CTL_RED, "commits wait");
-        else if (is_holder(service, node) && strcmp(ctl_string(node, "database"), "hung") == 0)
+        else if (ctl_is_holder(service, node) && strcmp(ctl_string(node, "database"), "hung") == 0)
                 ctl_cell(&row[7], CTL_RED, "does not answer");
-        else if (is_holder(service, node) && ctl_bool(node, "writable") &&
+        else if (ctl_is_holder(service, node) && ctl_bool(node, "writable") &&
                  ctl_bool(json_object_get(service, "replication"), "waits"))
                 ctl_cell(&row[7], CTL_RED, "commits wait");
-        else if (is_holder(service, node))
+        else if (ctl_is_holder(service, node))
                 ctl_cell(&row[7], CTL_PLAIN, "%s",
                          ctl_bool(node, "writable") ? "writable" : "not writable");
         else if (problems_node_has(node, CONDITION_REJOINING))
@@ -139,7 +133,7 @@ static void put_node(struct ctl_table *t, const json_t *service, const json_t *n
         const char *state = ctl_string(node, "state");
         struct ctl_cell *row = ctl_table_row(t);
 
-        ctl_cell(&row[0], is_holder(service, node) ? CTL_BOLD : CTL_PLAIN, "%s",
+        ctl_cell(&row[0], ctl_is_holder(service, node) ? CTL_BOLD : CTL_PLAIN, "%s",
                  ctl_string(node, "node"));
         if (!ctl_bool(node, "known")) {
                 ctl_cell(&row[1], CTL_RED, "unknown");
@@ -147,8 +141,7 @@ static void put_node(struct ctl_table *t, const json_t *service, const json_t *n
         }
         if (problems_node_is_silent(service, node))
                 ctl_cell(&row[1], CTL_RED, "silent, was %s", ctl_state_words(state));
-        else if (strcmp(state, "master") == 0 && !is_holder(service, node) &&
-                 !ctl_has(service, "reported_master"))
+        else if (ctl_was_master(service, node))
                 ctl_cell(&row[1], CTL_YELLOW, "was master");
         else if (strcmp(state, "master") == 0 && ctl_bool(service, "standby_cluster"))
                 ctl_cell(&row[1], CTL_GREEN, "leader");
@@ -174,9 +167,12 @@ static void print_service_head(const struct ctl *c, const json_t *service, bool 
         if (ctl_has(service, "holder")) {
                 printf(ctl_bool(service, "standby_cluster") ? ": standby cluster, leader " : ": master ");
                 ctl_print_colored(c, stdout, CTL_GREEN, "%s", ctl_string(service, "holder"));
-                printf(", lease %s (%s left), epoch %" PRId64, ctl_string(service, "lease"),
-                       ctl_print_msec(ctl_number(service, "lease_left_ms"), left),
-                       ctl_number(service, "epoch"));
+                printf(", lease %s", ctl_string(service, "lease"));
+                if (ctl_number(service, "lease_left_ms") > 0)
+                        printf(" (%s left)", ctl_print_msec(ctl_number(service, "lease_left_ms"), left));
+                else
+                        printf(" (no recent renewal)");
+                printf(", epoch %" PRId64, ctl_number(service, "epoch"));
         } else {
                 printf(": ");
                 ctl_print_colored(c, stdout, CTL_RED, is_known ? "no master" : "master unknown");

@@ -8,11 +8,6 @@
 
 enum { LABEL_WIDTH = 10, SITE_WIDTH_MAX = 22, BARS = 40, HOUR_MSEC = 3600 * 1000 };
 
-static bool is_holder(const json_t *service, const json_t *node)
-{
-        return strcmp(ctl_string(service, "holder"), ctl_string(node, "node")) == 0;
-}
-
 static bool is_suspended(const json_t *node)
 {
         return strcmp(ctl_string(node, "state"), "suspended") == 0;
@@ -102,7 +97,7 @@ static void draw_node(const json_t *service, const json_t *node, struct sheet *s
         const json_t *condition;
         size_t i;
 
-        sheet_cell(s, is_holder(service, node) ? CTL_BOLD : CTL_PLAIN, 12,
+        sheet_cell(s, ctl_is_holder(service, node) ? CTL_BOLD : CTL_PLAIN, 12,
                    ctl_string(node, "node"));
         if (!ctl_bool(node, "known") || problems_node_is_silent(service, node)) {
                 sheet_put(s, CTL_RED, "silent%s%s", state[0] ? ", was " : "",
@@ -110,20 +105,16 @@ static void draw_node(const json_t *service, const json_t *node, struct sheet *s
                 sheet_end_line(s);
                 return;
         }
-        sheet_cell(s, CTL_PLAIN, 12,
-                   strcmp(state, "master") == 0 && !is_holder(service, node) &&
-                                   !ctl_has(service, "reported_master")
-                           ? "was master"
-                           : state);
+        sheet_cell(s, CTL_PLAIN, 12, ctl_was_master(service, node) ? "was master" : state);
         if (is_suspended(node))
                 sheet_put(s, CTL_RED, "clients wait");
         else if (strcmp(state, "fenced") == 0)
                 sheet_put(s, CTL_RED, "release unverified");
         else if (!ctl_bool(service, "database"))
                 sheet_put(s, CTL_PLAIN, "%s", ctl_string(node, "role"));
-        else if (is_holder(service, node) && strcmp(ctl_string(node, "database"), "hung") == 0)
+        else if (ctl_is_holder(service, node) && strcmp(ctl_string(node, "database"), "hung") == 0)
                 sheet_put(s, CTL_RED, "does not answer");
-        else if (is_holder(service, node))
+        else if (ctl_is_holder(service, node))
                 sheet_put(s, CTL_PLAIN, "%s",
                           ctl_bool(node, "writable") ? "writable" : "not writable");
         else

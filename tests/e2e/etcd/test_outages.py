@@ -134,6 +134,7 @@ def test_old_master_without_etcd_reports_its_successor(lab):
     cut(primary, lab.etcd)
     status = wait_until_told(primary, standby.name + " reports that it has taken over", "status")
     assert "master unknown" in status and "was master" not in status and "[diverged]" not in status
+    assert primary.name + " cannot use etcd, so these verdicts may be outdated" in primary.ctl("why-not", SERVICE)
     assert "clients wait" not in wait_until_told(standby, primary.name + " is suspended", "status")
     run(*primary.inside("nft", "delete", "table", "inet", "adverse"))
     assert whole_again(lab, observer, since)[0] is standby
@@ -230,8 +231,10 @@ def test_standby_that_missed_a_change_waits_for_etcd_after_a_reboot(lab):
     standby.die()
     primary.ctl("pause", SERVICE)
     lab.etcd.kill()
+    journal = Journal(standby)
     standby.boot()
     wait_until_told(standby, standby.name + " cannot use etcd", "status")
+    journal.wait("starts no database until it has read etcd")
     observer = Observer(lab, PATIENT)
     since = now()
     outlast_ttl(lab, observer)
