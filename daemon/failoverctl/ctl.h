@@ -297,6 +297,9 @@ bool ctl_bool(const json_t *o, const char *key);
 bool ctl_has(const json_t *o, const char *key); /* and it is not null */
 /* The entry of @list whose @key is @value, or NULL. */
 const json_t *ctl_find(const json_t *list, const char *key, const char *value);
+bool ctl_is_holder(const json_t *service, const json_t *node);
+/* Whether the node's last report calls it the master, though it no longer is. */
+bool ctl_was_master(const json_t *service, const json_t *node);
 
 /* Says to standard error why @a is no good; returns the exit status for it. */
 enum ctl_exit ctl_complain(struct ctl *c, const struct ctl_answer *a);
@@ -375,9 +378,6 @@ void ctl_print_colored(const struct ctl *c, FILE *file, enum ctl_color color, co
                        ...) __attribute__((format(printf, 4, 5)));
 /* "1.5 MB", "300 ms"; into @ret of 32 bytes. */
 const char *ctl_print_bytes(uint64_t n, char ret[static 32]);
-bool ctl_is_holder(const json_t *service, const json_t *node);
-/* Whether the node's last report calls it the master, though it no longer is. */
-bool ctl_was_master(const json_t *service, const json_t *node);
 /* The state of a node for people, to whom "fenced" alone would mean the opposite. */
 const char *ctl_state_words(const char *state);
 const char *ctl_print_msec(int64_t n, char ret[static 32]);

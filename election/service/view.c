@@ -56,7 +56,7 @@ void service_view(const struct service_node *n, size_t service, struct instant n
         if (s->failover)
                 memcpy(ret->stays, failover_stays(s->failover), sizeof(ret->stays));
         memcpy(ret->reports, s->view.reports, sizeof(ret->reports));
-        for (node_id id = 0; id <= MEMBERS_MAX; id++)
+        for (unsigned id = 0; id <= MEMBERS_MAX; id++)
                 ret->intruders[id] = s->intruders[id].certain;
 }
 

@@ -49,6 +49,18 @@ const json_t *ctl_find(const json_t *list, const char *key, const char *value)
         return NULL;
 }
 
+bool ctl_is_holder(const json_t *service, const json_t *node)
+{
+        return ctl_has(service, "holder") &&
+               strcmp(ctl_string(service, "holder"), ctl_string(node, "node")) == 0;
+}
+
+bool ctl_was_master(const json_t *service, const json_t *node)
+{
+        return strcmp(ctl_string(node, "state"), "master") == 0 && !ctl_is_holder(service, node) &&
+               strcmp(ctl_string(service, "reported_master"), ctl_string(node, "node")) != 0;
+}
+
 /* What was answered, or the same form of it where nobody did. */
 static void print_problem_json(const struct ctl_answer *a)
 {

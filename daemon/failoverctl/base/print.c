@@ -147,18 +147,6 @@ void ctl_print_json(const json_t *o)
         free(text);
 }
 
-bool ctl_is_holder(const json_t *service, const json_t *node)
-{
-        return ctl_has(service, "holder") &&
-               strcmp(ctl_string(service, "holder"), ctl_string(node, "node")) == 0;
-}
-
-bool ctl_was_master(const json_t *service, const json_t *node)
-{
-        return strcmp(ctl_string(node, "state"), "master") == 0 && !ctl_is_holder(service, node) &&
-               strcmp(ctl_string(service, "reported_master"), ctl_string(node, "node")) != 0;
-}
-
 const char *ctl_state_words(const char *state)
 {
         return strcmp(state, "fenced") == 0 ? "fenced (release unverified)" : state;
