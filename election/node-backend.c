@@ -88,19 +88,23 @@ static bool get_position(void *userdata, const char *service, struct failover_po
 }
 
 /* Rule E5: another member may have been master meanwhile, in a part of the log that is lost. */
-static bool may_continue(const struct node *n, const struct node_service_view *v)
+bool node_may_continue(const struct node *n, size_t service)
 {
-        return !n->config.has_etcd || !instant_reached(v->valid_until, n->etcd.repaired_at);
+        struct node_service_view v;
+
+        service_view(n->services, service, n->now, &v);
+        return !n->config.has_etcd || !instant_reached(v.valid_until, n->etcd.repaired_at);
 }
 
 /* Rules E3 and E8. The request counts as lost, and the service asks again. */
 static bool may_acquire(const struct node *n, const char *service, usec_t ttl)
 {
+        size_t i = service_find(n->services, service);
         struct node_service_view v;
 
-        service_view(n->services, service_find(n->services, service), n->now, &v);
+        service_view(n->services, i, n->now, &v);
         return !node_etcd_is_wary(n, service, ttl) && !node_etcd_has_rival(n) &&
-               (v.state != FAILOVER_SUSPENDED || may_continue(n, &v));
+               (v.state != FAILOVER_SUSPENDED || node_may_continue(n, i));
 }
 
 static uint64_t acquire(void *userdata, const char *service, usec_t ttl)
@@ -343,7 +347,7 @@ static void judge_revival(const struct node *n, struct service_lease_event *e)
         service_view(n->services, service, n->now, &v);
         if (!instant_reached(v.valid_until, n->now))
                 return;
-        if (!may_continue(n, &v))
+        if (!node_may_continue(n, service))
                 e->result = SERVICE_LEASE_REFUSED;
         else if (node_etcd_is_wary(n, e->service, service_config(n->services, service)->ttl) &&
                  !node_renewal_is_confirmed(n, service, n->etcd.trusted_since))

@@ -235,12 +235,18 @@ static void propose_agreed(struct node *n)
                     !node_expiry_attests(n, &q->expiries[i]))
                         continue;
                 q->proposed[i] = true;
+                q->n_proposed += q->expiries[i].kind == STORE_LEASE_MASTER;
                 agreed[c.n++] = q->expiries[i];
         }
         if (c.n == 0)
                 return;
         c.origin = node_origin(n);
         node_propose(n, &c);
+}
+
+uint64_t node_expiry_tally(const struct node *n)
+{
+        return n->config.incarnation + n->inquiry.n_proposed;
 }
 
 /* Removes the leases that are over, but must not be expired yet. Returns how many are left. */

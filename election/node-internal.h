@@ -30,6 +30,9 @@ struct node_receipt {
 struct node_renewed {
         struct instant logged_at; /* when a renewal was last proposed for the log */
         struct instant confirmed[MEMBERS_MAX + 1]; /* by id: the newest stamp of a direct renewal */
+        /* Rule E10, by id: the last tally while the lease was valid, and the newest stamp with it. */
+        uint64_t tally[MEMBERS_MAX + 1];
+        struct instant vouched[MEMBERS_MAX + 1];
 };
 
 struct node_renewals {
@@ -129,6 +132,7 @@ struct node_result {
 /* The leader's question to the others about leases that ran out. */
 struct node_inquiry {
         uint64_t number;
+        uint64_t n_proposed; /* expiries of services, by this process */
         bool open;
         struct instant again; /* not asked again before */
         struct instant asked_at;
@@ -394,6 +398,8 @@ void node_received(struct node *n, node_id from, const uint8_t *bytes, size_t si
 
 /* node-backend.c */
 extern const struct service_backend node_backend;
+/* Whether a master whose lease has run out may get it back. */
+bool node_may_continue(const struct node *n, size_t service);
 /* Passes an order, or an event from the executor, to the services as @type. */
 void node_backend_pass(struct node *n, enum service_event_type type,
                        const struct node_event *event);
@@ -527,6 +533,8 @@ size_t node_expiry_filter(struct node *n, const struct raft_message *m);
  * not applied yet. Entries up to @index_searched are skipped.
  */
 bool node_expiry_is_pending(const struct node *n, uint64_t epoch, uint64_t index_searched);
+/* Rule E10: a number that changes with the process, and with each service's expiry that it proposes. */
+uint64_t node_expiry_tally(const struct node *n);
 void node_expiry_done(struct node *n);
 void node_receipt_add(struct node *n, uint64_t index, uint64_t term);
 struct instant node_receipt_of(const struct node *n, uint64_t index, uint64_t term);

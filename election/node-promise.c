@@ -176,6 +176,19 @@ static void pass_on(struct node *n, node_id holder, const struct store_renewal *
         }
 }
 
+/* Pairs of an epoch and a stamp follow. The tally has the epoch 0, which earlier versions skip. */
+static struct buffer *begin_confirmation(struct node *n, node_id holder)
+{
+        struct buffer *b = node_send_extension(n, holder, NODE_EXTENSION_CONFIRM);
+
+        buffer_put_u64(b, n->voters_digest);
+        if (n->config.has_etcd) {
+                buffer_put_u64(b, 0);
+                buffer_put_u64(b, node_expiry_tally(n));
+        }
+        return b;
+}
+
 void node_promise_asked(struct node *n, node_id from, struct reader *r)
 {
         struct store_renewal renewal;
@@ -189,10 +202,8 @@ void node_promise_asked(struct node *n, node_id from, struct reader *r)
                 ends_silence = ends_silence || misses_renewals(n, renewal.service);
                 if (!node_promise_make(n, &renewal))
                         continue;
-                if (!b) {
-                        b = node_send_extension(n, from, NODE_EXTENSION_CONFIRM);
-                        buffer_put_u64(b, n->voters_digest);
-                }
+                if (!b)
+                        b = begin_confirmation(n, from);
                 buffer_put_u64(b, renewal.epoch);
                 buffer_put_u64(b, renewal.sequence);
         }

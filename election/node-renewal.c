@@ -22,14 +22,14 @@ static node_set rivals(const struct node *n, node_set bystanders)
         return set & (node_set) ~(bystanders | node_set_of(n->config.self));
 }
 
-static struct instant confirmed_by_all(const struct node *n, const struct node_renewed *h,
+static struct instant confirmed_by_all(const struct node *n, const struct instant *stamps,
                                        node_set others)
 {
-        struct instant oldest = h->confirmed[n->config.self];
+        struct instant oldest = stamps[n->config.self];
 
         for (unsigned id = 1; id <= MEMBERS_MAX; id++)
                 if (node_set_has(others, (node_id)id))
-                        oldest = instant_earlier(oldest, h->confirmed[id]);
+                        oldest = instant_earlier(oldest, stamps[id]);
         return oldest;
 }
 
@@ -56,7 +56,7 @@ static struct instant newest_confirmed(const struct node *n, size_t service, nod
 {
         const struct node_renewed *h = &n->renewals.services[service];
 
-        return n->config.has_etcd ? confirmed_by_all(n, h, rivals(n, bystanders))
+        return n->config.has_etcd ? confirmed_by_all(n, h->confirmed, rivals(n, bystanders))
                                   : confirmed_by_majority(n, h);
 }
 
@@ -66,25 +66,56 @@ bool node_renewal_is_confirmed(const struct node *n, size_t service, struct inst
                 since, newest_confirmed(n, service, service_bystanders(n->services, service)));
 }
 
+struct confirmation {
+        node_id from;
+        struct instant stamp;
+        uint64_t tally; /* 0: it has sent none */
+};
+
+static void take(struct node_renewed *h, struct confirmation c, bool is_valid)
+{
+        h->confirmed[c.from] = instant_later(h->confirmed[c.from], c.stamp);
+        if (is_valid)
+                h->tally[c.from] = c.tally;
+        if (c.tally != 0 && c.tally == h->tally[c.from])
+                h->vouched[c.from] = instant_later(h->vouched[c.from], c.stamp);
+}
+
+/*
+ * Rule E10: the newest stamp that may revive a lease, or INSTANT_NEVER. Nobody has proposed an expiry
+ * since the lease was valid, so there has been no other master.
+ */
+static struct instant newest_vouched(const struct node *n, size_t service)
+{
+        if (!n->config.has_etcd || !node_may_continue(n, service))
+                return INSTANT_NEVER;
+        return confirmed_by_all(n, n->renewals.services[service].vouched,
+                                rivals(n, service_bystanders(n->services, service)));
+}
+
 /*
  * Our own promise waits for the first answer. A holder that is cut off would otherwise keep
  * promises that nobody needs, and delay the expiry with them when it is back.
  */
-static void count(struct node *n, size_t service, node_id from, struct instant stamp)
+static void count(struct node *n, size_t service, struct confirmation c)
 {
         struct node_renewed *h = &n->renewals.services[service];
-        node_id self = n->config.self;
+        const struct confirmation own = { n->config.self, c.stamp, node_expiry_tally(n) };
+        bool is_valid = service_lease_is_confirmable(n->services, service);
         struct store_renewal renewal;
         struct instant confirmed;
 
-        assert(instant_reached(stamp, n->now));
-        if (from != self)
-                h->confirmed[from] = instant_later(h->confirmed[from], stamp);
+        assert(instant_reached(c.stamp, n->now));
+        if (c.from != own.from)
+                take(h, c, is_valid);
         service_lease_renewal(n->services, service, &renewal);
-        renewal.sequence = stamp.usec;
+        renewal.sequence = c.stamp.usec;
         if (node_promise_make(n, &renewal))
-                h->confirmed[self] = instant_later(h->confirmed[self], stamp);
-        confirmed = newest_confirmed(n, service, service_bystanders(n->services, service));
+                take(h, own, is_valid);
+        if (is_valid)
+                confirmed = newest_confirmed(n, service, service_bystanders(n->services, service));
+        else
+                confirmed = newest_vouched(n, service);
         if (confirmed.usec != INSTANT_NEVER.usec)
                 service_lease_confirmed(n->services, service, confirmed);
 }
@@ -99,7 +130,8 @@ static void add_direct(struct node *n, const struct service_renewal *r)
         node_rest_travel_along(n, r->service);
         if (n->config.has_etcd ? rivals(n, service_bystanders(n->services, r->service)) == 0
                                : node_quorum(n) == 1)
-                count(n, r->service, n->config.self, n->now);
+                count(n, r->service,
+                      (struct confirmation){ .from = n->config.self, .stamp = n->now });
 }
 
 static void send_direct(struct node *n)
@@ -233,18 +265,23 @@ static size_t service_of(const struct node *n, uint64_t epoch)
 
 void node_renewal_answered(struct node *n, node_id from, struct reader *r)
 {
+        struct confirmation c = { .from = from };
+
         if (reader_get_u64(r) != n->voters_digest) /* rule D5 */
                 return;
         while (!r->failed && r->n > 0) {
-                size_t service = service_of(n, reader_get_u64(r));
-                struct instant stamp = { reader_get_u64(r) };
+                uint64_t epoch = reader_get_u64(r), value = reader_get_u64(r);
+                size_t service = service_of(n, epoch);
 
+                if (epoch == 0)
+                        c.tally = value;
                 if (service == n->config.n_services)
                         continue;
-                if (!instant_reached(stamp, n->now))
+                c.stamp.usec = value;
+                if (!instant_reached(c.stamp, n->now))
                         r->failed = true;
                 if (!r->failed)
-                        count(n, service, from, stamp);
+                        count(n, service, c);
         }
 }
 
@@ -252,7 +289,7 @@ void node_renewal_forget(struct node *n, size_t service)
 {
         struct node_renewed *h = &n->renewals.services[service];
 
-        memset(h->confirmed, 0, sizeof(h->confirmed));
+        *h = (struct node_renewed){ .logged_at = h->logged_at };
 }
 
 void node_renewal_members_changed(struct node *n)

@@ -46,7 +46,7 @@ struct service_renewal {
         size_t service;
         struct store_renewal record; /* without a sequence */
         uint64_t old_incarnation; /* rule L10: the process whose lease is continued, or 0 */
-        bool may_confirm; /* service_lease_confirmed() would extend the lease now */
+        bool may_confirm; /* see service_lease_is_confirmable() */
         bool must_store; /* it has to reach the record, even if it is confirmed in another way */
         usec_t interval; /* until the next one */
         struct instant position_at; /* when the database last reported */
@@ -128,7 +128,12 @@ struct service_lease_event {
 
 /* What became of a lease, whoever asked. The local copy already shows it. */
 void service_lease_event(struct service_node *n, const struct service_lease_event *event);
-/* Rule D1: members have promised that our lease is not expired until a TTL after @stamped. */
+/* Rule D1: whether our lease is valid, and in the name of this process. */
+bool service_lease_is_confirmable(const struct service_node *n, size_t service);
+/*
+ * Members have promised that our lease is not expired until a TTL after @stamped. If the lease is not
+ * confirmable, the backend must also know that nobody can have expired it before (rule E10).
+ */
 void service_lease_confirmed(struct service_node *n, size_t service, struct instant stamped);
 /* The epoch that this process holds or held last, or 0. */
 uint64_t service_lease_epoch(const struct service_node *n, size_t service);

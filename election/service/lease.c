@@ -267,9 +267,19 @@ static bool may_renew_directly(const struct service_node *n, const struct node_s
         return s->holder.old_incarnation == 0 && is_valid(n, s);
 }
 
+bool service_lease_is_confirmable(const struct service_node *n, size_t service)
+{
+        return may_renew_directly(n, &n->services[service]);
+}
+
 void service_lease_confirmed(struct service_node *n, size_t service, struct instant stamped)
 {
-        if (may_renew_directly(n, &n->services[service])) /* rule L12 */
+        struct node_service *s = &n->services[service];
+        const struct node_holder *h = &s->holder;
+
+        /* Rule L12: only a suspension outlasts a gap. */
+        if (h->epoch != 0 && !h->over && h->old_incarnation == 0 &&
+            !instant_reached(service_suspend_end(s), n->now) && names_us(n, h, service_lease(n, s)))
                 extend(n, service, stamped);
 }
 

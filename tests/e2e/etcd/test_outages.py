@@ -141,16 +141,40 @@ def test_old_master_without_etcd_reports_its_successor(lab):
 
 
 @databases("postgres", long=["mariadb"])
-def test_master_stops_without_etcd_and_standby(lab):
-    """It cannot tell whether the standby still reaches etcd."""
+def test_master_without_etcd_stops_until_the_standby_is_back(lab):
+    """It cannot tell whether the standby still reaches etcd, until the standby vouches that it has not (rule E10)."""
+    primary, standby = fit_pair(lab)
+    observer = Observer(lab)
+    since, journal, server = now(), Journal(primary), primary.postmaster()
+    lab.etcd.kill()
+    outlast_ttl(lab, observer)
+    standby.isolate()
+    journal.wait("master -> suspended")
+    hold_fault(service(primary)["ttl_ms"] / 1000)
+    standby.heal()
+    journal.wait("suspended -> ")
+    assert "suspended -> master" in journal.text()
+    observer.wait_for_write()
+    lab.etcd.start()
+    assert whole_again(lab, observer, since, moves_max=0)[0] is primary
+    assert primary.postmaster() == server
+
+
+@databases(long=["postgres"])
+def test_rebooted_standby_cannot_vouch_for_a_suspended_master(lab):
     primary, standby = fit_pair(lab)
     observer = Observer(lab)
     since, journal = now(), Journal(primary)
     lab.etcd.kill()
     outlast_ttl(lab, observer)
-    standby.isolate()
+    standby.die()
     journal.wait("master -> suspended")
-    standby.heal()
+    ttl = service(primary)["ttl_ms"] / 1000
+    hold_fault(ttl)
+    standby.boot()
+    wait_until_told(standby, primary.name + " is suspended", "status")
+    hold_fault(ttl)
+    assert "suspended -> master" not in journal.text()
     lab.etcd.start()
     whole_again(lab, observer, since)
 
