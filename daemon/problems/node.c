@@ -205,7 +205,7 @@ static void add_suspension(const struct subject *s, const json_t *service)
                         s, PROBLEM_MASTER_NOT_SERVING,
                         "%s is suspended: it cannot renew the lease of service %s, so clients wait",
                         s->node, s->service),
-                "it needs a majority of the members with working disks (with etcd: either etcd or all nodes of the service), and then continues unless another node has taken over");
+                "it needs a majority of the members with working disks (with etcd: etcd, or all nodes of the service if none of them has restarted or tried to take over meanwhile), and then continues unless another node has taken over");
 }
 
 static bool holds_without_serving(const struct subject *s, const json_t *node)
@@ -338,6 +338,11 @@ void problems_of_node(const struct subject *s, const json_t *status, const json_
                 add_suspension(s, service); /* its frozen server would fail every other rule */
                 return;
         }
+        if (s->is_master && is_word(node, "state", "releasing") &&
+            !has_text(json_object_get(status, "raft"), "leader"))
+                problem_advise(problem_add(s, PROBLEM_NO_MASTER, "%s has shut service %s down",
+                                           s->node, s->service),
+                               "a new master needs the cluster's store, so solve no_quorum first");
         if (has_text(node, "vips_differ_from"))
                 problem_add(s, PROBLEM_ADDRESSES_DIFFER,
                             "the virtual IPs of service %s on %s differ from those on %s",

@@ -113,6 +113,17 @@ static bool may_be_standbys_death(const json_t *service)
         return false;
 }
 
+static bool is_master_suspended(const json_t *service)
+{
+        const json_t *node;
+        size_t i;
+
+        json_array_foreach(json_object_get(service, "nodes"), i, node)
+                if (is_word(node, "node", text_at(service, "holder")))
+                        return is_word(node, "state", "suspended");
+        return false;
+}
+
 bool problems_of_failed_proofs(const struct subject *s, const json_t *service, const json_t *node,
                                const char *reason)
 {
@@ -125,6 +136,8 @@ bool problems_of_failed_proofs(const struct subject *s, const json_t *service, c
                 if (!is_word(proof, "state", "failed"))
                         continue;
                 if (kind == PROOF_STANDBYS && may_be_standbys_death(service))
+                        continue;
+                if (kind == PROOF_CREDENTIALS && is_master_suspended(service))
                         continue;
                 if (kind == PROOF_PROMOTION && problems_node_has(node, CONDITION_NEVER_PROMOTED))
                         continue;

@@ -11,11 +11,12 @@ static void set(json_t *o, const char *key, json_t *value)
         (void)json_object_set_new(o, key, value); /* without a value there is no key */
 }
 
-/* Such a database is an old master, or has missed a promotion. failoverd rejoins it. A delayed one is only late. */
+/* Such a database is an old master, or has missed a promotion. failoverd rejoins it while the master serves. A delayed one is only late. */
 static bool is_on_other_timeline(const struct failover_report *r,
                                  const struct failover_report *master)
 {
-        return position_is_known(&r->position) && position_is_known(&master->position) &&
+        return master->state == FAILOVER_MASTER && position_is_known(&r->position) &&
+               position_is_known(&master->position) &&
                position_compare(&r->position, &master->position, NULL) == POSITION_DIVERGED &&
                r->n_errant == 0 && r->delay == 0 && !r->streaming &&
                !(r->conditions & (CONDITION_REJOINING | CONDITION_AHEAD));

@@ -160,6 +160,8 @@ static const struct example {
         { "",                        .witness = "'name': 'a', 'stray_vips': ['s']" },
         { "no_master! master_not_serving@a!", .service = "'holder': null", .master = "'state': 'suspended', 'writable': false" },
         { "master_not_serving@a!",   .master = "'state': 'suspended', 'healthy': false, 'writable': false" },
+        { "master_not_serving@a!",   .master = "'state': 'suspended'", .standby = PROOF("credentials", "failed", 0) },
+        { "no_quorum@a! no_master@a! database_down@a!", .status = "'raft': {'leader': null}", .service = "'can_failover': {'possible': null}", .master = "'state': 'releasing', 'database': 'crashed'" },
         { "addresses_differ@b",      .standby = "'vips_differ_from': 'a'" },
         { "gate@a",                  .master = "'gate': 'failing'" },
         { "",                        .master = "'gate': 'off'", .standby = "'gate': 'unavailable'" },
