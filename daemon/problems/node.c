@@ -205,7 +205,7 @@ static void add_suspension(const struct subject *s, const json_t *service)
                         s, PROBLEM_MASTER_NOT_SERVING,
                         "%s is suspended: it cannot renew the lease of service %s, so clients wait",
                         s->node, s->service),
-                "it needs a majority of the members with working disks (with etcd: etcd, or all nodes of the service if none of them has restarted or tried to take over meanwhile), and then continues unless another node has taken over");
+                "it needs a majority of the members with working disks (with etcd: etcd or all nodes of the service; if they are all up and it stays suspended, only etcd will do), and then continues unless another node has taken over");
 }
 
 static bool holds_without_serving(const struct subject *s, const json_t *node)

@@ -34,6 +34,12 @@ struct node_holder {
         struct node_stamp stamps[NODE_STAMPS_MAX]; /* ring by sequence */
 };
 
+/* The last master according to the other nodes' reports. It informs people; no decision uses it. */
+struct node_claim {
+        node_id node;
+        uint64_t epoch;
+};
+
 enum { PACE_REPORTS = 3 }; /* between two samples: longer than a position takes to be reported */
 
 /* The last two samples of the master's position. They inform people; no decision uses them. */
@@ -103,6 +109,7 @@ struct node_service {
         bool addresses;
         char objection[FAILOVER_REASON_SIZE]; /* to the last order; its answer points here */
         struct node_pace pace;
+        struct node_claim claim;
         /* how the last attempt failed to start the database, or to make it follow */
         char why_apart[FAILOVER_REASON_SIZE];
         struct failover_elastic elastic;
@@ -195,6 +202,7 @@ void service_own_report(struct service_node *n, struct node_service *s);
 bool service_status_is_outdated(const struct service_node *n, const struct node_service *s);
 
 /* view.c */
+void service_note_claim(struct node_service *s, node_id from, const struct failover_report *r);
 /* The configuration by which this node judges the others. Outside of the service, it goes by what it has heard. */
 struct failover_config service_judge(const struct service_node *n, size_t service);
 

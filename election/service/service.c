@@ -341,6 +341,7 @@ void service_reported(struct service_node *n, node_id from, size_t service,
         s->view.reports[from] = *report;
         s->view.reports[from].heard = n->now;
         s->view.reports[from].heard_wall = n->wall;
+        service_note_claim(s, from, report);
         s->looked_at = false;
         service_refresh(n, service);
         look_for_intruder(n, service, from);

@@ -4,21 +4,22 @@
 
 #include "election/service/service-internal.h"
 
+void service_note_claim(struct node_service *s, node_id from, const struct failover_report *r)
+{
+        bool has_held = r->state == FAILOVER_MASTER || r->state == FAILOVER_SUSPENDED ||
+                        r->state == FAILOVER_RELEASING;
+
+        if (has_held && r->epoch > s->claim.epoch)
+                s->claim = (struct node_claim){ from, r->epoch };
+}
+
 /* A node that has become master in an epoch that this member cannot read in the store. */
 static node_id find_successor(const struct service_node *n, const struct node_service *s)
 {
-        uint64_t epoch = s->view.epoch;
-        node_id successor = NODE_NOBODY;
+        bool is_news = !service_knows_holder(n) && s->claim.epoch > s->view.epoch &&
+                       s->claim.node != s->view.holder;
 
-        for (node_id id = 1; id <= MEMBERS_MAX && !service_knows_holder(n); id++) {
-                const struct failover_report *r = &s->view.reports[id];
-
-                if (r->known && r->state == FAILOVER_MASTER && r->epoch > epoch) {
-                        epoch = r->epoch;
-                        successor = id;
-                }
-        }
-        return successor == s->view.holder ? NODE_NOBODY : successor;
+        return is_news ? s->claim.node : NODE_NOBODY;
 }
 
 void service_view(const struct service_node *n, size_t service, struct instant now,

@@ -20,6 +20,14 @@ static bool is_heard(const struct api_target *t, const struct failover_report *r
         return r->known && !instant_reached(instant_after(r->heard, t->conf->ttl), clock_now());
 }
 
+/* The master may have changed the record, and have gone on alone. */
+static bool is_cut_off(const struct api *a, const struct api_target *t,
+                       const struct node_service_view *v)
+{
+        return v->holder != NODE_NOBODY && !node_is_connected(engine_node(a->engine)) &&
+               !is_heard(t, &v->reports[v->holder]);
+}
+
 /* What the last master has said counts after its end, too: a failover is about its commits. */
 static bool has_escape(const struct api_target *t, const struct node_service_view *v, node_id id)
 {
@@ -99,12 +107,14 @@ static json_t *replication_json(const struct api *a, const struct api_target *t,
                 [CONF_ASYNC] = "async", [CONF_SYNC] = "sync", [CONF_STRICT] = "strict"
         };
         const struct sync_record *r = &v->sync;
+        bool is_outdated = is_cut_off(a, t, v);
 
         return json_pack(
-                "{s:s, s:b, s:b, s:b, s:b, s:i, s:i, s:i, s:o, s:o, s:o, s:o}", "mode",
-                modes[t->conf->replication], "differs", differs_from_master(t, v), "protected",
-                r->copies > 0, "waits", lacks_standbys(t, v), "one_site", misses_other_site(t, v),
-                "copies", (int)r->copies, "awaited", (int)r->order.number, "wanted",
+                "{s:s, s:o*, s:b, s:b, s:b, s:b, s:i, s:i, s:i, s:o, s:o, s:o, s:o}", "mode",
+                modes[t->conf->replication], "outdated", is_outdated ? json_true() : NULL,
+                "differs", differs_from_master(t, v), "protected", r->copies > 0, "waits",
+                !is_outdated && lacks_standbys(t, v), "one_site", misses_other_site(t, v), "copies",
+                (int)r->copies, "awaited", (int)r->order.number, "wanted",
                 t->conf->replication == CONF_ASYNC || v->follows
                         ? 0
                         : (int)t->conf->sync_standbys.number,
@@ -130,7 +140,7 @@ static json_t *loss_json(const struct api *a, const struct api_target *t,
         struct failover_verdict verdicts[MEMBERS_MAX];
         unsigned n = node_why_not(engine_node(a->engine), t->service, clock_now(), verdicts);
 
-        if (v->successor != NODE_NOBODY)
+        if (v->successor != NODE_NOBODY || is_cut_off(a, t, v))
                 return json_null();
         /* It needs no lease to go on, so its last position bounds nothing. */
         if ((v->is_kept || v->is_master_unknown) && !is_heard(t, &v->reports[v->holder]))
@@ -139,7 +149,8 @@ static json_t *loss_json(const struct api *a, const struct api_target *t,
                 node_id id = verdicts[i].node;
                 bool is_fit = verdicts[i].eligible &&
                               !(v->reports[id].conditions & CONDITION_PROMOTION_WOULD_FAIL);
-                bool has_all = verdicts[i].eligible && is_promise_kept(t, v);
+                bool has_all = verdicts[i].eligible && is_promise_kept(t, v) &&
+                               node_is_connected(engine_node(a->engine));
                 bool is_up = is_heard(t, &v->reports[id]) &&
                              v->reports[id].database == FAILOVER_DATABASE_RUNNING;
                 uint64_t lag = 0;

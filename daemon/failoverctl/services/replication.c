@@ -64,6 +64,11 @@ void ctl_print_loss(FILE *file, const json_t *loss, const char *indent)
 
 void ctl_print_replication(const json_t *service, const char *indent)
 {
+        if (ctl_bool(json_object_get(service, "replication"), "outdated")) {
+                printf("%sThis member reaches neither a quorum nor the master, so it cannot tell what a failover would lose.\n",
+                       indent);
+                return;
+        }
         /* Without a master there are no commits. The answer to why-not has no such key. */
         if (!json_is_null(json_object_get(service, "holder")))
                 print_promise(json_object_get(service, "replication"), indent);

@@ -136,7 +136,14 @@ def test_old_master_without_etcd_reports_its_successor(lab):
     assert "master unknown" in status and "was master" not in status and "[diverged]" not in status
     assert primary.name + " cannot use etcd, so these verdicts may be outdated" in primary.ctl("why-not", SERVICE)
     assert "clients wait" not in wait_until_told(standby, primary.name + " is suspended", "status")
+    journal = Journal(standby)
+    lab.etcd.kill()
+    journal.wait("master -> suspended")
+    wait_for("the old master to hear of it",
+             lambda: all(node["state"] == "suspended" for node in service(primary)["nodes"]), poll=0.1)
+    assert service(primary)["reported_master"] == standby.name
     run(*primary.inside("nft", "delete", "table", "inet", "adverse"))
+    lab.etcd.start()
     assert whole_again(lab, observer, since)[0] is standby
 
 

@@ -56,6 +56,19 @@ def test_nothing_is_promised_of_a_standby_that_may_not_take_over(lab):
     far.boot()
 
 
+def test_a_standby_that_is_cut_off_promises_nothing(lab):
+    """The master drops it from the record, and goes on without it."""
+    primary, standby, other = lab.wait_whole()
+    configure(lab, ["replication = sync"])
+    wait_protected(standby)
+    standby.isolate()
+    wait_protected(primary, [other])
+    said = wait_until_told(standby, "cannot tell what a failover would lose", "status")
+    check("would lose no" not in said and "commits_blocked" not in said, said)
+    equal(service(standby)["possible_loss"], None)
+    standby.heal()
+
+
 def test_the_lack_of_another_site_is_told(lab):
     primary, near, far = lab.wait_whole()
     configure(lab, ["replication = sync", "sync_site = other"], {primary: "east", near: "east", far: "west"})
