@@ -264,6 +264,13 @@ void problems_of_service(json_t *list, const json_t *status, const json_t *servi
                         text_at(service, "reported_master"), s.service, here.node);
                 return;
         }
+        if (has_text(service, "better_informed")) {
+                problem_add(
+                        &here, PROBLEM_NOT_CURRENT,
+                        "%s knows of a later change of master of service %s; the view of %s is outdated",
+                        text_at(service, "better_informed"), s.service, here.node);
+                return;
+        }
         judge_lease(&s, service);
         judge_strays(&s, service, json_object_get(status, "members"));
         if (lacks_vote(raft, service)) {

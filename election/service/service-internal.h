@@ -34,10 +34,11 @@ struct node_holder {
         struct node_stamp stamps[NODE_STAMPS_MAX]; /* ring by sequence */
 };
 
-/* The last master according to the other nodes' reports. It informs people; no decision uses it. */
+/* The last epoch in the other nodes' reports. It informs people; no decision uses it. */
 struct node_claim {
         node_id node;
         uint64_t epoch;
+        bool has_held; /* that node was its master */
 };
 
 enum { PACE_REPORTS = 3 }; /* between two samples: longer than a position takes to be reported */

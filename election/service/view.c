@@ -9,12 +9,12 @@ void service_note_claim(struct node_service *s, node_id from, const struct failo
         bool has_held = r->state == FAILOVER_MASTER || r->state == FAILOVER_SUSPENDED ||
                         r->state == FAILOVER_RELEASING;
 
-        if (has_held && r->epoch > s->claim.epoch)
-                s->claim = (struct node_claim){ from, r->epoch };
+        if (r->epoch > s->claim.epoch || (has_held && r->epoch == s->claim.epoch))
+                s->claim = (struct node_claim){ from, r->epoch, has_held };
 }
 
-/* A node that has become master in an epoch that this member cannot read in the store. */
-static node_id find_successor(const struct service_node *n, const struct node_service *s)
+/* A node that knows of a change of master which this member cannot read in the store. */
+static node_id find_informant(const struct service_node *n, const struct node_service *s)
 {
         bool is_news = !service_knows_holder(n) && s->claim.epoch > s->view.epoch &&
                        s->claim.node != s->view.holder;
@@ -26,10 +26,10 @@ void service_view(const struct service_node *n, size_t service, struct instant n
                   struct node_service_view *ret)
 {
         const struct node_service *s = &n->services[service];
-        node_id successor;
+        node_id informant;
 
         assert(service < n->config.n_services);
-        successor = find_successor(n, s);
+        informant = find_informant(n, s);
         *ret = (struct node_service_view){
                 .name = s->config.name,
                 .state = s->failover ? failover_state(s->failover) : FAILOVER_STANDBY,
@@ -44,8 +44,9 @@ void service_view(const struct service_node *n, size_t service, struct instant n
                 .is_kept = s->view.lease != FAILOVER_LEASE_FREE &&
                            service_pause_spares(n, s->config.name, s->view.epoch),
                 .is_keep_pending = s->pause.is_ordered && !s->view.reports[s->view.holder].is_kept,
-                .successor = successor,
-                .is_master_unknown = successor != NODE_NOBODY ||
+                .informant = informant,
+                .successor = s->claim.has_held ? informant : NODE_NOBODY,
+                .is_master_unknown = informant != NODE_NOBODY ||
                                      service_bystanders_miss_master(n, s, now),
                 .addresses = s->addresses,
                 .order = s->view.order,

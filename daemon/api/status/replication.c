@@ -140,7 +140,7 @@ static json_t *loss_json(const struct api *a, const struct api_target *t,
         struct failover_verdict verdicts[MEMBERS_MAX];
         unsigned n = node_why_not(engine_node(a->engine), t->service, clock_now(), verdicts);
 
-        if (v->successor != NODE_NOBODY || is_cut_off(a, t, v))
+        if (v->informant != NODE_NOBODY || is_cut_off(a, t, v))
                 return json_null();
         /* It needs no lease to go on, so its last position bounds nothing. */
         if ((v->is_kept || v->is_master_unknown) && !is_heard(t, &v->reports[v->holder]))

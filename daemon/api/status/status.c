@@ -203,6 +203,8 @@ static json_t *service_json(struct api *a, const struct api_target *t, struct in
                 (void)json_object_set_new(o, "standby_cluster", json_true());
         if (v.is_master_unknown)
                 (void)json_object_set_new(o, "master_unknown", json_true());
+        if (v.informant != NODE_NOBODY)
+                (void)json_object_set_new(o, "better_informed", api_json_string(api_member_name(a, v.informant)));
         if (v.successor != NODE_NOBODY)
                 (void)json_object_set_new(o, "reported_master", api_json_string(api_member_name(a, v.successor)));
         if (v.is_kept)

@@ -147,6 +147,21 @@ def test_old_master_without_etcd_reports_its_successor(lab):
     assert whole_again(lab, observer, since)[0] is standby
 
 
+@databases(long=["postgres"])
+def test_old_master_without_etcd_hears_of_a_takeover_after_a_reboot(lab):
+    primary, standby = fit_pair(lab)
+    cut(primary, standby, lab.etcd)
+    wait_for("the takeover", standby.is_primary, poll=0.1)
+    lab.outlast_lease(standby)
+    lab.etcd.kill()
+    standby.die()
+    run(*primary.inside("nft", "delete", "table", "inet", "adverse"))
+    standby.boot()
+    assert "master unknown" in wait_until_told(primary, standby.name + " knows of a later change of master", "status")
+    lab.etcd.start()
+    assert lab.wait_whole()[0] is standby
+
+
 @databases("postgres", long=["mariadb"])
 def test_master_without_etcd_stops_until_the_standby_is_back(lab):
     """It cannot tell whether the standby still reaches etcd, until the standby vouches that it has not (rule E10)."""

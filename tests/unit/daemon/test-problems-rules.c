@@ -68,6 +68,7 @@ static const struct example {
         { "etcd@w!",                 .witness = "'etcd_writable': false" },
         { "etcd@w!",                 .witness = "'up': false, 'other_store': true" },
         { "not_current@a",           .service = "'holder': null, 'master_unknown': true, 'reported_master': 'b'", .standby = "'state': 'master', 'streaming': false" },
+        { "not_current@a",           .service = "'holder': null, 'master_unknown': true, 'better_informed': 'b'" },
         { "not_current@a",           .status = "'raft': {'current': false}", .service = "'holder': null" },
         { "not_current@a fenced@b!", .status = "'raft': {'current': false}", .standby = "'state': 'fenced'" },
         { "",                        .status = MEMBER("a", DEVICE("on")), .service = FENCING("'on_failure': 'wait'") },
