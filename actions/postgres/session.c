@@ -26,6 +26,7 @@ struct session {
         void *userdata;
         enum session_state state;
         PGconn *conn;
+        PGresult *result; /* of the query under way, until the server is ready for the next */
         struct event *socket;
         struct event *timeout;
         session_answer *answer;
@@ -83,6 +84,7 @@ static void drop(struct session *s)
         if (s->conn)
                 PQfinish(s->conn);
         s->conn = NULL;
+        PQclear(TAKE_PTR(s->result));
         s->state = SESSION_CLOSED;
 }
 
@@ -183,21 +185,19 @@ static void finish_query(struct session *s, PGresult *result)
                 drop(s);
 }
 
+/* NULL ends a query's results, possibly in a later read. The last result counts. */
 static void read_result(struct session *s)
 {
-        PGresult *last = NULL, *next;
-
-        /* A statement that sends a NULL ends; one answer is expected, the last one counts. */
         while (!PQisBusy(s->conn)) {
-                next = PQgetResult(s->conn);
+                PGresult *next = PQgetResult(s->conn);
+
                 if (!next) {
-                        finish_query(s, last);
+                        finish_query(s, TAKE_PTR(s->result));
                         return;
                 }
-                PQclear(last);
-                last = next;
+                PQclear(s->result);
+                s->result = next;
         }
-        PQclear(last);
 }
 
 static void on_socket(evutil_socket_t fd, short what, void *userdata)
