@@ -6,6 +6,7 @@ from harness.selection import databases
 from lab import SERVICE
 from pairlab import cut, firewall, fit_pair, hold_fault
 from safety import predicts
+from synclab import wait_until_told
 
 TTL = 4
 
@@ -49,3 +50,5 @@ def test_kept_master_that_is_off_is_replaced_when_the_operator_says_so(lab):
     wait_for("a leader among the others", lambda: "is resumed" in standby.ctl(*resume, check=False))
     assert "regardless of max_loss" in standby.ctl(*resume, check=False)
     wait_for("a write on the new master", lambda: (writer.last_ack() or 0) > dead + 1)
+    for order in "pause master=keep", "resume master=off":
+        wait_until_told(standby, order, "history", SERVICE)
