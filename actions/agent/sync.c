@@ -72,6 +72,8 @@ static void on_done(struct agent *a, const struct work_result *result)
 
         s->worker = NULL;
         s->again = instant_after(clock_now(), result->ok ? LOOK_INTERVAL : RETRY);
+        if (!result->ok && suspension_excuses(a))
+                return;
         if (result->ok)
                 take_answer(a, &result->sync);
         else
