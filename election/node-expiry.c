@@ -311,6 +311,8 @@ struct instant node_expiry_deadline(const struct node *n)
 {
         if (!node_decides(n) || !n->current || node_etcd_has_rival(n))
                 return INSTANT_FOREVER;
+        if (n->etcd.is_refused) /* a futile proposal would still change the tally (rule E10) */
+                return INSTANT_FOREVER;
         return instant_later(store_next_due(n->store, INSTANT_NEVER), n->inquiry.again);
 }
 
