@@ -271,6 +271,13 @@ static void local_order(struct service_node *n, const struct service_event *even
                                                .bootstrap = event->bootstrap });
 }
 
+/* It would not see an order until it is back, and would then switch over when nobody expects it. */
+static bool master_lacks_store(const struct service_node *n, const struct node_service *s)
+{
+        return s->view.lease == FAILOVER_LEASE_THEIRS && s->view.reports[s->view.holder].known &&
+               n->backend->may_acquire_at(n->userdata, s->view.holder, s->config.ttl).usec == INSTANT_FOREVER.usec;
+}
+
 /* NULL if the order may be written down, or why not. */
 static const char *move_objection(const struct service_node *n, const struct service_event *event)
 {
@@ -291,6 +298,8 @@ static const char *move_objection(const struct service_node *n, const struct ser
             service_pause_spares(n, s->config.name, s->view.epoch))
                 return "the master does not answer, but may still be serving under pause --keep-master; "
                        "if its machine is off, run failoverctl resume --master-is-off";
+        if (event->due == 0 && event->order == NODE_ORDER_SWITCHOVER && master_lacks_store(n, s))
+                return "the master cannot write to etcd, or only too slowly; see failoverctl status there";
         return NULL;
 }
 
