@@ -20,10 +20,11 @@ static void no_such_gossip(struct api *a, struct http_request *r)
 
 static void no_v3(struct api *a, struct http_request *r)
 {
-        (void)a;
         api_reply_error(
                 r, HTTP_NOTFOUND,
-                "failoverd serves etcd's v2 API only; use etcdctl 3.5 or earlier with ETCDCTL_API=2");
+                conf_uses_etcd(a->conf)
+                        ? "failoverd does not serve etcd's v3 API; this cluster uses an external etcd, so ask that"
+                        : "failoverd serves etcd's v2 API only; use etcdctl 3.5 or earlier with ETCDCTL_API=2");
 }
 
 /* clang-format off */

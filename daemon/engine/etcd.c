@@ -13,6 +13,7 @@
 
 enum {
         MEASURE_SECONDS = 60,
+        RECHECK_SECONDS = 5, /* while an endpoint is unusable */
         REPEAT_SECONDS = 10, /* between two complaints in the journal */
 };
 
@@ -27,8 +28,8 @@ struct engine_etcd {
 
         struct worker *measurer; /* a slow answer to it must delay no renewal */
         unsigned n_seconds_to_measure;
-        json_t *measured; /* or NULL */
-        json_t *expiry; /* of the client certificate, if it is near; or NULL */
+        bool is_measuring;
+        json_t *measured; /* keys for the status, or NULL */
 };
 
 struct transaction_job {
@@ -95,19 +96,36 @@ struct measure_job {
         struct job job;
         const struct conf_etcd *conf;
         const char *endpoint; /* NULL: none answers */
-        json_t *measured, *expiry;
+        json_t *measured;
 };
+
+/* The endpoints that we do not use now are those that we need when ours fails. */
+static json_t *find_unusable(const struct conf_etcd *conf, const char *in_use)
+{
+        json_t *list = json_array();
+        struct etcd_trouble t;
+
+        for (size_t i = 0; i < conf_etcd_count_endpoints(conf); i++)
+                if (strcmp(conf->endpoints[i], in_use) != 0 && !etcd_probe(conf, i, &t))
+                        (void)json_array_append_new(list, json_pack("{s:s, s:s, s:s}", "endpoint",
+                                                                    conf->endpoints[i], "error",
+                                                                    t.text, "advice", t.advice));
+        return list;
+}
 
 static void run_measure(struct job *job)
 {
         struct measure_job *j = (struct measure_job *)job;
         char text[TLS_PROBLEM_SIZE];
 
+        j->measured = json_object();
         if (j->conf->cert_file[0] &&
             tls_file_expiry_is_near("etcd's client", j->conf->cert_file, text))
-                j->expiry = json_string(text);
-        if (j->endpoint)
-                j->measured = etcd_measure(j->conf, j->endpoint);
+                (void)json_object_set_new(j->measured, "certificate", json_string(text));
+        if (!j->endpoint)
+                return;
+        (void)json_object_update_new(j->measured, etcd_measure(j->conf, j->endpoint));
+        (void)json_object_set_new(j->measured, "unusable", find_unusable(j->conf, j->endpoint));
 }
 
 static void on_measured(struct job *job, void *userdata)
@@ -116,9 +134,10 @@ static void on_measured(struct job *job, void *userdata)
         struct engine_etcd *x = ((struct engine *)userdata)->etcd;
 
         json_decref(x->measured);
-        json_decref(x->expiry);
         x->measured = j->measured;
-        x->expiry = j->expiry;
+        x->is_measuring = false;
+        if (json_array_size(json_object_get(x->measured, "unusable")) > 0)
+                x->n_seconds_to_measure = RECHECK_SECONDS;
 }
 
 void engine_etcd_second(struct engine *e)
@@ -131,7 +150,7 @@ void engine_etcd_second(struct engine *e)
                 return;
         x->n_quiet_seconds -= x->n_quiet_seconds > 0;
         x->n_seconds_to_measure -= x->n_seconds_to_measure > 0;
-        if (x->n_seconds_to_measure > 0)
+        if (x->n_seconds_to_measure > 0 || x->is_measuring)
                 return;
         answers = node_etcd_view(e->node).state != NODE_ETCD_UNREACHABLE;
         x->n_seconds_to_measure = answers ? MEASURE_SECONDS : 1;
@@ -139,7 +158,7 @@ void engine_etcd_second(struct engine *e)
         *j = (struct measure_job){ .job = { run_measure, on_measured },
                                    .conf = &e->conf->etcd,
                                    .endpoint = answers ? x->endpoint : NULL };
-        (void)worker_add(x->measurer, &j->job); /* or next time */
+        x->is_measuring = worker_add(x->measurer, &j->job);
 }
 
 json_t *engine_etcd_json(const struct engine *e)
@@ -170,8 +189,6 @@ json_t *engine_etcd_json(const struct engine *e)
                       trouble->text[0] ? trouble->advice : NULL);
         if (x->measured)
                 (void)json_object_update(o, x->measured);
-        if (x->expiry)
-                (void)json_object_set(o, "certificate", x->expiry);
         return o;
 }
 
@@ -198,6 +215,5 @@ void engine_etcd_done(struct engine *e)
         worker_free(x->measurer);
         etcd_client_free(x->client);
         json_decref(x->measured);
-        json_decref(x->expiry);
         free(x);
 }

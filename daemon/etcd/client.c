@@ -13,6 +13,7 @@
 /* Checking a password is slow on purpose, and etcd's other clients must not suffer for a wrong one. */
 #define LOGIN_TIMEOUT_MIN (5 * USEC_PER_SEC)
 #define LOGIN_PAUSE (3 * USEC_PER_SEC)
+#define PROBE_TIMEOUT (5 * USEC_PER_SEC)
 
 enum { HTTP_STATUS_OK = 200 };
 
@@ -151,6 +152,7 @@ static void give_up_endpoint(struct etcd_client *c)
 {
         size_t n = conf_etcd_count_endpoints(c->conf);
 
+        etcd_connection_done(&c->connection); /* the next one reads the certificate again */
         c->endpoint = (c->endpoint + 1) % n;
         if (++c->n_unanswered > n)
                 free(TAKE_PTR(c->token));
@@ -180,4 +182,18 @@ void etcd_client_run(struct etcd_client *c, const struct etcd_transaction *t,
         } else if (reply.result != -ENOTCONN) {
                 give_up_endpoint(c);
         }
+}
+
+bool etcd_probe(const struct conf_etcd *conf, size_t endpoint, struct etcd_trouble *ret_trouble)
+{
+        struct etcd_client *c = etcd_client_new(conf, endpoint);
+        struct reply reply;
+        bool works;
+
+        c->connection.may_connect = true;
+        reply = call(c, "/v3/maintenance/status", json_object(), PROBE_TIMEOUT, ret_trouble);
+        works = reply.body || reply.error == ETCD_ERROR_TOKEN || reply.error == ETCD_ERROR_REFUSAL;
+        json_decref(reply.body);
+        etcd_client_free(c);
+        return works;
 }

@@ -101,6 +101,7 @@ static bool set_up(struct etcd_connection *c)
                SET(NOSIGNAL, 1L) && SET(MAXCONNECTS, 1L) && SET(WRITEFUNCTION, on_bytes) &&
                SET(WRITEDATA, c) && SET(SOCKOPTFUNCTION, on_socket) && SET(SOCKOPTDATA, c) &&
                SET(CA_CACHE_TIMEOUT, 0L) &&
+               SET(SSL_SESSIONID_CACHE, 0L) && /* a resumed session keeps its old certificate */
                SET(QUICK_EXIT, 1L) && /* or a name lookup that hangs outlasts the timeout */
                (!conf->ca_file[0] || (SET(CAINFO, conf->ca_file) && SET(CAPATH, NULL))) &&
                (!conf->cert_file[0] ||

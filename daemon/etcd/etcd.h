@@ -33,6 +33,9 @@ void etcd_client_run(struct etcd_client *c, const struct etcd_transaction *t,
 /* Where the next call goes. The text lives as long as the configuration. */
 const char *etcd_client_endpoint(const struct etcd_client *c);
 
+/* Whether a request to @endpoint gets through its gateway. Does not log in, which is costly for etcd. */
+bool etcd_probe(const struct conf_etcd *conf, size_t endpoint, struct etcd_trouble *ret_trouble);
+
 /*
  * Reads etcd's metrics, which need no rights, at @endpoint. Returns a new object with "size", "quota"
  * and, if etcd tells, "compacted"; or NULL.

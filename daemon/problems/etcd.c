@@ -96,6 +96,18 @@ void problems_of_members_store(const struct subject *s, const char *here, const 
         problem_escalate(problem);
 }
 
+static void judge_endpoints(const struct subject *s, const json_t *etcd)
+{
+        const json_t *endpoint;
+        size_t i;
+
+        json_array_foreach(json_object_get(etcd, "unusable"), i, endpoint)
+                problem_advise(problem_add(s, PROBLEM_ETCD,
+                                           "%s cannot use one of etcd's endpoints: %s", s->node,
+                                           text_at(endpoint, "error")),
+                               "%s", text_at(endpoint, "advice"));
+}
+
 void problems_of_etcd(const struct subject *s, const json_t *etcd)
 {
         if (!is_word(etcd, "state", "ready")) {
@@ -115,6 +127,8 @@ void problems_of_etcd(const struct subject *s, const json_t *etcd)
                 problem_advise(problem,
                                "check etcd's disks and load, and the network to it, or raise ttl");
                 problem_escalate(problem);
+        } else {
+                judge_endpoints(s, etcd);
         }
         if (has_text(etcd, "certificate"))
                 problem_advise(problem_add(s, PROBLEM_ETCD, "%s", text_at(etcd, "certificate")),

@@ -82,6 +82,37 @@ def test_client_certificates(build, etcd):
         wait_status(daemon, "without a common name")
 
 
+def test_refused_client_certificate_is_replaced_without_a_restart(build, etcd):
+    ca = use_tls(etcd)
+    identity = ca.issue("db1")
+    options = tls_options(ca, identity) + add_user(etcd)
+    grant(etcd, "readwrite")
+    with singlelab.running(build, MEMBER + etcd.block(*options)) as daemon:
+        wait_status(daemon, "without a common name")
+        ca.openssl("req", "-x509", "-key", identity + ".key", "-subj", "/O=lab", "-CA", "ca.crt", "-CAkey", "ca.key",
+                   "-out", identity + ".crt")
+        wait_for_master()
+
+
+def test_unusable_spare_endpoint_is_reported_until_it_works(build, sandbox):
+    etcd = Etcd(sandbox + "/etcd", size=2)
+    try:
+        etcd.launch(0)
+        etcd.options = ["--enable-grpc-gateway=false"]
+        etcd.start()
+        options = add_user(etcd)
+        grant(etcd, "readwrite")
+        with singlelab.running(build, MEMBER + etcd.block(*options)) as daemon:
+            status = wait_status(daemon, "one of etcd's endpoints: " + etcd.endpoint(1))
+            assert "enable-grpc-gateway: true" in status
+            etcd.kill(1)
+            etcd.options = []
+            etcd.start()
+            wait_for("both to work", lambda: daemon.ctl_json("status")[1]["etcd"].get("unusable") == [], poll=0.1)
+    finally:
+        etcd.kill()
+
+
 @pytest.mark.parametrize("seconds, words", [(3600, "expires on"), (-3600, "expired on")], ids=["soon", "past"])
 def test_client_certificate_that_expires(build, etcd, seconds, words):
     ca = use_tls(etcd)
@@ -171,6 +202,7 @@ def test_what_belongs_to_the_built_in_store_is_refused(build, etcd):
             status, _, errors = daemon.ctl(*words)
             assert status != 0 and "uses an external etcd" in errors
         assert "needs no secession" in "".join(daemon.ctl("secede", "x")[1:])
+        assert "uses an external etcd" in singlelab.ask("POST", "/v3/kv/range")[2]["error"]
         assert b"failoverd_etcd_writable 1" in singlelab.ask("GET", "/metrics")[2]
 
 
