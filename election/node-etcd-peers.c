@@ -157,6 +157,18 @@ bool node_etcd_peer_is_ahead(const struct node *n)
         return false;
 }
 
+static bool has_same_log(const struct node *n, node_id id)
+{
+        struct etcd_mark ours = node_log_end(n), theirs = n->presences[id].log_end;
+
+        return node_shares_store(n, id) && theirs.index == ours.index && theirs.term == ours.term;
+}
+
+bool node_is_level_with(const struct node *n, node_id id)
+{
+        return n->config.has_etcd && node_hears(n, id) && has_same_log(n, id);
+}
+
 bool node_etcd_peers_vouch(const struct node *n)
 {
         struct etcd_mark end = node_log_end(n);
@@ -167,11 +179,8 @@ bool node_etcd_peers_vouch(const struct node *n)
                         return false;
         for (unsigned i = 0; i < n->members.n; i++) {
                 const struct member *m = &n->members.list[i];
-                const struct node_presence *p = &n->presences[m->id];
 
-                if (m->id != n->config.self && m->kind == MEMBER_FULL &&
-                    (!node_shares_store(n, m->id) || p->log_end.index != end.index ||
-                     p->log_end.term != end.term))
+                if (m->id != n->config.self && m->kind == MEMBER_FULL && !has_same_log(n, m->id))
                         return false;
         }
         return n->etcd.has_settled && n->index_applied == end.index;

@@ -336,6 +336,8 @@ bool node_hears(const struct node *n, node_id id);
 bool node_uses_other_store(const struct node *n, node_id id);
 /* Whether member @id is in step with our etcd and may write to it, as far as it has told. */
 bool node_writes_to_etcd(const struct node *n, node_id id);
+/* With etcd: whether member @id has lately said that its log ends where ours does. */
+bool node_is_level_with(const struct node *n, node_id id);
 
 enum node_etcd_state {
         NODE_ETCD_UNREACHABLE,

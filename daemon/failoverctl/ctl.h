@@ -300,6 +300,8 @@ const json_t *ctl_find(const json_t *list, const char *key, const char *value);
 bool ctl_is_holder(const json_t *service, const json_t *node);
 /* Whether the node's last report calls it the master, though it no longer is. */
 bool ctl_was_master(const json_t *service, const json_t *node);
+/* Why the holder of the lease has stopped serving, as words to follow its name; or NULL. */
+const char *ctl_master_trouble(const json_t *service);
 
 /* Says to standard error why @a is no good; returns the exit status for it. */
 enum ctl_exit ctl_complain(struct ctl *c, const struct ctl_answer *a);

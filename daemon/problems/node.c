@@ -339,10 +339,11 @@ void problems_of_node(const struct subject *s, const json_t *status, const json_
                 return;
         }
         if (s->is_master && is_word(node, "state", "releasing") &&
-            !has_text(json_object_get(status, "raft"), "leader"))
+            (!has_text(json_object_get(status, "raft"), "leader") ||
+             is_false(json_object_get(status, "etcd"), "writable")))
                 problem_advise(problem_add(s, PROBLEM_NO_MASTER, "%s has shut service %s down",
                                            s->node, s->service),
-                               "a new master needs the cluster's store, so solve no_quorum first");
+                               "a new master needs the cluster's store, so repair that first");
         if (has_text(node, "vips_differ_from"))
                 problem_add(s, PROBLEM_ADDRESSES_DIFFER,
                             "the virtual IPs of service %s on %s differ from those on %s",

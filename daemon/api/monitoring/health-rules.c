@@ -161,7 +161,7 @@ static bool is_relied_on(const struct health_question *q, char reason[static HEA
 {
         if (!health_is_replica(q, reason))
                 return false;
-        if (!q->has_leader || !q->is_current)
+        if (!(q->has_leader || q->is_level_with_master) || !q->is_current)
                 return no(reason, "this node has no contact with a quorum");
         return sync_relies_on(&q->view->sync, q->conf->self) ||
                no(reason, "commits do not wait for this standby");

@@ -86,6 +86,8 @@ void api_health(struct api *a, struct http_request *r, health_answer *answer,
                 return;
         }
         node_service_view(n, t->service, now, &view);
+        q.is_level_with_master = view.reports[view.holder].state == FAILOVER_MASTER &&
+                                 node_is_level_with(n, view.holder);
         q.has_lag = api_lag(&view, a->conf->self, &q.lag);
         ok = answer(&q, reason);
         http_header_u64(r, "X-Failoverd-Epoch", view.epoch);

@@ -17,6 +17,7 @@ struct health_question {
         const struct conf_service *service;
         bool has_leader; /* of the cluster */
         bool is_current;
+        bool is_level_with_master; /* its copy of the store, while the master serves without etcd */
         /* how far it is behind the master, @lag, is known: in bytes, or transactions */
         bool has_lag;
         uint64_t lag;

@@ -20,12 +20,16 @@ static bool is_heard(const struct api_target *t, const struct failover_report *r
         return r->known && !instant_reached(instant_after(r->heard, t->conf->ttl), clock_now());
 }
 
-/* The master may have changed the record, and have gone on alone. */
+/* The master may have changed the record and gone on alone, or may have been replaced. */
 static bool is_cut_off(const struct api *a, const struct api_target *t,
                        const struct node_service_view *v)
 {
+        const struct failover_report *master = &v->reports[v->holder];
+
+        if (v->informant != NODE_NOBODY)
+                return true;
         return v->holder != NODE_NOBODY && !node_is_connected(engine_node(a->engine)) &&
-               !is_heard(t, &v->reports[v->holder]);
+               !(is_heard(t, master) && master->state == FAILOVER_MASTER);
 }
 
 /* What the last master has said counts after its end, too: a failover is about its commits. */
@@ -110,9 +114,10 @@ static json_t *replication_json(const struct api *a, const struct api_target *t,
         bool is_outdated = is_cut_off(a, t, v);
 
         return json_pack(
-                "{s:s, s:o*, s:b, s:b, s:b, s:b, s:i, s:i, s:i, s:o, s:o, s:o, s:o}", "mode",
+                "{s:s, s:o*, s:b, s:o, s:b, s:b, s:i, s:i, s:i, s:o, s:o, s:o, s:o}", "mode",
                 modes[t->conf->replication], "outdated", is_outdated ? json_true() : NULL,
-                "differs", differs_from_master(t, v), "protected", r->copies > 0, "waits",
+                "differs", differs_from_master(t, v), "protected",
+                is_outdated && r->copies > 0 ? json_null() : json_boolean(r->copies > 0), "waits",
                 !is_outdated && lacks_standbys(t, v), "one_site", misses_other_site(t, v), "copies",
                 (int)r->copies, "awaited", (int)r->order.number, "wanted",
                 t->conf->replication == CONF_ASYNC || v->follows
@@ -140,7 +145,7 @@ static json_t *loss_json(const struct api *a, const struct api_target *t,
         struct failover_verdict verdicts[MEMBERS_MAX];
         unsigned n = node_why_not(engine_node(a->engine), t->service, clock_now(), verdicts);
 
-        if (v->informant != NODE_NOBODY || is_cut_off(a, t, v))
+        if (is_cut_off(a, t, v))
                 return json_null();
         /* It needs no lease to go on, so its last position bounds nothing. */
         if ((v->is_kept || v->is_master_unknown) && !is_heard(t, &v->reports[v->holder]))

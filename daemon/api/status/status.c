@@ -312,7 +312,7 @@ void api_status(struct api *a, struct http_request *r, const struct form *form)
 
 static const char *standby_role(const struct api_target *t, const struct node_service_view *v, node_id id)
 {
-        if (!sync_relies_on(&v->sync, id))
+        if (v->informant != NODE_NOBODY || !sync_relies_on(&v->sync, id))
                 return "replica";
         return health_is_by_quorum(t->conf, &v->sync) ? "quorum_standby" : "sync_standby";
 }
@@ -323,7 +323,7 @@ static json_t *cluster_member_json(const struct api *a, const struct api_target 
 {
         const struct conf_member *m = conf_member_by_id(a->conf, id);
         const struct failover_report *r = &v->reports[id];
-        bool leads = v->holder == id && r->state == FAILOVER_MASTER;
+        bool leads = (v->holder == id || v->successor == id) && r->state == FAILOVER_MASTER;
         const char *state = "running";
         json_t *o;
 

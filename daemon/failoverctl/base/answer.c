@@ -61,6 +61,16 @@ bool ctl_was_master(const json_t *service, const json_t *node)
                strcmp(ctl_string(service, "reported_master"), ctl_string(node, "node")) != 0;
 }
 
+const char *ctl_master_trouble(const json_t *service)
+{
+        const json_t *node = ctl_find(json_object_get(service, "nodes"), "node",
+                                      ctl_string(service, "holder"));
+
+        if (strcmp(ctl_string(node, "state"), "suspended") == 0)
+                return "is suspended";
+        return strcmp(ctl_string(node, "state"), "releasing") == 0 ? "has shut down" : NULL;
+}
+
 /* What was answered, or the same form of it where nobody did. */
 static void print_problem_json(const struct ctl_answer *a)
 {

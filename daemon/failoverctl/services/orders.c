@@ -246,7 +246,8 @@ static enum ctl_exit await_kept(struct waiting *w)
                         return print_end(w, CTL_YES, "paused; the master continues even without a quorum");
                 ctl_pause(POLL_INTERVAL);
         }
-        return print_end(w, CTL_TIMED_OUT, "paused, but the master has not confirmed: it still needs a quorum");
+        return print_end(w, CTL_TIMED_OUT,
+                         "paused, but the master has not confirmed: it still needs a quorum; check that all members are up");
 }
 
 static void warn_of_waiting_commits(struct waiting *w)

@@ -65,7 +65,7 @@ void ctl_print_loss(FILE *file, const json_t *loss, const char *indent)
 void ctl_print_replication(const json_t *service, const char *indent)
 {
         if (ctl_bool(json_object_get(service, "replication"), "outdated")) {
-                printf("%sThis member reaches neither a quorum nor the master, so it cannot tell what a failover would lose.\n",
+                printf("%sThis member reaches neither a quorum nor a serving master, so it cannot tell what a failover would lose.\n",
                        indent);
                 return;
         }

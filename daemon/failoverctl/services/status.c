@@ -168,7 +168,9 @@ static void print_service_head(const struct ctl *c, const json_t *service, bool 
                 printf(ctl_bool(service, "standby_cluster") ? ": standby cluster, leader " : ": master ");
                 ctl_print_colored(c, stdout, CTL_GREEN, "%s", ctl_string(service, "holder"));
                 printf(", lease %s", ctl_string(service, "lease"));
-                if (ctl_number(service, "lease_left_ms") > 0)
+                if (ctl_master_trouble(service))
+                        printf(" (the master %s)", ctl_master_trouble(service));
+                else if (ctl_number(service, "lease_left_ms") > 0)
                         printf(" (%s left)", ctl_print_msec(ctl_number(service, "lease_left_ms"), left));
                 else
                         printf(" (no recent renewal)");
@@ -187,7 +189,9 @@ static void print_service_head(const struct ctl *c, const json_t *service, bool 
                 printf(", no standby");
         if (ctl_bool(service, "paused"))
                 ctl_print_colored(c, stdout, CTL_YELLOW, ", paused");
-        if (ctl_bool(service, "master_kept"))
+        if (ctl_bool(service, "master_kept_pending"))
+                ctl_print_colored(c, stdout, CTL_YELLOW, ", --keep-master is not in effect yet");
+        else if (ctl_bool(service, "master_kept"))
                 ctl_print_colored(c, stdout, CTL_YELLOW, ", %s",
                                   ctl_bool(service, "paused") ? "master kept"
                                                               : "no failover until the master confirms the resume");

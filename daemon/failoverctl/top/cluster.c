@@ -141,11 +141,11 @@ void top_draw_quorum(const struct top *t, struct sheet *s)
                 n_up += !member_trouble(member);
         sheet_cell(s, CTL_DIM, 10, "Members");
         sheet_put(s, CTL_PLAIN, "%zu of %zu up; ", n_up, json_array_size(members));
-        if (ctl_has(raft, "leader"))
-                sheet_put(s, CTL_PLAIN, "%s %s; %" PRId64 " more may fail",
-                          ctl_string(raft, "leader"),
-                          json_object_get(t->feed.status, "etcd") ? "answers" : "leads",
-                          ctl_number(raft, "quorum_margin"));
+        if (ctl_has(raft, "leader") && ctl_has(t->feed.status, "etcd"))
+                sheet_put(s, CTL_PLAIN, "etcd answers");
+        else if (ctl_has(raft, "leader"))
+                sheet_put(s, CTL_PLAIN, "%s leads; %" PRId64 " more may fail",
+                          ctl_string(raft, "leader"), ctl_number(raft, "quorum_margin"));
         else
                 sheet_put(s, CTL_RED, "no quorum");
         sheet_end_line(s);

@@ -35,13 +35,14 @@ static void draw_master(const json_t *service, struct sheet *s)
 {
         sheet_cell(s, CTL_DIM, LABEL_WIDTH, "Service");
         sheet_put(s, CTL_BOLD, "%s: ", ctl_string(service, "name"));
-        if (is_suspended(ctl_find(json_object_get(service, "nodes"), "node",
-                                  ctl_string(service, "holder"))))
-                sheet_put(s, CTL_RED, "master %s is suspended", ctl_string(service, "holder"));
+        if (ctl_master_trouble(service))
+                sheet_put(s, CTL_RED, "master %s %s", ctl_string(service, "holder"),
+                          ctl_master_trouble(service));
         else if (ctl_has(service, "holder"))
                 sheet_put(s, CTL_GREEN, "master %s", ctl_string(service, "holder"));
         else
-                sheet_put(s, CTL_RED, "no master");
+                sheet_put(s, CTL_RED,
+                          ctl_bool(service, "master_unknown") ? "master unknown" : "no master");
         if (ctl_bool(service, "paused"))
                 sheet_put(s, CTL_YELLOW, ", paused");
         if (ctl_has(service, "order"))

@@ -1,5 +1,6 @@
 """etcd fails, or its operator does something to it, while clients write unique values."""
 
+import contextlib
 import signal
 
 import pytest
@@ -9,8 +10,8 @@ from expect import kill_pids, now, run, wait_for
 from harness.selection import databases
 from lab import SERVICE
 from observer import PATIENT, Observer, unused_numbers, whole_again
-from pairlab import Journal, cut, fit_pair, hold_fault
-from synclab import configure, service, wait_for_writes, wait_protected, wait_until_told
+from pairlab import Journal, cut, firewall, fit_pair, hold_fault
+from synclab import configure, get, service, wait_for_writes, wait_protected, wait_until_told
 
 PREFIX = "/failoverd/lab/"
 
@@ -19,6 +20,20 @@ def outlast_ttl(lab, observer):
     """The fault lasts for two TTLs."""
     hold_fault(2 * service(lab.db1)["ttl_ms"] / 1000)
     observer.wait_for_write()
+
+
+def kill_etcd_with_equal_logs(lab):
+    def attempt():
+        lab.etcd.kill()
+        for node in lab.databases():
+            wait_until_told(node, node.name + " cannot use etcd", "status")
+        if len({node.ctl_json("status")["raft"]["commit"] for node in lab.databases()}) == 1:
+            return True
+        lab.etcd.start()
+        lab.wait_whole()
+        return False
+
+    wait_for("an outage that finds both logs equal", attempt)
 
 
 def kill_leader(lab, observer):
@@ -66,17 +81,30 @@ def compact(lab, observer):
     lab.etcd.ctl("defrag")
 
 
-def fill(lab, observer):
+@contextlib.contextmanager
+def etcd_down(lab):
+    lab.etcd.kill()
+    yield
+    lab.etcd.start()
+
+
+@contextlib.contextmanager
+def etcd_full(lab):
     lab.etcd.kill()
     lab.etcd.options = ["--quota-backend-bytes", "4096"]
     lab.etcd.start()
     assert "etcdctl alarm disarm" in wait_until_told(lab.db1, "database space exceeded", "status")
     assert "make a standby ready" not in wait_until_told(lab.db2, "database space exceeded", "status")
-    outlast_ttl(lab, observer)
+    yield
     lab.etcd.kill()
     lab.etcd.options = []
     lab.etcd.start()
     lab.etcd.ctl("alarm", "disarm")
+
+
+def fill(lab, observer):
+    with etcd_full(lab):
+        outlast_ttl(lab, observer)
 
 
 def restore(lab, observer):
@@ -135,6 +163,7 @@ def test_old_master_without_etcd_reports_its_successor(lab):
     status = wait_until_told(primary, standby.name + " reports that it has taken over", "status")
     assert "master unknown" in status and "was master" not in status and "[diverged]" not in status
     assert primary.name + " cannot use etcd, so these verdicts may be outdated" in primary.ctl("why-not", SERVICE)
+    assert service(primary)["replication"]["outdated"]
     assert "clients wait" not in wait_until_told(standby, primary.name + " is suspended", "status")
     journal = Journal(standby)
     lab.etcd.kill()
@@ -163,21 +192,23 @@ def test_old_master_without_etcd_hears_of_a_takeover_after_a_reboot(lab):
 
 
 @databases("postgres", long=["mariadb"])
-def test_master_without_etcd_stops_until_the_standby_is_back(lab):
+@pytest.mark.parametrize("outage", [etcd_down, etcd_full])
+def test_master_without_etcd_stops_until_the_standby_is_back(lab, outage):
     """It cannot tell whether the standby still reaches etcd, until the standby vouches that it has not (rule E10)."""
     primary, standby = fit_pair(lab)
     observer = Observer(lab)
     since, journal, server = now(), Journal(primary), primary.postmaster()
-    lab.etcd.kill()
-    outlast_ttl(lab, observer)
-    standby.isolate()
-    journal.wait("master -> suspended")
-    hold_fault(service(primary)["ttl_ms"] / 1000)
-    standby.heal()
-    journal.wait("suspended -> ")
-    assert "suspended -> master" in journal.text()
-    observer.wait_for_write()
-    lab.etcd.start()
+    with outage(lab):
+        outlast_ttl(lab, observer)
+        cut(standby, primary)
+        journal.wait("master -> suspended")
+        hold_fault(service(primary)["ttl_ms"] / 1000)
+        status = primary.ctl("status", check=False)
+        firewall(standby)
+        journal.wait("suspended -> ")
+        assert "suspended -> master" in journal.text()
+        observer.wait_for_write()
+    assert "lease held (the master is suspended)" in status
     assert whole_again(lab, observer, since, moves_max=0)[0] is primary
     assert primary.postmaster() == server
 
@@ -208,6 +239,7 @@ def test_master_keeps_its_lease_if_only_it_loses_etcd(lab):
     since = now()
     cut(primary, lab.etcd)
     wait_until_told(standby, primary.name + " cannot write to etcd", "status")
+    assert "the master cannot write to etcd" in standby.ctl("switchover", SERVICE, check=False)
     outlast_ttl(lab, observer)
     run(*primary.inside("nft", "delete", "table", "inet", "adverse"))
     assert whole_again(lab, observer, since, moves_max=0)[0] is primary
@@ -251,18 +283,8 @@ def test_crashed_server_is_restarted_in_place_if_the_standby_may_not_write(lab):
 @databases("postgres", long=["mariadb"])
 def test_standby_comes_back_from_a_reboot_without_etcd(lab):
     """Synchronous commits would wait for it."""
-    def etcd_fails_with_equal_logs():
-        lab.etcd.kill()
-        for node in primary, standby:
-            wait_until_told(node, node.name + " cannot use etcd", "status")
-        if len({node.ctl_json("status")["raft"]["commit"] for node in (primary, standby)}) == 1:
-            return True
-        lab.etcd.start()
-        lab.wait_whole()
-        return False
-
-    primary, standby = fit_pair(lab)
-    wait_for("an outage that finds both logs equal", etcd_fails_with_equal_logs)
+    _, standby = fit_pair(lab)
+    kill_etcd_with_equal_logs(lab)
     standby.die()
     standby.boot()
     wait_for("the standby to stream", standby.streams, poll=0.1)
@@ -344,3 +366,27 @@ def test_synchronous_replication_pause_and_history_survive_an_empty_etcd(lab):
     wait_for("a write on the new master", lambda: client.last_ack() > since + 1)
     assert not lab.missing(client.acks())
     assert "pause" in standby.ctl("history", SERVICE)
+
+
+@pytest.mark.own_lab
+@databases("postgres")
+def test_synchronous_standby_is_known_without_etcd_only_while_the_master_serves(lab):
+    configure(lab, ["replication = sync"])
+    primary, standby = fit_pair(lab)
+    wait_protected(primary, [standby])
+    kill_etcd_with_equal_logs(lab)
+    wait_for("/sync to pass", lambda: get(standby, "/sync")[0] == 200, poll=0.1)
+    assert service(primary)["replication"]["protected"]
+    cut(primary, standby)
+    wait_for("/sync to fail", lambda: get(standby, "/sync")[0] == 503, poll=0.1)
+    assert "commits wait for" not in wait_until_told(primary, "cannot tell what a failover would lose", "status")
+    assert service(primary)["replication"]["protected"] is None
+
+
+@pytest.mark.own_lab
+@databases(long=["postgres"])
+def test_master_is_not_kept_while_the_standby_is_down(lab):
+    primary, standby = fit_pair(lab)
+    standby.die()
+    assert "all members are up" in primary.ctl("pause", SERVICE, "--keep-master", check=False)
+    assert "--keep-master is not in effect yet" in primary.ctl("status", check=False)

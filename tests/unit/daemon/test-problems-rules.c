@@ -64,6 +64,8 @@ static const struct example {
         { "etcd@a!",                 .status = ETCD("'size': 95, 'compacted': true") },
         { "etcd@a",                  .status = ETCD("'store_too_large': true") },
         { "etcd@a!",                 .status = ETCD("'slow': true") },
+        { "etcd@a",                  .status = ETCD("'unusable': [{'error': 'x', 'advice': 'y'}]") },
+        { "etcd@a! no_master@a! database_down@a!", .status = ETCD("'writable': false, 'error': 'x', 'advice': 'y'"), .master = "'state': 'releasing', 'database': 'crashed'" },
         { "etcd@a",                  .status = ETCD("'certificate': 'it expires'") },
         { "etcd@w!",                 .witness = "'etcd_writable': false" },
         { "etcd@w!",                 .witness = "'up': false, 'other_store': true" },

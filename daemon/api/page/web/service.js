@@ -34,6 +34,9 @@ function masterOf({ holder, order, epoch, nodes }) {
   if (nodes.some(node => node.node === holder && node.state === "suspended")) {
     return { title: holder, text: "suspended: clients wait" };
   }
+  if (nodes.some(node => node.node === holder && node.state === "releasing")) {
+    return { title: holder, text: "has shut down" };
+  }
   const text = order ? `${order.type}${order.to ? ` to ${order.to}` : ""} under way` : holder && `epoch ${epoch}`;
   return { title: holder ?? "None", text };
 }
