@@ -39,14 +39,14 @@ def pick_moment(seconds):
 
 
 def firewall(node, *rules):
-    """Replaces the test's own packet filter on a node; no rules: all may pass."""
-    run(*node.inside("nft", "add table inet adverse; delete table inet adverse"))
+    """Replaces the test's own packet filter on a node, atomically; no rules: all may pass."""
+    text = "add table inet adverse\ndelete table inet adverse\n"
     if rules:
-        text = "table inet adverse {\n%s}\n" % "".join(
+        text += "table inet adverse {\n%s}\n" % "".join(
             " chain %s { type filter hook %s priority 0; policy accept; }\n" % (hook, hook)
             for hook in ("input", "output"))
         text += "".join("add rule inet adverse %s\n" % rule for rule in rules)
-        run(*node.inside("nft", "-f", "-"), input=text)
+    run(*node.inside("nft", "-f", "-"), input=text)
 
 
 def cut(node, *others):
