@@ -73,7 +73,8 @@ static bool lacks_standbys(const struct api_target *t, const struct node_service
         unsigned n = 0;
 
         if (v->lease == FAILOVER_LEASE_FREE || v->is_master_unknown ||
-            v->holder != v->sync.master || v->reports[v->holder].state != FAILOVER_MASTER)
+            v->holder != v->sync.master || v->reports[v->holder].state != FAILOVER_MASTER ||
+            !is_heard(t, &v->reports[v->holder]))
                 return false;
         for (node_id id = 1; id <= (node_id)MEMBERS_MAX; id++)
                 n += node_set_has(v->sync.order.standbys, id) && is_heard(t, &v->reports[id]) &&

@@ -49,8 +49,13 @@ static usec_t lease_left(const struct node_service_view *v, const struct store_l
 
 static json_t *lag_of(const struct node_service_view *v, node_id node)
 {
+        const struct failover_report *master = &v->reports[v->holder];
         uint64_t lag;
 
+        /* A replaced master is no reference, and a killed one knows only its last checkpoint. */
+        if (v->informant != NODE_NOBODY ||
+            (master->state == FAILOVER_RELEASING && master->database == FAILOVER_DATABASE_CRASHED))
+                return json_null();
         return api_lag(v, node, &lag) ? api_json_u64(lag) : json_null();
 }
 

@@ -63,8 +63,8 @@ static void add_to_standby(json_t *node, const struct tally *tally,
         set(node, "still_ms", api_json_msec(instant_until(r->heard, tally->standstills[id].since)));
         /* A stopped database reports its last checkpoint, not what it has received. */
         if (r->database == FAILOVER_DATABASE_RUNNING &&
-            master->database == FAILOVER_DATABASE_RUNNING && api_lag(v, id, &lag) &&
-            lag <= master->position.lsn)
+            master->database == FAILOVER_DATABASE_RUNNING && master->state != FAILOVER_SUSPENDED &&
+            api_lag(v, id, &lag) && lag <= master->position.lsn)
                 set(node, "lag_ms",
                     api_json_msec(trail_lag(&tally->trail, master->position.lsn - lag, r->heard)));
 }

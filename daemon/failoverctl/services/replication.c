@@ -70,7 +70,7 @@ void ctl_print_replication(const json_t *service, const char *indent)
                 return;
         }
         /* Without a master there are no commits. The answer to why-not has no such key. */
-        if (!json_is_null(json_object_get(service, "holder")))
+        if (!json_is_null(json_object_get(service, "holder")) && !ctl_master_trouble(service))
                 print_promise(json_object_get(service, "replication"), indent);
         if (ctl_has(service, "possible_loss"))
                 ctl_print_loss(stdout, json_object_get(service, "possible_loss"), indent);

@@ -164,6 +164,7 @@ def test_old_master_without_etcd_reports_its_successor(lab):
     assert "master unknown" in status and "was master" not in status and "[diverged]" not in status
     assert primary.name + " cannot use etcd, so these verdicts may be outdated" in primary.ctl("why-not", SERVICE)
     assert service(primary)["replication"]["outdated"]
+    assert [node["lag"] for node in service(primary)["nodes"]] == [None, None]
     assert "clients wait" not in wait_until_told(standby, primary.name + " is suspended", "status")
     journal = Journal(standby)
     lab.etcd.kill()
@@ -390,3 +391,16 @@ def test_master_is_not_kept_while_the_standby_is_down(lab):
     standby.die()
     assert "all members are up" in primary.ctl("pause", SERVICE, "--keep-master", check=False)
     assert "--keep-master is not in effect yet" in primary.ctl("status", check=False)
+
+
+@pytest.mark.own_lab
+@databases(long=["postgres"])
+def test_master_that_dies_on_a_full_etcd_is_replaced_when_there_is_room(lab):
+    configure(lab, ["replication = sync"])
+    primary, standby = fit_pair(lab)
+    wait_protected(primary, [standby])
+    with etcd_full(lab):
+        primary.die()
+        wait_for("the standby to lose its master", lambda: not standby.streams(), poll=0.1)
+        assert "commits_blocked" not in wait_until_told(standby, "silent, was master", "status")
+    wait_for("the takeover", standby.is_primary, poll=0.1)

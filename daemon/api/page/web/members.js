@@ -34,5 +34,5 @@ function item(status, member) {
 
 export const membersCard = status => card("members", "Members",
   h("ul", { class: "members" }, status.members.map(member => item(status, member))),
-  h("p", { class: "quiet foot" }, quorum(status), " ", status.tls.peers === "off" ? "TLS is off."
+  h("p", { class: "quiet foot" }, quorum(status), " ", status.tls.peers === "off" ? "TLS is off between members."
     : `TLS is ${status.tls.peers} for members and ${status.tls.clients} for clients.`));
