@@ -155,6 +155,9 @@ json_t *api_json_gtids(const struct gtid_set *s);
 /* The address of a member as a string. */
 json_t *api_json_address(const struct address *a);
 
+/* Whether the report @r has arrived within the last @ttl. */
+bool api_is_recent(const struct failover_report *r, usec_t ttl, struct instant now);
+
 /* How far @node is behind the last known master in bytes, or transactions; false if it cannot be said. */
 bool api_lag(const struct node_service_view *v, node_id node, uint64_t *ret);
 

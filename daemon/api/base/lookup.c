@@ -26,6 +26,11 @@ bool api_find_service(const struct api *a, const char *name, struct api_target *
         return false;
 }
 
+bool api_is_recent(const struct failover_report *r, usec_t ttl, struct instant now)
+{
+        return r->known && instant_until(now, r->heard) <= ttl;
+}
+
 bool api_lag(const struct node_service_view *v, node_id node, uint64_t *ret)
 {
         const struct failover_report *master = &v->reports[v->holder];

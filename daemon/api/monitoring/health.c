@@ -87,6 +87,7 @@ void api_health(struct api *a, struct http_request *r, health_answer *answer,
         }
         node_service_view(n, t->service, now, &view);
         q.is_level_with_master = view.reports[view.holder].state == FAILOVER_MASTER &&
+                                 api_is_recent(&view.reports[view.holder], t->conf->ttl, now) &&
                                  node_is_level_with(n, view.holder);
         q.has_lag = api_lag(&view, a->conf->self, &q.lag);
         ok = answer(&q, reason);

@@ -4,8 +4,7 @@
 
 static bool is_running(const struct failover_report *r, usec_t ttl, struct instant now)
 {
-        return r->known && instant_until(now, r->heard) <= ttl &&
-               r->database == FAILOVER_DATABASE_RUNNING;
+        return api_is_recent(r, ttl, now) && r->database == FAILOVER_DATABASE_RUNNING;
 }
 
 void api_sample_lag(struct api *a, size_t service, struct instant now)

@@ -17,7 +17,7 @@ static json_t *names_json(const struct api *a, node_set set)
 
 static bool is_heard(const struct api_target *t, const struct failover_report *r)
 {
-        return r->known && !instant_reached(instant_after(r->heard, t->conf->ttl), clock_now());
+        return api_is_recent(r, t->conf->ttl, clock_now());
 }
 
 /* The master may have changed the record and gone on alone, or may have been replaced. */

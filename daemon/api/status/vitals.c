@@ -205,8 +205,7 @@ static void add_to_service(struct api *a, size_t index, json_t *status, struct i
         for (size_t i = 0; i < conf->n_members; i++) {
                 json_t *node = json_array_get(json_object_get(service, "nodes"), i);
                 node_id id = conf->members[i];
-                bool is_heard = v.reports[id].known &&
-                                instant_until(now, v.reports[id].heard) <= conf->ttl;
+                bool is_heard = api_is_recent(&v.reports[id], conf->ttl, now);
 
                 set(node, "reporting", json_boolean(is_heard));
                 set(node, "conditions", conditions_json(v.reports[id].conditions));

@@ -5,7 +5,7 @@ import signal
 
 import pytest
 
-from etcdlab import etcd_of
+from etcdlab import LABS, etcd_of
 from expect import kill_pids, now, run, wait_for
 from harness.selection import databases
 from lab import SERVICE
@@ -382,6 +382,18 @@ def test_synchronous_standby_is_known_without_etcd_only_while_the_master_serves(
     wait_for("/sync to fail", lambda: get(standby, "/sync")[0] == 503, poll=0.1)
     assert "commits wait for" not in wait_until_told(primary, "cannot tell what a failover would lose", "status")
     assert service(primary)["replication"]["protected"] is None
+
+
+@databases(long=["postgres"])
+def test_sync_check_without_etcd_expires_with_a_short_lease(build, database):
+    with LABS[database](build=build, extra="  ttl = 2s\n  replication = sync\n") as lab:
+        primary, standby = fit_pair(lab.start_pair())
+        wait_protected(primary, [standby])
+        kill_etcd_with_equal_logs(lab)
+        wait_for("/sync to pass", lambda: get(standby, "/sync")[0] == 200, poll=0.1)
+        cut(primary, standby)
+        wait_for("the master's report to expire", lambda: service(standby)["replication"].get("outdated"), poll=0.05)
+        assert get(standby, "/sync")[0] == 503
 
 
 @pytest.mark.own_lab
