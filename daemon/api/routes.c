@@ -23,7 +23,7 @@ static void no_v3(struct api *a, struct http_request *r)
         api_reply_error(
                 r, HTTP_NOTFOUND,
                 conf_uses_etcd(a->conf)
-                        ? "failoverd does not serve etcd's v3 API; this cluster uses an external etcd, so ask that"
+                        ? "failoverd does not serve etcd's v3 API; this cluster uses an external etcd: send v3 requests there"
                         : "failoverd serves etcd's v2 API only; use etcdctl 3.5 or earlier with ETCDCTL_API=2");
 }
 

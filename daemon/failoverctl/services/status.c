@@ -190,7 +190,7 @@ static void print_service_head(const struct ctl *c, const json_t *service, bool 
         if (ctl_bool(service, "paused"))
                 ctl_print_colored(c, stdout, CTL_YELLOW, ", paused");
         if (ctl_bool(service, "master_kept_pending"))
-                ctl_print_colored(c, stdout, CTL_YELLOW, ", --keep-master is not in effect yet");
+                ctl_print_colored(c, stdout, CTL_YELLOW, ", --keep-master is not confirmed yet");
         else if (ctl_bool(service, "master_kept"))
                 ctl_print_colored(c, stdout, CTL_YELLOW, ", %s",
                                   ctl_bool(service, "paused") ? "master kept"

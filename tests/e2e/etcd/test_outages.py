@@ -402,7 +402,7 @@ def test_master_is_not_kept_while_the_standby_is_down(lab):
     primary, standby = fit_pair(lab)
     standby.die()
     assert "all members are up" in primary.ctl("pause", SERVICE, "--keep-master", check=False)
-    assert "--keep-master is not in effect yet" in primary.ctl("status", check=False)
+    assert "--keep-master is not confirmed yet" in primary.ctl("status", check=False)
 
 
 @pytest.mark.own_lab
