@@ -27,6 +27,7 @@ struct session {
         enum session_state state;
         PGconn *conn;
         PGresult *result; /* of the query under way, until the server is ready for the next */
+        const char *prepared; /* the statement that the server has, unless the query under way fails */
         struct event *socket;
         struct event *timeout;
         session_answer *answer;
@@ -84,6 +85,7 @@ static void drop(struct session *s)
         if (s->conn)
                 PQfinish(s->conn);
         s->conn = NULL;
+        s->prepared = NULL;
         PQclear(TAKE_PTR(s->result));
         s->state = SESSION_CLOSED;
 }
@@ -176,8 +178,10 @@ static void finish_query(struct session *s, PGresult *result)
         event_del(s->timeout);
         s->answer = NULL;
         s->state = SESSION_FREE;
-        if (!ok)
+        if (!ok) {
                 note_trouble(s, result ? PQresultErrorMessage(result) : "no answer");
+                s->prepared = NULL;
+        }
         if (answer)
                 answer(ok ? result : NULL, ok ? 0 : -EPROTO, s->trouble, s->answer_userdata);
         PQclear(result);
@@ -368,6 +372,24 @@ int session_query(struct session *s, const char *sql, usec_t timeout, session_an
         s->answer = answer;
         s->answer_userdata = userdata;
         return 0;
+}
+
+int session_query_prepared(struct session *s, const char *sql, usec_t timeout,
+                           session_answer *answer, void *userdata)
+{
+        char *first;
+        int r;
+
+        if (s->prepared == sql)
+                return session_query(s, "EXECUTE failoverd", timeout, answer, userdata);
+        /* A failed attempt may have left the statement behind: a rollback does not undo PREPARE. */
+        if (asprintf(&first, "DEALLOCATE ALL; PREPARE failoverd AS %s; EXECUTE failoverd", sql) < 0)
+                return -ENOMEM;
+        r = session_query(s, first, timeout, answer, userdata);
+        if (r == 0)
+                s->prepared = sql;
+        free(first);
+        return r;
 }
 
 void session_reset(struct session *s)

@@ -68,5 +68,12 @@ enum refusal session_refusal(const struct session *s);
 int session_query(struct session *s, const char *sql, usec_t timeout, session_answer *answer,
                   void *userdata);
 
+/*
+ * The same for a frequent query, which the server then plans only once per connection. @sql must be a
+ * constant. Can also return -ENOMEM.
+ */
+int session_query_prepared(struct session *s, const char *sql, usec_t timeout,
+                           session_answer *answer, void *userdata);
+
 /* Closes the connection; a query under way is forgotten without an answer. */
 void session_reset(struct session *s);

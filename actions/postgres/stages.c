@@ -81,8 +81,8 @@ enum progress stage_look(struct agent *a, struct step *s)
         }
         if (!n->asking && a->watch.state == WATCH_ALIVE) {
                 session_ensure(session);
-                n->asking = session_query(session, view_sql, a->settings.health_timeout, on_view,
-                                          a) == 0;
+                n->asking = session_query_prepared(session, view_sql, a->settings.health_timeout,
+                                                   on_view, a) == 0;
         }
         return STEP_WAIT;
 }

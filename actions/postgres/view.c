@@ -257,8 +257,8 @@ static void on_answer(const PGresult *result, int error, const char *why, void *
 
 static bool ask(struct agent *a)
 {
-        return session_query(a->server->watching, view_sql, a->settings.health_timeout, on_answer, a) ==
-               0;
+        return session_query_prepared(a->server->watching, view_sql, a->settings.health_timeout,
+                                      on_answer, a) == 0;
 }
 
 static void keep_acting(struct agent *a)

@@ -1,4 +1,4 @@
-/* The agent's kept connection, with answers that arrive in pieces. */
+/* The agent's kept connection, against a scripted server. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -68,7 +68,14 @@ static int connect_session(struct rig *r)
         return fd;
 }
 
-static void rig_ask(struct rig *r)
+static void rig_connect(struct rig *r)
+{
+        r->server_fd = connect_session(r);
+        server_send(r, 'R', "\0\0\0\0", 4); /* AuthenticationOk */
+        server_send(r, 'Z', "I", 1); /* ReadyForQuery */
+}
+
+static void rig_init(struct rig *r)
 {
         const struct session_events events = { 0 };
 
@@ -78,9 +85,12 @@ static void rig_ask(struct rig *r)
                 .settings = { .own = &r->own, .port = 5432, .user = "me", .health_timeout = LIMIT },
         };
         assert_int_equal(session_new(r->base, &r->settings, 0, &events, r, &r->session), 0);
-        r->server_fd = connect_session(r);
-        server_send(r, 'R', "\0\0\0\0", 4); /* AuthenticationOk */
-        server_send(r, 'Z', "I", 1); /* ReadyForQuery */
+        rig_connect(r);
+}
+
+static void rig_ask(struct rig *r)
+{
+        rig_init(r);
         assert_int_equal(session_query(r->session, "CHECKPOINT", LIMIT, on_answer, r), 0);
 }
 
@@ -120,11 +130,47 @@ static void error_survives_until_the_server_is_ready(void **state)
         rig_done(&r);
 }
 
+/* Runs a prepared query, and returns whether the session has sent its text. */
+static bool sends_text(struct rig *r, bool fails)
+{
+        static const char sql[] = "SELECT now()", error[] = "SERROR\0Mstatement timeout\0";
+        char sent[1024];
+        ssize_t n;
+
+        assert_int_equal(session_query_prepared(r->session, sql, LIMIT, on_answer, r), 0);
+        n = read(r->server_fd, sent, sizeof(sent));
+        assert_true(n > 0);
+        if (fails)
+                server_send(r, 'E', error, sizeof(error));
+        else
+                server_send(r, 'C', "SELECT 0", sizeof("SELECT 0"));
+        server_send(r, 'Z', "I", 1);
+        return memmem(sent, (size_t)n, sql, strlen(sql)) != NULL;
+}
+
+static void query_is_prepared_again_after_an_error_or_a_reconnect(void **state)
+{
+        struct rig r;
+
+        (void)state;
+        rig_init(&r);
+        assert_true(sends_text(&r, true));
+        assert_true(sends_text(&r, false));
+        assert_false(sends_text(&r, false));
+
+        session_reset(r.session);
+        close(r.server_fd);
+        rig_connect(&r);
+        assert_true(sends_text(&r, false));
+        rig_done(&r);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(result_survives_until_the_server_is_ready),
                 cmocka_unit_test(error_survives_until_the_server_is_ready),
+                cmocka_unit_test(query_is_prepared_again_after_an_error_or_a_reconnect),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
