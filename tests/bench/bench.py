@@ -5,6 +5,7 @@ costs; with PostgreSQL, and with MariaDB and MySQL beside it. Figures for people
     bench.py [--build DIR] [--rounds N] [--profile NAME] [--database NAME] [KIND...]"""
 
 import argparse
+import contextlib
 import os
 import statistics
 import time
@@ -73,6 +74,14 @@ def cpu_seconds(pids, of_children=False):
     return total / os.sysconf("SC_CLK_TCK")
 
 
+def database_seconds(node):
+    """Includes the sessions that have ended. If one ends while we count, we count again."""
+    while True:
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            pids = node.database_pids()
+            return cpu_seconds(pids, of_children=True) + cpu_seconds(pids)
+
+
 def resident(pids):
     total = 0
     for pid in pids:
@@ -87,14 +96,16 @@ def idle(lab):
     lab.wait_whole()
     time.sleep(5)  # what the work before left to do is over
     nodes = {n: n.processes("executor") + n.processes("engine") + n.agents() for n in lab.nodes.values()}
-    before = {n: (cpu_seconds(p), cpu_seconds(p, of_children=True)) for n, p in nodes.items()}
+    before = {n: (cpu_seconds(p), cpu_seconds(p, of_children=True), database_seconds(n)) for n, p in nodes.items()}
     began = now()
     time.sleep(IDLE_SECONDS)
     for node, pids in nodes.items():
         share = (cpu_seconds(pids) - before[node][0]) / (now() - began) * 100
         probes = (cpu_seconds(pids, of_children=True) - before[node][1]) / (now() - began) * 100
-        print("idle %-8s %5.2f %% of one core, %5.1f MiB resident in %d processes; %.2f %% in the agent's probes; %s" %
-              (node.name, share, resident(pids), len(pids), probes, node.ctl_json("status")["raft"]["role"]),
+        database = (database_seconds(node) - before[node][2]) / (now() - began) * 100
+        print("idle %-8s %5.2f %% of one core, %5.1f MiB resident in %d processes; %.2f %% in the agent's probes, "
+              "%.2f %% in the database; %s" %
+              (node.name, share, resident(pids), len(pids), probes, database, node.ctl_json("status")["raft"]["role"]),
               flush=True)
 
 
