@@ -71,7 +71,8 @@ def tls_options(ca, identity):
 def test_client_certificates(build, etcd):
     ca = use_tls(etcd)
     options = tls_options(ca, ca.issue("db1"))
-    assert "set ca_file" in preflight(build, etcd)
+    # Without ca_file, OpenSSL parses all of the system's CAs, which can take seconds on a busy machine.
+    assert "set ca_file" in preflight(build, etcd, "timeout = 10s")
     assert "set cert_file and key_file" in preflight(build, etcd, options[0])
     assert "allows reads and writes" in preflight(build, etcd, *options)
     with singlelab.running(build, MEMBER + etcd.block(*options)) as daemon:
