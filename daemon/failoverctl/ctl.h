@@ -311,6 +311,7 @@ void ctl_print_json(const json_t *o);
 /* The time since an earlier call, for progress and time-outs: not the lease clock. */
 usec_t ctl_now(void);
 #define CTL_FOREVER (365 * 24 * 3600 * USEC_PER_SEC) /* the longest of them */
+usec_t ctl_time_until(usec_t deadline); /* 0 once it has passed */
 void ctl_pause(usec_t length);
 
 /* Keys. */

@@ -95,9 +95,10 @@ static size_t on_head(char *bytes, size_t size, size_t n, void *userdata)
         return size * n;
 }
 
+/* libcurl may give up a millisecond early, and callers tell a timeout from a failure by their own clock. */
 static long msec(usec_t length)
 {
-        return (long)((length + USEC_PER_MSEC - 1) / USEC_PER_MSEC);
+        return (long)((length + USEC_PER_MSEC - 1) / USEC_PER_MSEC) + 1;
 }
 
 static void prepare_body(CURL *curl, const struct ctl_question *q, struct curl_slist **headers)
@@ -342,10 +343,9 @@ void ctl_ask(struct ctl *c, const struct ctl_question *q, struct ctl_answer *ret
                 if (q->timeout_each)
                         one.timeout = q->timeout_each;
                 if (q->timeout) {
-                        usec_t spent = ctl_now() - began;
-                        usec_t left = spent < q->timeout ? q->timeout - spent : 0;
+                        usec_t left = n == 0 ? q->timeout : ctl_time_until(began + q->timeout);
 
-                        if (left == 0 && n > 0)
+                        if (left == 0)
                                 break;
                         if (!one.timeout || left < one.timeout)
                                 one.timeout = left;

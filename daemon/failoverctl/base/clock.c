@@ -11,6 +11,13 @@ usec_t ctl_now(void)
         return (usec_t)ts.tv_sec * USEC_PER_SEC + (usec_t)ts.tv_nsec / 1000;
 }
 
+usec_t ctl_time_until(usec_t deadline)
+{
+        usec_t now = ctl_now();
+
+        return now < deadline ? deadline - now : 0;
+}
+
 void ctl_pause(usec_t length)
 {
         const struct timespec ts = { .tv_sec = (time_t)(length / USEC_PER_SEC),

@@ -148,13 +148,12 @@ static bool is_late(const struct lock *l)
 
 static struct instant wait_limit(const struct lock *l, struct instant then)
 {
-        usec_t spent = ctl_now() - l->began;
         usec_t timeout = l->c->options.timeout;
 
         if (!timeout)
                 return then;
         return instant_earlier(
-                then, instant_after(clock_now(), spent < timeout ? timeout - spent : 0));
+                then, instant_after(clock_now(), ctl_time_until(l->began + timeout)));
 }
 
 static void plan_renewal(struct lock *l, enum ticket_outcome outcome)

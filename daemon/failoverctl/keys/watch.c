@@ -123,7 +123,7 @@ static void follow(struct watch *w, struct ctl_answer *ret)
         w->heard = 0;
         w->was_past = false;
         if (w->timeout)
-                q.timeout = w->timeout - (ctl_now() - w->began);
+                q.timeout = ctl_time_until(w->began + w->timeout) + 1; /* 0 would mean the default */
         ctl_ask_one(w->c, w->c->preferred, &q, ret);
 }
 

@@ -9,6 +9,7 @@ import signal
 import socket
 import subprocess
 import threading
+import time
 
 import pytest
 
@@ -361,6 +362,22 @@ def test_what_may_have_been_done_is_not_asked_of_another(c):
         equal(patient.poll(), None, "--timeout decides who gives up first")
         equal(c.ctl("watch", "once", "--timeout", "500ms", endpoint=s.address())[0], 5)
     equal(c.ctl("get", "once", endpoint="http://%s/" % good)[1], "after\n")
+
+
+def test_watch_does_not_give_up_before_its_timeout(c):
+    """libcurl rounds the elapsed time up when it spans two seconds of the clock. A header that never ends keeps it awake."""
+    for _ in range(3):
+        with socket.create_server(("127.0.0.1", 0)) as server:
+            server.settimeout(LIMIT)
+            watch = c.spawn("watch", "once", "--timeout", "990ms", endpoint="127.0.0.1:%d" % server.getsockname()[1])
+            with server.accept()[0] as connection, contextlib.suppress(ConnectionError):
+                connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                connection.sendall(b"HTTP/1.1 200 OK\r\nX-Endless: ")
+                deadline = now() + LIMIT
+                while now() < deadline:
+                    connection.sendall(b"x")
+                    time.sleep(0.0001)
+            equal(watch.wait(LIMIT), 5)
 
 
 def test_without_a_majority_it_is_unknown_and_local_reads_go_on(c):
