@@ -76,10 +76,11 @@ def cpu_seconds(pids, of_children=False):
 
 def database_seconds(node):
     """Includes the sessions that have ended. If one ends while we count, we count again."""
-    while True:
+    for _ in range(100):
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):
             pids = node.database_pids()
             return cpu_seconds(pids, of_children=True) + cpu_seconds(pids)
+    raise RuntimeError("cannot count the CPU time of the database on %s: its processes keep ending" % node.name)
 
 
 def resident(pids):
