@@ -15,6 +15,10 @@ static void set(json_t *o, const char *key, json_t *value)
 static bool is_on_other_timeline(const struct failover_report *r,
                                  const struct failover_report *master)
 {
+        /* A stopped standby reports the timeline of its last restartpoint, not the one it has reached. */
+        if (r->database != FAILOVER_DATABASE_RUNNING &&
+            r->position.timeline < master->position.timeline)
+                return false;
         return master->state == FAILOVER_MASTER && position_is_known(&r->position) &&
                position_is_known(&master->position) &&
                position_compare(&r->position, &master->position, NULL) == POSITION_DIVERGED &&

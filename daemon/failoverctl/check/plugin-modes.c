@@ -271,6 +271,8 @@ static void judge_divergence(struct plugin *p, const json_t *service)
 {
         unsigned n = count_nodes_with(p, service, ONLY(PROBLEM_DIVERGED));
         enum plugin_state state = plugin_measure(p, "diverged", n);
+        const json_t *master = ctl_find(json_object_get(service, "nodes"), "node",
+                                        ctl_string(service, "holder"));
         const json_t *node;
         size_t i;
 
@@ -279,11 +281,15 @@ static void judge_divergence(struct plugin *p, const json_t *service)
         json_array_foreach(json_object_get(service, "nodes"), i, node) {
                 const json_t *divergence = problem_of(p, node, ONLY(PROBLEM_DIVERGED));
                 const json_t *silence = problem_of(p, node, ONLY(PROBLEM_NODE_SILENT));
+                const json_t *down = problem_of(p, node, ONLY(PROBLEM_DATABASE_DOWN));
 
                 if (divergence)
                         report(p, state, divergence);
                 else if (silence && ctl_bool(service, "database"))
                         report(p, PLUGIN_UNKNOWN, silence);
+                else if (down && ctl_has(node, "timeline") &&
+                         ctl_number(node, "timeline") < ctl_number(master, "timeline"))
+                        report(p, PLUGIN_UNKNOWN, down);
         }
 }
 
