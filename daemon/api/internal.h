@@ -157,6 +157,8 @@ json_t *api_json_address(const struct address *a);
 
 /* Whether the report @r has arrived within the last @ttl. */
 bool api_is_recent(const struct failover_report *r, usec_t ttl, struct instant now);
+/* Whether the lease has run out and its holder is not known to serve, but etcd refuses the write that would end it. */
+bool api_is_lease_stuck(const struct api *a, const struct node_service_view *v, struct instant now);
 
 /* How far @node is behind the last known master in bytes, or transactions; false if it cannot be said. */
 bool api_lag(const struct node_service_view *v, node_id node, uint64_t *ret);

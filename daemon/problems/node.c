@@ -35,6 +35,12 @@ static void add_silence(const struct subject *s, const json_t *service, const js
 {
         double seconds = (double)number_at(node, "age_ms") / 1000;
 
+        if (s->is_master && is_true(service, "lease_stuck") && !is_true(service, "master_kept"))
+                problem_advise(
+                        problem_add(s, PROBLEM_NO_MASTER,
+                                    "service %s has no master: %s has not renewed its lease",
+                                    s->service, s->node),
+                        "no node can take over while etcd refuses writes, so repair etcd first");
         if (s->is_master && is_true(service, "master_kept"))
                 problem_advise(
                         problem_add(

@@ -189,8 +189,9 @@ static void judge_failover(const struct subject *s, const json_t *status, const 
                 return;
         problem = problem_add(s, PROBLEM_CANNOT_FAIL_OVER, "service %s cannot fail over: %s",
                               s->service,
-                              lacks_standby && is_explained ? "no standby is ready"
-                                                            : text_at(prospect, "reason"));
+                              lacks_standby && is_explained && !has_etcd_fault(s->list)
+                                      ? "no standby is ready"
+                                      : text_at(prospect, "reason"));
         if (has_etcd_fault(s->list))
                 problem_advise(problem, "solve the problem with etcd first");
 }

@@ -31,6 +31,19 @@ bool api_is_recent(const struct failover_report *r, usec_t ttl, struct instant n
         return r->known && instant_until(now, r->heard) <= ttl;
 }
 
+bool api_is_lease_stuck(const struct api *a, const struct node_service_view *v, struct instant now)
+{
+        struct node *n = engine_node(a->engine);
+        const struct store_lease *l = store_lease(node_store(n), v->name);
+        const struct failover_report *r = &v->reports[v->holder];
+
+        if (!l || l->state != STORE_LEASE_HELD || v->holds ||
+            (r->state == FAILOVER_MASTER && api_is_recent(r, l->ttl, now)))
+                return false;
+        return node_is_connected(n) && node_etcd_view(n).is_refused &&
+               instant_reached(instant_after(l->noted, l->ttl), now);
+}
+
 bool api_lag(const struct node_service_view *v, node_id node, uint64_t *ret)
 {
         const struct failover_report *master = &v->reports[v->holder];

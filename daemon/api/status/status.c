@@ -208,6 +208,8 @@ static json_t *service_json(struct api *a, const struct api_target *t, struct in
                 (void)json_object_set_new(o, "standby_cluster", json_true());
         if (v.is_master_unknown)
                 (void)json_object_set_new(o, "master_unknown", json_true());
+        if (api_is_lease_stuck(a, &v, now))
+                (void)json_object_set_new(o, "lease_stuck", json_true());
         if (v.informant != NODE_NOBODY)
                 (void)json_object_set_new(o, "better_informed", api_json_string(api_member_name(a, v.informant)));
         if (v.successor != NODE_NOBODY)

@@ -412,7 +412,12 @@ def test_master_that_dies_on_a_full_etcd_is_replaced_when_there_is_room(lab):
     primary, standby = fit_pair(lab)
     wait_protected(primary, [standby])
     with etcd_full(lab):
+        hold_fault(2 * service(primary)["ttl_ms"] / 1000)
+        for node in primary, standby:
+            assert node.ctl("who-is-master").startswith(primary.name)
         primary.die()
         wait_for("the standby to lose its master", lambda: not standby.streams(), poll=0.1)
         assert "commits_blocked" not in wait_until_told(standby, "silent, was master", "status")
+        assert "cannot fail over: etcd refuses writes" in wait_until_told(standby, "[no_master]", "status")
+        assert "unknown: the last master" in standby.ctl("who-is-master", check=False)
     wait_for("the takeover", standby.is_primary, poll=0.1)

@@ -66,6 +66,7 @@ static const struct example {
         { "etcd@a!",                 .status = ETCD("'slow': true") },
         { "etcd@a",                  .status = ETCD("'unusable': [{'error': 'x', 'advice': 'y'}]") },
         { "etcd@a! no_master@a! database_down@a!", .status = ETCD("'writable': false, 'error': 'x', 'advice': 'y'"), .master = "'state': 'releasing', 'database': 'crashed'" },
+        { "no_master@a! node_silent@a!", .service = "'lease_stuck': true", .master = "'known': false" },
         { "etcd@a",                  .status = ETCD("'certificate': 'it expires'") },
         { "etcd@w!",                 .witness = "'etcd_writable': false" },
         { "etcd@w!",                 .witness = "'up': false, 'other_store': true" },
