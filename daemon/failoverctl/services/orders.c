@@ -247,7 +247,8 @@ static enum ctl_exit await_kept(struct waiting *w)
                 ctl_pause(POLL_INTERVAL);
         }
         return print_end(w, CTL_TIMED_OUT,
-                         "paused, but the master has not confirmed: it still needs a quorum; check that all members are up");
+                         "paused, but --keep-master is not confirmed yet, so the master may stop if it loses the quorum; "
+                         "check that all members are up");
 }
 
 static void warn_of_waiting_commits(struct waiting *w)
