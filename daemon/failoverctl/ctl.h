@@ -150,6 +150,7 @@ struct ctl_endpoint {
         char name[NAME_SIZE]; /* "" if it was only given by its address */
         char host_port[HOST_SIZE + sizeof(":65535")];
         bool has_tls;
+        usec_t silence; /* the length of its last requests that have timed out in a row */
 };
 
 struct ctl_login {
@@ -259,7 +260,6 @@ struct ctl_question {
         const char *json; /* a body of that kind instead; or NULL */
         usec_t timeout; /* 0: the usual one; for all members together in ctl_ask() */
         usec_t timeout_each; /* 0: the usual one; for each member in ctl_ask() */
-        bool is_repeatable; /* carrying it out twice is the same as once; reads always are */
         bool is_wait; /* the head comes at once, the body when something happens */
         ctl_line *on_line; /* each line of the body is an object for it, as it comes; or NULL */
         void (*on_head)(void *userdata, uint64_t index); /* a good answer begins; or NULL */
@@ -272,7 +272,7 @@ struct ctl_question {
 void ctl_ask_one(struct ctl *c, size_t i, const struct ctl_question *q, struct ctl_answer *ret);
 /*
  * Asks one after the other until one answers with something else than "no majority" (500, 503). A
- * change goes to a second one only if the first has certainly not got it, or if it is repeatable.
+ * change goes to a second one only if the first has certainly not got it.
  */
 void ctl_ask(struct ctl *c, const struct ctl_question *q, struct ctl_answer *ret);
 /* Whether one of the wakes is readable. */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/param.h>
 
 #include "daemon/failoverctl/base/https.h"
 #include "daemon/failoverctl/base/login.h"
@@ -14,6 +15,8 @@
 
 #define CONNECT_TIMEOUT USEC_PER_SEC
 #define ANSWER_TIMEOUT (5 * USEC_PER_SEC)
+/* Scripts use a tiny --timeout to send an order without waiting for its end. */
+#define PATIENCE_MIN (500 * USEC_PER_MSEC)
 /* The head of the answer to a wait comes at once from a member that lives. */
 #define HEAD_TIMEOUT (2 * USEC_PER_SEC)
 /* A wait is asked anew after that time: a member that hangs meanwhile is left. */
@@ -209,11 +212,15 @@ static CURLcode perform(struct ctl *c, CURL *curl, struct transfer *t)
         return code;
 }
 
-static usec_t time_of(const struct ctl_question *q)
+/* Returns 0 if @e has been silent for all of --timeout, so that a command does not wait again for each request. */
+static usec_t time_of(const struct ctl *c, const struct ctl_endpoint *e, const struct ctl_question *q)
 {
         bool is_short = q->is_wait && !q->on_line; /* lines tell that the member lives */
         usec_t usual = q->is_wait ? WAIT_MAX : ANSWER_TIMEOUT;
+        usec_t patience = MAX(c->options.timeout, PATIENCE_MIN);
 
+        if (c->options.timeout && !q->timeout && !q->is_wait)
+                return e->silence < patience ? MIN(usual, patience - e->silence) : 0;
         return q->timeout && (q->timeout < usual || !is_short) ? q->timeout : usual;
 }
 
@@ -263,10 +270,10 @@ static CURLcode perform_with_tls(struct ctl *c, const struct ctl_endpoint *e, st
 
 void ctl_ask_one(struct ctl *c, size_t i, const struct ctl_question *q, struct ctl_answer *ret)
 {
-        const struct ctl_endpoint *e = &c->endpoints[i];
+        struct ctl_endpoint *e = &c->endpoints[i];
         CURL *curl = curl_easy_init();
         struct transfer t = {
-                .curl = curl, .question = q, .timeout = time_of(q), .began = ctl_now()
+                .curl = curl, .question = q, .timeout = time_of(c, e, q), .began = ctl_now()
         };
         struct curl_slist *headers = NULL;
         char detail[CURL_ERROR_SIZE] = ""; /* what TLS has found wrong */
@@ -277,7 +284,9 @@ void ctl_ask_one(struct ctl *c, size_t i, const struct ctl_question *q, struct c
                 c->transfers = curl_multi_init();
         *ret = (struct ctl_answer){ .endpoint = i };
         (void)snprintf(url, sizeof(url), "http://%s%s", e->host_port, q->path);
-        if (curl && c->transfers) {
+        if (t.timeout == 0) {
+                code = CURLE_OPERATION_TIMEDOUT;
+        } else if (curl && c->transfers) {
                 ctl_login_show(c, i, curl);
                 prepare(curl, url, &t, &headers);
                 if (e->has_tls || c->options.cacert || c->options.cert) {
@@ -302,17 +311,18 @@ void ctl_ask_one(struct ctl *c, size_t i, const struct ctl_question *q, struct c
                                t.is_too_long ? "the answer is larger than 64 MiB; ask for less" :
                                                detail[0] ? detail : curl_easy_strerror(code));
         }
+        e->silence = ret->is_late ? e->silence + (ctl_now() - t.began) : 0;
         curl_slist_free_all(headers);
         curl_easy_cleanup(curl);
         buffer_done(&t.body);
 }
 
 /* Whether the next member may be asked after @a. */
-static bool may_go_on(const struct ctl_question *q, const struct ctl_answer *a)
+static bool may_go_on(const struct ctl_answer *a)
 {
         if (a->is_woken || (a->status != 0 && a->status != 500 && a->status != 503))
                 return false;
-        return !a->is_open || q->is_repeatable;
+        return !a->is_open;
 }
 
 /* Somebody who says that it is not known is worth more than silence. */
@@ -329,9 +339,20 @@ static void keep_better(struct ctl_answer *best, struct ctl_answer *a, bool is_f
         best->is_open |= was_open;
 }
 
+/* How much of the time that is @left one member gets. A silent one must leave some for the next. */
+static usec_t share_of(const struct ctl_question *q, usec_t left, bool is_last)
+{
+        if (q->timeout_each)
+                return MIN(left, q->timeout_each);
+        if (!is_last && !is_change(q))
+                left = MIN(left, MAX(left / 2, CONNECT_TIMEOUT));
+        return q->timeout ? left : MIN(left, ANSWER_TIMEOUT);
+}
+
 void ctl_ask(struct ctl *c, const struct ctl_question *q, struct ctl_answer *ret)
 {
-        usec_t began = ctl_now();
+        usec_t left = q->timeout ? q->timeout : c->options.timeout ? c->options.timeout : CTL_FOREVER;
+        usec_t deadline = ctl_now() + left;
         struct ctl_answer best = { 0 };
 
         for (size_t n = 0; n < c->n_endpoints; n++) {
@@ -340,22 +361,14 @@ void ctl_ask(struct ctl *c, const struct ctl_question *q, struct ctl_answer *ret
                 struct ctl_answer a;
                 bool goes_on;
 
-                if (q->timeout_each)
-                        one.timeout = q->timeout_each;
-                if (q->timeout) {
-                        usec_t left = n == 0 ? q->timeout : ctl_time_until(began + q->timeout);
-
-                        if (left == 0)
-                                break;
-                        if (!one.timeout || left < one.timeout)
-                                one.timeout = left;
-                }
+                one.timeout = share_of(q, left, n + 1 == c->n_endpoints);
                 ctl_ask_one(c, i, &one, &a);
-                goes_on = may_go_on(q, &a);
+                goes_on = may_go_on(&a);
                 if (!goes_on && a.status != 0 && !a.is_open)
                         c->preferred = i;
                 keep_better(&best, &a, n == 0 || !goes_on);
-                if (!goes_on)
+                left = ctl_time_until(deadline);
+                if (!goes_on || left == 0)
                         break;
         }
         *ret = best;

@@ -63,7 +63,8 @@ enum ctl_exit ctl_backup(struct ctl *c)
 
         ctl_ask_one(c, 0,
                     &(struct ctl_question){
-                            .method = CTL_POST, .path = "/v1/backup", .timeout = TIMEOUT },
+                            .method = CTL_POST, .path = "/v1/backup",
+                            .timeout = c->options.timeout ? c->options.timeout : TIMEOUT },
                     &a);
         if (a.status != 200) {
                 exit_status = ctl_complain(c, &a);

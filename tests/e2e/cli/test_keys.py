@@ -364,6 +364,21 @@ def test_what_may_have_been_done_is_not_asked_of_another(c):
     equal(c.ctl("get", "once", endpoint="http://%s/" % good)[1], "after\n")
 
 
+@pytest.mark.parametrize("command", ["resume", "switchover", "restart"])
+def test_order_is_not_sent_after_its_timeout(c, command):
+    with contextlib.closing(Swallower(hang=True)) as s:
+        status, _, err = c.ctl(command, "orders", "--timeout", "500ms", endpoint=s.address())
+        equal(status, 3, err)
+        check(s.requests <= 1 and "may still have been made" not in err, err)
+
+
+def test_silent_member_leaves_time_for_the_next(c):
+    c.ctl("set", "second", "opinion")
+    with contextlib.closing(Swallower(hang=True)) as s:
+        endpoints = "%s,127.0.0.1:%d" % (s.address(), API)
+        equal(c.ctl("get", "second", "--timeout", "8s", endpoint=endpoints), (0, "opinion\n", ""))
+
+
 def test_watch_does_not_give_up_before_its_timeout(c):
     """libcurl rounds the elapsed time up when it spans two seconds of the clock. A header that never ends keeps it awake."""
     for _ in range(3):

@@ -91,7 +91,7 @@ def test_it_streams_fails_over_and_is_promoted_while_a_member_is_away(site):
                              ) == "standby cluster db1|site_b"
     wait_for("no problems", lambda: not db1.ctl_json("status")["problems"], LIMIT, 0.5)
     print(db1.ctl("status"))
-    assert "still streams" in db2.ctl("promote", SERVICE, "--yes", "--timeout", "1s", check=False)
+    assert "still streams" in db2.ctl("promote", SERVICE, "--yes", "--timeout", "3s", check=False)
 
     db1.ctl("switchover", SERVICE)
     wait_until_led_by(db2, db1)
