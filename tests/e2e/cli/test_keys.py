@@ -380,7 +380,7 @@ def test_silent_member_leaves_time_for_the_next(c):
 
 
 def test_watch_does_not_give_up_before_its_timeout(c):
-    """libcurl rounds the elapsed time up when it spans two seconds of the clock. A header that never ends keeps it awake."""
+    """libcurl rounds the elapsed time up when it spans two seconds of the clock. An endless header keeps it awake."""
     for _ in range(3):
         with socket.create_server(("127.0.0.1", 0)) as server:
             server.settimeout(LIMIT)

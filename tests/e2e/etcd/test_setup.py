@@ -71,7 +71,7 @@ def tls_options(ca, identity):
 def test_client_certificates(build, etcd):
     ca = use_tls(etcd)
     options = tls_options(ca, ca.issue("db1"))
-    # Without ca_file, each handshake parses all of the system's CAs: about 0.1 s on an idle machine, more on a busy one.
+    # Without ca_file, each handshake parses the system's CAs: about 0.1 s on an idle machine, more on a busy one.
     assert "set ca_file" in preflight(build, etcd, "timeout = 10s")
     assert "set cert_file and key_file" in preflight(build, etcd, options[0])
     assert "allows reads and writes" in preflight(build, etcd, *options)
