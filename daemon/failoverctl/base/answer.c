@@ -68,7 +68,11 @@ const char *ctl_master_trouble(const json_t *service)
 
         if (strcmp(ctl_string(node, "state"), "suspended") == 0)
                 return "is suspended";
-        return strcmp(ctl_string(node, "state"), "releasing") == 0 ? "has shut down" : NULL;
+        if (strcmp(ctl_string(node, "state"), "releasing") == 0)
+                return "has shut down";
+        return ctl_bool(service, "lease_stuck") && !ctl_bool(service, "master_kept")
+                       ? "is not serving"
+                       : NULL;
 }
 
 /* What was answered, or the same form of it where nobody did. */

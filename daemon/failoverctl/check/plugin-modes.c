@@ -130,7 +130,7 @@ static void judge_service(struct plugin *p, const json_t *service)
         int64_t left = ctl_number(service, "lease_left_ms");
         enum plugin_state state = plugin_measure(p, "lease_left", seconds(left));
 
-        if (ctl_has(service, "holder"))
+        if (ctl_has(service, "holder") && !ctl_bool(service, "lease_stuck"))
                 plugin_find(p, state, "%s holds the lease for another %.1f s",
                             ctl_string(service, "holder"), seconds(left));
         report_only(p, WITHOUT_THRESHOLDS);

@@ -419,5 +419,7 @@ def test_master_that_dies_on_a_full_etcd_is_replaced_when_there_is_room(lab):
         wait_for("the standby to lose its master", lambda: not standby.streams(), poll=0.1)
         assert "commits_blocked" not in wait_until_told(standby, "silent, was master", "status")
         assert "cannot fail over: etcd refuses writes" in wait_until_told(standby, "[no_master]", "status")
+        assert "(the master is not serving)" in standby.ctl("status", check=False)
+        assert "holds the lease" not in standby.ctl("check", "service", check=False)
         assert "unknown: the last master" in standby.ctl("who-is-master", check=False)
     wait_for("the takeover", standby.is_primary, poll=0.1)
