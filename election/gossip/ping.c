@@ -2,6 +2,7 @@
 #include "election/gossip/ping.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "election/gossip/internal.h"
 
@@ -43,12 +44,19 @@ uint32_t ping_member(struct gossip *g, struct member *m, enum ping_purpose purpo
         return sequence;
 }
 
-unsigned ping_by_others(struct gossip *g, struct member *m, uint32_t sequence, size_t n)
+usec_t ping_round_trip(const struct gossip *g, const struct member *m)
+{
+        if (m->rtt == 0 && watch_is_close(g, m))
+                return g->times.probe_timeout;
+        return MIN(m->rtt, g->times.probe_timeout);
+}
+
+struct relayers ping_by_others(struct gossip *g, struct member *m, uint32_t sequence, size_t n)
 {
         struct member *others[EVERYBODY_MAX];
         size_t n_others = member_choose(g, member_is_other, m,
                                         n < EVERYBODY_MAX ? n : EVERYBODY_MAX, others);
-        unsigned n_nacks = 0;
+        struct relayers asked = { 0 };
 
         for (size_t i = 0; i < n_others; i++) {
                 struct message ask = ping_from_us(g, raw_of(m->name), sequence);
@@ -57,10 +65,11 @@ unsigned ping_by_others(struct gossip *g, struct member *m, uint32_t sequence, s
                 ask.ping.target = (struct raw){ m->address, m->n_address };
                 ask.ping.port = m->endpoint.port;
                 ask.ping.wants_nack = others[i]->versions[1] >= PROTOCOL_NACK;
-                n_nacks += ask.ping.wants_nack;
+                asked.n_nacks += ask.ping.wants_nack;
+                asked.round_trip_max = MAX(asked.round_trip_max, ping_round_trip(g, others[i]));
                 spread_send(g, &others[i]->endpoint, NULL, gossip_encode(g, &ask), false);
         }
-        return n_nacks;
+        return asked;
 }
 
 void ping_forget(struct gossip *g, const struct member *m)
@@ -147,9 +156,8 @@ static void relay_ping(struct gossip *g, struct relay *r)
 }
 
 /* Whoever asks after a dead member has missed the news. */
-static void tell_death(struct gossip *g, const struct endpoint *asker, struct raw node)
+static void tell_death(struct gossip *g, const struct endpoint *asker, const struct member *m)
 {
-        const struct member *m = member_find(g, node);
         struct message death = { .type = MESSAGE_DEAD };
 
         if (!m || !m->is_listed || member_is_reachable(m))
@@ -165,6 +173,8 @@ static void tell_death(struct gossip *g, const struct endpoint *asker, struct ra
 void ping_asked(struct gossip *g, const struct endpoint *from, const struct message_ping *p)
 {
         struct endpoint target = { .port = p->port != 0 ? p->port : g->self->endpoint.port };
+        const struct member *m = member_find(g, p->node);
+        usec_t patience = relay_patience(g) + (m ? ping_round_trip(g, m) : 0);
         size_t i = 0;
 
         while (i < RELAYS_MAX && g->pings.relays[i].is_open)
@@ -183,8 +193,8 @@ void ping_asked(struct gossip *g, const struct endpoint *from, const struct mess
                 .sequence = p->sequence,
                 .target = target,
                 .wants_nack = p->wants_nack,
-                .nack_at = instant_after(g->now, relay_patience(g)),
-                .end = instant_after(g->now, g->times.probe_timeout + relay_patience(g)),
+                .nack_at = instant_after(g->now, patience),
+                .end = instant_after(g->now, g->times.probe_timeout + patience),
         };
         if (p->node.n > 0)
                 memcpy(g->pings.relays[i].node, p->node.bytes, p->node.n);
@@ -192,7 +202,7 @@ void ping_asked(struct gossip *g, const struct endpoint *from, const struct mess
         g->pings.relays[i].ours = ping_expect(g, NULL, PING_RELAY);
         g->pings.list[g->pings.relays[i].ours % PINGS_MAX].relay = i;
         relay_ping(g, &g->pings.relays[i]);
-        tell_death(g, &g->pings.relays[i].asker, p->node);
+        tell_death(g, &g->pings.relays[i].asker, m);
 }
 
 static void close_relay(struct gossip *g, struct relay *r)

@@ -39,6 +39,12 @@ struct relay {
         struct instant end;
 };
 
+/* The members that we have asked to ping another one. */
+struct relayers {
+        unsigned n_nacks; /* that can come */
+        usec_t round_trip_max;
+};
+
 struct pings {
         struct ping list[PINGS_MAX];
         uint32_t sequence;
@@ -49,8 +55,13 @@ struct pings {
 
 void ping_done(struct gossip *g);
 uint32_t ping_member(struct gossip *g, struct member *m, enum ping_purpose purpose);
-/* Others are asked to ping @m under @sequence. Returns how many nacks can come. */
-unsigned ping_by_others(struct gossip *g, struct member *m, uint32_t sequence, size_t n);
+/*
+ * What a wait for @m must allow for: its last round trip, which may include a stall, up to the timeout
+ * of a probe. Until it is measured, that is the most for a member that is close, and 0 for others.
+ */
+usec_t ping_round_trip(const struct gossip *g, const struct member *m);
+/* Others are asked to ping @m under @sequence. */
+struct relayers ping_by_others(struct gossip *g, struct member *m, uint32_t sequence, size_t n);
 uint32_t ping_expect(struct gossip *g, struct member *m, enum ping_purpose purpose);
 void ping_heard(struct gossip *g, const struct endpoint *from, const struct message_ping *p);
 void ping_asked(struct gossip *g, const struct endpoint *from, const struct message_ping *p);

@@ -91,14 +91,13 @@ static uint32_t ping_suspect(struct gossip *g, struct member *m)
 static void begin(struct gossip *g)
 {
         struct member *m = next_in_round(g);
-        usec_t interval = g->times.probe_interval * (g->probing.health + 1);
+        usec_t interval = g->times.probe_interval * (g->probing.health + 1), patience;
 
         g->probing.at = instant_after(instant_later(g->now, g->probing.at), interval);
         if (!m)
                 return;
-        g->probing.now = (struct probe){ .member = m,
-                                         .late_at = instant_after(g->now, g->times.probe_timeout),
-                                         .end = g->probing.at };
+        patience = g->times.probe_timeout + ping_round_trip(g, m) / 2;
+        g->probing.now = (struct probe){ .member = m, .late_at = instant_after(g->now, patience) };
         g->probing.now.sequence = m->state == NODE_SUSPECT ? ping_suspect(g, m)
                                                            : ping_member(g, m, PING_PROBE);
         serf_check_leaving(g, m);
@@ -107,9 +106,13 @@ static void begin(struct gossip *g)
 static void ask_others(struct gossip *g)
 {
         struct probe *p = &g->probing.now;
+        struct relayers asked = ping_by_others(g, p->member, p->sequence, g->times.indirect_checks);
 
         p->has_asked = true;
-        p->n_nacks_wanted = ping_by_others(g, p->member, p->sequence, g->times.indirect_checks);
+        p->n_nacks_wanted = asked.n_nacks;
+        /* An answer through another member, or over a new connection, takes two round trips. */
+        g->probing.at = instant_after(g->probing.at,
+                                      2 * (asked.round_trip_max + ping_round_trip(g, p->member)));
         (void)exchange_ping(g, p->member, p->sequence); /* without it there is one look less */
 }
 

@@ -19,7 +19,6 @@ struct probe {
         bool has_asked;
         unsigned n_nacks_wanted, n_nacks;
         struct instant late_at;
-        struct instant end;
 };
 
 struct probing {

@@ -26,17 +26,6 @@ static usec_t refusal_length(const struct gossip *g)
         return g->times.watch_patience * 2 / 3;
 }
 
-/* How long a member must have been silent towards us before others are asked, and is dead. */
-static usec_t ask_after(const struct gossip *g)
-{
-        return g->times.watch_patience * 4 / 3;
-}
-
-static usec_t dead_after(const struct gossip *g)
-{
-        return g->times.watch_patience * 3;
-}
-
 void watch_evidence(struct gossip *g, const struct member *m, enum gossip_evidence evidence)
 {
         struct gossip_effect *e = gossip_add(g, GOSSIP_EVIDENCE);
@@ -83,7 +72,7 @@ void watch_forget(struct gossip *g)
         g->watches.is_old = true;
 }
 
-static bool is_close(const struct gossip *g, const struct member *m)
+bool watch_is_close(const struct gossip *g, const struct member *m)
 {
         for (size_t i = 0; i < g->watches.n_close; i++) {
                 if (strcmp(g->watches.close[i], m->name) == 0)
@@ -116,7 +105,8 @@ static void choose(struct gossip *g)
                 m->watch.is_watched = false;
                 if (m == g->self)
                         self = i;
-                else if (g->watches.n < WATCHED_MAX && member_is_reachable(m) && is_close(g, m))
+                else if (g->watches.n < WATCHED_MAX && member_is_reachable(m) &&
+                         watch_is_close(g, m))
                         begin_watch(g, m);
         }
         for (size_t i = 1; i < g->n_members && g->watches.n < n_wanted; i++) {
@@ -135,7 +125,7 @@ static bool is_silent(const struct member *m)
 void watch_heard(struct gossip *g, struct member *m)
 {
         struct watch *w = &m->watch;
-        struct instant vouched_until = w->vouched_until;
+        struct instant vouched_until = w->vouched_until, next = w->next;
 
         if (w->has_asked || w->n_refused > 0)
                 watch_evidence(g, m, GOSSIP_IS_WELL);
@@ -143,6 +133,8 @@ void watch_heard(struct gossip *g, struct member *m)
         w->is_proven = true;
         w->vouched_until = vouched_until;
         w->next = instant_later(instant_after(g->now, g->times.watch_interval), vouched_until);
+        if (m->rtt == 0) /* only a ping of ours measures it */
+                w->next = next;
 }
 
 /* It saves the ping only while nothing is in doubt, and only if that delays a verdict by little. */
@@ -150,7 +142,7 @@ void watch_vouched(struct gossip *g, struct member *m, usec_t within)
 {
         usec_t wait = within + g->times.watch_patience / HURRY;
 
-        if (!m || !m->watch.is_proven || is_silent(m) || m->watch.n_refused > 0 ||
+        if (!m || m->rtt == 0 || !m->watch.is_proven || is_silent(m) || m->watch.n_refused > 0 ||
             wait > 2 * g->times.watch_interval)
                 return;
         m->watch.vouched_until = instant_after(g->now, wait);
@@ -191,6 +183,28 @@ static void ask_about(struct gossip *g, struct member *m)
         (void)exchange_ping(g, m, sequence); /* silence is judged without it, too */
 }
 
+/* In whole pauses between hurried pings, so a local network adds nothing. */
+static usec_t round_trip(const struct gossip *g, const struct member *m)
+{
+        usec_t pause = g->times.watch_patience / HURRY;
+
+        return ping_round_trip(g, m) / pause * pause;
+}
+
+/*
+ * How long a member must have been silent towards us before others are asked, and is dead. One round
+ * trip is for the first ping, and one for those that repeat it.
+ */
+static usec_t ask_after(const struct gossip *g, const struct member *m)
+{
+        return g->times.watch_patience * 4 / 3 + 2 * round_trip(g, m);
+}
+
+static usec_t dead_after(const struct gossip *g, const struct member *m)
+{
+        return g->times.watch_patience * 3 + 2 * round_trip(g, m);
+}
+
 static void judge_silence(struct gossip *g, struct member *m)
 {
         struct watch *w = &m->watch;
@@ -202,13 +216,13 @@ static void judge_silence(struct gossip *g, struct member *m)
                 return;
         }
         if (!w->has_asked &&
-            instant_reached(instant_after(w->silent_since, ask_after(g)), g->now)) {
+            instant_reached(instant_after(w->silent_since, ask_after(g, m)), g->now)) {
                 w->has_asked = true;
-                if (is_close(g, m))
+                if (watch_is_close(g, m))
                         ask_about(g, m);
         }
-        if (is_close(g, m) && w->is_confirmed && w->is_proven && is_connected(g, m) &&
-            instant_reached(instant_after(w->silent_since, dead_after(g)), g->now))
+        if (watch_is_close(g, m) && w->is_confirmed && w->is_proven && is_connected(g, m) &&
+            instant_reached(instant_after(w->silent_since, dead_after(g, m)), g->now))
                 declare_dead(g, m, GOSSIP_IS_CONFIRMED);
 }
 
@@ -225,7 +239,7 @@ static void look_at(struct gossip *g, struct member *m)
                 w->silent_since = g->now;
         (void)ping_member(g, m, PING_WATCH); /* its answer finds the member by itself */
         w->next = instant_after(g->now, is_late ? g->times.watch_patience / HURRY
-                                                : g->times.watch_patience);
+                                                : g->times.watch_patience + round_trip(g, m));
 }
 
 /* While a large pool comes together it changes all the time. */
@@ -278,7 +292,7 @@ void watch_refused(struct gossip *g, struct member *m)
 {
         struct watch *w = &m->watch;
 
-        if (!member_is_reachable(m) || m == g->self || !is_close(g, m))
+        if (!member_is_reachable(m) || m == g->self || !watch_is_close(g, m))
                 return;
         if (w->n_refused++ == 0) {
                 w->refused_since = g->now;

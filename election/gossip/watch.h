@@ -39,6 +39,7 @@ struct watches {
 
 /* Who may be dead sooner than serf allows. */
 void watch_set_close(struct gossip *g, const struct gossip_event *event);
+bool watch_is_close(const struct gossip *g, const struct member *m);
 /* Whether @m is close, and the cluster's member list has it @at that place. */
 bool watch_is_home(const struct gossip *g, const struct member *m, const struct endpoint *at);
 /* Members have come, gone or changed: whom we watch is chosen again soon. */

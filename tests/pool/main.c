@@ -3,6 +3,10 @@
  * take for dead wrongly.
  *
  *     pool [--members N] [--deaths N] [--loss PER_MILLE] [--quiet SECONDS] [--seed N] [--verbose]
+ *          [--far MSEC] [--cut]
+ *
+ * --far is the round trip to the third member, and nobody may be suspected for it. --cut takes away
+ * the link between the first two.
  */
 #include <getopt.h>
 #include <inttypes.h>
@@ -17,6 +21,8 @@ struct options {
         unsigned n_deaths;
         unsigned loss;
         unsigned quiet;
+        usec_t far;
+        bool cut;
         uint64_t seed;
         bool verbose;
 };
@@ -59,6 +65,7 @@ static bool kill_one(struct sim *p, bool silent)
                 return false;
         p->victim = NULL;
         pool_start(p, i);
+        pool_run(p, USEC_PER_SEC); /* it measures the round trips */
         return pool_settle(p, 60 * USEC_PER_SEC);
 }
 
@@ -108,13 +115,23 @@ static bool run(const struct options *o)
 
         pool_init(&p, o->n_members, GOSSIP_LAN, o->seed);
         p.is_verbose = o->verbose;
+        if (o->far > 0)
+                p.machines[2].distance = o->far / 2;
         for (size_t i = 0; i < o->n_members; i++)
                 pool_start(&p, i);
         ok = pool_settle(&p, 120 * USEC_PER_SEC);
         printf("%zu members know each other after %.1f s\n", o->n_members,
                (double)p.now / 1e6 - 100);
         p.loss = o->loss;
-        ok = ok && rest(&p, o->quiet) && (o->loss > 0 || tolerate(&p));
+        if (o->cut)
+                p.machines[0].cut_from = &p.machines[1];
+        ok = ok && rest(&p, o->quiet);
+        printf("%" PRIu64 " suspicions of a member that runs\n", p.n_suspicions);
+        if (o->far > 0)
+                ok = ok && p.n_suspicions == 0;
+        else if (o->loss == 0)
+                ok = ok && tolerate(&p);
+        p.machines[0].cut_from = NULL;
         for (unsigned i = 0; ok && i < o->n_deaths; i++)
                 ok = kill_one(&p, i % 2);
         if (p.n_false > 0)
@@ -132,6 +149,8 @@ int main(int argc, char **argv)
                 { "loss", required_argument, NULL, 'l' },
                 { "quiet", required_argument, NULL, 'q' },
                 { "seed", required_argument, NULL, 's' },
+                { "far", required_argument, NULL, 'f' },
+                { "cut", no_argument, NULL, 'c' },
                 { "verbose", no_argument, NULL, 'v' },
                 { 0 },
         };
@@ -149,12 +168,16 @@ int main(int argc, char **argv)
                         o.quiet = (unsigned)strtoul(optarg, NULL, 10);
                 else if (c == 's')
                         o.seed = strtoull(optarg, NULL, 10);
+                else if (c == 'f')
+                        o.far = strtoul(optarg, NULL, 10) * USEC_PER_MSEC;
+                else if (c == 'c')
+                        o.cut = true;
                 else if (c == 'v')
                         o.verbose = true;
                 else
                         return 2;
         }
-        if (o.n_members < 2 || o.quiet < 1)
+        if (o.n_members < (o.far > 0 ? 3 : 2) || o.quiet < 1)
                 return 2;
         return run(&o) ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -14,9 +14,16 @@
 
 enum { IN_USE = 1 };
 
-static usec_t delay(struct sim *p)
+static usec_t delay(struct sim *p, const struct machine *a, const struct machine *b)
 {
-        return DELAY_MIN + random_below(&p->random, DELAY_SPREAD);
+        usec_t distance = a->distance + b->distance;
+
+        return DELAY_MIN + distance + random_below(&p->random, DELAY_SPREAD + distance / 10);
+}
+
+static bool is_cut(const struct machine *a, const struct machine *b)
+{
+        return a->is_silent || b->is_silent || a->cut_from == b || b->cut_from == a;
 }
 
 static struct machine *machine_at(struct sim *p, const struct endpoint *e)
@@ -76,15 +83,15 @@ static void carry_datagram(struct sim *p, struct machine *from, const struct gos
 
         p->n_datagrams++;
         p->n_bytes += e->n;
-        if (!to || to->is_silent || from->is_silent || random_below(&p->random, 1000) < p->loss ||
+        if (!to || is_cut(from, to) || random_below(&p->random, 1000) < p->loss ||
             to->takes_streams_only || from->takes_streams_only)
                 return;
         if (to->gossip) {
-                send_to(p, to, &parcel, e->bytes, e->n, delay(p));
+                send_to(p, to, &parcel, e->bytes, e->n, delay(p, from, to));
                 return;
         }
         parcel = (struct parcel){ .type = GOSSIP_REFUSED, .peer = e->peer };
-        send_to(p, from, &parcel, NULL, 0, 2 * delay(p));
+        send_to(p, from, &parcel, NULL, 0, 2 * delay(p, from, to));
 }
 
 /* The stream of whoever asks, as the one who answers knows it. */
@@ -101,17 +108,17 @@ static void carry_question(struct sim *p, struct machine *from, const struct gos
                                  .stream = far_stream(p, from, e->stream) };
 
         p->n_bytes += e->n;
-        if (to && to->gossip && !to->is_silent && !from->is_silent) {
-                send_to(p, to, &parcel, e->bytes, e->n, 3 * delay(p));
+        if (to && to->gossip && !is_cut(from, to)) {
+                send_to(p, to, &parcel, e->bytes, e->n, 3 * delay(p, from, to));
                 return;
         }
         parcel = (struct parcel){ .type = GOSSIP_REPLIED, .stream = e->stream, .failed = true };
         send_to(p, from, &parcel, NULL, 0,
-                to && !to->is_silent ? 2 * delay(p)
+                to && !is_cut(from, to) ? 2 * delay(p, from, to)
                                      : instant_until(e->deadline, (struct instant){ p->now }));
 }
 
-static void carry_answer(struct sim *p, const struct gossip_effect *e)
+static void carry_answer(struct sim *p, const struct machine *from, const struct gossip_effect *e)
 {
         struct machine *to = &p->machines[e->stream >> 32];
         struct parcel parcel = { .type = GOSSIP_REPLIED,
@@ -119,7 +126,7 @@ static void carry_answer(struct sim *p, const struct gossip_effect *e)
                                  .failed = e->n == 0 };
 
         p->n_bytes += e->n;
-        send_to(p, to, &parcel, e->bytes, e->n, delay(p));
+        send_to(p, to, &parcel, e->bytes, e->n, delay(p, from, to));
 }
 
 static void note_change(struct sim *p, struct machine *at, const struct gossip_effect *e)
@@ -138,6 +145,16 @@ static void note_change(struct sim *p, struct machine *at, const struct gossip_e
                 p->n_know++;
                 p->all_know_at = p->now;
         }
+}
+
+static void note_evidence(struct sim *p, const struct machine *at, const struct gossip_effect *e)
+{
+        const struct machine *about = &p->machines[strtoul(e->name + 1, NULL, 10)];
+
+        if (p->is_verbose)
+                printf("%10.6f %s: %s is %s\n", (double)p->now / 1e6, at->name, e->name,
+                       gossip_evidence_name(e->evidence));
+        p->n_suspicions += about->gossip && e->evidence >= GOSSIP_IS_SUSPECTED;
 }
 
 static void wake(struct sim *p, struct occurrence *o)
@@ -181,12 +198,11 @@ void pool_feed(struct sim *p, size_t i, struct gossip_event *event)
                 else if (e->type == GOSSIP_CONNECT)
                         carry_question(p, m, e);
                 else if (e->type == GOSSIP_REPLY)
-                        carry_answer(p, e);
+                        carry_answer(p, m, e);
                 else if (e->type == GOSSIP_CHANGED)
                         note_change(p, m, e);
-                else if (p->is_verbose && e->type == GOSSIP_EVIDENCE)
-                        printf("%10.6f %s: %s is %s\n", (double)p->now / 1e6, m->name, e->name,
-                               gossip_evidence_name(e->evidence));
+                else if (e->type == GOSSIP_EVIDENCE)
+                        note_evidence(p, m, e);
         }
         plan_wake(p, m);
 }

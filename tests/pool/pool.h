@@ -15,6 +15,8 @@ struct machine {
         char name[24];
         bool is_silent; /* the machine is off, or its cable */
         bool takes_streams_only; /* a firewall drops datagrams */
+        usec_t distance; /* added to each way from and to it */
+        const struct machine *cut_from; /* nothing passes between the two; or NULL */
         usec_t stalls_until; /* its process does not run; what comes waits */
         uint64_t life;
         usec_t wakes_at;
@@ -35,6 +37,7 @@ struct sim {
         uint64_t n_bytes; /* of datagrams and streams */
         uint64_t n_failures; /* that a member was told of, */
         uint64_t n_false; /* about a member that runs */
+        uint64_t n_suspicions; /* of a member that runs, and hints that are worse */
         const char *victim; /* whose death is looked for, */
         size_t n_know; /* how many have learned it, */
         usec_t all_know_at; /* and when the last one did */

@@ -423,7 +423,7 @@ static void a_late_answer_speaks_for_nobody_else(void **state)
         uint32_t first = ask_for_ping(r, 2, 20), last = first;
         const struct message *ack;
 
-        for (unsigned i = 0; i < 10 && last == first; i++) {
+        for (unsigned i = 0; i < 5 && last == first; i++) {
                 r->now = instant_later(r->now, gossip_deadline(r->gossip));
                 gossip_rig_feed(r, &(struct gossip_event){ .type = GOSSIP_TIMEOUT });
                 for (size_t k = 0; k < r->n_sent; k++) {
