@@ -85,7 +85,6 @@ static void note_key(struct sim *s, uint64_t index, const struct store_command *
 {
         uint64_t number = 0;
 
-        fence_committed(s, c);
         if (c->key.value && c->key.value[0] == 'w' && !c->key.system)
                 number = strtoull(c->key.value + 1, NULL, 10);
         if (number == 0 || number > s->n_requests)
@@ -238,17 +237,19 @@ static void committed_first(struct sim *s, uint64_t term_seen, const struct raft
         if (e->type == RAFT_ENTRY_MEMBERS)
                 member_committed(s, e);
         note_command(s, e);
+        fence_committed(s, e);
 }
 
 /* If etcd has lost entries, and no member that knows them is near, others take their place. */
 void check_stored(struct sim *s, const struct raft_entry *e)
 {
-        if (s->tally.etcd_forks > 0)
-                return;
-        if (e->index > s->n_committed) {
+        if (s->tally.etcd_forks == 0 && e->index > s->n_committed) {
                 committed_first(s, e->term, e);
                 return;
         }
+        fence_committed(s, e);
+        if (s->tally.etcd_forks > 0)
+                return;
         if (s->tally.etcd_tamperings == 0)
                 sim_fail(s, "entry %" PRIu64 " is written twice", e->index);
         STORY(s, NULL, "the log forks at entry %" PRIu64, e->index);
@@ -306,6 +307,19 @@ static bool brings_uncommitted(const struct sim *s, const struct machine *m)
                (last > s->n_committed || s->committed[last - 1].term != raft_term_last(r));
 }
 
+/* After a fork nothing is compared, but fencing still needs its commit. check_stored() sees those of etcd. */
+static void follow_fork(struct sim *s, const struct machine *m)
+{
+        uint64_t committed = raft_index_committed(node_raft(m->engine.node));
+
+        while (m->is_on_raft && s->index_of_raft < committed) {
+                const struct raft_entry *e = node_entry_at(m->engine.node, ++s->index_of_raft);
+
+                if (e && !etcd_term_is_ours(e->term))
+                        fence_committed(s, e);
+        }
+}
+
 void check_engine(struct sim *s, struct machine *m)
 {
         const struct raft *r = node_raft(m->engine.node);
@@ -313,8 +327,12 @@ void check_engine(struct sim *s, struct machine *m)
         bool leads = raft_role(r) == RAFT_LEADER;
 
         s->tally.etcd_forks += s->tally.etcd_forks == 0 && brings_uncommitted(s, m);
-        if (s->tally.etcd_forks > 0)
+        if (s->tally.etcd_forks > 0) {
+                follow_fork(s, m);
                 return;
+        }
+        if (m->is_on_raft && committed > s->index_of_raft)
+                s->index_of_raft = committed;
         if (leads && (!m->engine.was_leader || raft_term(r) != m->engine.term_led)) {
                 s->tally.elections++;
                 m->engine.term_led = raft_term(r);

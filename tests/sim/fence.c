@@ -38,15 +38,21 @@ void fence_configure(const struct sim *s, const struct machine *m, struct node_s
                               NAME_SIZE - 1);
 }
 
-void fence_committed(struct sim *s, const struct store_command *c)
+void fence_committed(struct sim *s, const struct raft_entry *e)
 {
         char path[SERVICE_KEY_PATH_SIZE];
+        struct store_command c;
 
+        if (s->plan.fencing.when == FENCING_OFF || e->type != RAFT_ENTRY_COMMAND ||
+            store_command_peek(e->bytes, e->n) != STORE_KEY ||
+            store_command_decode(e->bytes, e->n, &c) < 0)
+                return;
         for (size_t i = 0; i < s->plan.n_services; i++) {
                 service_key_path(SERVICE_KEY_FENCING, s->services[i].name, path);
-                if (strcmp(c->key.path, path) == 0)
-                        s->has_written_fencing[c->origin.node][i] = true;
+                if (strcmp(c.key.path, path) == 0)
+                        s->has_written_fencing[c.origin.node][i] = true;
         }
+        store_command_done(&c);
 }
 
 static bool is_powering_off(const struct sim *s, const struct machine *m, node_id victim)

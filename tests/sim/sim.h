@@ -536,6 +536,7 @@ struct sim {
         struct committed *committed; /* index 1 first */
         size_t n_committed;
         size_t n_committed_max;
+        uint64_t index_of_raft; /* the highest that a member has committed after its move to Raft */
         node_id accepting[SIM_SERVICES_MAX]; /* whose database takes writes of clients */
         node_id writable[SIM_SERVICES_MAX]; /* whose database would take them */
         node_id addressed[SIM_SERVICES_MAX];
@@ -837,8 +838,8 @@ void etcd_done(struct sim_etcd *e);
 /* fence.c */
 void fence_plan(struct sim_plan *p);
 void fence_configure(const struct sim *s, const struct machine *m, struct node_service_config *ret);
-/* A change of a key is committed for the first time. */
-void fence_committed(struct sim *s, const struct store_command *c);
+/* @e is committed for the first time, on whichever branch of a forked log. */
+void fence_committed(struct sim *s, const struct raft_entry *e);
 /* The engine of @m orders the step that powers a machine off. */
 void fence_check_ordered(struct sim *s, struct machine *m, const struct node_effect *e);
 /* Carries that step out; returns NULL or why it failed. */

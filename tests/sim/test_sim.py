@@ -30,7 +30,7 @@ def test_fencing_with_paused_machines(build):
 
 
 @pytest.mark.parametrize("options", [pytest.param("--seeds 1-50", marks=pytest.mark.quick), "--seeds 51-300",
-                                     "--seeds 1-100 --sync"])
+                                     "--seeds 1-100 --sync", "--seeds 1-100 --fence"])
 def test_external_etcd(build, options):
     simulate(build + "/sim", "--etcd", *options.split(), "--seconds", "60")
 
