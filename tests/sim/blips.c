@@ -15,7 +15,7 @@ enum { ONE_SEED_IN = 10 };
 
 void blips_plan(struct sim_plan *p)
 {
-        if (p->seed % ONE_SEED_IN != 7 || p->change_every != 0)
+        if (p->seed % ONE_SEED_IN != 7 || p->change_every != 0 || p->has_wires)
                 return;
         p->only_blips = p->heal_all = true;
         p->suspend_timeout = 30 * USEC_PER_SEC;

@@ -154,6 +154,7 @@ void check_promotion(struct sim *s, struct machine *m, size_t service)
 
         if (s->calm_since != 0 && !check_clock_lies(s) && s->plan.sync.mode == SYNC_ASYNC)
                 check_choice(s, m, service);
+        loss_check_promotion(s, m, service);
         if (h->to == m->id && lsn < h->lsn)
                 sim_fail(s, "the hand-over of %s to %s lost %" PRIu64 " bytes",
                          s->services[service].name, sim_node_name(s, m->id), h->lsn - lsn);

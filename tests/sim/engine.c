@@ -164,6 +164,7 @@ void engine_start(struct sim *s, struct machine *m)
         e->node = node_of(s, m, snapshot);
         snapshot_reader_free(snapshot);
         hands_greet(s, m);
+        wire_engine_started(s, m);
         if (disk_is_full(s, m)) {
                 disk_tell_space(s, m, sim_between(s, 0, 10 * USEC_PER_MSEC));
                 disk_tell_space(s, m, m->disk.full_until + 1 - s->now);

@@ -234,6 +234,11 @@ static void plan_for(struct sim *s, const struct occurrence *like, usec_t delay,
         o->data = data;
 }
 
+static usec_t delay_of(struct sim *s, node_id from, node_id to)
+{
+        return s->plan.has_wires ? wire_delay(s, from, to) : network_delay(s);
+}
+
 static void request_arrives(struct sim *s, struct occurrence *o)
 {
         struct etcd_answer *answer;
@@ -244,7 +249,7 @@ static void request_arrives(struct sim *s, struct occurrence *o)
         if (network_is_cut(s, SIM_ETCD, o->machine->id))
                 free(answer);
         else
-                plan_for(s, o, network_delay(s), answer_arrives, answer);
+                plan_for(s, o, delay_of(s, SIM_ETCD, o->machine->id), answer_arrives, answer);
 }
 
 void etcd_ask(struct sim *s, struct machine *m, const struct etcd_transaction *t)
@@ -258,12 +263,13 @@ void etcd_ask(struct sim *s, struct machine *m, const struct etcd_transaction *t
         plan_for(s, &like, may_send ? TIMEOUT : network_delay(s), answer_arrives,
                  answer_of(ETCD_UNANSWERED));
         if (may_send && !network_is_cut(s, m->id, SIM_ETCD))
-                plan_for(s, &like, network_delay(s), request_arrives, transaction_copy(t));
+                plan_for(s, &like, delay_of(s, m->id, SIM_ETCD), request_arrives,
+                         transaction_copy(t));
 }
 
 /* Faults. */
 
-static void go_down(struct sim *s, usec_t length)
+void etcd_go_down(struct sim *s, usec_t length)
 {
         STORY(s, NULL, "etcd is down for %" PRIu64 " ms", length / USEC_PER_MSEC);
         s->etcd.down_until = s->now + length;
@@ -287,7 +293,7 @@ static void restore(struct sim *s, usec_t length)
 {
         STORY(s, NULL, "etcd is restored to revision %" PRIu64, s->etcd.backup.revision);
         keys_copy(&s->etcd.keys, &s->etcd.backup);
-        go_down(s, sim_chance(s, 500) ? 0 : length);
+        etcd_go_down(s, sim_chance(s, 500) ? 0 : length);
 }
 
 static void delete_keys(struct sim *s, usec_t length)
@@ -318,7 +324,8 @@ static void put_back(struct sim *s, usec_t length)
 usec_t etcd_disturb(struct sim *s, usec_t length)
 {
         static void (*const acts[])(struct sim *s, usec_t length) = {
-                go_down, fill, take_backup, take_backup, restore, restore, delete_keys, put_back,
+                etcd_go_down, fill,    take_backup, take_backup,
+                restore,      restore, delete_keys, put_back,
         };
         enum { HARMLESS = 4 };
         uint64_t i = sim_between(s, 0, s->plan.tampers ? sizeof(acts) / sizeof(acts[0]) - 1 : 1);

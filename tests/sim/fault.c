@@ -594,6 +594,8 @@ void fault_start(struct sim *s)
         s->heal_at = s->now + s->plan.length;
         STORY(s, NULL, "the faults begin");
         (void)sim_plan_at(s, s->heal_at, stop, NULL);
+        if (s->plan.has_wires)
+                terrain_spoil(s, s->heal_at);
         if (s->plan.has_etcd && !s->plan.only_blips)
                 etcd_start_faults(s);
         if (s->plan.only_blips)

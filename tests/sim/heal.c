@@ -164,7 +164,10 @@ static void look(struct sim *s, struct occurrence *o)
                       (unsigned long long)(took / USEC_PER_MSEC));
                 s->tally.heal_usec += took;
                 s->tally.heal_max_usec = took;
-                successor_start(s);
+                if (s->plan.has_wires)
+                        progress_start(s);
+                else
+                        successor_start(s);
                 return;
         }
         /* A last master that is gone for good may have had more data, and is waited for once. */
@@ -253,6 +256,7 @@ void heal_start(struct sim *s)
         s->faults_stopped = true;
         s->healed_at = s->now;
         s->wrote_since = 0;
+        terrain_mend(s);
         replace_clocks(s);
         if (!s->plan.heal_all)
                 bury_some(s);

@@ -50,6 +50,7 @@ struct arguments {
         bool sync;
         bool fence;
         bool etcd;
+        bool network;
         bool verbose;
         bool keep_going;
         bool self_test;
@@ -74,15 +75,24 @@ static void note_failure(struct shared *sh, uint64_t seed, const char *text)
         (void)snprintf(sh->failures[i].text, SIM_FAILURE_SIZE, "%s", text);
 }
 
+static struct sim_options options_of(const struct arguments *a, uint64_t seed)
+{
+        return (struct sim_options){ .seed = seed,
+                                     .length = a->length,
+                                     .members = a->changes > 0,
+                                     .sync = a->sync,
+                                     .fence = a->fence,
+                                     .etcd = a->etcd,
+                                     .network = a->network };
+}
+
 static void work(struct shared *sh, unsigned worker, const struct arguments *a)
 {
         uint64_t seed;
 
         while (!atomic_load(&sh->stop) &&
                (seed = atomic_fetch_add(&sh->seed_next, 1)) <= a->seed_last) {
-                struct sim_options options = { .seed = seed,
-                                               .length = a->length,
-                                               .members = a->changes > 0, .sync = a->sync, .fence = a->fence, .etcd = a->etcd };
+                struct sim_options options = options_of(a, seed);
                 struct sim *s;
 
                 sh->workers[worker].seed = seed;
@@ -279,6 +289,12 @@ static const struct {
         { "commits that waited for standbys",     offsetof(struct tally, commits_protected),   false },
         { "commits of a master that was alone",   offsetof(struct tally, commits_alone),       false },
         { "openings that had to have them all",   offsetof(struct tally, openings_checked),    false },
+        { "retransmissions",                       offsetof(struct tally, retransmissions),     false },
+        { "connections lost",                      offsetof(struct tally, connections_lost),    false },
+        { "masters that resumed over bad links",   offsetof(struct tally, resumptions_promised), false },
+        { "takeovers that were promised",          offsetof(struct tally, takeovers_promised),  false },
+        { "takeovers that were foreseen",          offsetof(struct tally, takeovers_foreseen),  false },
+        { "seeds with standbys beyond max_loss",   offsetof(struct tally, standbys_held_back),  false },
 };
 /* clang-format on */
 
@@ -294,13 +310,17 @@ static bool must_happen(const struct arguments *a, size_t i)
 {
         size_t offset = counts[i].offset;
 
+        if (offset == offsetof(struct tally, standbys_held_back))
+                return a->network && !a->sync;
+        if (offset >= offsetof(struct tally, retransmissions))
+                return a->network;
         if (offset >= offsetof(struct tally, commits_protected))
                 return a->sync;
         if (offset >= offsetof(struct tally, machine_pauses))
                 return a->fence;
         if (offset >= offsetof(struct tally, etcd_outages))
                 return a->etcd;
-        return !a->sync && !a->fence && !a->etcd && counts[i].must_happen;
+        return !a->sync && !a->fence && !a->etcd && !a->network && counts[i].must_happen;
 }
 
 /* A simulator that never sees a failover proves nothing. Returns whether all happened. */
@@ -328,13 +348,10 @@ static bool report(const struct arguments *a, const struct tally *t, double took
 /* Runs the seed once more, with its story, in a process of its own in case it crashes. */
 static void show_failure(uint64_t seed, const struct arguments *a)
 {
-        struct sim_options options = {
-                .seed = seed, .length = a->length, .members = a->changes > 0, .sync = a->sync, .fence = a->fence, .etcd = a->etcd, .print = true
-        };
+        struct sim_options options = options_of(a, seed);
         pid_t pid;
 
         (void)fflush(stdout);
-        options.print = false;
         options.record = true;
         pid = fork();
         if (pid == 0) {
@@ -376,26 +393,25 @@ static int run_many(const struct arguments *a)
         for (size_t i = 0; i < n && i < FAILURES_MAX; i++)
                 printf("seed %" PRIu64 ": %s\n", sh->failures[i].seed, sh->failures[i].text);
         if (n > 0)
-                printf("replay: sim --seed %" PRIu64 " --seconds %" PRIu64 "%s%s%s --verbose\n",
+                printf("replay: sim --seed %" PRIu64 " --seconds %" PRIu64 "%s%s%s%s%s --verbose\n",
                        sh->failures[0].seed, a->length / USEC_PER_SEC,
-                       a->changes > 0 ? " --changes 1" : a->sync ? " --sync" : "",
-                       a->fence ? " --fence" : "", a->etcd ? " --etcd" : "");
+                       a->changes > 0 ? " --changes 1" : "", a->sync ? " --sync" : "",
+                       a->fence ? " --fence" : "", a->etcd ? " --etcd" : "",
+                       a->network ? " --network" : "");
         (void)munmap(sh, sizeof(*sh));
         return n > 0 || !ok;
 }
 
 static int run_one(const struct arguments *a)
 {
-        struct sim_options options = {
-                .seed = a->seed_first,
-                .length = a->length,
-                .members = a->changes > 0, .sync = a->sync, .fence = a->fence, .etcd = a->etcd,
-                .record = true,
-                .print = a->verbose,
-        };
-        struct sim *s = sim_run(&options);
-        bool failed = s->failed;
+        struct sim_options options = options_of(a, a->seed_first);
+        struct sim *s;
+        bool failed;
 
+        options.record = true;
+        options.print = a->verbose;
+        s = sim_run(&options);
+        failed = s->failed;
         if (failed && !a->verbose)
                 story_print(s);
         if (failed)
@@ -412,11 +428,11 @@ static int run_self_test(const struct arguments *a)
                 uint64_t digests[2];
 
                 for (unsigned i = 0; i < 2; i++) {
-                        struct sim_options options = { .seed = seed,
-                                                       .length = a->length,
-                                                       .record = i == 1 };
-                        struct sim *s = sim_run(&options);
+                        struct sim_options options = options_of(a, seed);
+                        struct sim *s;
 
+                        options.record = i == 1;
+                        s = sim_run(&options);
                         digests[i] = s->digest;
                         sim_free(s);
                 }
@@ -437,7 +453,9 @@ static void usage(void)
               "           [--sync]        replication is synchronous in each seed\n"
               "           [--fence]       each seed has fence devices, and many have paused machines\n"
               "           [--etcd]        each seed has an external etcd in the place of Raft\n"
-              "       sim --seed N [--seconds N] [--changes 1] [--sync] [--fence] [--etcd] [--verbose]\n"
+              "           [--network]     each seed has a real network, and must make progress on it\n"
+              "       sim --seed N [--seconds N] [--changes 1] [--sync] [--fence] [--etcd] [--network]\n"
+              "           [--verbose]\n"
               "       sim --self-test [--seeds FIRST-LAST]\n",
               stderr);
 }
@@ -464,6 +482,7 @@ static bool parse(int argc, char **argv, struct arguments *a)
                 { "sync", no_argument, NULL, 'y' },
                 { "fence", no_argument, NULL, 'f' },
                 { "etcd", no_argument, NULL, 'e' },
+                { "network", no_argument, NULL, 'n' },
                 { "keep-going", no_argument, NULL, 'k' },
                 { "self-test", no_argument, NULL, 'x' },
                 { "quiet", no_argument, NULL, 'q' },
@@ -499,6 +518,9 @@ static bool parse(int argc, char **argv, struct arguments *a)
                         break;
                 case 'e':
                         a->etcd = true;
+                        break;
+                case 'n':
+                        a->network = true;
                         break;
                 case 'v':
                         a->verbose = true;

@@ -73,7 +73,7 @@ static void arrive(struct sim *s, struct occurrence *o)
         const struct link_state *l = &s->links[from->id][m->id];
 
         /* Nothing overtakes what has piled up, also if it did so twice. */
-        if (s->now < l->clogged_until) {
+        if (s->now < l->clogged_until && !s->plan.has_wires) {
                 queue_plan_again(&s->queue, o, l->clogged_until + sim_between(s, 0, USEC_PER_MSEC));
                 return;
         }
@@ -106,7 +106,7 @@ static void arrive(struct sim *s, struct occurrence *o)
         fault_aim(s, m, AIM_RECEIVED);
 }
 
-static bool is_up(const struct sim *s, const struct machine *m)
+bool network_is_up(const struct sim *s, const struct machine *m)
 {
         return engine_is_listening(s, m) && machine_is_awake(s, m) &&
                s->now >= m->engine.paused_until;
@@ -120,7 +120,7 @@ static void connect_all(struct sim *s, struct occurrence *o)
                         struct machine *m = sim_machine(s, (node_id)a);
                         struct machine *other = sim_machine(s, (node_id)b);
 
-                        if (a == b || !is_up(s, m) || !is_up(s, other) ||
+                        if (a == b || !network_is_up(s, m) || !network_is_up(s, other) ||
                             network_is_cut(s, m->id, other->id) ||
                             network_is_cut(s, other->id, m->id))
                                 continue;
@@ -133,8 +133,17 @@ static void connect_all(struct sim *s, struct occurrence *o)
         queue_plan_again(&s->queue, o, s->now + CONNECT_EVERY);
 }
 
+void network_connected(struct sim *s, struct machine *from, const struct machine *to)
+{
+        from->engine.met[to->id] = 0;
+        if (member_accepts(from, to) && member_accepts(to, from) && !member_outdated(from, to))
+                introduce(s, from, to);
+}
+
 void network_start(struct sim *s)
 {
+        if (s->plan.has_wires)
+                terrain_start(s);
         if (s->plan.change_every != 0)
                 (void)sim_plan_at(s, s->now, connect_all, NULL);
 }
@@ -148,22 +157,31 @@ usec_t network_delay(struct sim *s)
         return sim_between(s, p->delay_min, p->delay_max);
 }
 
-static void deliver(struct sim *s, const struct machine *from, struct machine *to,
-                    const uint8_t *bytes, size_t n)
+static struct occurrence *arrival_new(struct sim *s, const struct machine *from, struct machine *to,
+                                      const uint8_t *bytes, size_t n)
 {
-        const struct link_state *l = &s->links[from->id][to->id];
-        usec_t at = s->now + network_delay(s);
-        struct occurrence *o;
+        struct occurrence *o = queue_new(&s->queue);
 
-        if (l->clogged_until > at)
-                at = l->clogged_until + sim_between(s, 0, USEC_PER_MSEC);
-        o = sim_plan_at(s, at, arrive, to);
+        o->happen = arrive;
+        o->machine = to;
         o->from = from->node;
         o->service = from->id;
         o->number = from->disk.incarnation;
         o->epoch = to->disk.incarnation;
         o->data = must_copy(bytes, n);
         o->n = n;
+        return o;
+}
+
+static void deliver(struct sim *s, const struct machine *from, struct machine *to,
+                    const uint8_t *bytes, size_t n)
+{
+        const struct link_state *l = &s->links[from->id][to->id];
+        usec_t at = s->now + network_delay(s);
+
+        if (l->clogged_until > at)
+                at = l->clogged_until + sim_between(s, 0, USEC_PER_MSEC);
+        queue_plan(&s->queue, arrival_new(s, from, to, bytes, n), at);
 }
 
 void network_send(struct sim *s, struct machine *from, node_id id, const uint8_t *bytes, size_t n)
@@ -178,6 +196,10 @@ void network_send(struct sim *s, struct machine *from, node_id id, const uint8_t
         }
         if (!to) {
                 s->tally.messages_foreign++;
+                return;
+        }
+        if (s->plan.has_wires) {
+                wire_send(s, from->id, to->id, arrival_new(s, from, to, bytes, n));
                 return;
         }
         if (network_is_cut(s, from->id, to->id) ||

@@ -238,7 +238,7 @@ void sim_plan_draw(struct sim_plan *p, uint64_t seed, usec_t length, bool member
         draw_versions(p, &r);
 }
 
-void sim_plan_draw_sync(struct sim_plan *p)
+void sim_plan_draw_sync(struct sim_plan *p, bool members)
 {
         static const struct {
                 unsigned nodes, candidates;
@@ -261,7 +261,10 @@ void sim_plan_draw_sync(struct sim_plan *p)
         /* Nobody stays away for good while there are faults: it may be the only one that has all commits. */
         p->fault_weight[FAULT_DISK_ROT] = p->fault_weight[FAULT_DISK_COPY] = 0;
         p->heal_all = true;
-        p->change_every = 0;
+        if (members)
+                p->n_machines += (unsigned)between(&r, 1, 3);
+        else
+                p->change_every = 0;
         p->large_permille = 0;
         p->request_every = 2 * USEC_PER_SEC;
         if (chance(&r, 900)) {

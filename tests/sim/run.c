@@ -94,7 +94,9 @@ static struct sim *sim_new(const struct sim_options *options)
 
         sim_plan_draw(&s->plan, options->seed, options->length, options->members);
         if (options->sync)
-                sim_plan_draw_sync(&s->plan);
+                sim_plan_draw_sync(&s->plan, options->members);
+        if (options->network)
+                terrain_plan(&s->plan);
         if (options->etcd)
                 etcd_plan(&s->plan);
         blips_plan(&s->plan);
@@ -144,6 +146,7 @@ static void begin(struct sim *s)
         network_start(s);
         operator_start(s);
         hint_start(s);
+        loss_start(s);
         if (s->plan.has_database)
                 (void)sim_plan_at(s, s->now, database_tick, NULL);
 }
@@ -173,6 +176,7 @@ void sim_free(struct sim *s)
 {
         if (!s)
                 return;
+        wire_done(s);
         queue_done(&s->queue);
         for (unsigned i = 1; i <= MEMBERS_MAX; i++)
                 machine_free(&s->machines[i]);

@@ -26,6 +26,7 @@ enum {
         SIM_STEPS_MAX = 16, /* steps that hands carry out at a time, for one service */
         SIM_PPM_MAX = 1000, /* of the clocks' error, as the formulas of the lease assume */
         SIM_PPM_USABLE = 500000, /* whose clock is faster still cannot follow a leader */
+        SIM_PACKET_MAX = 1280, /* bytes; the daemon sends no larger ones */
         SIM_STORY_LINES = 200, /* what is shown before a violation */
         SIM_LINE_SIZE = 400,
         SIM_FAILURE_SIZE = 512,
@@ -116,6 +117,8 @@ struct sim_plan {
         usec_t suspend_timeout;
         uint16_t ungated; /* machines that cannot suspend a service; bit by machine */
         bool only_blips; /* no fault gives a reason to shut the master down: see blips.c */
+        bool has_wires; /* the network is that of wire.c */
+        usec_t round_trip_max; /* up to which progress is promised */
         bool has_etcd;
         bool moves; /* operators move members between the two stores, in any order */
         bool relists; /* operators take the third candidate off the others' lists, and put it back */
@@ -259,6 +262,14 @@ struct hands_step {
         uint64_t engine_life; /* who ordered it, and is told of its end */
 };
 
+/* What a standby has been told of the master's position. */
+struct hearsay {
+        uint64_t life; /* of the engine that has heard; 0: none has */
+        usec_t heard_at;
+        uint64_t lsn_heard;
+        uint64_t lsn_known; /* heard so long ago that it must outlast a restart */
+};
+
 /* What executor and agent of one machine hold for one service. */
 struct hands {
         bool armed;
@@ -275,6 +286,7 @@ struct hands {
         uint64_t deadline_life;
         struct hands_step steps[SIM_STEPS_MAX];
         struct database database;
+        struct hearsay told;
 };
 
 struct etcd_keys {
@@ -359,6 +371,46 @@ struct machine {
 struct link_state {
         unsigned cuts; /* how many faults cut it; 0: it works */
         usec_t clogged_until;
+};
+
+/* One direction of a link, and the connection that carries messages that way. */
+struct wire {
+        usec_t delay;
+        usec_t jitter; /* is added to the delay, at most */
+        usec_t detour; /* is added too, while the link is spoilt */
+        unsigned loss_permille; /* of packets */
+        size_t packet_max; /* larger ones are dropped; 0: none are */
+        bool is_blocked;
+        bool flaps;
+        enum { WIRE_CLOSED, WIRE_CONNECTING, WIRE_OPEN } state;
+        uint64_t life; /* of the engine at the far end */
+        uint64_t turn; /* of the one occurrence that counts */
+        usec_t backoff;
+        struct segment *first, *last; /* sent, and not delivered yet */
+};
+
+/* How a connection is at one instant, from bad to good. */
+enum wire_flow {
+        WIRE_BROKEN,
+        WIRE_STALLED, /* it waits for a retransmission */
+        WIRE_FLOWING,
+};
+
+/* What progress.c demands of the first service. */
+struct trial {
+        node_id master;
+        usec_t quiet_until; /* the master dies then; once it is dead: nothing is due before */
+        usec_t calm; /* for so long the connections that matter have worked */
+        bool must_serve; /* without a gap */
+        bool must_survive; /* it may be suspended, but not shut down */
+        bool is_suspended;
+        usec_t since; /* its death */
+        bool is_protected; /* its commits were, then */
+        node_id hub; /* reaches all of @group, which is promised a takeover; or nobody */
+        node_set group;
+        node_id prophet; /* has foreseen a takeover; or nobody */
+        bool is_shaken; /* the group may have been without a quorum */
+        bool had_grace;
 };
 
 enum request_kind {
@@ -487,6 +539,12 @@ struct tally {
         uint64_t commits_protected;
         uint64_t commits_alone;
         uint64_t openings_checked;
+        uint64_t retransmissions;
+        uint64_t connections_lost;
+        uint64_t resumptions_promised;
+        uint64_t takeovers_promised;
+        uint64_t takeovers_foreseen;
+        uint64_t standbys_held_back;
         usec_t heal_usec;
         usec_t heal_max_usec;
 };
@@ -505,6 +563,9 @@ struct sim {
         struct queue queue;
         struct machine machines[MEMBERS_MAX + 1];
         struct link_state links[MEMBERS_MAX + 1][MEMBERS_MAX + 1];
+        struct wire wires[MEMBERS_MAX + 1][MEMBERS_MAX + 1];
+        usec_t flap_down, flap_up; /* of all links that flap */
+        struct trial trial;
         struct sim_etcd etcd;
         struct node_service_config services[SIM_SERVICES_MAX];
         bool faults_stopped;
@@ -576,6 +637,7 @@ struct sim_options {
         bool sync; /* replication is synchronous in each seed */
         bool fence; /* each seed has fence devices */
         bool etcd; /* each seed has an external etcd */
+        bool network; /* each seed has a real network */
         bool record; /* keep the last lines of the story */
         bool print; /* the whole story to standard output */
 };
@@ -600,7 +662,7 @@ struct occurrence *sim_plan_at(struct sim *s, usec_t at, occurrence_fn *happen, 
 /* @members: in any case with members that come and go. */
 void sim_plan_draw(struct sim_plan *p, uint64_t seed, usec_t length, bool members);
 /* Makes it a plan with synchronous replication, whose time goes into the databases rather than the store. */
-void sim_plan_draw_sync(struct sim_plan *p);
+void sim_plan_draw_sync(struct sim_plan *p, bool members);
 
 /* story.c: what happened, in words, for people. Costs nothing unless somebody reads it. */
 void story_tell(struct sim *s, const struct machine *m, const char *format, ...)
@@ -643,6 +705,39 @@ usec_t network_delay(struct sim *s);
 bool network_is_cut(const struct sim *s, node_id from, node_id to);
 void network_cut(struct sim *s, node_id from, node_id to, usec_t length);
 void network_clog(struct sim *s, node_id from, node_id to, usec_t length);
+/* Whether the engine of @m runs, and is not standing still. */
+bool network_is_up(const struct sim *s, const struct machine *m);
+/* The connection of @from to @to has been made. */
+void network_connected(struct sim *s, struct machine *from, const struct machine *to);
+
+/* wire.c: the links and connections of a real network. */
+void wire_engine_started(struct sim *s, const struct machine *m);
+/* Takes @arrival, which has the message, and plans it for when that is delivered. */
+void wire_send(struct sim *s, node_id from, node_id to, struct occurrence *arrival);
+/* What one packet takes, with its retransmissions. */
+usec_t wire_delay(struct sim *s, node_id from, node_id to);
+/* At most, if nothing is lost. */
+usec_t wire_round_trip(const struct sim *s, node_id a, node_id b);
+enum wire_flow wire_flow(const struct sim *s, node_id from, node_id to);
+void wire_done(struct sim *s);
+
+/* terrain.c: what a seed draws for those links. */
+void terrain_plan(struct sim_plan *p);
+void terrain_start(struct sim *s);
+/* Some links go bad. Cuts and flapping end at @until, the rest with terrain_mend(). */
+void terrain_spoil(struct sim *s, usec_t until);
+void terrain_mend(struct sim *s);
+
+/* progress.c: at rest, links go bad for good, and the service must go on. Ends the run. */
+void progress_start(struct sim *s);
+/* For how long connections must work for a master to resume, or to follow one that has expired. */
+usec_t progress_calm_needed(const struct sim *s);
+
+/* loss.c: the option max_loss. */
+void loss_start(struct sim *s);
+/* Perhaps the standbys of the first service receive nothing from now on. */
+void loss_hold_back(struct sim *s);
+void loss_check_promotion(struct sim *s, const struct machine *m, size_t service);
 
 /* member.c: which machine is which member, and who changes that. */
 void member_start(struct sim *s);
@@ -828,6 +923,7 @@ usec_t renewals_stall_disks(struct sim *s);
 /* etcd.c: an external etcd in the place of Raft. */
 void etcd_plan(struct sim_plan *p);
 void etcd_ask(struct sim *s, struct machine *m, const struct etcd_transaction *t);
+void etcd_go_down(struct sim *s, usec_t length);
 void etcd_start_faults(struct sim *s);
 /* Something happens to etcd alone. Returns for how long. */
 usec_t etcd_disturb(struct sim *s, usec_t length);

@@ -4,7 +4,7 @@ SEEDS ?= 1-2000
 SECONDS ?= 60
 JOBS ?= $(shell nproc)
 
-.PHONY: sim sim-members sim-sync sim-fence sim-etcd sim-self-test mutants
+.PHONY: sim sim-members sim-sync sim-fence sim-etcd sim-network sim-self-test mutants
 
 $(BUILD)/sim: $(BUILD)/$(ROOM_sim)/main.o $(call archives,$(NEEDS_sim))
 	@echo "  LD   $@"
@@ -29,6 +29,10 @@ sim-fence: $(BUILD)/sim
 # An external etcd in each seed.
 sim-etcd: $(BUILD)/sim
 	$(Q)$< --etcd --seeds $(SEEDS) --seconds $(SECONDS) --jobs $(JOBS)
+
+# A real network in each seed. MODES="--sync --etcd --fence" adds any of these.
+sim-network: $(BUILD)/sim
+	$(Q)$< --network $(MODES) --seeds $(SEEDS) --seconds $(SECONDS) --jobs $(JOBS)
 
 sim-self-test: $(BUILD)/sim
 	$(Q)$< --self-test --seeds 1-20 --seconds 20

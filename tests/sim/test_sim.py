@@ -44,6 +44,10 @@ def test_members_come_and_go(build):
     simulate(build + "/sim", "--seeds", "100001-100100", "--seconds", "60", "--changes", "500")
 
 
+def test_members_come_and_go_with_synchronous_replication(build):
+    simulate(build + "/sim", "--sync", "--seeds", "1-40", "--seconds", "60", "--changes", "100")
+
+
 def test_with_sanitizers(build):
     simulate(build + "/sanitized/sim", "--seeds", "1-40", "--seconds", "30")
 
