@@ -33,6 +33,8 @@ try()
                 return 1
         fi
         case $name in
+        *-network-etcd-*) set -- --network --etcd --seconds 10 ;;
+        *-network-*) set -- --network --seconds 10 ;;
         *-etcd-*) set -- --etcd ;;
         *-sync-*) set -- --sync ;;
         *-fence-*) set -- --fence ;;
