@@ -59,6 +59,13 @@ void loss_hold_back(struct sim *s)
         s->tally.standbys_held_back++;
 }
 
+void loss_make_forget(struct sim *s)
+{
+        for (node_id id = 1; s->plan.max_loss != UINT64_MAX && id <= s->plan.n_candidates; id++)
+                if (sim_chance(s, 700))
+                        engine_crash(s, sim_machine(s, id));
+}
+
 void loss_check_promotion(struct sim *s, const struct machine *m, size_t service)
 {
         const struct hands *h = &m->hands[service];

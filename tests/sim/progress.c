@@ -208,7 +208,7 @@ static void await_successor(struct sim *s, struct occurrence *o)
                 t->calm = 0;
         if ((t->hub != NODE_NOBODY && is_overdue(s)) || (is_due && took > TAKEOVER_MAX))
                 fail_to_replace(s);
-        else if (!is_due && took > 2 * s->plan.ttl + NOTICED)
+        else if (took > TAKEOVER_MAX)
                 s->over = true;
         else
                 queue_plan_again(&s->queue, o, s->now + LOOK_EVERY);
@@ -285,6 +285,8 @@ static void kill_master(struct sim *s)
         /* Who has not reached the leader or etcd until now has had an outage of its own. */
         t->is_shaken = !is_flawless(s);
         machine_crash(s, sim_machine(s, t->master), FOR_GOOD);
+        if (t->hub == NODE_NOBODY && t->prophet == NODE_NOBODY)
+                loss_make_forget(s);
         if (s->now < s->etcd.down_until) {
                 s->etcd.down_until = s->now + s->plan.ttl;
                 t->quiet_until = s->etcd.down_until + s->plan.ttl + 2 * USEC_PER_SEC; /* rule E3 */

@@ -737,6 +737,8 @@ usec_t progress_calm_needed(const struct sim *s);
 void loss_start(struct sim *s);
 /* Perhaps the standbys of the first service receive nothing from now on. */
 void loss_hold_back(struct sim *s);
+/* Perhaps their engines restart. */
+void loss_make_forget(struct sim *s);
 void loss_check_promotion(struct sim *s, const struct machine *m, size_t service);
 
 /* member.c: which machine is which member, and who changes that. */
