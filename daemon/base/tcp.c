@@ -15,6 +15,7 @@ enum {
         BACKLOG = 64,
         KEEPALIVE_SEC = 1, /* idle before a probe, and between probes */
         KEEPALIVE_PROBES = 3,
+        HEADERS_BYTES = 60, /* of IPv6 and TCP */
 };
 
 static int set(int fd, int level, int option, int value)
@@ -22,15 +23,31 @@ static int set(int fd, int level, int option, int value)
         return setsockopt(fd, level, option, &value, sizeof(value)) < 0 ? -errno : 0;
 }
 
+int tcp_set_silence_max(int fd, usec_t silence_max)
+{
+        return set(fd, IPPROTO_TCP, TCP_USER_TIMEOUT,
+                   (int)usec_shorter(silence_max / USEC_PER_MSEC, INT32_MAX));
+}
+
+usec_t tcp_round_trip(int fd)
+{
+        struct tcp_info info = { 0 };
+        socklen_t n = sizeof(info);
+
+        if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &n) < 0)
+                return 0;
+        return info.tcpi_state == TCP_ESTABLISHED ? info.tcpi_rtt : 0;
+}
+
 static int set_options(int fd, usec_t silence_max)
 {
-        int msec = silence_max / USEC_PER_MSEC > INT32_MAX ? INT32_MAX
-                                                           : (int)(silence_max / USEC_PER_MSEC);
         int r;
 
         r = set(fd, IPPROTO_TCP, TCP_NODELAY, 1);
+        if (r == 0) /* a few losses in a row must not double the wait each time */
+                r = set(fd, IPPROTO_TCP, TCP_THIN_LINEAR_TIMEOUTS, 1);
         if (r == 0)
-                r = set(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, msec);
+                r = tcp_set_silence_max(fd, silence_max);
         if (r == 0)
                 r = set(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
         if (r == 0)
@@ -45,8 +62,15 @@ static int set_options(int fd, usec_t silence_max)
 static int tcp_socket(const struct address *a)
 {
         int fd = socket(a->family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, IPPROTO_TCP);
+        int r;
 
-        return fd < 0 ? -errno : fd;
+        if (fd < 0)
+                return -errno;
+        /* Tunnels drop larger packets, and firewalls the message that would say so. */
+        r = set(fd, IPPROTO_TCP, TCP_MAXSEG, PACKET_BYTES_MAX - HEADERS_BYTES);
+        if (r < 0)
+                (void)close(fd); /* never used */
+        return r < 0 ? r : fd;
 }
 
 int tcp_listen(const struct endpoint *at)

@@ -15,6 +15,12 @@ int tcp_listen(const struct endpoint *at);
  */
 int tcp_connect(const struct address *from, const struct endpoint *to, usec_t silence_max);
 
+/* Returns 0, or a negative errno. */
+int tcp_set_silence_max(int fd, usec_t silence_max);
+
+/* As the kernel has measured it; 0 unless @fd is connected. */
+usec_t tcp_round_trip(int fd);
+
 /* Whether connections can begin at @from, which this machine has then. */
 bool tcp_has_address(const struct address *from);
 

@@ -254,6 +254,7 @@ static void hear_answer(struct conn *conn, const struct peers_greeting *greeting
         peer->status.is_up = true;
         peer->status.since = clock_now();
         conn_open(conn);
+        peer_follow_round_trip(peer);
         peers_tell(peer->p, PEERS_UP, peer->member.node, "");
 }
 

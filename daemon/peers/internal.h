@@ -45,6 +45,8 @@ struct conn {
         uint64_t generation; /* of TLS, when we made it */
         struct buffer corked; /* frames that go out with the next peers_flush() */
         struct event *deadline;
+        bool is_overdue; /* that has been postponed for the round trips of the greeting */
+        usec_t silence_max; /* as the kernel was told last */
         struct conn *next; /* of those without a peer, newest first */
 };
 
@@ -65,6 +67,8 @@ struct peer {
         struct endpoint elsewhere;
         unsigned n_tries; /* to connect */
         struct endpoint tried; /* the last time */
+        struct instant tried_at;
+        usec_t round_trip; /* when we were last connected; 0: never */
         struct event *retry;
         usec_t backoff;
         uint64_t incarnation; /* as it named it first; 0: never heard */
@@ -118,6 +122,8 @@ void peers_tell_stranger(struct peers *p, const struct address *from, const char
 /* Begins a connection for what we send. NULL, and why, if it cannot. */
 struct conn *peer_connect(struct peer *peer, const struct endpoint *to,
                           char reason[static PEERS_REASON_SIZE]);
+/* Lets the patience of both connections follow the round trip of ours. */
+void peer_follow_round_trip(struct peer *peer);
 /* Ends the connection that we send on, and plans the next. */
 void peer_lose_out(struct peer *peer, const char *reason);
 /* Ends @conn, whatever it is. It is gone afterwards. */

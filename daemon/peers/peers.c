@@ -25,6 +25,10 @@ enum {
         CONNECT_TIMEOUT_USEC = 500000, /* the defaults of struct peers_config */
         SILENCE_MAX_USEC = 1000000,
 
+        ROUND_TRIP_MAX_USEC = 1000000, /* that a connection waits for */
+        GREETING_TRIPS = 10, /* TLS and the greetings take three, and a lost packet costs two */
+        SILENCE_TRIPS = 5, /* one for each retransmission */
+        SILENCE_STEP_USEC = 100000, /* smaller changes are not worth a system call */
         BACKOFF_MAX_USEC = 1000000,
         STRANGER_USEC = 10000000, /* between two complaints about strangers */
         ACCEPT_PAUSE_USEC = 100000, /* when there is no descriptor left for a connection */
@@ -112,14 +116,17 @@ void conn_free(struct conn *conn)
 
 void peer_lose_out(struct peer *peer, const char *reason)
 {
-        usec_t half;
+        usec_t half, pause;
 
         if (peer->out)
                 conn_free(TAKE_PTR(peer->out));
         if (peer->successor)
                 conn_free(TAKE_PTR(peer->successor));
         half = peer->backoff / 2;
-        peers_arm(peer->retry, half + random_below(&peer->p->random, half + 1));
+        pause = half + random_below(&peer->p->random, half + 1);
+        /* An attempt that has waited in vain was a pause too. */
+        peers_arm(peer->retry, usec_longer(instant_until(instant_after(peer->tried_at, pause), clock_now()),
+                                           BACKOFF_MIN_USEC / 2));
         peer->backoff = backoff_next(peer->backoff, BACKOFF_MAX_USEC);
         (void)snprintf(peer->status.reason, sizeof(peer->status.reason), "%s", reason);
         peer->status.lacks_us = false;
@@ -325,13 +332,46 @@ static void on_readable(struct bufferevent *bev, void *userdata)
                         return;
 }
 
+static usec_t round_trip_of(const struct conn *conn)
+{
+        return usec_shorter(tcp_round_trip(bufferevent_getfd(conn->bev)), ROUND_TRIP_MAX_USEC);
+}
+
+static void follow_round_trip(struct conn *conn, usec_t round_trip)
+{
+        usec_t more = SILENCE_TRIPS * round_trip / SILENCE_STEP_USEC * SILENCE_STEP_USEC;
+        usec_t silence_max = conn->p->config.silence_max + more;
+
+        if (silence_max != conn->silence_max &&
+            tcp_set_silence_max(bufferevent_getfd(conn->bev), silence_max) == 0)
+                conn->silence_max = silence_max;
+}
+
+void peer_follow_round_trip(struct peer *peer)
+{
+        if (!peer->status.is_up)
+                return;
+        peer->round_trip = round_trip_of(peer->out);
+        follow_round_trip(peer->out, peer->round_trip);
+        if (peer->in)
+                follow_round_trip(peer->in, peer->round_trip);
+}
+
+/* A connection that TCP has made is under way, and the rest takes as many round trips as it takes. */
 static void on_conn_deadline(evutil_socket_t fd, short what, void *userdata)
 {
         struct conn *conn = userdata;
+        usec_t round_trip = round_trip_of(conn);
 
         (void)fd;
         (void)what;
-        conn_lose(conn, conn->is_ours ? "it does not answer" : "it sent no greeting");
+        if (round_trip == 0 || conn->is_overdue) {
+                conn_lose(conn, conn->is_ours ? "it does not answer" : "it sent no greeting");
+                return;
+        }
+        conn->is_overdue = true;
+        follow_round_trip(conn, round_trip);
+        peers_arm(conn->deadline, GREETING_TRIPS * round_trip);
 }
 
 /* A connection over @fd, which it takes. */
@@ -339,7 +379,7 @@ static struct conn *conn_new(struct peers *p, int fd, usec_t timeout)
 {
         struct conn *conn = must_alloc(1, sizeof(*conn));
 
-        *conn = (struct conn){ .p = p };
+        *conn = (struct conn){ .p = p, .silence_max = p->config.silence_max };
         conn->bev = bufferevent_socket_new(p->base, fd, BEV_OPT_CLOSE_ON_FREE);
         conn->deadline = evtimer_new(p->base, on_conn_deadline, conn);
         assert(conn->bev && conn->deadline); /* fail only without memory */
@@ -407,6 +447,16 @@ static int open_socket(struct peers *p, const struct endpoint *to, struct addres
         return fd;
 }
 
+/* A quick retry is best for a near member. One that stays silent may have moved far away. */
+static usec_t connect_timeout(const struct peer *peer, bool has_tls)
+{
+        usec_t timeout = peer->p->config.connect_timeout * (has_tls ? 2 : 1);
+
+        if (peer->round_trip == 0 || peer->backoff == BACKOFF_MAX_USEC)
+                return usec_longer(timeout, ROUND_TRIP_MAX_USEC);
+        return timeout + 2 * peer->round_trip;
+}
+
 struct conn *peer_connect(struct peer *peer, const struct endpoint *to,
                           char reason[static PEERS_REASON_SIZE])
 {
@@ -424,7 +474,7 @@ struct conn *peer_connect(struct peer *peer, const struct endpoint *to,
         fd = open_socket(p, to, &own, reason);
         if (fd < 0)
                 return NULL;
-        conn = conn_new(p, fd, p->config.connect_timeout * (has_tls ? 2 : 1));
+        conn = conn_new(p, fd, connect_timeout(peer, has_tls));
         conn->state = CONN_GREETING;
         conn->is_ours = true;
         conn->peer = peer;
@@ -444,6 +494,7 @@ static void start_connecting(struct peer *peer)
         char reason[PEERS_REASON_SIZE];
 
         peer->tried = to;
+        peer->tried_at = clock_now();
         peer->out = peer_connect(peer, &to, reason);
         if (!peer->out)
                 peer_lose_out(peer, reason);

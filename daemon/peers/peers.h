@@ -44,6 +44,7 @@ struct peers_config {
         const struct milestones *milestones; /* of our log, as it is now; the caller's. Or NULL */
         struct peers_member members[MEMBERS_MAX]; /* all, with ourselves */
         unsigned n_members;
+        /* Both grow with the round trip to a member. */
         usec_t connect_timeout; /* until a connection stands, greetings included; 0: 500 ms */
         usec_t silence_max; /* until a connection with unanswered bytes is given up; 0: 1 s */
         uint64_t seed; /* of the back-off's jitter */
@@ -116,7 +117,7 @@ void peers_flush(struct peers *p);
 
 /*
  * Ends connections that TLS does not allow any more, and replaces those that are not as it would make
- * them now. After each tls_refresh(); not from a callback.
+ * them now. Lets timeouts follow the round trips. After each tls_refresh(); not from a callback.
  */
 void peers_review(struct peers *p);
 /* The session in which @node sends to us, if both directions have TLS; or NULL. */

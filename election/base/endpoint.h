@@ -48,6 +48,9 @@ int endpoint_parse(const char *s, uint16_t port_default, struct endpoint *ret);
 
 bool endpoint_equal(const struct endpoint *a, const struct endpoint *b);
 
+/* Of an IP packet on a connection between members: all that IPv6 promises of any path. */
+enum { PACKET_BYTES_MAX = 1280 };
+
 enum { HOST_SIZE = 254 }; /* bytes for the name of a host, with the final NUL */
 
 /* Whether @s has the form of "db3" or "db3.example.com". */

@@ -48,6 +48,16 @@ static inline usec_t instant_until(struct instant then, struct instant now)
         return then.usec > now.usec ? then.usec - now.usec : 0;
 }
 
+static inline usec_t usec_shorter(usec_t a, usec_t b)
+{
+        return a < b ? a : b;
+}
+
+static inline usec_t usec_longer(usec_t a, usec_t b)
+{
+        return a > b ? a : b;
+}
+
 static inline struct instant instant_earlier(struct instant a, struct instant b)
 {
         return a.usec < b.usec ? a : b;
