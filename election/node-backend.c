@@ -15,7 +15,7 @@ static enum service_store_state get_state(void *userdata)
         if (!node_is_connected(n))
                 return SERVICE_STORE_UNREACHABLE;
         if (n->refused_at.usec != INSTANT_NEVER.usec &&
-            !instant_reached(instant_after(n->refused_at, n->config.election_timeout), n->now))
+            !instant_reached(instant_after(n->refused_at, node_election_timeout(n)), n->now))
                 return SERVICE_STORE_LAGGING;
         return SERVICE_STORE_REACHABLE;
 }
@@ -33,6 +33,11 @@ static struct instant may_acquire_at(void *userdata, node_id member, usec_t ttl)
                 return INSTANT_NEVER;
         return p->trusted_for < ttl ? instant_after(p->log_told_at, ttl - p->trusted_for)
                                     : INSTANT_NEVER;
+}
+
+static usec_t get_slack(void *userdata, node_set members)
+{
+        return node_link_slack_max(userdata, members);
 }
 
 static bool is_doubted(void *userdata)
@@ -296,6 +301,7 @@ static void add_note(void *userdata, const struct service_note *note)
 const struct service_backend node_backend = {
         .state = get_state,
         .may_acquire_at = may_acquire_at,
+        .slack = get_slack,
         .is_doubted = is_doubted,
         .test = test,
         .all_spare_kept = all_spare_kept,
@@ -467,12 +473,6 @@ unsigned node_why_not(const struct node *n, size_t service, struct instant now,
                       struct failover_verdict *ret)
 {
         return service_why_not(n->services, service, now, ret);
-}
-
-void node_foresee(const struct node *n, size_t service, struct instant now,
-                  const struct failover_voters *voters, struct failover_prospect *ret)
-{
-        service_foresee(n->services, service, now, voters, ret);
 }
 
 void node_history_add(struct node *n, const struct history_event *event)

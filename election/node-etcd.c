@@ -16,7 +16,6 @@
 
 enum {
         POLLS_PER_TTL = 4,
-        ANSWERS_PER_TTL = 5, /* a grant can take three, and a promotion must follow */
         SLOW_IN_A_ROW = 3,
         CHECKPOINT_ENTRIES = 1000,
         /* By default, etcd takes requests of 1.5 MiB. */
@@ -58,7 +57,7 @@ static void judge_speed(struct node *n)
         usec_t took = instant_until(n->now, e->asked_at);
         bool was_slow = node_etcd_is_slow(n);
 
-        if (took <= SLOW_MIN || took <= shortest_ttl(n) / ANSWERS_PER_TTL)
+        if (took <= SLOW_MIN || took <= shortest_ttl(n) / NODE_TRIPS_PER_TTL)
                 e->n_slow = 0;
         else if (!was_slow)
                 e->n_slow++;

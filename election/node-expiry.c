@@ -4,6 +4,7 @@
  * member that receives such an entry and does not agree takes the message as cut off before it.
  * With etcd, each member that could become master goes by its own notes alone.
  */
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -175,20 +176,12 @@ size_t node_expiry_filter(struct node *n, const struct raft_message *m)
         return m->n_entries;
 }
 
-static void forget(struct node_inquiry *q)
+void node_expiry_forget(struct node *n)
 {
-        for (size_t i = 0; i < q->n; i++)
-                free(q->expiries[i].name);
-        memset(q->agreed, 0, sizeof(q->agreed));
-        memset(q->proposed, 0, sizeof(q->proposed));
-        q->answered = 0;
-        q->n = 0;
-        q->open = false;
-}
+        struct node_inquiry *q = &n->inquiry;
 
-void node_expiry_done(struct node *n)
-{
-        forget(&n->inquiry);
+        while (q->n > 0)
+                free(q->questions[--q->n].expiry.name);
 }
 
 static void put_inquiry(const struct node_inquiry *q, struct buffer *b)
@@ -196,13 +189,15 @@ static void put_inquiry(const struct node_inquiry *q, struct buffer *b)
         buffer_put_u64(b, q->number);
         buffer_put_u32(b, (uint32_t)q->n);
         for (size_t i = 0; i < q->n; i++) {
-                buffer_put_u8(b, (uint8_t)q->expiries[i].kind);
-                buffer_put_string(b, q->expiries[i].name);
-                buffer_put_u64(b, q->expiries[i].epoch);
-                buffer_put_u64(b, q->expiries[i].renewed);
+                const struct store_expiry *e = &q->questions[i].expiry;
+
+                buffer_put_u8(b, (uint8_t)e->kind);
+                buffer_put_string(b, e->name);
+                buffer_put_u64(b, e->epoch);
+                buffer_put_u64(b, e->renewed);
         }
         for (size_t i = 0; i < q->n; i++) /* earlier versions read no further */
-                buffer_put_u64(b, q->stamps[i]);
+                buffer_put_u64(b, q->questions[i].stamp);
 }
 
 /*
@@ -227,16 +222,15 @@ static void propose_agreed(struct node *n)
         struct store_expiry agreed[NODE_ATTEST_MAX];
         struct store_command c = { .type = STORE_EXPIRE, .expiries = agreed };
 
-        for (size_t i = 0; i < q->n; i++) {
-                if (q->proposed[i] || q->agreed[i] < (n->config.has_etcd ? 1 : node_quorum(n)))
+        for (struct node_question *a = q->questions; a < q->questions + q->n; a++) {
+                if (!a->is_open || node_set_count(a->agreed) < (n->config.has_etcd ? 1 : node_quorum(n)))
                         continue;
                 /* Rules D3 and D8: we may have confirmed a renewal since we asked. */
-                if (node_promise_stamp(n, &q->expiries[i]) != q->stamps[i] ||
-                    !node_expiry_attests(n, &q->expiries[i]))
+                if (node_promise_stamp(n, &a->expiry) != a->stamp ||
+                    !node_expiry_attests(n, &a->expiry))
                         continue;
-                q->proposed[i] = true;
-                q->n_proposed += q->expiries[i].kind == STORE_LEASE_MASTER;
-                agreed[c.n++] = q->expiries[i];
+                a->is_open = false;
+                agreed[c.n++] = a->expiry;
         }
         if (c.n == 0)
                 return;
@@ -246,7 +240,7 @@ static void propose_agreed(struct node *n)
 
 uint64_t node_expiry_tally(const struct node *n)
 {
-        return n->config.incarnation + n->inquiry.n_proposed;
+        return n->config.incarnation + n->inquiry.n_agreed;
 }
 
 /* Removes the leases that are over, but must not be expired yet. Returns how many are left. */
@@ -270,29 +264,83 @@ static size_t drop_spared(const struct node *n, struct store_expiry *due, size_t
         return n_left;
 }
 
-static void ask(struct node *n)
+/* Whether @a asks about one of the leases that are @due. That one is taken off the list. */
+static bool take_due(const struct node *n, const struct node_question *a, struct store_expiry *due,
+                     size_t n_due)
+{
+        for (struct store_expiry *e = due; e < due + n_due; e++) {
+                if (!e->name || e->kind != a->expiry.kind || e->renewed != a->expiry.renewed ||
+                    strcmp(e->name, a->expiry.name) != 0 || node_promise_stamp(n, e) != a->stamp)
+                        continue;
+                e->name = NULL;
+                return true;
+        }
+        return false;
+}
+
+/* There is a place for it, because no more questions are open than leases are due. */
+static void open_question(struct node *n, const struct store_expiry *e)
+{
+        struct node_inquiry *q = &n->inquiry;
+        struct node_question *a = q->questions;
+
+        while (a < q->questions + q->n && a->is_open)
+                a++;
+        assert(a < q->questions + NODE_ATTEST_MAX);
+        if (a == q->questions + q->n)
+                q->n++;
+        else
+                free(a->expiry.name);
+        *a = (struct node_question){ .is_open = true,
+                                     .expiry = *e,
+                                     .stamp = node_promise_stamp(n, e),
+                                     .number = q->number,
+                                     .asked_at = n->now };
+        a->expiry.name = must_copy(e->name, strlen(e->name));
+        if (raft_is_voter(raft_members(n->raft), n->config.self))
+                a->agreed = node_set_of(n->config.self);
+        q->n_agreed += e->kind == STORE_LEASE_MASTER;
+}
+
+/* Rule D8: a member that had only just started when we asked must be asked once more. */
+static void ask_newcomers(struct node *n, struct node_question *a)
+{
+        for (node_id id = 1; id <= MEMBERS_MAX; id++) {
+                if (wait_for_restart(n, id, &a->expiry, a->asked_at) > 0 &&
+                    wait_for_restart(n, id, &a->expiry, n->now) == 0) {
+                        a->number = n->inquiry.number;
+                        a->asked_at = n->now;
+                }
+        }
+}
+
+/* A question stays open while its lease is due, so that an answer counts however long it takes. */
+static void update_questions(struct node *n)
 {
         struct store_expiry due[NODE_ATTEST_MAX];
         struct node_inquiry *q = &n->inquiry;
-        const struct raft_members *members = raft_members(n->raft);
-        size_t n_due = store_leases_due(n->store, n->now, due, NODE_ATTEST_MAX);
+        size_t n_due = drop_spared(n, due, store_leases_due(n->store, n->now, due, NODE_ATTEST_MAX));
 
-        forget(q);
+        for (struct node_question *a = q->questions; a < q->questions + q->n; a++) {
+                a->is_open = a->is_open && take_due(n, a, due, n_due);
+                ask_newcomers(n, a);
+        }
+        for (size_t i = 0; i < n_due; i++)
+                if (due[i].name)
+                        open_question(n, &due[i]);
+        while (q->n > 0 && !q->questions[q->n - 1].is_open)
+                free(q->questions[--q->n].expiry.name);
+}
+
+static void ask(struct node *n)
+{
+        struct node_inquiry *q = &n->inquiry;
+        const struct raft_members *members = raft_members(n->raft);
+
         q->number++;
         q->again = instant_after(n->now, n->config.heartbeat);
-        n_due = drop_spared(n, due, n_due);
-        if (n_due == 0)
-                return;
-        q->open = true;
-        q->asked_at = n->now;
-        q->n = n_due;
-        for (size_t i = 0; i < n_due; i++) {
-                q->expiries[i] = due[i];
-                q->expiries[i].name = must_copy(due[i].name, strlen(due[i].name));
-                q->stamps[i] = node_promise_stamp(n, &due[i]);
-                q->agreed[i] = raft_is_voter(members, n->config.self);
-        }
-        for (unsigned i = 0; !n->config.has_etcd && i < members->n_voters; i++) {
+        update_questions(n);
+        for (unsigned i = 0; q->n > 0 && !n->config.has_etcd && i < members->n_voters; i++) {
                 if (members->voters[i] == n->config.self)
                         continue;
                 put_inquiry(q, node_send(n, members->voters[i], NODE_MESSAGE_ATTEST));
@@ -311,7 +359,7 @@ struct instant node_expiry_deadline(const struct node *n)
 {
         if (!node_decides(n) || !n->current || node_etcd_has_rival(n))
                 return INSTANT_FOREVER;
-        if (n->etcd.is_refused) /* a futile proposal would still change the tally (rule E10) */
+        if (n->etcd.is_refused) /* a futile proposal would still change the tally (rule D9) */
                 return INSTANT_FOREVER;
         return instant_later(store_next_due(n->store, INSTANT_NEVER), n->inquiry.again);
 }
@@ -322,7 +370,7 @@ struct instant node_expiry_deadline(const struct node *n)
  */
 void node_expiry_asked(struct node *n, node_id from, struct reader *r)
 {
-        uint64_t number = reader_get_u64(r), agreed = 0;
+        uint64_t number = reader_get_u64(r), agreed = 0, services = 0;
         uint32_t count = reader_get_u32(r);
         uint64_t stamps[NODE_ATTEST_MAX];
         usec_t wait = 0;
@@ -350,6 +398,7 @@ void node_expiry_asked(struct node *n, node_id from, struct reader *r)
                 left = wait_for_restart(n, from, &e, n->now);
                 if (left == 0 && node_expiry_attests(n, &e))
                         agreed |= (uint64_t)1 << i;
+                services |= (uint64_t)(e.kind == STORE_LEASE_MASTER) << i;
                 l = e.kind == STORE_LEASE_MASTER ? store_lease(n->store, name) : NULL;
                 if (left == 0 && l && l->renewed == e.renewed)
                         left = instant_until(instant_after(l->noted, l->ttl), n->now);
@@ -362,6 +411,7 @@ void node_expiry_asked(struct node *n, node_id from, struct reader *r)
                         agreed &= ~((uint64_t)1 << i);
         if (r->failed)
                 return;
+        n->inquiry.n_agreed += (agreed & services) != 0;
         b = node_send(n, from, NODE_MESSAGE_ATTESTED);
         buffer_put_u64(b, number);
         buffer_put_u64(b, agreed);
@@ -375,16 +425,17 @@ void node_expiry_answered(struct node *n, node_id from, struct reader *r)
         uint64_t number = reader_get_u64(r), agreed = reader_get_u64(r);
         usec_t wait = reader_get_u64(r);
 
-        if (r->failed || !q->open || number != q->number || !raft_is_ready(n->raft) ||
-            !raft_is_voter(raft_members(n->raft), from) || (q->answered & (1u << from)))
+        if (r->failed || q->n == 0 || number > q->number || !raft_is_ready(n->raft) ||
+            !raft_is_voter(raft_members(n->raft), from))
                 return;
-        q->answered = (uint16_t)(q->answered | 1u << from);
         for (size_t i = 0; i < q->n; i++) {
-                if ((agreed & (uint64_t)1 << i) &&
-                    wait_for_restart(n, from, &q->expiries[i], q->asked_at) == 0)
-                        q->agreed[i]++;
+                struct node_question *a = &q->questions[i];
+
+                if ((agreed & (uint64_t)1 << i) && number >= a->number &&
+                    wait_for_restart(n, from, &a->expiry, a->asked_at) == 0)
+                        a->agreed |= node_set_of(from);
         }
-        if (wait > 0)
+        if (wait > 0 && number == q->number)
                 q->again = instant_earlier(q->again, instant_after(n->now, wait));
         propose_agreed(n);
 }

@@ -16,6 +16,8 @@ enum {
         NODE_BLOCK_BYTES = 4096, /* in which the log is written */
         NODE_ROUNDS_MAX = 16, /* of proposals within one step */
         NODE_REQUESTS_KEPT = 16, /* of NODE_REQUESTS_MAX, for the node's own */
+        NODE_TRIPS_KEPT = 16, /* of each link; one is measured each second */
+        NODE_TRIPS_PER_TTL = 5, /* a grant can take three, and a promotion must follow */
         NODE_SEQUENCE_BITS = 56, /* of the number of a read at the leader; who asked stands above */
 };
 
@@ -30,7 +32,7 @@ struct node_receipt {
 struct node_renewed {
         struct instant logged_at; /* when a renewal was last proposed for the log */
         struct instant confirmed[MEMBERS_MAX + 1]; /* by id: the newest stamp of a direct renewal */
-        /* Rule E10, by id: the last tally while the lease was valid, and the newest stamp with it. */
+        /* Rule D9, by id: the last tally while the lease was valid, and the newest stamp with it. */
         uint64_t tally[MEMBERS_MAX + 1];
         struct instant vouched[MEMBERS_MAX + 1];
 };
@@ -60,8 +62,29 @@ struct node_promises {
         struct instant relay_at[SERVICES_MAX]; /* not before; indexed like store_lease_at() */
 };
 
+/* Our link to another member; see node-link.c. */
+struct node_link {
+        struct node_link_view own;
+        usec_t trips[NODE_TRIPS_KEPT]; /* newest first */
+        size_t n_trips;
+        struct instant echoed; /* the newest stamp of ours that has returned */
+        uint8_t flags_seen; /* ours, at the last look */
+        struct instant probe_at, probe_sent; /* our next probe, and our last one */
+        uint64_t probe_seen; /* the stamp of its last probe that we know of */
+        bool is_probed; /* that one has arrived */
+        unsigned n_probes_lost; /* in a row */
+        uint64_t goal; /* the index that it has to apply next, to keep up */
+        struct instant goal_at;
+        /* Its last announcement. */
+        struct instant told_at; /* or INSTANT_NEVER */
+        uint64_t stamp;
+        uint8_t flags;
+        struct node_link_view theirs[MEMBERS_MAX + 1]; /* by id */
+};
+
 /* What is known of another member's current process. */
 struct node_presence {
+        struct node_link link;
         struct instant started; /* when it first connected */
         bool is_told; /* it has announced itself, so it confirms direct renewals */
         bool rests; /* it understands the pauses of an idle leader */
@@ -129,18 +152,22 @@ struct node_result {
         struct store_event event;
 };
 
-/* The leader's question to the others about leases that ran out. */
+/* Whether one lease is over. It keeps its place in the inquiry, because answers name places. */
+struct node_question {
+        bool is_open;
+        struct store_expiry expiry; /* the name is owned */
+        uint64_t stamp; /* of the newest direct renewal that we know */
+        uint64_t number; /* answers to this inquiry and to later ones count */
+        struct instant asked_at; /* when that one was sent */
+        node_set agreed;
+};
+
+/* The leader's questions to the others about leases that ran out. */
 struct node_inquiry {
-        uint64_t number;
-        uint64_t n_proposed; /* expiries of services, by this process */
-        bool open;
-        struct instant again; /* not asked again before */
-        struct instant asked_at;
-        struct store_expiry expiries[NODE_ATTEST_MAX]; /* names owned */
-        uint64_t stamps[NODE_ATTEST_MAX]; /* of the newest direct renewals that we knew then */
-        uint8_t agreed[NODE_ATTEST_MAX]; /* how many members agree */
-        bool proposed[NODE_ATTEST_MAX];
-        uint16_t answered; /* bit by node */
+        uint64_t number; /* of the last one that was sent */
+        uint64_t n_agreed; /* expiries of services that this process has agreed to */
+        struct instant again; /* not sent again before */
+        struct node_question questions[NODE_ATTEST_MAX];
         size_t n;
 };
 
@@ -207,6 +234,12 @@ struct node_space {
 struct node_resignation {
         unsigned n_tries;
         struct instant again;
+};
+
+/* Giving way to a better leader; see node-leader.c. */
+struct node_succession {
+        struct instant look_at;
+        struct instant outdone_since; /* another voter has reached more members since then */
 };
 
 /* How far the log of a member has come on its disk, as it has said. */
@@ -292,6 +325,7 @@ struct node {
         struct node_contact contact;
         struct node_space space;
         struct node_resignation resignation;
+        struct node_succession succession;
         uint64_t index_recovered; /* last entry that was in the log at the start */
         struct marks marks; /* when such entries were received */
         uint64_t index_applied;
@@ -321,7 +355,7 @@ struct node {
         uint64_t voters_digest; /* of the member list */
         struct node_presence presences[MEMBERS_MAX + 1]; /* by id */
         struct node_watchdog watchdog; /* our own */
-        struct instant presence_at; /* ours is sent again then */
+        struct instant presence_sent, presence_at; /* ours was sent, and is sent again */
         usec_t rest_interval; /* as Raft was last told */
         struct node_writes writes;
         struct node_etcd etcd;
@@ -391,6 +425,9 @@ enum node_extension {
         NODE_EXTENSION_CONFIRM = 3,
         NODE_EXTENSION_RELAY = 4,
         NODE_EXTENSION_LOG_END = 5,
+        NODE_EXTENSION_PROBE = 6,
+        NODE_EXTENSION_REPORT = 7,
+        NODE_EXTENSIONS,
 };
 /* Like node_send(). */
 struct buffer *node_send_extension(struct node *n, node_id to, enum node_extension extension);
@@ -502,7 +539,36 @@ bool node_presence_of_all(const struct node *n);
 bool node_presence_all_rest(const struct node *n);
 /* Our announcement is sent in this step, if it is due @within this time. */
 void node_presence_hurry(struct node *n, usec_t within);
+/* There is news for it. */
+void node_presence_soon(struct node *n);
 void node_presence_look(struct node *n);
+
+/* node-link.c */
+
+/* Behind an announcement: the stamps for the round trip, and the sender's links. */
+void node_link_put(const struct node *n, node_id to, struct buffer *b);
+void node_link_get(struct node *n, node_id from, struct reader *r);
+/* Sends a message that fills a packet, if one is due. */
+void node_link_probe(struct node *n, node_id to);
+void node_link_probed(struct node *n, node_id from, struct reader *r);
+void node_link_look(struct node *n);
+/* How much longer than on a local network to wait for the member @id: about three round trips. */
+usec_t node_link_slack(const struct node *n, node_id id);
+usec_t node_link_slack_max(const struct node *n, node_set among);
+/* The configured one, with the slack for the farthest member. */
+usec_t node_election_timeout(const struct node *n);
+/* Whether we have several round trips to each member that we hear. */
+bool node_link_all_measured(const struct node *n);
+/* Whether @a and @b exchange messages of any size, as far as we know. */
+bool node_link_works(const struct node *n, node_id a, node_id b);
+/* Whether the member @id and we hear each other. */
+bool node_link_answers(const struct node *n, node_id id);
+/* Whether the member @id has not caught up since its start, or has been behind us for seconds. */
+bool node_link_lags(const struct node *n, node_id id);
+
+/* node-leader.c */
+
+void node_leader_look(struct node *n);
 
 /* node-rest.c */
 void node_rest_look(struct node *n);
@@ -533,9 +599,10 @@ size_t node_expiry_filter(struct node *n, const struct raft_message *m);
  * not applied yet. Entries up to @index_searched are skipped.
  */
 bool node_expiry_is_pending(const struct node *n, uint64_t epoch, uint64_t index_searched);
-/* Rule E10: a number that changes with the process, and with each service's expiry that it proposes. */
+/* Rule D9: a number that changes with the process, and with each service's expiry that it agrees to. */
 uint64_t node_expiry_tally(const struct node *n);
-void node_expiry_done(struct node *n);
+/* Answers to what has been asked so far no longer count. */
+void node_expiry_forget(struct node *n);
 void node_receipt_add(struct node *n, uint64_t index, uint64_t term);
 struct instant node_receipt_of(const struct node *n, uint64_t index, uint64_t term);
 
@@ -548,7 +615,10 @@ void node_space_get(struct node *n, const struct raft_message *m, struct reader 
 bool node_space_allows(const struct node *n, const uint8_t *bytes, size_t size);
 /* Whoever cannot write lets somebody else lead who can. */
 void node_space_look(struct node *n);
-/* If we lead, asks a member that answers and can write to lead instead. Limits its own rate. */
+/* Whether the member @id answers us and can write. */
+bool node_space_may_lead(const struct node *n, node_id id);
+/* If we lead, asks @next, or any member that may, to lead instead. They limit their own rate. */
+void node_space_hand_over_to(struct node *n, node_id next);
 void node_space_hand_over(struct node *n);
 
 /* node-resign.c */

@@ -93,7 +93,7 @@ void node_members_changed(struct node *n)
 {
         take_list(n);
         n->doubts_removal = false;
-        n->inquiry.open = false; /* its answers were counted by another list */
+        node_expiry_forget(n); /* its answers were counted by another list */
         node_snapshot_members_changed(n);
         node_backend_members_changed(n);
         node_add(n, NODE_MEMBERS);
@@ -177,6 +177,10 @@ void node_members_seen(struct node *n, node_id id, uint64_t incarnation)
         node_presence_tell(n, id);
         node_snapshot_seen(n, id);
         node_outage_heard(n, id);
+        if (id == raft_leader(n->raft)) { /* what was on the old connection is lost */
+                node_request_leader_changed(n);
+                service_store_switched(n->services);
+        }
         if (node_is_member(n, id) || n->members.n == 0)
                 n->seen[id] = incarnation;
 }

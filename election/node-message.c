@@ -90,17 +90,55 @@ static void got_read_index(struct node *n, struct reader *r)
                                         index);
 }
 
-static void got_report(struct node *n, node_id from, struct reader *r)
+/*
+ * Candidates compare their positions, so we pass a report on to those that its sender cannot reach.
+ * A master that they cannot reach is of no use to them, nor they to it.
+ */
+static void pass_report_on(struct node *n, node_id from, const char *service, struct reader report)
 {
+        const struct store_lease *l = store_lease(n->store, service);
+        node_id master = l && l->state != STORE_LEASE_FREE ? l->holder : NODE_NOBODY;
+
+        for (const struct member *m = n->members.list; m < n->members.list + n->members.n; m++) {
+                struct buffer *b;
+
+                if (from == master || m->id == master || m->id == n->config.self ||
+                    m->kind != MEMBER_FULL || !node_link_answers(n, m->id) ||
+                    node_link_works(n, from, m->id))
+                        continue;
+                b = node_send_extension(n, m->id, NODE_EXTENSION_REPORT);
+                buffer_put_u8(b, from);
+                buffer_put(b, report.bytes, report.n);
+                node_send_end(n);
+        }
+}
+
+static void got_report(struct node *n, node_id from, struct reader *r, bool is_direct)
+{
+        const struct reader whole = *r;
         struct failover_report report;
         char name[NAME_SIZE];
         size_t service;
 
         reader_get_string(r, name, sizeof(name));
         service_report_get(r, &report);
+        if (r->failed)
+                return;
         service = service_find(n->services, name);
-        if (!r->failed && service < n->config.n_services)
+        if (service < n->config.n_services)
                 service_reported(n->services, from, service, &report);
+        if (is_direct)
+                pass_report_on(n, from, name, whole);
+}
+
+static void got_passed_report(struct node *n, struct reader *r)
+{
+        node_id origin = reader_get_u8(r);
+
+        if (r->n == 0)
+                r->failed = true;
+        else if (origin != n->config.self && node_is_member(n, origin) && !node_hears(n, origin))
+                got_report(n, origin, r, false);
 }
 
 struct buffer *node_send_extension(struct node *n, node_id to, enum node_extension extension)
@@ -130,6 +168,12 @@ static void got_extension(struct node *n, node_id from, struct reader *r)
                 break;
         case NODE_EXTENSION_LOG_END:
                 node_etcd_peers_told(n, from, r);
+                break;
+        case NODE_EXTENSION_PROBE:
+                node_link_probed(n, from, r);
+                break;
+        case NODE_EXTENSION_REPORT:
+                got_passed_report(n, r);
                 break;
         default:
                 break; /* of a later version */
@@ -185,7 +229,7 @@ void node_received(struct node *n, node_id from, const uint8_t *bytes, size_t si
                 node_expiry_answered(n, from, &r);
                 break;
         case NODE_MESSAGE_REPORT:
-                got_report(n, from, &r);
+                got_report(n, from, &r, true);
                 break;
         case NODE_MESSAGE_MEMBERS:
                 node_members_told(n, from, &r);

@@ -55,9 +55,11 @@ void node_outage_look(struct node *n)
 
         /* Even after a brief outage, the master may wait for a request to etcd to time out. */
         if (c->is_lost && c->last.usec != INSTANT_NEVER.usec &&
-            (instant_until(last, c->last) > OUTAGE_TIMEOUTS * timeout ||
+            (instant_until(last, c->last) >
+                     OUTAGE_TIMEOUTS * timeout + node_link_slack_max(n, NODE_SET_ALL) ||
              (n->config.has_etcd && !is_lost)))
-                service_store_recovered(n->services, instant_after(n->now, GRACE + 2 * timeout));
+                service_store_recovered(
+                        n->services, instant_after(n->now, GRACE + 2 * node_election_timeout(n)));
         c->last = last;
         c->is_lost = is_lost;
 }

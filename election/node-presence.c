@@ -1,11 +1,12 @@
 /*
  * What each member tells all others about itself once a second: that it confirms direct renewals,
- * whether its disk hangs, its faults and its watchdog. Earlier versions send no such message, and
- * ignore it.
+ * whether its disk hangs, its faults, its watchdog and its links. Earlier versions send no such
+ * message, and ignore it.
  */
 #include "election/node-internal.h"
 
 #define PRESENCE_INTERVAL USEC_PER_SEC
+#define PRESENCE_PAUSE (20 * USEC_PER_MSEC) /* at least, however much changes */
 #define DISK_HANGS_AFTER (5 * USEC_PER_SEC)
 
 /* The bits are a format. A reader ignores those that it does not know, and what follows them. */
@@ -215,6 +216,7 @@ void node_presence_tell(struct node *n, node_id to)
                 put_devices(b, faults);
         if (n->watchdog.is_on)
                 put_watchdog(b, &n->watchdog);
+        node_link_put(n, to, b);
         node_send_end(n);
 }
 
@@ -246,6 +248,8 @@ void node_presence_told(struct node *n, node_id from, struct reader *r)
                 get_devices(r, &faults);
         if (flags & PRESENCE_WATCHDOG)
                 get_watchdog(r, &watchdog);
+        if (r->n > 0)
+                node_link_get(n, from, r);
         if (r->failed)
                 return;
         n->presences[from].is_told = true;
@@ -264,14 +268,24 @@ void node_presence_hurry(struct node *n, usec_t within)
                 n->presence_at = n->now;
 }
 
+void node_presence_soon(struct node *n)
+{
+        n->presence_at = instant_earlier(n->presence_at,
+                                         instant_after(n->presence_sent, PRESENCE_PAUSE));
+}
+
 void node_presence_look(struct node *n)
 {
         if (!instant_reached(n->presence_at, n->now))
                 return;
+        n->presence_sent = n->now;
         n->presence_at = instant_after(n->now, PRESENCE_INTERVAL);
-        for (unsigned i = 0; i < n->members.n; i++)
-                if (n->members.list[i].id != n->config.self)
-                        node_presence_tell(n, n->members.list[i].id);
+        for (unsigned i = 0; i < n->members.n; i++) {
+                if (n->members.list[i].id == n->config.self)
+                        continue;
+                node_presence_tell(n, n->members.list[i].id);
+                node_link_probe(n, n->members.list[i].id);
+        }
         /* A leader's writes would pile up in memory. A follower is sent only a few. */
         if (node_disk_hangs(n, n->config.self))
                 node_space_hand_over(n);

@@ -182,10 +182,8 @@ static struct buffer *begin_confirmation(struct node *n, node_id holder)
         struct buffer *b = node_send_extension(n, holder, NODE_EXTENSION_CONFIRM);
 
         buffer_put_u64(b, n->voters_digest);
-        if (n->config.has_etcd) {
-                buffer_put_u64(b, 0);
-                buffer_put_u64(b, node_expiry_tally(n));
-        }
+        buffer_put_u64(b, 0);
+        buffer_put_u64(b, node_expiry_tally(n));
         return b;
 }
 
@@ -223,7 +221,7 @@ void node_promise_withhold(struct node *n, const struct store_expiry *e)
 
         /* The leader sends the entry again within this time. */
         if (p && p->renewal.epoch == e->epoch)
-                p->withheld_until = instant_after(n->now, n->config.election_timeout);
+                p->withheld_until = instant_after(n->now, node_election_timeout(n));
 }
 
 struct instant node_promise_noted(const struct node *n, const char *service, uint64_t epoch)
@@ -317,38 +315,16 @@ static void relay_to_all(struct node *n, const struct store_lease *l)
                         send_relay(n, n->members.list[i].id, &p->renewal);
 }
 
-/*
- * A holder can keep its lease without the leader, but it cannot get commands or change the record
- * of synchronous replication. Another member may be able to reach it.
- */
-static bool renews_out_of_reach(const struct node *n, const struct store_lease *l)
-{
-        struct raft_peer_view holder = raft_peer_view(n->raft, l->holder);
-        const struct node_promise *p;
-
-        if (l->state == STORE_LEASE_FREE || !holder.is_silent)
-                return false;
-        p = find(n, l->service);
-        return p && p->renewal.epoch == l->epoch &&
-               instant_reached(instant_after(instant_later(holder.answered, n->leader_since),
-                                             l->ttl + n->config.election_timeout),
-                               p->noted);
-}
-
 void node_promise_look(struct node *n)
 {
         const struct store_lease *l;
-        bool misses_holder = false;
 
         for (size_t i = 0; (l = store_lease_at(n->store, i)) != NULL; i++) {
-                misses_holder = misses_holder || renews_out_of_reach(n, l);
                 if (!instant_reached(relay_due(n, l, i), n->now))
                         continue;
                 n->promises.relay_at[i] = instant_after(n->now, l->ttl / RELAYS_PER_TTL + 1);
                 relay_to_all(n, l);
         }
-        if (misses_holder)
-                node_space_hand_over(n);
 }
 
 struct instant node_promise_deadline(const struct node *n)

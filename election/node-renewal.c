@@ -34,30 +34,34 @@ static struct instant confirmed_by_all(const struct node *n, const struct instan
 }
 
 /* Rule D1. */
-static struct instant confirmed_by_majority(const struct node *n, const struct node_renewed *h)
+static struct instant confirmed_by_majority(const struct node *n, const struct instant *stamps)
 {
         const struct raft_members *m = raft_members(n->raft);
         struct instant newest = INSTANT_NEVER;
 
         for (unsigned i = 0; i < m->n_voters; i++) {
-                struct instant stamp = h->confirmed[m->voters[i]];
+                struct instant stamp = stamps[m->voters[i]];
                 unsigned count = 0;
 
                 for (unsigned k = 0; k < m->n_voters; k++)
-                        count += instant_reached(stamp, h->confirmed[m->voters[k]]);
+                        count += instant_reached(stamp, stamps[m->voters[k]]);
                 if (count >= node_quorum(n))
                         newest = instant_later(newest, stamp);
         }
         return newest;
 }
 
-/* The newest stamp that enough members have confirmed, or INSTANT_NEVER. */
+/* The newest stamp that enough members have reached, or INSTANT_NEVER. @stamps is by id. */
+static struct instant reached_by_enough(const struct node *n, const struct instant *stamps,
+                                        node_set bystanders)
+{
+        return n->config.has_etcd ? confirmed_by_all(n, stamps, rivals(n, bystanders))
+                                  : confirmed_by_majority(n, stamps);
+}
+
 static struct instant newest_confirmed(const struct node *n, size_t service, node_set bystanders)
 {
-        const struct node_renewed *h = &n->renewals.services[service];
-
-        return n->config.has_etcd ? confirmed_by_all(n, h->confirmed, rivals(n, bystanders))
-                                  : confirmed_by_majority(n, h);
+        return reached_by_enough(n, n->renewals.services[service].confirmed, bystanders);
 }
 
 bool node_renewal_is_confirmed(const struct node *n, size_t service, struct instant since)
@@ -82,15 +86,27 @@ static void take(struct node_renewed *h, struct confirmation c, bool is_valid)
 }
 
 /*
- * Rule E10: the newest stamp that may revive a lease, or INSTANT_NEVER. Nobody has proposed an expiry
- * since the lease was valid, so there has been no other master.
+ * Rule D9: the newest stamp that may revive a lease, or INSTANT_NEVER. Too few members have agreed to
+ * an expiry since the lease was valid, so there has been no other master.
  */
 static struct instant newest_vouched(const struct node *n, size_t service)
 {
-        if (!n->config.has_etcd || !node_may_continue(n, service))
+        if (!node_may_continue(n, service))
                 return INSTANT_NEVER;
-        return confirmed_by_all(n, n->renewals.services[service].vouched,
-                                rivals(n, service_bystanders(n->services, service)));
+        return reached_by_enough(n, n->renewals.services[service].vouched,
+                                 service_bystanders(n->services, service));
+}
+
+/* A suspended master that cannot get enough answers would only hold its successor back. */
+static bool is_answered_by_enough(const struct node *n, size_t service)
+{
+        struct instant answers[MEMBERS_MAX + 1] = { 0 };
+
+        for (node_id id = 1; id <= MEMBERS_MAX; id++)
+                if (node_link_answers(n, id))
+                        answers[id] = n->now;
+        return instant_reached(
+                n->now, reached_by_enough(n, answers, service_bystanders(n->services, service)));
 }
 
 /*
@@ -191,7 +207,7 @@ static bool needs_entry(const struct node *n, const struct service_renewal *r)
         bool has_new_status = instant_reached(n->renewals.services[r->service].logged_at,
                                               r->position_at);
 
-        if (n->config.has_etcd && (!r->may_confirm || is_older_than_member_list(n, r)))
+        if (!r->may_confirm || (n->config.has_etcd && is_older_than_member_list(n, r)))
                 return true;
         return !node_presence_of_all(n) || is_unconfirmed(n, r) || log_is_idle(n) ||
                r->must_store || (has_new_status && !position_is_logged(n, &r->record));
@@ -234,9 +250,9 @@ static uint64_t add_to_entry(struct node *n, const struct service_renewal *r)
 
 uint64_t node_renewal_add(struct node *n, const struct service_renewal *r)
 {
-        /* With etcd, confirmations also spare a suspended master the wait of rule E3. */
-        bool is_direct = n->config.has_etcd ? r->old_incarnation == 0
-                                            : node_renews_directly(n) && r->may_confirm;
+        bool is_direct = r->old_incarnation == 0 &&
+                         (n->config.has_etcd || node_renews_directly(n)) &&
+                         (r->may_confirm || is_answered_by_enough(n, r->service));
         bool is_logged = !is_direct || needs_entry(n, r);
 
         if (is_direct)

@@ -422,7 +422,7 @@ static struct instant leaderless_from(const struct node *n)
 {
         if (node_is_connected(n))
                 return INSTANT_FOREVER;
-        return instant_after(n->leader_known, LEADERLESS_ELECTIONS * n->config.election_timeout);
+        return instant_after(n->leader_known, LEADERLESS_ELECTIONS * node_election_timeout(n));
 }
 
 static void end_unanswered(struct node *n, struct node_request *q, const char *why)

@@ -40,7 +40,7 @@ static bool has_resigned(struct node *n)
                 return true;
         if (r->n_tries > 0 && !instant_reached(r->again, n->now))
                 return false;
-        r->again = instant_after(n->now, n->config.election_timeout);
+        r->again = instant_after(n->now, node_election_timeout(n));
         if (r->n_tries++ == HAND_OVERS_MAX)
                 return true;
         node_resign(n);

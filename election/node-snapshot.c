@@ -14,6 +14,7 @@ enum {
         SNAPSHOT_TAIL_ENTRIES = 4096, /* kept in the log for members that are a little behind, */
         SNAPSHOT_TAIL_BYTES = 4 << 20, /* but no more bytes than that */
         SNAPSHOT_FREED_AT_ONCE = 2000, /* keys of a replaced store that one step releases */
+        PART_SLACKS = 10, /* with some loss, TCP carries a part in about thirty round trips */
         TRANSFER_TRIES = 5, /* parts that nobody answers, then the member is probed anew */
 };
 
@@ -121,12 +122,12 @@ static void end_transfer(struct node *n, node_id to, bool ok)
                                                 .ok = ok });
 }
 
-/* Long enough for a part to be written at the other end, whatever its disk. */
-static struct instant again_after(const struct node *n)
+/* Long enough for a part to arrive and be written. A copy would only queue up behind a slow one. */
+static struct instant again_after(const struct node *n, node_id to)
 {
-        usec_t wait = 4 * n->config.election_timeout;
+        usec_t wait = usec_longer(4 * n->config.election_timeout, PART_AGAIN_AFTER);
 
-        return instant_after(n->now, wait > PART_AGAIN_AFTER ? wait : PART_AGAIN_AFTER);
+        return instant_after(n->now, wait + PART_SLACKS * node_link_slack(n, to));
 }
 
 static void read_part(struct node *n, node_id to)
@@ -134,7 +135,7 @@ static void read_part(struct node *n, node_id to)
         struct node_transfer *t = &n->transfers[to];
         struct node_effect *e = node_add(n, NODE_SNAPSHOT_READ);
 
-        t->again = again_after(n);
+        t->again = again_after(n, to);
         e->to = to;
         e->snapshot = t->snapshot;
         e->snapshot.offset = t->offset;
@@ -216,7 +217,7 @@ void node_snapshot_replied(struct node *n, node_id from, struct reader *r)
         /* Its disk may be full: what does not get on must not begin anew at the speed of the network. */
         if (offset < t->offset && t->n_returns++ > 0) {
                 t->offset = offset;
-                t->again = again_after(n);
+                t->again = again_after(n, from);
                 return;
         }
         t->offset = offset;
@@ -356,7 +357,9 @@ void node_snapshot_received(struct node *n, node_id from, struct reader *r)
         size_t size;
         const uint8_t *bytes = reader_get_blob(r, &size);
 
-        if (r->failed || term != raft_term(n->raft) || from != raft_leader(n->raft))
+        /* We may have given the leader up while its heartbeats waited behind this part. */
+        if (r->failed || term != raft_term(n->raft) ||
+            (from != raft_leader(n->raft) && raft_leader(n->raft) != NODE_NOBODY))
                 return; /* its heartbeats tell the term, and the part comes again */
         if (s.index <= raft_index_committed(n->raft)) {
                 reply(n, from, &s, REPLY_DONE, 0);

@@ -66,7 +66,7 @@ bool node_space_allows(const struct node *n, const uint8_t *bytes, size_t size)
 }
 
 /* Who has not answered us yet may be as full as we are: else leadership would go round among full disks. */
-static bool says_room(const struct node *n, node_id id)
+bool node_space_may_lead(const struct node *n, node_id id)
 {
         return n->space.others[id].term == raft_term(n->raft) && has_room(n, id) &&
                !node_disk_hangs(n, id);
@@ -80,24 +80,25 @@ static node_id next_to_lead(const struct node *n)
         unsigned n_fit = 0;
 
         for (unsigned i = 0; i < members->n_voters; i++)
-                if (members->voters[i] != n->config.self && says_room(n, members->voters[i]))
+                if (members->voters[i] != n->config.self && node_space_may_lead(n, members->voters[i]))
                         fit[n_fit++] = members->voters[i];
         return n_fit == 0 ? NODE_NOBODY : fit[n->space.n_handed_over % n_fit];
 }
 
-void node_space_hand_over(struct node *n)
+void node_space_hand_over_to(struct node *n, node_id next)
 {
-        node_id next;
-
-        if (!raft_is_ready(n->raft) || !instant_reached(n->space.hand_over_at, n->now))
-                return;
-        next = next_to_lead(n);
-        if (next == NODE_NOBODY)
+        if (!raft_is_ready(n->raft) || !instant_reached(n->space.hand_over_at, n->now) ||
+            next == NODE_NOBODY)
                 return;
         n->space.n_handed_over++;
         n->space.hand_over_at = instant_after(n->now, HAND_OVER_AGAIN_AFTER);
         node_feed_raft(n, &(struct raft_event){
                                   .type = RAFT_EVENT_TRANSFER, .now = n->now, .target = next });
+}
+
+void node_space_hand_over(struct node *n)
+{
+        node_space_hand_over_to(n, next_to_lead(n));
 }
 
 void node_space_look(struct node *n)

@@ -282,7 +282,7 @@ static void role_changed(struct node *n)
 
         note->role = raft_role(n->raft);
         note->member = raft_leader(n->raft);
-        n->inquiry.open = false;
+        node_expiry_forget(n);
         n->leader_since = n->now;
         node_request_leader_changed(n);
         service_store_switched(n->services);
@@ -604,7 +604,9 @@ void node_step(struct node *n, const struct node_event *event, struct node_effec
         node_outage_look(n);
         look_at_catch_up(n);
         node_space_look(n);
+        node_link_look(n);
         node_presence_look(n);
+        node_leader_look(n);
         node_rest_look(n);
         service_look(n->services);
         node_resign_look(n);
@@ -725,7 +727,7 @@ void node_free(struct node *n)
                 free(n->requests[i].bytes);
         node_keep_free(n);
         service_node_free(n->services);
-        node_expiry_done(n);
+        node_expiry_forget(n);
         node_snapshot_done(n);
         node_etcd_done(&n->etcd);
         raft_free(n->raft);

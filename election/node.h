@@ -332,6 +332,24 @@ bool node_is_current(const struct node *n);
 bool node_is_connected(const struct node *n);
 /* Whether a message has come from the member @id within the last few seconds. */
 bool node_hears(const struct node *n, node_id id);
+/* Ordered from worst to best. The numbers are a format. */
+enum node_link_state {
+        NODE_LINK_UNKNOWN, /* we hear neither end, or one runs an earlier version */
+        NODE_LINK_DOWN, /* in one direction or in both */
+        NODE_LINK_DROPS_LARGE, /* small messages pass, but not packets of full size */
+        NODE_LINK_UNPROBED, /* small messages pass */
+        NODE_LINK_UP,
+};
+
+struct node_link_view {
+        enum node_link_state state;
+        usec_t round_trip; /* the shortest of the last few; 0: none has been measured */
+        usec_t slow_trip; /* a quarter of them have lately taken this long, or longer */
+};
+
+/* The link between two members, by our own measurement or by theirs. */
+struct node_link_view node_link_view(const struct node *n, node_id a, node_id b);
+
 /* Whether the member @id has said that it uses Raft and we etcd, or the reverse, or another etcd. */
 bool node_uses_other_store(const struct node *n, node_id id);
 /* Whether member @id is in step with our etcd and may write to it, as far as it has told. */
@@ -428,7 +446,7 @@ struct node_drain_view node_drain_view(const struct node *n);
 unsigned node_why_not(const struct node *n, size_t service, struct instant now,
                       struct failover_verdict *ret);
 
-/* See failover_foresee(). */
+/* See failover_foresee(). It adds the obstacles on the network to @voters. */
 void node_foresee(const struct node *n, size_t service, struct instant now,
                   const struct failover_voters *voters, struct failover_prospect *ret);
 

@@ -221,7 +221,7 @@ bool candidate_is_chosen(struct failover *f, const struct failover_view *v)
         if (v->reserved_for != NODE_NOBODY)
                 start = instant_after(start, reservation(f));
         /* Whoever is behind a better one leaves it a turn, and takes over when that is not used. */
-        turn = instant_after(start, f->config.report_interval * (rank + 1));
+        turn = instant_after(start, (f->config.report_interval + v->slack) * (rank + 1));
         if (v->reserved_for == NODE_NOBODY && rank == 0 &&
             (!f->config.has_database || all_have_reported(f, v)))
                 return true;

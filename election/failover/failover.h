@@ -313,6 +313,7 @@ struct failover_view {
         bool is_fenced_first;
         /* By node: when it may take a lease in etcd; INSTANT_FOREVER: it cannot write there. */
         struct instant may_acquire_at[MEMBERS_MAX + 1];
+        usec_t slack; /* added to each wait for another node: a few round trips to the farthest */
         bool is_bystander; /* the master's `members` lack this node, which may not expire its lease */
         bool is_store_doubted; /* the store may have failed, and may_acquire_at not show it yet */
         bool paused;
@@ -531,6 +532,8 @@ usec_t failover_hooks_limit(const struct failover_config *c);
 struct failover_voters {
         bool is_up[MEMBERS_MAX + 1]; /* by node */
         unsigned quorum;
+        /* By node: why it could not reach a quorum in time without the master; or empty. */
+        char obstacles[MEMBERS_MAX + 1][FAILOVER_REASON_SIZE];
 };
 
 struct failover_prospect {

@@ -214,7 +214,7 @@ bool look_at_checks(struct failover *f, const struct failover_view *v)
 static const char *target_trouble(const struct failover *f, const struct failover_view *v)
 {
         const struct failover_report *r = &v->reports[f->target];
-        struct instant grace = instant_after(f->closed_at, FAILOVER_TARGET_GRACE);
+        struct instant grace = instant_after(f->closed_at, FAILOVER_TARGET_GRACE + v->slack);
 
         if (!rank_is_fresh(&f->config, v, f->target))
                 return "it stopped reporting";

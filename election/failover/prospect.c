@@ -103,10 +103,16 @@ void failover_foresee(const struct failover_config *c, const struct failover_vie
 
         *ret = (struct failover_prospect){ .successor = NODE_NOBODY };
         for (unsigned i = 0; i < n; i++)
-                if (is_ready(c, view, &standbys[i]) && ret->n_ready++ == 0)
+                if (is_ready(c, view, &standbys[i]) &&
+                    (ret->n_ready++ == 0 ||
+                     (voters->obstacles[best][0] && !voters->obstacles[standbys[i].node][0])))
                         best = standbys[i].node;
         if (find_obstacle(c, view, voters, ret))
                 return;
+        if (ret->n_ready > 0 && voters->obstacles[best][0]) {
+                explain(ret, "%s", voters->obstacles[best]);
+                return;
+        }
         if (ret->n_ready > 0) {
                 ret->successor = best;
                 explain(ret, "%s would take over", failover_member(c, ret->successor));

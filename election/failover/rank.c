@@ -25,7 +25,7 @@ __attribute__((format(printf, 2, 3))) static bool reject(struct failover_verdict
 bool rank_is_fresh(const struct failover_config *c, const struct failover_view *v, node_id node)
 {
         const struct failover_report *r = &v->reports[node];
-        usec_t age_max = c->report_interval * REPORTS_MISSED_MAX;
+        usec_t age_max = c->report_interval * REPORTS_MISSED_MAX + v->slack;
 
         if (node == c->self)
                 return true;

@@ -115,7 +115,8 @@ static void watch(struct failover *f, const struct failover_view *v, node_id nod
         } else if (s->keeps_up && rank_is_fresh(&f->config, v, node) &&
                    !v->reports[node].streaming &&
                    v->reports[node].database != FAILOVER_DATABASE_UNKNOWN) {
-                s->until = instant_earlier(s->until, instant_after(v->now, RECONNECT_GRACE));
+                s->until = instant_earlier(s->until,
+                                           instant_after(v->now, RECONNECT_GRACE + 2 * v->slack));
         }
         /* After a suspension, a connection that stands still is most likely waiting to retransmit. */
         if (follows(f, v, node) && node_set_has(v->sync.order.standbys, node) &&

@@ -11,6 +11,8 @@
 
 typedef uint16_t node_set; /* a bit for each node */
 
+#define NODE_SET_ALL ((node_set)UINT16_MAX)
+
 static inline node_set node_set_of(node_id node)
 {
         return (node_set)(1U << node);

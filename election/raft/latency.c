@@ -4,7 +4,7 @@
 static bool is_lost(const struct raft *r, const struct raft_peer *p)
 {
         return p->timed_round > 0 &&
-               instant_reached(instant_after(p->timed_at, r->config.election_timeout), r->now);
+               instant_reached(raft_timeout_for(r, raft_peer_id(r, p), p->timed_at), r->now);
 }
 
 /* The time of the first one of a round is taken, one at a time. */

@@ -49,20 +49,24 @@ static struct instant silent_since(const struct raft *r, const struct raft_peer 
 }
 
 /* Check-quorum counts from the send times of what was answered, or from when it became a voter of ours. */
+static struct instant silent_from(const struct raft *r, node_id id)
+{
+        const struct raft_peer *p = &r->peers[id];
+
+        return raft_timeout_for(r, id, instant_later(silent_since(r, p), p->since));
+}
+
 void raft_update_quorum(struct raft *r)
 {
         const struct raft_members *members = raft_members(r);
         uint64_t values[MEMBERS_MAX];
 
         for (unsigned i = 0; i < members->n_voters; i++) {
-                const struct raft_peer *p = &r->peers[members->voters[i]];
+                node_id id = members->voters[i];
 
-                values[i] = is_peer(r, members->voters[i])
-                                    ? instant_later(silent_since(r, p), p->since).usec
-                                    : UINT64_MAX;
+                values[i] = is_peer(r, id) ? silent_from(r, id).usec : UINT64_MAX;
         }
-        r->quorum_until = instant_after((struct instant){ raft_quorum_value(members, values) },
-                                        r->config.election_timeout);
+        r->quorum_until = (struct instant){ raft_quorum_value(members, values) };
 }
 
 void raft_broadcast(struct raft *r)
@@ -142,7 +146,7 @@ static bool retarget(struct raft *r, node_id id)
         }
         if (before && !p->leaving) {
                 p->leaving = m->index;
-                p->leave_by = instant_after(r->now, r->config.election_timeout);
+                p->leave_by = raft_timeout_for(r, id, r->now);
         }
         return before;
 }
@@ -300,11 +304,11 @@ void raft_probe_from(struct raft_peer *p, uint64_t next)
         forget_in_flight(p);
 }
 
-static bool is_late_for_goal(const struct raft *r, const struct raft_pace *pace)
+static bool is_late_for_goal(const struct raft *r, const struct raft_peer *p)
 {
-        struct instant since = instant_later(pace->set, r->rest.excused);
+        struct instant since = instant_later(p->pace.set, r->rest.excused);
 
-        return instant_reached(instant_after(since, r->config.election_timeout), r->now);
+        return instant_reached(raft_timeout_for(r, raft_peer_id(r, p), since), r->now);
 }
 
 /* Its pace is measured from goal to goal: our end of the log when it reached the last one. */
@@ -315,7 +319,7 @@ static void measure_pace(const struct raft *r, struct raft_peer *p)
         p->pace = (struct raft_pace){
                 .goal = raft_log_last(&r->log),
                 .set = r->now,
-                .kept = !is_late_for_goal(r, &p->pace),
+                .kept = !is_late_for_goal(r, p),
         };
 }
 
@@ -325,8 +329,7 @@ bool raft_answers(const struct raft *r, node_id id)
 
         return !is_peer(r, id) ||
                (is_target(r, id) && p->round > 0 &&
-                !instant_reached(instant_after(silent_since(r, p), r->config.election_timeout),
-                                 r->now));
+                !instant_reached(raft_timeout_for(r, id, silent_since(r, p)), r->now));
 }
 
 bool raft_is_caught_up(const struct raft *r, node_id id)
@@ -334,7 +337,7 @@ bool raft_is_caught_up(const struct raft *r, node_id id)
         const struct raft_pace *pace = &r->peers[id].pace;
 
         return raft_answers(r, id) && r->peers[id].mode == RAFT_REPLICATE && pace->kept &&
-               (r->peers[id].match >= pace->goal || !is_late_for_goal(r, pace));
+               (r->peers[id].match >= pace->goal || !is_late_for_goal(r, &r->peers[id]));
 }
 
 static void tell_snapshot_wanted(struct raft *r, node_id id)
@@ -616,10 +619,7 @@ struct raft_peer_view raft_peer_view(const struct raft *r, node_id peer)
                 };
         return (struct raft_peer_view){
                 .caught_up = raft_is_caught_up(r, peer),
-                .is_silent = instant_reached(
-                        instant_after(instant_later(silent_since(r, &r->peers[peer]), r->peers[peer].since),
-                                      r->config.election_timeout),
-                        r->now),
+                .is_silent = instant_reached(silent_from(r, peer), r->now),
                 .needs_snapshot = r->peers[peer].mode == RAFT_SNAPSHOT,
                 .match = r->peers[peer].match,
                 .answered = r->peers[peer].answered,

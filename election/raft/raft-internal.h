@@ -146,6 +146,7 @@ struct raft {
         struct raft_config config;
         struct random random;
         struct instant now;
+        usec_t slack[MEMBERS_MAX + 1]; /* by node_id; see RAFT_EVENT_SLACK */
 
         uint64_t term;
         node_id vote;
@@ -215,6 +216,8 @@ void raft_become_follower(struct raft *r, uint64_t term, node_id leader);
 void raft_set_term(struct raft *r, uint64_t term);
 void raft_set_commit(struct raft *r, uint64_t index);
 void raft_reset_election_timer(struct raft *r);
+/* The end of an election timeout that begins at @since, with the slack for @peer. */
+struct instant raft_timeout_for(const struct raft *r, node_id peer, struct instant since);
 /* The cluster's history is not one: ends the process, because every answer would be wrong. */
 _Noreturn void raft_history_forked(void);
 
@@ -319,7 +322,7 @@ void raft_on_timeout_now(struct raft *r, const struct raft_message *m);
 void raft_fail_transfer(struct raft *r);
 void raft_flush_transfer(struct raft *r);
 void raft_start_transfer(struct raft *r, node_id target);
-/* The voter with most on its disk among those that answer, or NODE_NOBODY. */
+/* The voter with most on its disk among those that answer, rather a near one; or NODE_NOBODY. */
 node_id raft_best_target(const struct raft *r);
 
 /* membership.c */
@@ -331,6 +334,11 @@ void raft_memberships_truncate(struct raft *r, uint64_t from);
 /* The log's base has moved up, to where @at_base is in force if it is not our own doing. */
 void raft_memberships_compact(struct raft *r);
 void raft_memberships_install(struct raft *r, const struct raft_membership *at_base);
+
+static inline node_id raft_peer_id(const struct raft *r, const struct raft_peer *p)
+{
+        return (node_id)(p - r->peers);
+}
 
 /* Whether this member is a voter of the latest configuration that it has. */
 static inline bool raft_votes(const struct raft *r)

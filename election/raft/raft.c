@@ -67,6 +67,24 @@ void raft_refuse(struct raft *r, enum raft_event_type refused, enum raft_refusal
         e->context = context;
 }
 
+struct instant raft_timeout_for(const struct raft *r, node_id peer, struct instant since)
+{
+        return instant_after(since, r->config.election_timeout + r->slack[peer]);
+}
+
+/* A follower waits for one member only, so a far one delays nobody else. A candidate may need any. */
+static usec_t election_slack(const struct raft *r)
+{
+        const struct raft_members *members = raft_members(r);
+        usec_t slack = 0;
+
+        if (r->role == RAFT_FOLLOWER)
+                return r->slack[r->leader != NODE_NOBODY ? r->leader : r->vote];
+        for (unsigned i = 0; i < members->n_voters; i++)
+                slack = usec_longer(slack, r->slack[members->voters[i]]);
+        return slack;
+}
+
 void raft_reset_election_timer(struct raft *r)
 {
         usec_t wait = r->config.election_timeout;
@@ -74,7 +92,7 @@ void raft_reset_election_timer(struct raft *r)
         if (r->role == RAFT_CANDIDATE)
                 wait = backoff_nth(r->n_doublings, wait, wait << RAFT_DOUBLINGS_MAX);
         wait += random_below(&r->random, wait + 1);
-        r->election_deadline = instant_after(r->now, wait);
+        r->election_deadline = instant_after(r->now, wait + election_slack(r));
 }
 
 void raft_set_term(struct raft *r, uint64_t term)
@@ -295,6 +313,11 @@ static void dispatch(struct raft *r, const struct raft_event *event)
                 return;
         case RAFT_EVENT_REST:
                 raft_on_rest(r, event);
+                return;
+        case RAFT_EVENT_SLACK:
+                r->slack[event->target] = event->interval;
+                if (r->role == RAFT_LEADER)
+                        raft_update_quorum(r);
                 return;
         case RAFT_EVENT_DECIDED:
                 raft_on_decided(r, event);

@@ -18,7 +18,9 @@ node_id raft_best_target(const struct raft *r)
 
                 if (id == r->config.self || p->mode != RAFT_REPLICATE || p->round == 0)
                         continue;
-                if (best == NODE_NOBODY || p->match > r->peers[best].match)
+                if (best == NODE_NOBODY || p->match > r->peers[best].match ||
+                    (p->match == r->peers[best].match &&
+                     r->slack[id] + r->config.election_timeout < r->slack[best]))
                         best = id;
         }
         return best;
@@ -29,7 +31,7 @@ void raft_start_transfer(struct raft *r, node_id target)
         assert(r->role == RAFT_LEADER && target != NODE_NOBODY && target != r->config.self);
         r->transfer = (struct raft_transfer){
                 .target = target,
-                .deadline = instant_after(r->now, r->config.election_timeout),
+                .deadline = raft_timeout_for(r, target, r->now),
         };
         raft_note_peer(r, RAFT_NOTE_TRANSFER_STARTED, target);
 }

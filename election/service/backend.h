@@ -61,6 +61,8 @@ struct service_backend {
         enum service_store_state (*state)(void *userdata);
         /* From when @member may get a lease. INSTANT_FOREVER: it cannot at present. */
         struct instant (*may_acquire_at)(void *userdata, node_id member, usec_t ttl);
+        /* How much longer than on a local network the farthest of @members may take to react. */
+        usec_t (*slack)(void *userdata, node_set members);
         /* Whether the store may have failed so recently that may_acquire_at() does not show it. */
         bool (*is_doubted)(void *userdata);
         /* Ends that doubt soon, for a moment at least, and calls service_leases_changed() then. */
@@ -132,7 +134,7 @@ void service_lease_event(struct service_node *n, const struct service_lease_even
 bool service_lease_is_confirmable(const struct service_node *n, size_t service);
 /*
  * Members have promised that our lease is not expired until a TTL after @stamped. If the lease is not
- * confirmable, the backend must also know that nobody can have expired it before (rule E10).
+ * confirmable, the backend must also know that nobody can have expired it before (rule D9).
  */
 void service_lease_confirmed(struct service_node *n, size_t service, struct instant stamped);
 /* The epoch that this process holds or held last, or 0. */

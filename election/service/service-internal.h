@@ -119,6 +119,7 @@ struct node_service {
         char address_problem[FAILOVER_REASON_SIZE];
         bool looked_at; /* nothing has changed since the last look */
         struct instant report_at;
+        struct instant grace_from, grace_until; /* rule S6 */
         struct instant over_at; /* the end of a lease that is held, by our notes */
         uint64_t step_started_id;
         struct instant step_started;
@@ -146,8 +147,6 @@ struct service_node {
         bool current; /* see service_store_caught_up() */
         bool has_read_keys; /* none has changed since */
         struct instant switched_at; /* see service_store_switched() */
-        struct instant recovered_at; /* see service_store_recovered() */
-        struct instant grace_until;
         struct service_members members;
         struct instant heard[MEMBERS_MAX + 1]; /* by id */
         struct node_doubt doubts[MEMBERS_MAX + 1];

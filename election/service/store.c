@@ -57,8 +57,16 @@ void service_store_replaced(struct service_node *n)
                 n->services[i].looked_at = n->services[i].has_campaigned = false;
 }
 
+/* Once for each silence of a master, or a link that flaps would keep a dead one in office. */
 void service_store_recovered(struct service_node *n, struct instant grace_until)
 {
-        n->recovered_at = n->now;
-        n->grace_until = grace_until;
+        for (struct node_service *s = n->services; s < n->services + n->config.n_services; s++) {
+                const struct store_lease *l = service_lease(n, s);
+
+                if (l &&
+                    !instant_reached(s->grace_from, instant_later(l->noted, n->heard[l->holder])))
+                        continue;
+                s->grace_from = n->now;
+                s->grace_until = grace_until;
+        }
 }

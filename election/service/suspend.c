@@ -31,14 +31,13 @@ struct instant service_suspend_end(const struct node_service *s)
  */
 bool service_suspend_awaits(const struct service_node *n, size_t service)
 {
-        const struct failover_view *v = &n->services[service].view;
-        const struct failover_report *r = &v->reports[v->holder];
-        bool may_have_more = n->services[service].config.failover.has_database &&
-                             v->sync.copies == 0;
+        const struct node_service *s = &n->services[service];
+        const struct failover_report *r = &s->view.reports[s->view.holder];
+        bool may_have_more = s->config.failover.has_database && s->view.sync.copies == 0;
 
-        if (r->state == FAILOVER_MASTER && instant_until(r->heard, n->recovered_at) > 0)
+        if (r->state == FAILOVER_MASTER && instant_until(r->heard, s->grace_from) > 0)
                 return false;
-        return (r->gate == GATE_ON || may_have_more) && !instant_reached(n->grace_until, n->now);
+        return (r->gate == GATE_ON || may_have_more) && !instant_reached(s->grace_until, n->now);
 }
 
 static struct history_event event_of(const struct service_node *n, const struct node_service *s,

@@ -74,19 +74,43 @@ static void each_member_counts_once(void **state)
         bench_done(&b);
 }
 
-static void answers_to_an_earlier_question_do_not_count(void **state)
+static void answers_count_however_often_the_question_was_repeated(void **state)
 {
-        uint64_t number = 0;
+        uint64_t number = 0, first;
         struct bench b;
 
         (void)state;
         start(&b, &number);
-        agree(&b, 2, number - 1);
-        agree(&b, 4, number - 1);
-        agree(&b, 5, number - 1);
+        first = number;
+        bench_wait(&b, USEC_PER_SEC);
+        assert_true(number > first);
+        agree(&b, 2, first);
         assert_false(is_over(&b));
-        agree(&b, 2, number);
+        agree(&b, 4, first + 1);
+        assert_true(is_over(&b));
+        bench_done(&b);
+}
+
+static void answers_from_before_a_renewal_do_not_count(void **state)
+{
+        uint64_t number = 0, old;
+        struct store_renewal renewal = { .service = "service0" };
+        struct bench b;
+
+        (void)state;
+        start(&b, &number);
+        old = number;
+        agree(&b, 2, old);
+        renewal.epoch = bench_lease(&b, LEADER)->epoch;
+        renewal.sequence = b.now.usec;
+        assert_true(node_promise_make(b.machines[LEADER].node, &renewal));
+        bench_wait(&b, BENCH_TTL + BENCH_RENEW);
+        agree(&b, 4, old);
+        agree(&b, 5, old);
+        agree(&b, 2, number + 1);
         agree(&b, 4, number);
+        assert_false(is_over(&b));
+        agree(&b, 5, number);
         assert_true(is_over(&b));
         bench_done(&b);
 }
@@ -95,7 +119,8 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(each_member_counts_once),
-                cmocka_unit_test(answers_to_an_earlier_question_do_not_count),
+                cmocka_unit_test(answers_count_however_often_the_question_was_repeated),
+                cmocka_unit_test(answers_from_before_a_renewal_do_not_count),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -739,22 +739,22 @@ static void expiry_counts_voters_only(void **state)
         bench_lead(&b, 3); /* who holds nothing */
         bench_wait(&b, 4 * BENCH_TTL);
         bench_stop(&b, bench_lease(&b, 3)->holder);
-        for (unsigned i = 0; i < 1000 && !b.machines[3].node->inquiry.open; i++) {
-                b.cut[1][3] = b.cut[2][3] = b.machines[3].node->inquiry.open;
+        for (unsigned i = 0; i < 1000 && b.machines[3].node->inquiry.n == 0; i++) {
+                b.cut[1][3] = b.cut[2][3] = b.machines[3].node->inquiry.n > 0;
                 bench_wait(&b, BENCH_HEARTBEAT / 10);
         }
-        assert_true(b.machines[3].node->inquiry.open);
+        assert_true(b.machines[3].node->inquiry.n > 0);
         q = &b.machines[3].node->inquiry;
-        memset(q->agreed, 1, sizeof(q->agreed));
-        q->answered = 0;
+        q->questions[0].is_open = true;
+        q->questions[0].agreed = node_set_of(3);
         buffer_put_u8(&answer, NODE_MESSAGE_ATTESTED);
         buffer_put_u64(&answer, q->number);
         buffer_put_u64(&answer, UINT64_MAX);
         buffer_put_u64(&answer, 0);
         bench_message(&b, 4, 3, answer.bytes, answer.n);
-        assert_int_equal(q->agreed[0], 1);
+        assert_int_equal(node_set_count(q->questions[0].agreed), 1);
         bench_message(&b, 1, 3, answer.bytes, answer.n);
-        assert_int_equal(q->agreed[0], 2);
+        assert_int_equal(node_set_count(q->questions[0].agreed), 2);
         buffer_done(&answer);
         bench_done(&b);
 }

@@ -444,8 +444,7 @@ static void malformed_extensions_are_noted_and_unknown_ones_ignored(void **state
 {
         struct bench *b = *state;
 
-        for (unsigned extension = NODE_EXTENSION_RENEW; extension <= NODE_EXTENSION_LOG_END + 1;
-             extension++) {
+        for (unsigned extension = NODE_EXTENSION_RENEW; extension <= NODE_EXTENSIONS; extension++) {
                 struct buffer m = { 0 };
 
                 put_extension(&m, extension);
@@ -454,7 +453,7 @@ static void malformed_extensions_are_noted_and_unknown_ones_ignored(void **state
                 bench_message(b, 2, 1, m.bytes, m.n);
                 buffer_done(&m);
                 assert_int_equal(bench_count_notes(b, 1, NODE_NOTE_BAD_MESSAGE),
-                                 extension <= NODE_EXTENSION_LOG_END);
+                                 extension < NODE_EXTENSIONS);
         }
 }
 

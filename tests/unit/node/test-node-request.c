@@ -219,7 +219,8 @@ static void every_request_is_answered_once_when_there_is_no_quorum(void **state)
         bench_start(&b, &(struct bench_setup){ 0 });
         bench_lead(&b, 1);
         bench_isolate(&b, 2, true);
-        bench_wait(&b, 4 * BENCH_ELECTION);
+        while (node_is_connected(b.machines[2].node))
+                bench_wait(&b, BENCH_HEARTBEAT);
         for (unsigned i = 0; i < REQUESTS; i++) {
                 bench_forget(&b);
                 (void)write_set(&b, 2, "b");

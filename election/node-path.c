@@ -1,0 +1,107 @@
+/*
+ * The path that a failover would take: whether a standby could get its lease through a leader and
+ * a quorum without the master. It informs people; no decision uses it.
+ */
+#include <inttypes.h>
+
+#include "election/base/words.h"
+#include "election/node-internal.h"
+
+struct path {
+        const struct node *n;
+        const struct failover_voters *voters;
+        node_id master;
+        usec_t ttl;
+        char *obstacle; /* the first one that was found; FAILOVER_REASON_SIZE bytes */
+};
+
+__attribute__((format(printf, 2, 3))) static bool blocked(const struct path *p, const char *format,
+                                                          ...)
+{
+        va_list ap;
+
+        va_start(ap, format);
+        if (p->obstacle[0] == '\0')
+                words_vprint(p->obstacle, FAILOVER_REASON_SIZE, format, ap);
+        va_end(ap);
+        return false;
+}
+
+static bool can_vote(const struct path *p, node_id id)
+{
+        const char *name = p->n->names[id];
+
+        if (id == p->master || !p->voters->is_up[id])
+                return false;
+        if (node_disk_hangs(p->n, id))
+                return blocked(p, "failoverd's disk on %s hangs; repair it", name);
+        if (node_link_lags(p->n, id))
+                return blocked(p,
+                               "%s is behind in the cluster's log; if this lasts, read its journal",
+                               name);
+        return true;
+}
+
+static bool is_linked(const struct path *p, node_id a, node_id b)
+{
+        struct node_link_view link = node_link_view(p->n, a, b);
+        const char *one = p->n->names[a], *other = p->n->names[b];
+
+        switch (link.state) {
+        case NODE_LINK_DOWN:
+                return blocked(p, "%s and %s cannot reach each other; repair that link", one,
+                               other);
+        case NODE_LINK_DROPS_LARGE:
+                return blocked(
+                        p, "large packets are lost between %s and %s; check the MTU of that path",
+                        one, other);
+        case NODE_LINK_UNPROBED:
+                return blocked(p, "the link between %s and %s is still being tested", one, other);
+        case NODE_LINK_UNKNOWN:
+        case NODE_LINK_UP:
+                break;
+        }
+        if (link.slow_trip <= p->ttl / NODE_TRIPS_PER_TTL)
+                return true;
+        return blocked(p,
+                       "round trips between %s and %s take up to %" PRIu64
+                       " ms, more than a fifth of the TTL; raise ttl, or repair that link",
+                       one, other, link.slow_trip / USEC_PER_MSEC);
+}
+
+static bool has_quorum(const struct path *p, node_id leader)
+{
+        unsigned count = 0;
+
+        for (node_id id = 1; id <= MEMBERS_MAX; id++)
+                count += can_vote(p, id) && is_linked(p, leader, id);
+        return count >= p->voters->quorum;
+}
+
+/* The standby itself is tried first, so that the obstacle is one of its own. */
+static bool is_open(const struct path *p, node_id standby)
+{
+        if (can_vote(p, standby) && has_quorum(p, standby))
+                return true;
+        for (node_id id = 1; id <= MEMBERS_MAX; id++)
+                if (can_vote(p, id) && is_linked(p, standby, id) && has_quorum(p, id))
+                        return true;
+        return false;
+}
+
+void node_foresee(const struct node *n, size_t service, struct instant now,
+                  const struct failover_voters *voters, struct failover_prospect *ret)
+{
+        const struct node_service_config *c = service_config(n->services, service);
+        const struct store_lease *l = store_lease(n->store, c->name);
+        struct failover_voters judged = *voters;
+
+        for (unsigned i = 0; l && !n->config.has_etcd && i < c->failover.n_members; i++) {
+                node_id id = c->failover.members[i];
+                const struct path p = { n, voters, l->holder, c->ttl, judged.obstacles[id] };
+
+                if (is_open(&p, id))
+                        p.obstacle[0] = '\0';
+        }
+        service_foresee(n->services, service, now, &judged, ret);
+}
