@@ -199,6 +199,9 @@ json_t *api_drills_json(struct api *a, const char *service);
 void api_put_elastic(json_t *node, const struct failover_report *r, const struct conf_service *s);
 void api_put_elastic_ips(json_t *service, const struct conf_service *s);
 
+/* status/links.c */
+json_t *api_links_json(const struct api *a);
+
 /* status/fence.c. Both add nothing to a cluster without fence blocks. */
 void api_put_fence_device(const struct api *a, const struct conf_member *m, json_t *member);
 void api_put_fencing(const struct api *a, const struct conf_service *conf,

@@ -167,6 +167,7 @@ void problems_of_cluster(json_t *list, const json_t *status)
                 add_no_quorum(&s, status);
         json_array_foreach(json_object_get(status, "members"), i, member)
                 judge_member(list, s.node, member);
+        problems_of_links(list, status);
         if (is_word(disk, "state", "hangs"))
                 add_hung_disk(&s);
         else if (has_text(disk, "state") && !is_word(disk, "state", "well"))

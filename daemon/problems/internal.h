@@ -22,6 +22,7 @@ void problem_advise(json_t *problem, const char *format, ...) __attribute__((for
 void problem_escalate(json_t *problem);
 
 void problems_of_cluster(json_t *list, const json_t *status);
+void problems_of_links(json_t *list, const json_t *status);
 void problems_of_etcd(const struct subject *s, const json_t *etcd);
 void problems_of_members_store(const struct subject *s, const char *here, const json_t *member);
 void problems_of_service(json_t *list, const json_t *status, const json_t *service);

@@ -22,6 +22,7 @@ static const struct {
         [PROBLEM_NOT_VOTING]          = { "not_voting",          WARNING,  "ask a voting member" },
         [PROBLEM_MEMBER_UNREACHABLE]  = { "member_unreachable",  WARNING,  "check the network, that machine, and failoverd on it; with TLS, also see \"failoverctl tls status\"" },
         [PROBLEM_MEMBER_SILENT]       = { "member_silent",       WARNING,  "check whether that machine is frozen or overloaded" },
+        [PROBLEM_LINK]                = { "link",                WARNING,  "check the routes and firewalls between those two machines" },
         [PROBLEM_MEMBERS_DIFFER]      = { "members_differ",      WARNING,  "correct the configuration files" },
         [PROBLEM_CONFIG_INVALID]      = { "config_invalid",      WARNING,  "run \"failoverctl config check\" there, and correct the files" },
         [PROBLEM_CERTIFICATE]         = { "certificate",         WARNING,  "run \"failoverctl tls status\", and renew the certificate" },

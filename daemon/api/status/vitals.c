@@ -311,6 +311,7 @@ void api_add_vitals(struct api *a, json_t *status, struct instant now)
         set(status, "files", json_deep_copy(engine_files(a->engine)));
         if (engine_has_lost_gossip(a->engine))
                 set(status, "gossip_lost", json_true());
+        set(status, "links", api_links_json(a));
         set(status, "etcd", engine_etcd_json(a->engine));
         add_to_raft(a, json_object_get(status, "raft"));
         json_array_foreach(json_object_get(status, "members"), i, o) {

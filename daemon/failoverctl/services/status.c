@@ -8,6 +8,8 @@
 #include "daemon/problems/problems.h"
 #include "election/base/units.h"
 
+enum { LINKS_PER_LINE = 3 };
+
 static bool has_quorum(const json_t *status)
 {
         return ctl_has(json_object_get(status, "raft"), "leader");
@@ -70,6 +72,28 @@ static void print_members(const struct ctl *c, const json_t *status, const json_
                 put_member(&t, status, member, problems);
         ctl_table_print(c, &t, 2, stdout);
         ctl_table_done(&t);
+}
+
+static void print_round_trips(const json_t *status)
+{
+        const json_t *link;
+        size_t i;
+
+        json_array_foreach(json_object_get(status, "links"), i, link) {
+                const json_t *trip = json_object_get(link, "round_trip_ms");
+                const char *one = "", *other = "";
+
+                (void)json_unpack(json_object_get(link, "between"), "[ss]", &one, &other);
+                printf("%s%s to %s ", i == 0 ? "\n  Round trips: " : i % LINKS_PER_LINE ? ", " : ",\n    ", one, other);
+                if (json_integer_value(trip) > 0)
+                        printf("%" PRId64 " ms", ctl_number(link, "round_trip_ms"));
+                else if (json_is_integer(trip))
+                        printf("< 1 ms");
+                else
+                        printf("%s", strcmp(ctl_string(link, "state"), "down") == 0 ? "down" : "unknown");
+        }
+        if (i > 0)
+                putchar('\n');
 }
 
 static enum ctl_color color_of_state(const char *state)
@@ -352,6 +376,7 @@ static void print_status(const struct ctl *c, const json_t *status, const json_t
         else
                 printf("term %" PRId64 "\n\n", ctl_number(json_object_get(status, "raft"), "term"));
         print_members(c, status, problems);
+        print_round_trips(status);
         json_array_foreach(json_object_get(status, "services"), i, service)
                 print_service(c, service, is_current(status));
         if (c->options.verbose)

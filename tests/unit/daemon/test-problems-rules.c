@@ -91,6 +91,11 @@ static const struct example {
         { "not_voting@a",            .service = "'can_failover': {'possible': null}", .standby = "'known': false" },
         { "member_unreachable@w",    .witness = "'connected': false, 'up': false" },
         { "member_silent@w cannot_fail_over!", .witness = "'up': false", .service = "'can_failover': {'possible': false}" },
+        { "link@w",                  .status = "'links': [{'between': ['a', 'w'], 'state': 'drops_large_packets'}]" },
+        { "link@w",                  .status = "'links': [{'between': ['a', 'b'], 'state': 'up'}, {'between': ['a', 'w'], 'state': 'up'},"
+                                               "          {'between': ['b', 'w'], 'state': 'down'}]" },
+        { "",                        .status = "'links': [{'between': ['a', 'b'], 'state': 'up'}, {'between': ['a', 'w'], 'state': 'down'},"
+                                               "          {'between': ['b', 'w'], 'state': 'down'}]" },
         { "member_silent@a",         .status = "'gossip_lost': true" },
         { "config_invalid@a",        .status = "'files': {'error': 'x'}" },
         { "members_differ@a",        .status = "'files': {'error': null, 'differences': [{'text': 'x', 'command': 'y'}]}" },

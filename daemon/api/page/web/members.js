@@ -2,7 +2,7 @@
 
 import { h } from "./dom.js";
 import { feed } from "./feed.js";
-import { count, date } from "./format.js";
+import { count, date, duration } from "./format.js";
 import { mark, worstOf } from "./marks.js";
 import { card } from "./widgets.js";
 
@@ -17,6 +17,11 @@ function certificate(tls, name) {
   const { connection, expires } = tls.members.find(member => member.name === name) ?? {};
   if (expires) return `Certificate valid until ${date(expires * 1000)}`;
   return tls.peers !== "off" && (connection === "none" ? "Certificate unknown" : "No certificate");
+}
+
+function link({ between, state, round_trip_ms: trip }) {
+  const text = { down: "down", drops_large_packets: "drops large packets" }[state];
+  return `${between.join(" to ")} ${text ?? (trip === null ? "unknown" : duration(trip))}`;
 }
 
 function item(status, member) {
@@ -34,5 +39,6 @@ function item(status, member) {
 
 export const membersCard = status => card("members", "Members",
   h("ul", { class: "members" }, status.members.map(member => item(status, member))),
+  status.links.length > 0 && h("p", { class: "quiet foot" }, `Round trips: ${status.links.map(link).join(", ")}.`),
   h("p", { class: "quiet foot" }, quorum(status), " ", status.tls.peers === "off" ? "TLS is off between members."
     : `TLS is ${status.tls.peers} for members and ${status.tls.clients} for clients.`));
