@@ -30,6 +30,12 @@ bench-stop:
 e2e-takeover:
 	$(Q)$(SCRIPT) tests/bench/takeover.py --build $(BUILD)
 
+# The outages with a far witness, standby or etcd, and with loss. BENCH=--help lists the options.
+.PHONY: bench-network
+bench-network: all $(BUILD)/e2e/cable $(BUILD)/e2e/writer
+	$(Q)tests/lib/deps.sh check etcd-server
+	$(Q)$(SCRIPT) tests/bench/bench-network.py --build $(BUILD) $(BENCH)
+
 # The store, compared with etcd.
 .PHONY: bench-store
 bench-store: all $(BENCH_TOOLS)
