@@ -383,7 +383,8 @@ struct wire {
         bool is_blocked;
         bool flaps;
         enum { WIRE_CLOSED, WIRE_CONNECTING, WIRE_OPEN } state;
-        uint64_t life; /* of the engine at the far end */
+        uint64_t life; /* of the engine at the far end; 0: this one has never been connected */
+        usec_t tried_at;
         uint64_t turn; /* of the one occurrence that counts */
         usec_t backoff;
         struct segment *first, *last; /* sent, and not delivered yet */

@@ -15,8 +15,8 @@
 
 enum {
         HEADER_BYTES = 60, /* of IP, TCP and the frame */
-        PATIENCE_ROUND_TRIPS = 4, /* are added to each time limit */
-        CONNECT_ROUND_TRIPS = 2, /* TCP's handshake and the greeting */
+        SILENCE_TRIPS = 5, /* are added to SILENCE_MAX */
+        GREETING_TRIPS = 10, /* are added to the time limit for connecting, once TCP has done so */
 };
 
 struct segment {
@@ -24,7 +24,6 @@ struct segment {
         struct occurrence *arrival;
         usec_t sent;
         usec_t due; /* it arrives then, unless the link is cut or an earlier one is missing */
-        usec_t retransmit; /* the wait after its next loss */
         usec_t late_from; /* it has been lost, and would have arrived then; or 0 */
 };
 
@@ -45,17 +44,22 @@ static usec_t some_delay(struct sim *s, const struct wire *w)
 
 static usec_t patience(const struct sim *s, node_id from, node_id to)
 {
-        return SILENCE_MAX + PATIENCE_ROUND_TRIPS * wire_round_trip(s, from, to);
+        return SILENCE_MAX + SILENCE_TRIPS * wire_round_trip(s, from, to);
+}
+
+/* It does not double, because the daemon asks for linear timeouts. */
+static usec_t retransmit_after(const struct sim *s, node_id from, node_id to)
+{
+        return RETRANSMIT_MIN + wire_round_trip(s, from, to);
 }
 
 /* What the retransmissions of one packet take. */
 static usec_t some_losses(struct sim *s, node_id from, node_id to)
 {
-        usec_t wait = RETRANSMIT_MIN + wire_round_trip(s, from, to), sum = 0;
+        usec_t sum = 0;
 
-        for (; sum < patience(s, from, to) && sim_chance(s, s->wires[from][to].loss_permille);
-             wait *= 2)
-                sum += wait;
+        while (sim_chance(s, s->wires[from][to].loss_permille))
+                sum += retransmit_after(s, from, to);
         return sum;
 }
 
@@ -108,14 +112,20 @@ static void drop_all(struct sim *s, struct wire *w)
 
 static void begin_to_connect(struct sim *s, struct occurrence *o);
 
-static void try_later(struct sim *s, node_id from, node_id to, usec_t wait)
+static void try_later(struct sim *s, node_id from, node_id to)
 {
         struct wire *w = &s->wires[from][to];
+        usec_t at = w->tried_at + sim_between(s, w->backoff / 2, w->backoff);
 
         w->state = WIRE_CLOSED;
-        plan(s, from, to, s->now + wait + sim_between(s, w->backoff / 2, w->backoff),
-             begin_to_connect);
-        w->backoff = 2 * w->backoff < BACKOFF_MAX ? 2 * w->backoff : BACKOFF_MAX;
+        w->backoff = usec_shorter(2 * w->backoff, BACKOFF_MAX);
+        plan(s, from, to, usec_longer(at, s->now + BACKOFF_MIN / 2), begin_to_connect);
+}
+
+static void fail_to_connect(struct sim *s, struct occurrence *o)
+{
+        if (wire_of(s, o))
+                try_later(s, o->from, o->machine->id);
 }
 
 static void connect_now(struct sim *s, node_id from, node_id to)
@@ -137,7 +147,7 @@ static void finish_connecting(struct sim *s, struct occurrence *o)
                 return;
         if (!network_is_up(s, from) || !network_is_up(s, to) ||
             network_is_cut(s, from->id, to->id)) {
-                try_later(s, from->id, to->id, 0);
+                try_later(s, from->id, to->id);
                 return;
         }
         STORY(s, from, "is connected to %s", sim_node_name(s, to->id));
@@ -149,33 +159,54 @@ static void finish_connecting(struct sim *s, struct occurrence *o)
         network_connected(s, from, to);
 }
 
+static usec_t connect_timeout(const struct sim *s, node_id from, node_id to)
+{
+        const struct wire *w = &s->wires[from][to];
+        usec_t timeout = 2 * s->plan.election_timeout;
+
+        if (w->life == 0 || w->backoff == BACKOFF_MAX)
+                return usec_longer(timeout, USEC_PER_SEC);
+        return timeout + 2 * wire_round_trip(s, from, to);
+}
+
+static usec_t some_round_trip(struct sim *s, node_id from, node_id to)
+{
+        usec_t there = wire_delay(s, from, to);
+
+        return there + wire_delay(s, to, from);
+}
+
+/* One round trip for TCP's handshake, and one for the greeting. */
 static void begin_to_connect(struct sim *s, struct occurrence *o)
 {
         node_id from = o->from, to = o->machine->id;
-        usec_t limit = 2 * s->plan.election_timeout +
-                       PATIENCE_ROUND_TRIPS * wire_round_trip(s, from, to);
+        usec_t limit = connect_timeout(s, from, to), took;
         struct wire *w = wire_of(s, o);
-        usec_t took = 0;
 
         if (!w || !engine_is_listening(s, sim_machine(s, from)))
                 return;
-        for (unsigned i = 0; i < CONNECT_ROUND_TRIPS; i++) {
-                took += wire_delay(s, from, to);
-                took += wire_delay(s, to, from);
-        }
-        if (took > limit || !o->machine->up || network_is_cut(s, from, to)) {
-                try_later(s, from, to, limit);
-                return;
-        }
         w->state = WIRE_CONNECTING;
-        plan(s, from, to, s->now + took, finish_connecting);
+        w->tried_at = s->now;
+        took = some_round_trip(s, from, to);
+        if (took <= limit && o->machine->up && !network_is_cut(s, from, to)) {
+                limit += GREETING_TRIPS * wire_round_trip(s, from, to);
+                took += some_round_trip(s, from, to);
+        } else {
+                took = USEC_INFINITY;
+        }
+        if (took <= limit)
+                plan(s, from, to, s->now + took, finish_connecting);
+        else
+                plan(s, from, to, s->now + limit, fail_to_connect);
 }
 
 void wire_engine_started(struct sim *s, const struct machine *m)
 {
-        for (node_id id = 1; s->plan.has_wires && id <= (node_id)s->plan.n_machines; id++)
+        for (node_id id = 1; s->plan.has_wires && id <= (node_id)s->plan.n_machines; id++) {
+                s->wires[m->id][id].life = 0;
                 if (id != m->id)
                         connect_now(s, m->id, id);
+        }
 }
 
 /* Sending. */
@@ -185,17 +216,16 @@ static void give_up(struct sim *s, node_id from, node_id to)
         STORY(s, sim_machine(s, from), "loses its connection to %s", sim_node_name(s, to));
         s->tally.connections_lost++;
         drop_all(s, &s->wires[from][to]);
-        try_later(s, from, to, 0);
+        try_later(s, from, to);
 }
 
-static void lose_first(struct sim *s, struct wire *w)
+static void lose_first(struct sim *s, node_id from, node_id to)
 {
-        struct segment *first = w->first;
+        struct segment *first = s->wires[from][to].first;
 
         if (first->late_from == 0)
                 first->late_from = s->now;
-        first->due = s->now + first->retransmit;
-        first->retransmit *= 2;
+        first->due = s->now + retransmit_after(s, from, to);
         s->tally.retransmissions++;
 }
 
@@ -222,7 +252,7 @@ static void advance(struct sim *s, struct occurrence *o)
                 if (!to->up || network_is_cut(s, o->from, to->id) ||
                     s->now < s->links[o->from][to->id].clogged_until ||
                     is_too_large(w, w->first->arrival->n)) {
-                        lose_first(s, w);
+                        lose_first(s, o->from, to->id);
                 } else if (to->engine.life != w->life) {
                         give_up(s, o->from, to->id); /* its kernel sends a reset */
                 } else {
@@ -257,7 +287,6 @@ void wire_send(struct sim *s, node_id from, node_id to, struct occurrence *arriv
         *segment = (struct segment){ .arrival = arrival,
                                      .sent = s->now,
                                      .due = due + losses,
-                                     .retransmit = RETRANSMIT_MIN + wire_round_trip(s, from, to),
                                      .late_from = losses > 0 ? due : 0 };
         *(w->first ? &w->last->next : &w->first) = segment;
         w->last = segment;
