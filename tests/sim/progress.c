@@ -208,7 +208,7 @@ static void await_successor(struct sim *s, struct occurrence *o)
                 t->calm = 0;
         if ((t->hub != NODE_NOBODY && is_overdue(s)) || (is_due && took > TAKEOVER_MAX))
                 fail_to_replace(s);
-        else if (took > TAKEOVER_MAX)
+        else if (!is_due && took > (s->plan.max_loss != UINT64_MAX ? TAKEOVER_MAX : NOTICED))
                 s->over = true;
         else
                 queue_plan_again(&s->queue, o, s->now + LOOK_EVERY);
