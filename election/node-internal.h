@@ -68,6 +68,7 @@ struct node_link {
         usec_t trips[NODE_TRIPS_KEPT]; /* newest first */
         size_t n_trips;
         struct instant echoed; /* the newest stamp of ours that has returned */
+        bool has_spoken; /* a message has come; every version sends one on a new connection */
         uint8_t flags_seen; /* ours, at the last look */
         struct instant probe_at, probe_sent; /* our next probe, and our last one */
         uint64_t probe_seen; /* the stamp of its last probe that we know of */

@@ -219,8 +219,7 @@ static enum node_link_state own_state(const struct node *n, node_id id, uint8_t 
         const struct node_link *l = &n->presences[id].link;
 
         if (l->told_at.usec == INSTANT_NEVER.usec)
-                return n->contact.heard[id].usec == INSTANT_NEVER.usec ? NODE_LINK_DOWN
-                                                                       : NODE_LINK_UNKNOWN;
+                return l->has_spoken ? NODE_LINK_UNKNOWN : NODE_LINK_DOWN;
         if (!(ours & l->flags & LINKS_HEARD))
                 return NODE_LINK_DOWN;
         if ((ours | l->flags) & LINKS_PROBES_LOST)

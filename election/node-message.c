@@ -206,6 +206,7 @@ void node_received(struct node *n, node_id from, const uint8_t *bytes, size_t si
         if (from == n->config.self || from < 1 || from > MEMBERS_MAX || !is_heard(n, from, type))
                 return;
         node_outage_heard(n, from);
+        n->presences[from].link.has_spoken = true;
         switch (type) {
         case NODE_MESSAGE_RAFT:
                 got_raft(n, from, &r);
