@@ -52,7 +52,7 @@ void loss_start(struct sim *s)
 
 void loss_hold_back(struct sim *s)
 {
-        if (s->plan.max_loss == UINT64_MAX || sim_chance(s, 300))
+        if (s->plan.max_loss == UINT64_MAX || sim_chance(s, 500))
                 return;
         for (node_id id = 1; id <= (node_id)s->plan.n_candidates; id++)
                 database_lag(s, sim_machine(s, id), 0, USEC_INFINITY / 2);

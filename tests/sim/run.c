@@ -96,7 +96,7 @@ static struct sim *sim_new(const struct sim_options *options)
         if (options->sync)
                 sim_plan_draw_sync(&s->plan, options->members);
         if (options->network)
-                terrain_plan(&s->plan);
+                terrain_plan(&s->plan, options->members);
         if (options->etcd)
                 etcd_plan(&s->plan);
         blips_plan(&s->plan);

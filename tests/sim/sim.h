@@ -723,7 +723,7 @@ enum wire_flow wire_flow(const struct sim *s, node_id from, node_id to);
 void wire_done(struct sim *s);
 
 /* terrain.c: what a seed draws for those links. */
-void terrain_plan(struct sim_plan *p);
+void terrain_plan(struct sim_plan *p, bool members);
 void terrain_start(struct sim *s);
 /* Some links go bad. Cuts and flapping end at @until, the rest with terrain_mend(). */
 void terrain_spoil(struct sim *s, usec_t until);

@@ -24,13 +24,14 @@ static void draw_profile(struct sim_plan *p, struct random *r)
         p->setup_max = 10 * USEC_PER_SEC + 2 * p->ttl;
 }
 
-void terrain_plan(struct sim_plan *p)
+void terrain_plan(struct sim_plan *p, bool members)
 {
         struct random r = { .state = p->seed * 0x9e3779b97f4a7c15u + 5 };
 
         p->has_wires = p->heal_all = p->pre_vote = true;
         draw_profile(p, &r);
-        if (p->sync.mode == SYNC_ASYNC && p->change_every == 0) {
+        if (p->sync.mode == SYNC_ASYNC && !members) {
+                p->change_every = 0;
                 p->n_machines = p->n_nodes = random_below(&r, 5) == 0 ? 5 : 3;
                 p->n_candidates = random_below(&r, 5) == 0 ? 3 : 2;
         }
