@@ -63,8 +63,9 @@ void service_store_recovered(struct service_node *n, struct instant grace_until)
         for (struct node_service *s = n->services; s < n->services + n->config.n_services; s++) {
                 const struct store_lease *l = service_lease(n, s);
 
-                if (l &&
-                    !instant_reached(s->grace_from, instant_later(l->noted, n->heard[l->holder])))
+                /* A renewal that arrives during the grace period may be an old one that was missed. */
+                if (l && !instant_reached(s->grace_from, n->heard[l->holder]) &&
+                    !instant_reached(s->grace_until, l->noted))
                         continue;
                 s->grace_from = n->now;
                 s->grace_until = grace_until;
