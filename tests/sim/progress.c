@@ -381,7 +381,12 @@ static void restart_engine(struct sim *s, struct machine *m)
 {
         struct trial *t = &s->trial;
 
-        /* It must connect, and with Raft perhaps be elected, in what is left of its lease. */
+        /*
+         * A new engine cannot suspend the service before it has renewed (rule S5). With Raft it
+         * needs the leader for that, which may be any member, and may have to be elected first.
+         */
+        if (!s->plan.has_etcd && around(s, m->id, GRADE_CLEAN) != set_of(1, s->plan.n_nodes))
+                t->must_serve = false;
         t->must_survive = t->must_survive && t->must_serve;
         t->must_serve = t->must_serve && s->plan.has_etcd;
         engine_crash(s, m);
