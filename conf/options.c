@@ -173,7 +173,7 @@ const struct conf_option conf_options[] = {
         { "etcd", "passfile", &type_path, ETCD(passfile), BY_RESTART, .defaults = { "" },
           .meaning = "A file with that user's password on its first line. It is read at each login, as the certificates are at each connection." },
         { "etcd", "timeout", &type_duration, ETCD(timeout), BY_RESTART, RANGE(MSEC(50), SEC(60)), .defaults = { "1s" },
-          .meaning = "How long to wait for an answer before trying the next endpoint." },
+          .meaning = "How long an endpoint may be silent before the next one is tried." },
 
         { "watchdog", "mode", &type_watchdog_mode, WATCHDOG(mode), BY_RESTART, .defaults = { "off" },
           .meaning = "Whether this node uses a watchdog. Without a usable device, the node can still become master (automatic), or is no candidate (required)." },

@@ -11,16 +11,19 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "election/base/charset.h"
 #include "election/base/memory.h"
 #include "election/base/words.h"
+#include "system/clock.h"
 
 #define LIBRARY "libcurl.so.4"
 
 enum {
         ANSWER_MAX = 64 * 1024 * 1024,
         HEADER_SIZE = 4096, /* a token can be a JWT */
+        TIMEOUTS_MAX = 10, /* for a whole request, however steadily its answer trickles in */
 };
 
 static struct {
@@ -28,10 +31,17 @@ static struct {
         CURLcode (*global_init)(long flags);
         CURL *(*init)(void);
         CURLcode (*set)(CURL *curl, CURLoption option, ...);
-        CURLcode (*perform)(CURL *curl);
         CURLcode (*get)(CURL *curl, CURLINFO info, ...);
         void (*cleanup)(CURL *curl);
         const char *(*strerror)(CURLcode code);
+        CURLM *(*multi_init)(void);
+        CURLMcode (*add)(CURLM *multi, CURL *curl);
+        CURLMcode (*perform)(CURLM *multi, int *n_running);
+        CURLMcode (*poll)(CURLM *multi, struct curl_waitfd *more, unsigned n_more, int msec,
+                          int *n_ready);
+        CURLMsg *(*read)(CURLM *multi, int *n_left);
+        CURLMcode (*remove)(CURLM *multi, CURL *curl);
+        CURLMcode (*multi_cleanup)(CURLM *multi);
 } library;
 
 static bool find(void *handle, const char *name, void *ret_function)
@@ -50,10 +60,16 @@ static void load(void)
                             find(handle, "curl_global_init", (void *)&library.global_init) &&
                             find(handle, "curl_easy_init", (void *)&library.init) &&
                             find(handle, "curl_easy_setopt", (void *)&library.set) &&
-                            find(handle, "curl_easy_perform", (void *)&library.perform) &&
                             find(handle, "curl_easy_getinfo", (void *)&library.get) &&
                             find(handle, "curl_easy_cleanup", (void *)&library.cleanup) &&
                             find(handle, "curl_easy_strerror", (void *)&library.strerror) &&
+                            find(handle, "curl_multi_init", (void *)&library.multi_init) &&
+                            find(handle, "curl_multi_add_handle", (void *)&library.add) &&
+                            find(handle, "curl_multi_perform", (void *)&library.perform) &&
+                            find(handle, "curl_multi_poll", (void *)&library.poll) &&
+                            find(handle, "curl_multi_info_read", (void *)&library.read) &&
+                            find(handle, "curl_multi_remove_handle", (void *)&library.remove) &&
+                            find(handle, "curl_multi_cleanup", (void *)&library.multi_cleanup) &&
                             library.global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK;
 }
 
@@ -96,16 +112,77 @@ static bool set_up(struct etcd_connection *c)
         const struct conf_etcd *conf = c->conf;
 
         c->curl = library.init();
-        return c->curl && SET(PROTOCOLS_STR, "http,https") &&
+        c->multi = library.multi_init();
+        return c->curl && c->multi && SET(PROTOCOLS_STR, "http,https") &&
                SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) && SET(PROXY, "") &&
-               SET(NOSIGNAL, 1L) && SET(MAXCONNECTS, 1L) && SET(WRITEFUNCTION, on_bytes) &&
-               SET(WRITEDATA, c) && SET(SOCKOPTFUNCTION, on_socket) && SET(SOCKOPTDATA, c) &&
+               SET(NOSIGNAL, 1L) && SET(WRITEFUNCTION, on_bytes) && SET(WRITEDATA, c) &&
+               SET(SOCKOPTFUNCTION, on_socket) && SET(SOCKOPTDATA, c) &&
                SET(CA_CACHE_TIMEOUT, 0L) &&
                SET(SSL_SESSIONID_CACHE, 0L) && /* a resumed session keeps its old certificate */
                SET(QUICK_EXIT, 1L) && /* or a name lookup that hangs outlasts the timeout */
                (!conf->ca_file[0] || (SET(CAINFO, conf->ca_file) && SET(CAPATH, NULL))) &&
                (!conf->cert_file[0] ||
                 (SET(SSLCERT, conf->cert_file) && SET(SSLKEY, conf->key_file)));
+}
+
+static usec_t time_until(const struct etcd_connection *c, CURLINFO stage)
+{
+        curl_off_t usec = 0;
+
+        (void)library.get(c->curl, stage, &usec); /* or it stays 0 */
+        return (usec_t)usec;
+}
+
+/* TCP's handshake takes one round trip. A transfer on a kept connection has none. */
+static void measure_round_trip(struct etcd_connection *c)
+{
+        usec_t resolved = time_until(c, CURLINFO_NAMELOOKUP_TIME_T);
+        usec_t connected = time_until(c, CURLINFO_CONNECT_TIME_T);
+        long n_connects = 0;
+
+        (void)library.get(c->curl, CURLINFO_NUM_CONNECTS, &n_connects); /* or it stays 0 */
+        if (n_connects > 0 && connected > resolved)
+                c->round_trip = connected - resolved;
+}
+
+static CURLcode time_out(const struct etcd_connection *c, usec_t silence,
+                         char error[static CURL_ERROR_SIZE])
+{
+        bool is_resolved = time_until(c, CURLINFO_NAMELOOKUP_TIME_T) > 0 ||
+                           time_until(c, CURLINFO_PRETRANSFER_TIME_T) > 0;
+
+        words_print(error, CURL_ERROR_SIZE, "%s timed out after %u milliseconds",
+                    is_resolved ? "Operation" : "Resolving", (unsigned)(silence / USEC_PER_MSEC));
+        return CURLE_OPERATION_TIMEDOUT;
+}
+
+/*
+ * The timeout is for silence: a new connection with TLS takes three or four round trips, and a large
+ * answer takes more. TCP needs about two round trips to replace a lost packet.
+ */
+static CURLcode transfer(struct etcd_connection *c, usec_t timeout,
+                         char error[static CURL_ERROR_SIZE])
+{
+        usec_t silence = timeout + MIN(2 * c->round_trip, timeout);
+        struct instant late = INSTANT_FOREVER;
+        int n_running, n_ready = 1, n_left;
+
+        while (library.perform(c->multi, &n_running) == CURLM_OK) {
+                const CURLMsg *done = library.read(c->multi, &n_left);
+                struct instant now = clock_now();
+                int msec;
+
+                if (done)
+                        return done->data.result;
+                if (n_ready > 0)
+                        late = instant_after(now, silence);
+                if (instant_reached(late, now))
+                        return time_out(c, silence, error);
+                msec = (int)(instant_until(late, now) / USEC_PER_MSEC) + 1;
+                if (library.poll(c->multi, NULL, 0, msec, &n_ready) != CURLM_OK)
+                        break;
+        }
+        return CURLE_FAILED_INIT;
 }
 
 static CURLcode perform(struct etcd_connection *c, const struct etcd_request *r,
@@ -122,9 +199,13 @@ static CURLcode perform(struct etcd_connection *c, const struct etcd_request *r,
         (void)snprintf(url, sizeof(url), "%s%s", r->endpoint, r->path);
         (void)snprintf(token, sizeof(token), "Authorization: %s", r->token ? r->token : "");
         if (SET(URL, url) && SET(HTTPHEADER, headers) && SET(ERRORBUFFER, error) &&
-            SET(TIMEOUT_MS, (long)(r->timeout / USEC_PER_MSEC)) &&
-            (r->body ? SET(POSTFIELDS, r->body) : SET(HTTPGET, 1L)))
-                code = library.perform(c->curl);
+            SET(TIMEOUT_MS, (long)(TIMEOUTS_MAX * r->timeout / USEC_PER_MSEC)) &&
+            (r->body ? SET(POSTFIELDS, r->body) : SET(HTTPGET, 1L)) &&
+            library.add(c->multi, c->curl) == CURLM_OK) {
+                code = transfer(c, r->timeout, error);
+                measure_round_trip(c);
+                (void)library.remove(c->multi, c->curl); /* was added */
+        }
         (void)SET(HTTPHEADER, NULL);
         (void)SET(ERRORBUFFER, NULL);
         return code;
@@ -198,6 +279,9 @@ void etcd_connection_done(struct etcd_connection *c)
 {
         if (c->curl)
                 library.cleanup(c->curl);
-        c->curl = NULL;
+        if (c->multi)
+                (void)library.multi_cleanup(c->multi); /* has no transfer left */
+        c->curl = c->multi = NULL;
+        c->round_trip = 0;
         buffer_done(&c->body);
 }

@@ -7,6 +7,8 @@
 struct etcd_connection {
         const struct conf_etcd *conf;
         void *curl;
+        void *multi; /* owns the socket */
+        usec_t round_trip; /* 0: unknown */
         bool may_connect; /* otherwise a request fails if the connection has gone */
         bool has_connected; /* set by each new connection; the owner clears it */
         long status; /* of the last answer, */
@@ -18,7 +20,7 @@ struct etcd_request {
         const char *path;
         const char *body; /* NULL: it is a GET */
         const char *token; /* or NULL */
-        usec_t timeout;
+        usec_t timeout; /* for each silence of the endpoint */
 };
 
 /* Returns 0 if there is any answer, -ENOTCONN if it would have had to connect, or -EIO. */
