@@ -13,7 +13,9 @@
 #include "daemon/failoverctl/ctl.h"
 #include "election/base/memory.h"
 
+/* For each step of the handshakes. If no other member can be asked, TCP gets time to try again. */
 #define CONNECT_TIMEOUT USEC_PER_SEC
+#define CONNECT_TIMEOUT_SOLE (3 * USEC_PER_SEC)
 #define ANSWER_TIMEOUT (5 * USEC_PER_SEC)
 /* Scripts use a tiny --timeout to send an order without waiting for its end. */
 #define PATIENCE_MIN (500 * USEC_PER_MSEC)
@@ -136,8 +138,6 @@ static void prepare(CURL *curl, const char *url, struct transfer *t, struct curl
         (void)curl_easy_setopt(curl, CURLOPT_PROXY, ""); /* whatever the environment says */
         (void)curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
         (void)curl_easy_setopt(curl, CURLOPT_PATH_AS_IS, 1L);
-        (void)curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS,
-                               msec(t->timeout < CONNECT_TIMEOUT ? t->timeout : CONNECT_TIMEOUT));
         (void)curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, msec(t->timeout));
         (void)curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_body);
         (void)curl_easy_setopt(curl, CURLOPT_WRITEDATA, t);
@@ -173,12 +173,30 @@ bool ctl_is_woken(const struct ctl *c)
         return poll(fds, (nfds_t)c->n_wakes, 0) > 0;
 }
 
+/* Nothing of the request has left this machine. */
+static bool is_unsent(CURL *curl)
+{
+        long sent = 0;
+
+        (void)curl_easy_getinfo(curl, CURLINFO_REQUEST_SIZE, &sent);
+        return sent == 0;
+}
+
+/* How long the member may be silent now. A far one takes several round trips, and is heard after each. */
+static usec_t silence_of(const struct ctl *c, const struct transfer *t)
+{
+        if (t->question->silence_max)
+                return t->question->silence_max;
+        if (is_unsent(t->curl))
+                return c->n_endpoints > 1 ? CONNECT_TIMEOUT : CONNECT_TIMEOUT_SOLE;
+        return t->question->is_wait && !t->has_head ? HEAD_TIMEOUT : CTL_FOREVER;
+}
+
 static bool is_over(const struct ctl *c, struct transfer *t)
 {
         t->is_woken = ctl_is_woken(c);
         return t->is_woken ||
-               (t->question->is_over && t->question->is_over(t->question->userdata)) ||
-               (t->question->is_wait && !t->has_head && ctl_now() - t->began > HEAD_TIMEOUT);
+               (t->question->is_over && t->question->is_over(t->question->userdata));
 }
 
 static CURLcode result_of(CURLM *multi, CURLcode otherwise)
@@ -198,14 +216,22 @@ static CURLcode perform(struct ctl *c, CURL *curl, struct transfer *t)
         struct curl_waitfd fds[CTL_WAKES_MAX];
         size_t n_fds = wakes_of(c, fds);
         CURLM *multi = c->transfers;
+        usec_t heard = ctl_now();
         int running = 1;
         CURLcode code;
 
         if (curl_multi_add_handle(multi, curl) != CURLM_OK)
                 return CURLE_OUT_OF_MEMORY;
         while (curl_multi_perform(multi, &running) == CURLM_OK && running > 0 && !is_over(c, t)) {
-                if (curl_multi_poll(multi, fds, (unsigned)n_fds, 1000, NULL) != CURLM_OK)
+                usec_t left = ctl_time_until(heard + silence_of(c, t));
+                int n_ready;
+
+                if (left == 0 ||
+                    curl_multi_poll(multi, fds, (unsigned)n_fds, (int)msec(MIN(left, USEC_PER_SEC)),
+                                    &n_ready) != CURLM_OK)
                         break;
+                if (n_ready > 0)
+                        heard = ctl_now();
         }
         code = result_of(multi, CURLE_OPERATION_TIMEDOUT);
         (void)curl_multi_remove_handle(multi, curl); /* fails only for one that is not there */
@@ -219,18 +245,9 @@ static usec_t time_of(const struct ctl *c, const struct ctl_endpoint *e, const s
         usec_t usual = q->is_wait ? WAIT_MAX : ANSWER_TIMEOUT;
         usec_t patience = MAX(c->options.timeout, PATIENCE_MIN);
 
-        if (c->options.timeout && !q->timeout && !q->is_wait)
+        if (c->options.timeout && !q->timeout && !q->silence_max && !q->is_wait)
                 return e->silence < patience ? MIN(usual, patience - e->silence) : 0;
         return q->timeout && (q->timeout < usual || !is_short) ? q->timeout : usual;
-}
-
-/* Nothing of the request has left this machine. */
-static bool is_unsent(CURL *curl)
-{
-        long sent = 0;
-
-        (void)curl_easy_getinfo(curl, CURLINFO_REQUEST_SIZE, &sent);
-        return sent == 0;
 }
 
 static bool is_change(const struct ctl_question *q)

@@ -6,7 +6,7 @@
 #include "daemon/failoverctl/drill/drill.h"
 #include "daemon/problems/problems.h"
 
-#define ANSWER_TIMEOUT USEC_PER_SEC
+#define SILENCE_MAX USEC_PER_SEC
 #define TTL_MAX_MSEC 3600000 /* of the option ttl */
 #define ELECTION_ALLOWANCE (5 * USEC_PER_SEC) /* of an isolation, beyond two TTLs */
 
@@ -75,7 +75,8 @@ int drill_ask_health(struct drill *d, const struct drill_service *s, const char 
         char url[CTL_URL_SIZE];
 
         (void)snprintf(url, sizeof(url), "/v1/services/%s/primary", s->conf->name);
-        ask_member(d, member, &(struct ctl_question){ .path = url, .timeout = ANSWER_TIMEOUT }, &a);
+        ask_member(d, member, &(struct ctl_question){ .path = url, .silence_max = SILENCE_MAX },
+                   &a);
         return a.status;
 }
 

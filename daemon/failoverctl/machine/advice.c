@@ -21,7 +21,7 @@
 #include "system/fork.h"
 
 #define ADVICE_TIMEOUT (180 * USEC_PER_SEC) /* members that do not answer take some seconds each */
-#define MASTER_TIMEOUT (3 * USEC_PER_SEC)
+#define SILENCE_MAX USEC_PER_SEC /* of a member that is asked for the master */
 
 struct question {
         struct ctl *c;
@@ -38,9 +38,7 @@ struct question {
 /* The address by which the members know the one that @hello is to call the primary; nobody may know who that is. */
 static void name_master(struct ctl *c, const char *service, json_t *hello)
 {
-        const struct ctl_question q = { .path = "/v1/status",
-                                        .timeout = MASTER_TIMEOUT,
-                                        .timeout_each = USEC_PER_SEC };
+        const struct ctl_question q = { .path = "/v1/status", .silence_max = SILENCE_MAX };
         const json_t *o, *member;
         struct ctl_answer a;
         size_t i, k;

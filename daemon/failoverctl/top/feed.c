@@ -5,7 +5,7 @@
 #include "daemon/problems/problems.h"
 #include "system/clock.h"
 
-#define ANSWER_MAX USEC_PER_SEC
+#define SILENCE_MAX USEC_PER_SEC
 #define AGE_MAX (2 * USEC_PER_SEC)
 #define LAG_INTERVAL (5 * USEC_PER_SEC)
 #define RIGHT_INTERVAL (3 * USEC_PER_SEC)
@@ -112,8 +112,8 @@ static void ask_service(const struct top_feed *f, struct ctl *c, const char *pat
 {
         struct ctl_answer a;
 
-        ctl_ask_one(c, f->member, &(struct ctl_question){ .path = path, .timeout = ANSWER_MAX },
-                    &a);
+        ctl_ask_one(c, f->member,
+                    &(struct ctl_question){ .path = path, .silence_max = SILENCE_MAX }, &a);
         if (ctl_is_good(&a)) {
                 json_decref(*kept);
                 *kept = TAKE_PTR(a.body);
@@ -173,7 +173,7 @@ static size_t choose(struct top_feed *f, const struct ctl *c)
 /* Returns whether the status of the endpoint @i is now shown. */
 static bool ask_status(struct top_feed *f, struct ctl *c, size_t i)
 {
-        const struct ctl_question question = { .path = "/v1/status", .timeout = ANSWER_MAX };
+        const struct ctl_question question = { .path = "/v1/status", .silence_max = SILENCE_MAX };
         bool is_other = i != f->member, is_taken, is_refused;
         struct ctl_answer a;
 

@@ -7,15 +7,18 @@ import os
 import pathlib
 import signal
 import socket
+import ssl
 import subprocess
 import threading
 import time
+import types
 
 import pytest
 
 from cli.trio import API, MEMBERS, cluster
 from expect import LIMIT, check, equal, now, wait_for
 from harness.labs import shared_lab
+from tlslab import Authority
 
 
 @shared_lab
@@ -377,6 +380,30 @@ def test_silent_member_leaves_time_for_the_next(c):
     with contextlib.closing(Swallower(hang=True)) as s:
         endpoints = "%s,127.0.0.1:%d" % (s.address(), API)
         equal(c.ctl("get", "second", "--timeout", "8s", endpoint=endpoints), (0, "opinion\n", ""))
+
+
+def test_handshake_that_makes_progress_is_awaited(c, tmp_path):
+    """Its parts take 2 s in all, and the member is never silent for more than a quarter of a second."""
+    ca = Authority(types.SimpleNamespace(dir=tmp_path), "ca")
+    identity = ca.issue("far")
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(identity + ".crt", identity + ".key")
+    heard, said = ssl.MemoryBIO(), ssl.MemoryBIO()
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        server.settimeout(LIMIT)
+        c.spawn("--cacert", ca.certificate, "get", "k",
+                endpoint="127.0.0.1:%d,127.0.0.1:%d" % (server.getsockname()[1], API))
+        with server.accept()[0] as connection:
+            tls = context.wrap_bio(heard, said, server_side=True)
+            heard.write(connection.recv(65536))
+            with pytest.raises(ssl.SSLWantReadError):
+                tls.do_handshake()
+            part = said.pending // 8 + 1
+            while said.pending:
+                time.sleep(0.25)
+                connection.sendall(said.read(part))
+            heard.write(connection.recv(65536))
+            tls.do_handshake()
 
 
 def test_watch_does_not_give_up_before_its_timeout(c):
