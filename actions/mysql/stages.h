@@ -13,6 +13,7 @@ struct notes {
         uint64_t lsn; /* how far the data were when the server was last seen */
         bool is_second_start, is_second_try; /* of a server that ended, or could not apply */
         struct instant followed; /* it was told whom to follow */
+        struct instant connected; /* its receiver was first seen so; FOREVER: not yet */
         char why[TEXT_SIZE]; /* a copy is needed */
         bool has_diverged;
         bool has_tried_flashback;

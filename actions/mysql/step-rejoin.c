@@ -1,6 +1,7 @@
 /* Making a replicating standby of whatever is there: as it is, by a flashback, or by a copy of the primary. */
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "actions/mysql/stages.h"
 
@@ -11,6 +12,7 @@ enum {
 #define REJOIN_LIMIT (3600 * USEC_PER_SEC)
 /* of a source that is connected, and has not kept what is needed next */
 #define REFUSAL_LIMIT (500 * USEC_PER_MSEC)
+#define REFUSAL_LIMIT_FAR (5 * USEC_PER_SEC)
 #define PATIENCE (10 * USEC_PER_SEC) /* with a server that does not say what it is */
 
 static step_stage rejoin_start, rejoin_follow, rejoin_save;
@@ -155,18 +157,33 @@ static enum progress apply_again(struct agent *a, struct step *s)
         return step_goto(s, rejoin_follow);
 }
 
+/*
+ * A receiver counts as connected before its source has looked at the request. That takes more round
+ * trips, and the time of the login tells how long they are.
+ */
+static bool may_be_refused(struct notes *n, struct instant now)
+{
+        usec_t login;
+
+        n->connected = instant_earlier(n->connected, now);
+        login = instant_until(n->connected, n->followed);
+        return instant_until(now, n->followed) < REFUSAL_LIMIT ||
+               instant_until(now, n->connected) < MIN(3 * login, REFUSAL_LIMIT_FAR);
+}
+
 static enum progress rejoin_wait(struct agent *a, struct step *s)
 {
         const struct view *v = &a->server->view;
         enum progress progress;
 
-        if (s->fresh)
+        if (s->fresh) {
                 s->notes->followed = clock_now();
+                s->notes->connected = INSTANT_FOREVER;
+        }
         progress = stage_streaming(a, s);
         if (progress == STEP_FAILED)
                 return start_again(a, s);
-        if (progress == STEP_NEXT &&
-            !instant_reached(instant_after(s->notes->followed, REFUSAL_LIMIT), v->asked))
+        if (progress == STEP_NEXT && may_be_refused(s->notes, v->asked))
                 return STEP_WAIT;
         if (progress == STEP_NEXT || !instant_reached(s->notes->followed, v->asked))
                 return progress;

@@ -25,6 +25,7 @@ enum {
 struct timeouts {
         unsigned connect;
         unsigned answer; /* 0: none */
+        sql_wait *wait; /* or NULL; it replaces both */
 };
 
 const struct dialect *sql_dialect(MYSQL *m)
@@ -69,7 +70,8 @@ static int connect_to(struct work *w, const char *whom, const char *host, const 
 
         if (!m || mysql_options(m, MYSQL_OPT_CONNECT_TIMEOUT, &timeouts.connect) != 0 ||
             mysql_options(m, MYSQL_INIT_COMMAND, SESSION_SETUP) != 0 ||
-            mysql_options(m, MYSQL_OPT_READ_TIMEOUT, &timeouts.answer) != 0)
+            mysql_options(m, MYSQL_OPT_READ_TIMEOUT, &timeouts.answer) != 0 ||
+            mysql_optionsv(m, MARIADB_OPT_IO_WAIT, timeouts.wait) != 0)
                 return work_fail(w, "out of memory for a connection");
         w->is_server_full = false;
         if (!mysql_real_connect(m, host, user, password, NULL, port, socket, 0)) {
@@ -88,7 +90,7 @@ static int connect_to(struct work *w, const char *whom, const char *host, const 
 int sql_connect_socket(struct work *w, const char *socket, MYSQL **ret)
 {
         return connect_to(w, "the local server", NULL, w->settings->user, NULL, 0, socket,
-                          (struct timeouts){ CONNECT_SECONDS, 0 }, ret);
+                          (struct timeouts){ CONNECT_SECONDS, 0, NULL }, ret);
 }
 
 int sql_connect_here(struct work *w, MYSQL **ret)
@@ -101,10 +103,11 @@ int sql_connect_here_within(struct work *w, unsigned seconds, MYSQL **ret)
         const struct settings *s = w->settings;
 
         return connect_to(w, "the local server", NULL, s->user, NULL, 0, s->own->socket,
-                          (struct timeouts){ CONNECT_SECONDS, seconds }, ret);
+                          (struct timeouts){ CONNECT_SECONDS, seconds, NULL }, ret);
 }
 
-static int connect_member(struct work *w, const struct member *m, unsigned seconds, MYSQL **ret)
+static int connect_member(struct work *w, const struct member *m, unsigned seconds, sql_wait *wait,
+                          MYSQL **ret)
 {
         char password[PASSWORD_SIZE];
         int r;
@@ -113,24 +116,29 @@ static int connect_member(struct work *w, const struct member *m, unsigned secon
         if (r < 0)
                 return r;
         return connect_to(w, m->name, m->address, w->settings->replication_user, password, m->port,
-                          NULL, (struct timeouts){ seconds, ANSWER_SECONDS }, ret);
+                          NULL, (struct timeouts){ seconds, ANSWER_SECONDS, wait }, ret);
 }
 
 int sql_connect_member(struct work *w, const struct member *m, MYSQL **ret)
 {
-        return connect_member(w, m, CONNECT_SECONDS, ret);
+        return connect_member(w, m, CONNECT_SECONDS, NULL, ret);
+}
+
+int sql_connect_member_with(struct work *w, const struct member *m, sql_wait *wait, MYSQL **ret)
+{
+        return connect_member(w, m, CONNECT_SECONDS, wait, ret);
 }
 
 int sql_connect_as(struct work *w, const struct member *m, const struct sql_login *login,
                    MYSQL **ret)
 {
         return connect_to(w, m->name, m->address, login->user, login->password, m->port, NULL,
-                          (struct timeouts){ CONNECT_SECONDS, 0 }, ret);
+                          (struct timeouts){ CONNECT_SECONDS, 0, NULL }, ret);
 }
 
 int sql_probe_member(struct work *w, const struct member *m, MYSQL **ret)
 {
-        return connect_member(w, m, PROBE_CONNECT_SECONDS, ret);
+        return connect_member(w, m, PROBE_CONNECT_SECONDS, NULL, ret);
 }
 
 bool sql_is_out_of_reach(const char *error)

@@ -40,6 +40,10 @@ int sql_connect_socket(struct work *w, const char *socket, MYSQL **ret);
 /* To a member's, as the replication user. Fails with -EKEYREJECTED for a wrong user or password. */
 int sql_connect_member(struct work *w, const struct member *m, MYSQL **ret);
 
+/* The same; the library calls @wait whenever it waits for the member. That returns as poll() does. */
+typedef int sql_wait(my_socket fd, my_bool is_read, int msec);
+int sql_connect_member_with(struct work *w, const struct member *m, sql_wait *wait, MYSQL **ret);
+
 /* The same as another user, whose statements may take any time. */
 int sql_connect_as(struct work *w, const struct member *m, const struct sql_login *login,
                    MYSQL **ret);

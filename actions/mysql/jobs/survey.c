@@ -1,6 +1,7 @@
 /* Each member is asked by a child of the job, so that a dead machine holds up no other answer. */
 #include "actions/mysql/jobs/survey.h"
 
+#include <poll.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/time.h>
@@ -41,14 +42,29 @@ int survey_server(struct work *w, MYSQL *m, struct survey_answer *ret)
         return 0;
 }
 
+/* The login and the questions take ten round trips or more, so the alarm starts anew for each. */
+static int await_member(my_socket fd, my_bool is_read, int msec)
+{
+        struct pollfd member = { .fd = fd, .events = is_read ? POLLIN : POLLOUT };
+        struct itimerval alarm;
+
+        (void)msec;
+        if (getitimer(ITIMER_REAL, &alarm) < 0)
+                return -1;
+        alarm.it_value = alarm.it_interval;
+        return setitimer(ITIMER_REAL, &alarm, NULL) < 0 ? -1 : poll(&member, 1, -1);
+}
+
 /* In a child, which the alarm ends. The member is set last: it says that the answer is whole. */
 static void ask(struct work *w, const struct member *member, usec_t limit,
                 struct survey_answer *ret)
 {
-        const struct itimerval alarm = { .it_value = timeval_of(limit) };
+        const struct itimerval alarm = { .it_interval = timeval_of(limit),
+                                         .it_value = timeval_of(limit) };
         _cleanup_(sql_closep) MYSQL *m = NULL;
 
-        if (setitimer(ITIMER_REAL, &alarm, NULL) == 0 && sql_connect_member(w, member, &m) == 0 &&
+        if (setitimer(ITIMER_REAL, &alarm, NULL) == 0 &&
+            sql_connect_member_with(w, member, await_member, &m) == 0 &&
             survey_server(w, m, ret) == 0)
                 ret->member = member;
 }

@@ -20,7 +20,7 @@ int survey_server(struct work *w, MYSQL *m, struct survey_answer *ret);
 
 /*
  * Asks all members at once, but for this one and the one named @except. Returns how many have
- * answered within @limit.
+ * answered. One that is silent for @limit is given up.
  */
 size_t survey_members(struct work *w, const char *except, usec_t limit,
                       struct survey_answer ret[static MEMBERS_MAX]);

@@ -54,10 +54,11 @@ static void on_answer(struct agent *a, struct task *t, const struct work_result 
 {
         const struct settings *s = &a->settings;
         struct veto *v = &a->server->veto;
+        usec_t took = instant_until(clock_now(), t->begun);
 
-        (void)t;
         if (learn(v, &a->server->view, result->found))
-                v->until = instant_after(clock_now(), s->health_timeout + 2 * s->health_interval);
+                v->until = instant_after(clock_now(),
+                                         larger(took, s->health_timeout) + 2 * s->health_interval);
 }
 
 static void forget(struct agent *a)
