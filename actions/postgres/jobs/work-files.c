@@ -20,6 +20,9 @@
 #include "election/base/memory.h"
 #include "system/files.h"
 
+/* To work_connect(), connect_timeout is for each silence. To libpq it is for a whole login, of up to seven round trips. */
+enum { SILENCE_SECONDS = 3, LOGIN_SECONDS = 15 };
+
 #define INCLUDES_NOTE "# Added by failoverd, and must stay last: later lines win."
 #define CONF_STANDBY "standby.conf" /* in the state directory */
 
@@ -105,11 +108,12 @@ static void put_tls(struct buffer *b, const struct tls_settings *tls)
                         text_conninfo_put(b, options[i][0], options[i][1]);
 }
 
-char *work_conninfo(const struct work *w, const struct member *primary, const char *dbname)
+static char *make_conninfo(const struct work *w, const struct member *primary, const char *dbname,
+                           unsigned connect_seconds)
 {
         const struct settings *s = w->settings;
         struct buffer b = { 0 };
-        char port[8], name[NAME_SIZE + 16];
+        char port[8], timeout[16], name[NAME_SIZE + 16];
 
         snprintf(port, sizeof(port), "%u", primary->port);
         if (!primary->is_upstream) {
@@ -125,7 +129,8 @@ char *work_conninfo(const struct work *w, const struct member *primary, const ch
         /* The upstream may have a synchronous standby with this node's name. */
         snprintf(name, sizeof(name), "%s%s", primary->is_upstream ? "standby cluster " : "", s->node);
         text_conninfo_put(&b, "application_name", name);
-        text_conninfo_put(&b, "connect_timeout", "3");
+        snprintf(timeout, sizeof(timeout), "%u", connect_seconds);
+        text_conninfo_put(&b, "connect_timeout", timeout);
         /* A primary that vanished is given up after a few seconds, not after hours. */
         text_conninfo_put(&b, "keepalives_idle", "5");
         text_conninfo_put(&b, "keepalives_interval", "2");
@@ -137,6 +142,16 @@ char *work_conninfo(const struct work *w, const struct member *primary, const ch
         }
         buffer_put_u8(&b, '\0');
         return (char *)b.bytes;
+}
+
+char *work_conninfo(const struct work *w, const struct member *primary, const char *dbname)
+{
+        return make_conninfo(w, primary, dbname, SILENCE_SECONDS);
+}
+
+char *work_conninfo_for_program(const struct work *w, const char *dbname)
+{
+        return make_conninfo(w, &w->order.primary, dbname, LOGIN_SECONDS);
 }
 
 bool work_slot_on(const struct work *w, const struct member *primary, char ret[static SLOT_NAME_SIZE])

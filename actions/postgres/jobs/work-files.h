@@ -104,8 +104,10 @@ int work_admit_members_once(struct work *w);
 /* Whom this server followed last. Returns 0, or -ENOENT. */
 int work_read_upstream(struct work *w, struct member *ret);
 
-/* A connection string to @primary as replication_user; @dbname is NULL for pg_basebackup. */
+/* A connection string to @primary as replication_user; @dbname may be NULL. */
 char *work_conninfo(const struct work *w, const struct member *primary, const char *dbname);
+/* The same to the primary of the order, for pg_rewind and pg_basebackup. */
+char *work_conninfo_for_program(const struct work *w, const char *dbname);
 
 /* The name of this node's slot on @primary. Returns whether it uses one. */
 bool work_slot_on(const struct work *w, const struct member *primary,

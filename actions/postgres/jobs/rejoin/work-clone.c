@@ -53,7 +53,7 @@ static void put_mapping(struct buffer *b, const char *dir)
 static int back_up(struct work *w, const struct place *p, const struct parts *parts)
 {
         _cleanup_(freep)
-        char *conninfo = work_conninfo(w, &w->order.primary, NULL);
+        char *conninfo = work_conninfo_for_program(w, NULL);
         const char *args[12 + PARTS_MAX + 1] = { "-D",     p->made, "-d",   conninfo, "-X",
                                                  "stream", "-c",    "fast", "-w",     "-P" };
         struct buffer options[PARTS_MAX] = { 0 };

@@ -79,7 +79,7 @@ static int run_rewind(struct work *w, bool dry_run, bool *ret)
 {
         const struct settings *s = w->settings;
         _cleanup_(freep)
-        char *conninfo = work_conninfo(w, &w->order.primary, w->settings->own->primary_dbname);
+        char *conninfo = work_conninfo_for_program(w, w->settings->own->primary_dbname);
         char target[PATH_SIZE + 32], config[PATH_SIZE + 32];
         _cleanup_(freep)
         char *output = NULL;
