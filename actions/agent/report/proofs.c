@@ -9,6 +9,8 @@
 #define SLACK (10 * USEC_PER_SEC) /* by which a result may be late */
 /* Shorter than the others: behind a firewall, a failure takes two connect timeouts to count. */
 #define STANDBYS_INTERVAL (5 * USEC_PER_SEC)
+/* For the logins to one other node, which take up to 14 round trips. An older result is late anyway. */
+#define LOGINS_LIMIT (PROOF_INTERVAL + SLACK)
 
 static bool applies(const struct agent *a, enum proof_kind kind)
 {
@@ -147,14 +149,21 @@ static int log_in(struct work *w)
         return 0;
 }
 
+/* Logins to a far node take seconds. They count towards the interval, or the result would age. */
+static void take_logins(struct agent *a, struct task *t, const struct work_result *result)
+{
+        t->again = instant_after(t->begun, t->kind->interval);
+        proofs_take(a, t, result);
+}
+
 const struct task_kind credentials_probe = {
         .job = log_in,
         .interval = PROOF_INTERVAL,
-        .limit = PROOF_LIMIT,
+        .limit = LOGINS_LIMIT,
         .watch = watch_upstream,
         .is_due = may_log_in,
         .prepare = prepare_login,
-        .on_done = proofs_take,
+        .on_done = take_logins,
 };
 
 /* A standby that does not stream has a problem of its own, and may well be closed. */
@@ -187,12 +196,25 @@ static bool may_visit_standbys(const struct agent *a)
         return proofs_may_probe(a) && a->database->role(a) == ROLE_PRIMARY;
 }
 
+/* They are visited in turn. */
+static usec_t more_for_standbys(const struct agent *a)
+{
+        return a->settings.n_members > 2 ? (a->settings.n_members - 2) * PROOF_LIMIT : 0;
+}
+
+static void limit_visits(struct agent *a, struct task *t)
+{
+        if (t->worker && instant_until(clock_now(), t->begun) > LOGINS_LIMIT + more_for_standbys(a))
+                task_reset(a, t->kind);
+}
+
 const struct task_kind standbys_probe = {
         .job = visit_standbys,
         .interval = STANDBYS_INTERVAL,
-        .limit = PROOF_LIMIT,
+        .limit = USEC_INFINITY,
+        .watch = limit_visits,
         .is_due = may_visit_standbys,
-        .on_done = proofs_take,
+        .on_done = take_logins,
 };
 
 static json_t *proof_json(const struct agent *a, enum proof_kind kind)
@@ -201,6 +223,8 @@ static json_t *proof_json(const struct agent *a, enum proof_kind kind)
         usec_t interval = kind == PROOF_COMMIT ? PROOF_COMMIT_INTERVAL : PROOF_INTERVAL;
         usec_t ttl = interval + SLACK + 2 * a->settings.health_interval;
 
+        if (kind == PROOF_STANDBYS)
+                ttl += more_for_standbys(a);
         return json_pack("{s:s, s:I, s:I, s:s, s:s*, s:o*}", "state", proof_state_names[p->state],
                          "at", (json_int_t)a->proofs.at[kind].usec, "until",
                          (json_int_t)instant_after(a->proofs.at[kind], ttl).usec, "text", p->text,
