@@ -374,6 +374,10 @@ static void ask(struct sim *s, struct occurrence *o)
         look_for_unanswered(s);
         if (s->faults_stopped && every > HEALED_EVERY)
                 every = HEALED_EVERY;
+        if (s->now < s->clients_rest_until) {
+                queue_plan_again(&s->queue, o, s->clients_rest_until);
+                return;
+        }
         ask_of(s, m,
                sim_chance(s, 600)   ? ASK_WRITE
                : sim_chance(s, 800) ? ASK_READ

@@ -127,6 +127,9 @@ static bool is_at_rest(struct sim *s)
         for (size_t i = 0; i < s->plan.n_services; i++)
                 if (!service_is_whole(s, i))
                         return false;
+        /* While clients write, a far member is always behind. */
+        if (s->plan.has_wires)
+                s->clients_rest_until = s->now + 2 * LOOK_EVERY;
         return stores_are_equal(s);
 }
 

@@ -264,8 +264,7 @@ static void ask_all(struct sim *s)
                 /* What the master wrote in its last moments, nobody can foresee. */
                 if (p.successor != NODE_NOBODY && is_within_max_loss(s, p.successor))
                         t->prophet = id;
-                if (p.successor == NODE_NOBODY && t->hub != NODE_NOBODY && is_flawless(s) &&
-                    s->plan.hints != HINTS_LYING)
+                if (p.successor == NODE_NOBODY && t->hub != NODE_NOBODY && is_flawless(s))
                         sim_fail(s, "%s foresees no failover on a flawless network: %s",
                                  sim_node_name(s, id), p.reason);
         }

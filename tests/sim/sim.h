@@ -623,6 +623,7 @@ struct sim {
         struct watcher watchers[SIM_WATCHERS];
         usec_t healed_at;
         usec_t heal_at; /* the faults stop */
+        usec_t clients_rest_until;
         uint16_t wrote_since; /* members through which a write went since then; bit by node */
         usec_t ordered_at[MEMBERS_MAX + 1][SIM_SERVICES_MAX];
 

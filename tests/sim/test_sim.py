@@ -40,6 +40,12 @@ def test_seed_that_once_failed_with_etcd(build, seed):
     simulate(build + "/sim", "--etcd", "--seed", seed, "--seconds", "60")
 
 
+@pytest.mark.parametrize("options", [pytest.param("--seeds 1-40", marks=pytest.mark.quick), "--seeds 41-150",
+                                     "--seeds 1-60 --sync --fence"])
+def test_progress_on_real_networks(build, options):
+    simulate(build + "/sim", "--network", *options.split(), "--seconds", "10")
+
+
 def test_members_come_and_go(build):
     simulate(build + "/sim", "--seeds", "100001-100100", "--seconds", "60", "--changes", "500")
 
