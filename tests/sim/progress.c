@@ -12,6 +12,7 @@
 #define NOTICED (15 * USEC_PER_SEC) /* members know by then what is wrong with a link */
 #define AWAY_MAX (15 * USEC_PER_SEC)
 #define GRACE (3 * USEC_PER_SEC) /* and two election timeouts: rule S6 */
+#define HAND_OVER (1500 * USEC_PER_MSEC) /* a leader waits so long before it gives way */
 #define TAKEOVER_MAX (90 * USEC_PER_SEC) /* however bad the links are */
 
 enum {
@@ -326,6 +327,12 @@ static bool is_shut_down(const struct sim *s)
         return !h->armed || h->letting_go;
 }
 
+static bool may_miss_leader(const struct sim *s)
+{
+        return !s->plan.has_etcd &&
+               around(s, s->trial.master, GRADE_CLEAN) != set_of(1, s->plan.n_nodes);
+}
+
 static void check_master(struct sim *s)
 {
         struct trial *t = &s->trial;
@@ -347,7 +354,7 @@ static void check_master(struct sim *s)
                 sim_fail(s, "%s is shut down, though it reaches enough members", name);
         else if (t->must_serve)
                 sim_fail(s, "%s does not serve, though it reaches enough members", name);
-        else if (t->calm > progress_calm_needed(s))
+        else if (t->calm > progress_calm_needed(s) + (may_miss_leader(s) ? HAND_OVER : 0))
                 sim_fail(s, "%s does not resume, though it reaches enough members", name);
 }
 
@@ -384,7 +391,7 @@ static void restart_engine(struct sim *s, struct machine *m)
          * A new engine cannot suspend the service before it has renewed (rule S5). With Raft it
          * needs the leader for that, which may be any member, and may have to be elected first.
          */
-        if (!s->plan.has_etcd && around(s, m->id, GRADE_CLEAN) != set_of(1, s->plan.n_nodes))
+        if (may_miss_leader(s))
                 t->must_serve = false;
         t->must_survive = t->must_survive && t->must_serve;
         t->must_serve = t->must_serve && s->plan.has_etcd;
