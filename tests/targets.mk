@@ -24,6 +24,9 @@ suite.e2e-drill             = $(call e2e,failover,drill) $(if $(DATABASE),-m $(D
 suite.e2e-redis             = $(call e2e,failover,redis) $(FAULT_TESTS) -m redis
 suite.commits               = $(call e2e,failover,commits) -s -m $(or $(DATABASE),postgres)
 env.commits                 = FAULTS=$(or $(FAULTS),100) SEED=$(or $(SEED),1)
+suite.e2e-network           = $(call e2e,network,links)
+suite.far-witness           = $(call e2e,network,endurance) -s
+env.far-witness             = MINUTES=$(or $(MINUTES),30) RATE=$(or $(RATE),50)
 
 suite.e2e-page              = $(call e2e,page,page top)
 suite.page-crowd            = $(call e2e,page,crowd) -s
