@@ -155,7 +155,7 @@ static uint8_t flags_for(const struct node *n, node_id to)
 
         return (uint8_t)((n->current ? LINKS_CURRENT : 0) | (l->is_probed ? LINKS_PROBED : 0) |
                          (l->n_probes_lost == PROBES_LOST_MAX ? LINKS_PROBES_LOST : 0) |
-                         (node_hears(n, to) ? LINKS_HEARD : 0));
+                         (l->has_spoken && node_hears(n, to) ? LINKS_HEARD : 0));
 }
 
 void node_link_put(const struct node *n, node_id to, struct buffer *b)
