@@ -16,6 +16,7 @@ enum {
         RECENT_TRIPS = 4, /* of which the shortest counts, since a busy process answers late */
         SLOW_PART = 4, /* one trip in so many takes slow_trip or longer */
         PROBES_LOST_MAX = 2, /* in a row; an outage costs one */
+        SLACK_TRIPS = 3, /* a packet may be lost twice */
         SLACK_TIMEOUTS_MAX = 10,
 };
 
@@ -71,9 +72,7 @@ bool node_link_all_measured(const struct node *n)
 
 usec_t node_link_slack(const struct node *n, node_id id)
 {
-        const struct node_link_view *own = &n->presences[id].link.own;
-
-        return usec_shorter(2 * own->round_trip + own->slow_trip,
+        return usec_shorter(SLACK_TRIPS * n->presences[id].link.own.slow_trip,
                             SLACK_TIMEOUTS_MAX * n->config.election_timeout);
 }
 

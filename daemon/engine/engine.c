@@ -541,6 +541,15 @@ static void on_ending(evutil_socket_t fd, short what, void *userdata)
         stop(userdata, EXIT_SUCCESS);
 }
 
+static void follow_trips(struct engine *e)
+{
+        usec_t trips[MEMBERS_MAX + 1] = { 0 };
+
+        for (node_id id = 1; id <= MEMBERS_MAX; id++)
+                trips[id] = node_link_view(e->node, e->recovered.identity.node, id).slow_trip;
+        peers_follow_trips(e->peers, trips);
+}
+
 static void on_alive(void *userdata)
 {
         struct engine *e = userdata;
@@ -548,6 +557,7 @@ static void on_alive(void *userdata)
         (void)link_send(e->link, json_pack("{s:s}", "type", "alive")); /* or the link ends us */
         e->is_preferred = e->is_preferred || session_prefer();
         engine_tls_refresh(e);
+        follow_trips(e);
         engine_marks_second(e);
         engine_members_second(e);
         engine_vitals_second(e);

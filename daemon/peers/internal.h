@@ -69,6 +69,7 @@ struct peer {
         struct endpoint tried; /* the last time */
         struct instant tried_at;
         usec_t round_trip; /* when we were last connected; 0: never */
+        usec_t slow_trip; /* see peers_follow_trips() */
         struct event *retry;
         usec_t backoff;
         uint64_t incarnation; /* as it named it first; 0: never heard */
@@ -93,6 +94,7 @@ struct peers {
         struct event_base *base;
         struct peers_config config;
         struct peers_callbacks callbacks;
+        usec_t slow_trip_max; /* for a connection that has not said whose it is */
         struct random random;
         struct address own; /* as the list has it: we connect from here */
         struct place places[PLACES];

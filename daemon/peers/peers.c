@@ -332,9 +332,15 @@ static void on_readable(struct bufferevent *bev, void *userdata)
                         return;
 }
 
+/* The kernel's figure leaves out the packets that it had to repeat. */
 static usec_t round_trip_of(const struct conn *conn)
 {
-        return usec_shorter(tcp_round_trip(bufferevent_getfd(conn->bev)), ROUND_TRIP_MAX_USEC);
+        usec_t trip = tcp_round_trip(bufferevent_getfd(conn->bev));
+
+        if (trip > 0)
+                trip = usec_longer(trip,
+                                   conn->peer ? conn->peer->slow_trip : conn->p->slow_trip_max);
+        return usec_shorter(trip, ROUND_TRIP_MAX_USEC);
 }
 
 static void follow_round_trip(struct conn *conn, usec_t round_trip)
@@ -355,6 +361,20 @@ void peer_follow_round_trip(struct peer *peer)
         follow_round_trip(peer->out, peer->round_trip);
         if (peer->in)
                 follow_round_trip(peer->in, peer->round_trip);
+}
+
+void peers_follow_trips(struct peers *p, const usec_t slow_trips[static MEMBERS_MAX + 1])
+{
+        p->slow_trip_max = 0;
+        for (node_id id = 1; id <= MEMBERS_MAX; id++) {
+                struct peer *peer = peers_find(p, id);
+
+                if (!peer)
+                        continue;
+                peer->slow_trip = slow_trips[id];
+                p->slow_trip_max = usec_longer(p->slow_trip_max, peer->slow_trip);
+                peer_follow_round_trip(peer);
+        }
 }
 
 /* A connection that TCP has made is under way, and the rest takes as many round trips as it takes. */

@@ -117,9 +117,11 @@ void peers_flush(struct peers *p);
 
 /*
  * Ends connections that TLS does not allow any more, and replaces those that are not as it would make
- * them now. Lets timeouts follow the round trips. After each tls_refresh(); not from a callback.
+ * them now. After each tls_refresh(); not from a callback.
  */
 void peers_review(struct peers *p);
+/* Lets the timeouts allow for what messages have lately taken, by member. */
+void peers_follow_trips(struct peers *p, const usec_t slow_trips[static MEMBERS_MAX + 1]);
 /* The session in which @node sends to us, if both directions have TLS; or NULL. */
 const struct tls_session *peers_session(const struct peers *p, node_id node);
 /* Why our connection to @node could not be replaced, or "". */

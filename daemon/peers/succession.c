@@ -72,7 +72,7 @@ void peers_review(struct peers *p)
                 review(peer->out);
                 review(peer->in);
                 review(peer->aside);
-                peer_follow_round_trip(peer);
+
                 if (peer->succession_generation != tls_generation(tls) ||
                     instant_reached(peer->succession_due, clock_now()))
                         succession_try(peer);
