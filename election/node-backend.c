@@ -40,6 +40,11 @@ static usec_t get_slack(void *userdata, node_set members)
         return node_link_slack_max(userdata, members);
 }
 
+static void remember(void *userdata)
+{
+        ((struct node *)userdata)->memo.has_news = true;
+}
+
 static bool is_doubted(void *userdata)
 {
         return node_etcd_peers_are_doubted(userdata);
@@ -101,7 +106,7 @@ bool node_may_continue(const struct node *n, size_t service)
         return !n->config.has_etcd || !instant_reached(v.valid_until, n->etcd.repaired_at);
 }
 
-/* Rules E3 and E8. The request counts as lost, and the service asks again. */
+/* Rules E3, E8, E11 and P1. The request counts as lost, and the service asks again. */
 static bool may_acquire(const struct node *n, const char *service, usec_t ttl)
 {
         size_t i = service_find(n->services, service);
@@ -109,6 +114,8 @@ static bool may_acquire(const struct node *n, const char *service, usec_t ttl)
 
         service_view(n->services, i, n->now, &v);
         return !node_etcd_is_wary(n, service, ttl) && !node_etcd_has_rival(n) &&
+               !node_promise_bars(n, service) &&
+               v.epoch >= service_pledge_of(n->services, i).epoch &&
                (v.state != FAILOVER_SUSPENDED || node_may_continue(n, i));
 }
 
@@ -302,6 +309,7 @@ const struct service_backend node_backend = {
         .state = get_state,
         .may_acquire_at = may_acquire_at,
         .slack = get_slack,
+        .remember = remember,
         .is_doubted = is_doubted,
         .test = test,
         .all_spare_kept = all_spare_kept,
@@ -327,6 +335,12 @@ static bool is_ours(const struct node *n, const struct store_origin *origin)
         return origin->node == n->config.self && origin->incarnation == n->config.incarnation;
 }
 
+/* With etcd, a request may have waited here for earlier transactions. */
+static struct instant sent_at(const struct node *n)
+{
+        return n->etcd.is_applying ? n->etcd.asked_at : INSTANT_NEVER;
+}
+
 static void tell_grant(struct node *n, const struct store_result *r)
 {
         size_t service = service_find(n->services, r->service);
@@ -339,7 +353,8 @@ static void tell_grant(struct node *n, const struct store_result *r)
                                                  .service = r->service,
                                                  .epoch = r->epoch,
                                                  .member = r->origin.node,
-                                                 .request = is_own ? r->origin.sequence : 0 });
+                                                 .request = is_own ? r->origin.sequence : 0,
+                                                 .sent = sent_at(n) });
 }
 
 /* Rules E3 and E5: a renewal in etcd does not by itself revive a lease that has run out. */
@@ -368,6 +383,7 @@ static void tell_outcome(struct node *n, const struct store_result *r,
         if (r->type == STORE_RENEW && is_ours(n, &r->origin)) {
                 e.result = o->accepted ? SERVICE_LEASE_RENEWED : SERVICE_LEASE_REFUSED;
                 e.request = o->sequence;
+                e.sent = sent_at(n);
                 if (n->config.has_etcd && o->accepted)
                         judge_revival(n, &e);
                 service_lease_event(n->services, &e);

@@ -14,6 +14,8 @@ enum {
         END_WRITES = 1 << 1,
         END_RETURNED = 1 << 2, /* the sender uses Raft */
         END_CAN_STAND_BY = 1 << 3,
+        END_TAKES_PLEDGES = 1 << 4,
+        END_WANTS_ENTRIES = 1 << 5,
 };
 
 bool node_writes_to_etcd(const struct node *n, node_id id)
@@ -42,7 +44,9 @@ void node_etcd_peer_tell(struct node *n, node_id to)
         buffer_put_u64(b, raft_index_last(n->raft));
         buffer_put_u64(b, raft_term_last(n->raft));
         buffer_put_u64(b, instant_until(n->now, n->etcd.trusted_since));
-        buffer_put_u8(b, (uint8_t)(END_CAN_STAND_BY | (is_durable ? END_DURABLE : 0) |
+        buffer_put_u8(b, (uint8_t)(END_CAN_STAND_BY | END_TAKES_PLEDGES |
+                                   (node_etcd_wants_entries(n) ? END_WANTS_ENTRIES : 0) |
+                                   (is_durable ? END_DURABLE : 0) |
                                    (node_writes_to_etcd(n, n->config.self) ? END_WRITES : 0) |
                                    (has_returned ? END_RETURNED : 0)));
         buffer_put_u64(b, n->etcd.test);
@@ -133,10 +137,13 @@ void node_etcd_peers_told(struct node *n, node_id from, struct reader *r)
         p->trusted_for = trusted_for;
         p->writes_to_etcd = flags & END_WRITES;
         p->can_stand_by = flags & END_CAN_STAND_BY;
+        p->takes_pledges = flags & END_TAKES_PLEDGES;
         p->has_returned = flags & END_RETURNED;
         if ((flags & END_DURABLE) && index == n->index_applied && term == n->term_applied)
                 p->version_shared = store_index(n->store);
         take_tests(n, p, r);
+        if (flags & END_WANTS_ENTRIES)
+                node_etcd_fill(n, from);
 }
 
 void node_etcd_peers_forget(struct node *n)
@@ -169,13 +176,21 @@ bool node_is_level_with(const struct node *n, node_id id)
         return n->config.has_etcd && node_hears(n, id) && has_same_log(n, id);
 }
 
+static bool is_confirmed(const struct node *n, const struct store_lease *l)
+{
+        size_t service = service_find(n->services, l->service);
+
+        return service < n->config.n_services && node_renewal_is_confirmed(n, service, n->started);
+}
+
 bool node_etcd_peers_vouch(const struct node *n)
 {
         struct etcd_mark end = node_log_end(n);
         const struct store_lease *l;
 
         for (size_t i = 0; (l = store_lease_at(n->store, i)) != NULL; i++)
-                if (l->holder == n->config.self || l->state != STORE_LEASE_HELD)
+                if (l->state != STORE_LEASE_HELD ||
+                    (l->holder == n->config.self && !is_confirmed(n, l)))
                         return false;
         for (unsigned i = 0; i < n->members.n; i++) {
                 const struct member *m = &n->members.list[i];

@@ -1,7 +1,7 @@
 /*
  * An external etcd in the place of Raft's elections and replication. Each member still has its own
  * copy of the log. It appends by a compare-and-swap in etcd, and polls for the entries of the
- * others. One transaction is under way at a time. The rules E1 to E10 are in docs/leases.md.
+ * others. One transaction is under way at a time. The rules E1 to E11 are in docs/leases.md.
  */
 #include <errno.h>
 #include <string.h>
@@ -264,7 +264,9 @@ static void take_own_batch(struct node *n, uint64_t revision)
                 e->pending.n -= e->n_sent;
                 memmove(e->pending.bytes, e->pending.bytes + e->n_sent, e->pending.n);
         }
+        e->is_applying = true;
         (void)etcd_batch_continue(e->batch.bytes, e->batch.n, &end, take_entry, n);
+        e->is_applying = false;
         if (e->state == NODE_ETCD_REPAIRING) {
                 distrust(n);
                 node_note(n, NODE_NOTE_ETCD_REPAIRED)->index = end.index;
@@ -301,6 +303,8 @@ void node_etcd_answered(struct node *n, const struct etcd_answer *answer)
         bool has_written = e->transaction.success.n > 0;
 
         e->is_asking = false;
+        n->memo.has_news = n->memo.has_tally || answer->outcome != ETCD_SUCCEEDED ||
+                           n->memo.has_news;
         buffer_clear(&e->change); /* it was decided on a state that may be outdated now */
         if (answer->has_reconnected)
                 distrust(n);

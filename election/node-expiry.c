@@ -238,11 +238,6 @@ static void propose_agreed(struct node *n)
         node_propose(n, &c);
 }
 
-uint64_t node_expiry_tally(const struct node *n)
-{
-        return n->config.incarnation + n->inquiry.n_agreed;
-}
-
 /* Removes the leases that are over, but must not be expired yet. Returns how many are left. */
 static size_t drop_spared(const struct node *n, struct store_expiry *due, size_t n_due)
 {
@@ -299,7 +294,7 @@ static void open_question(struct node *n, const struct store_expiry *e)
         a->expiry.name = must_copy(e->name, strlen(e->name));
         if (raft_is_voter(raft_members(n->raft), n->config.self))
                 a->agreed = node_set_of(n->config.self);
-        q->n_agreed += e->kind == STORE_LEASE_MASTER;
+        q->tally += e->kind == STORE_LEASE_MASTER;
 }
 
 /* Rule D8: a member that had only just started when we asked must be asked once more. */
@@ -361,6 +356,8 @@ struct instant node_expiry_deadline(const struct node *n)
                 return INSTANT_FOREVER;
         if (n->etcd.is_refused) /* a futile proposal would still change the tally (rule D9) */
                 return INSTANT_FOREVER;
+        if (n->config.has_etcd && n->memo.has_tally) /* rule E10 */
+                return INSTANT_FOREVER;
         return instant_later(store_next_due(n->store, INSTANT_NEVER), n->inquiry.again);
 }
 
@@ -411,7 +408,7 @@ void node_expiry_asked(struct node *n, node_id from, struct reader *r)
                         agreed &= ~((uint64_t)1 << i);
         if (r->failed)
                 return;
-        n->inquiry.n_agreed += (agreed & services) != 0;
+        n->inquiry.tally += (agreed & services) != 0;
         b = node_send(n, from, NODE_MESSAGE_ATTESTED);
         buffer_put_u64(b, number);
         buffer_put_u64(b, agreed);

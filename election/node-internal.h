@@ -35,11 +35,12 @@ struct node_renewed {
         /* Rule D9, by id: the last tally while the lease was valid, and the newest stamp with it. */
         uint64_t tally[MEMBERS_MAX + 1];
         struct instant vouched[MEMBERS_MAX + 1];
+        node_set doubters; /* their last confirmation had another tally */
 };
 
 struct node_renewals {
         struct node_renewed *services;
-        struct buffer direct; /* those that go out together */
+        struct buffer direct, adopted; /* those that go out together; the second ones by rule E11 */
         struct store_command entry; /* those that go into the log together; room for each service */
         struct instant logged_at; /* of any service */
 };
@@ -50,6 +51,10 @@ struct node_promise {
                 renewal; /* its sequence is the holder's stamp; 0: none in this epoch */
         struct instant noted; /* when it arrived */
         struct instant withheld_until; /* rule D7 */
+        struct instant barred_until; /* rule E11 */
+        bool is_unlogged; /* no entry has renewed the lease since a new position has arrived, */
+        struct instant unlogged_since;
+        uint64_t index_unlogged; /* when we had applied this one */
         uint64_t index_searched; /* the log has no expiry of this epoch up to this entry, */
         uint64_t term_searched; /* which had this term */
 };
@@ -96,6 +101,7 @@ struct node_presence {
         bool has_returned; /* from etcd to Raft */
         bool writes_to_etcd;
         bool can_stand_by; /* it knows rule E9 */
+        bool takes_pledges;
         uint64_t test_asked, test_number; /* its last test of us, and n_tests_asked with it */
         uint64_t test_passed; /* the last one of ours */
         uint64_t test_missed; /* the last one of ours that it did not pass in time */
@@ -166,7 +172,7 @@ struct node_question {
 /* The leader's questions to the others about leases that ran out. */
 struct node_inquiry {
         uint64_t number; /* of the last one that was sent */
-        uint64_t n_agreed; /* expiries of services that this process has agreed to */
+        uint64_t tally; /* rule D9: it changes with each expiry of a service that we agree to */
         struct instant again; /* not sent again before */
         struct node_question questions[NODE_ATTEST_MAX];
         size_t n;
@@ -257,6 +263,16 @@ struct node_contact {
         bool is_lost; /* there is no leader */
 };
 
+/* See node-memo.c. */
+struct node_memo {
+        struct buffer stored; /* with a NUL; empty: it is not known what the disk has */
+        struct buffer written; /* the newest text */
+        bool is_writing;
+        bool has_news; /* that must not wait for the next look */
+        bool has_tally; /* the disk may have one */
+        struct instant look_at;
+};
+
 /* See node-etcd.c. */
 struct node_etcd {
         enum node_etcd_state state;
@@ -295,6 +311,7 @@ struct node_etcd {
         /* The last transaction, and what it points to. */
         bool is_asking;
         struct instant asked_at;
+        bool is_applying; /* its batch, which was stored */
         struct etcd_transaction transaction;
         struct etcd_head next;
         struct buffer next_text, batch, checkpoint;
@@ -360,6 +377,7 @@ struct node {
         usec_t rest_interval; /* as Raft was last told */
         struct node_writes writes;
         struct node_etcd etcd;
+        struct node_memo memo;
 
         struct buffer proposals_bytes;
         struct node_proposal *proposals;
@@ -428,6 +446,10 @@ enum node_extension {
         NODE_EXTENSION_LOG_END = 5,
         NODE_EXTENSION_PROBE = 6,
         NODE_EXTENSION_REPORT = 7,
+        NODE_EXTENSION_RENEW_ADOPTED = 8,
+        NODE_EXTENSION_ENTRIES = 9,
+        NODE_EXTENSION_PLEDGE = 10,
+        NODE_EXTENSION_RELEASED = 11,
         NODE_EXTENSIONS,
 };
 /* Like node_send(). */
@@ -471,11 +493,31 @@ bool node_etcd_peers_are_doubted(const struct node *n);
 void node_etcd_peers_test(struct node *n);
 /* Our log is about to be replaced by another. */
 void node_etcd_peers_forget(struct node *n);
-/* Whether others hold all leases, and each member that could write has a log that ends like ours. */
+/* Whether all leases are held, ours confirmed, and each member that could write has a log that ends like ours. */
 bool node_etcd_peers_vouch(const struct node *n);
 bool node_etcd_peer_is_ahead(const struct node *n);
 /* Whether all that could become master have the changes of keys up to @version on their disks. */
 bool node_etcd_peers_have(const struct node *n, uint64_t version);
+
+/* node-etcd-fill.c */
+
+bool node_etcd_wants_entries(const struct node *n);
+/* Sends the member @to the entries that it lacks. */
+void node_etcd_fill(struct node *n, node_id to);
+void node_etcd_filled(struct node *n, node_id from, struct reader *r);
+
+/* node-pledge.c */
+
+void node_pledge_answer(struct node *n, node_id holder, const struct store_renewal *renewal);
+void node_pledge_told(struct node *n, node_id from, struct reader *r);
+void node_pledge_released(struct node *n, struct reader *r);
+
+/* node-memo.c */
+
+void node_memo_start(struct node *n, const char *text);
+void node_memo_look(struct node *n);
+void node_memo_stored(struct node *n, bool ok);
+void node_memo_done(struct node_memo *m);
 
 /* node-etcd-move.c */
 /* Whether our term is that of an entry from etcd, and so records no change of the store. */
@@ -499,6 +541,8 @@ bool node_may_campaign(const struct node *n);
 /* node-renewal.c */
 /* Whether enough members have confirmed a renewal of @service that was sent at @since or later. */
 bool node_renewal_is_confirmed(const struct node *n, size_t service, struct instant since);
+/* Whether the log has the position that @renewal names. */
+bool node_renewal_is_position_logged(const struct node *n, const struct store_renewal *renewal);
 /* Sends the renewals that are due. */
 void node_renewal_look(struct node *n);
 /* See renew() in struct service_backend. */
@@ -512,7 +556,11 @@ void node_renewal_members_changed(struct node *n);
 void node_promise_put(struct buffer *b, const struct store_renewal *renewal);
 /* Returns whether this member confirms the direct @renewal. Adds no effect. */
 bool node_promise_make(struct node *n, const struct store_renewal *renewal);
-void node_promise_asked(struct node *n, node_id from, struct reader *r);
+void node_promise_asked(struct node *n, node_id from, struct reader *r, bool is_adopted);
+/* Takes the position in @renewal from an earlier process, which had applied the log up to @index. */
+void node_promise_recall(struct node *n, const struct store_renewal *renewal, uint64_t index);
+/* Rule E11: whether this member has promised not to take the lease yet. */
+bool node_promise_bars(const struct node *n, const char *service);
 void node_promise_relayed(struct node *n, node_id from, struct reader *r);
 /* Rule D7: a leader has sent an expiry of a service that this member cannot append yet. */
 void node_promise_withhold(struct node *n, const struct store_expiry *e);
@@ -600,8 +648,6 @@ size_t node_expiry_filter(struct node *n, const struct raft_message *m);
  * not applied yet. Entries up to @index_searched are skipped.
  */
 bool node_expiry_is_pending(const struct node *n, uint64_t epoch, uint64_t index_searched);
-/* Rule D9: a number that changes with the process, and with each service's expiry that it agrees to. */
-uint64_t node_expiry_tally(const struct node *n);
 /* Answers to what has been asked so far no longer count. */
 void node_expiry_forget(struct node *n);
 void node_receipt_add(struct node *n, uint64_t index, uint64_t term);

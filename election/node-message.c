@@ -158,7 +158,19 @@ static void got_extension(struct node *n, node_id from, struct reader *r)
                 node_presence_told(n, from, r);
                 break;
         case NODE_EXTENSION_RENEW:
-                node_promise_asked(n, from, r);
+                node_promise_asked(n, from, r, false);
+                break;
+        case NODE_EXTENSION_RENEW_ADOPTED:
+                node_promise_asked(n, from, r, true);
+                break;
+        case NODE_EXTENSION_ENTRIES:
+                node_etcd_filled(n, from, r);
+                break;
+        case NODE_EXTENSION_PLEDGE:
+                node_pledge_told(n, from, r);
+                break;
+        case NODE_EXTENSION_RELEASED:
+                node_pledge_released(n, r);
                 break;
         case NODE_EXTENSION_CONFIRM:
                 node_renewal_answered(n, from, r);

@@ -113,6 +113,7 @@ bool node_presence_all_rest(const struct node *n)
 void node_presence_restarted(struct node *n, node_id id)
 {
         n->presences[id] = (struct node_presence){ .started = n->now };
+        service_pledges_forget(n->services, id);
 }
 
 bool node_ran_through(const struct node *n, node_id id, struct instant from, struct instant until)

@@ -103,15 +103,38 @@ static bool has_expiry(const struct node *n, struct node_promise *p)
         return false;
 }
 
+static void note_position(struct node *n, struct node_promise *p,
+                          const struct store_renewal *renewal)
+{
+        if (p->renewal.n_position == renewal->n_position &&
+            memcmp(p->renewal.position, renewal->position, renewal->n_position) == 0)
+                return;
+        memcpy(p->renewal.position, renewal->position, renewal->n_position);
+        p->renewal.n_position = renewal->n_position;
+        if (!p->is_unlogged)
+                p->unlogged_since = n->now;
+        p->is_unlogged = !node_renewal_is_position_logged(n, renewal);
+        p->index_unlogged = n->index_applied;
+}
+
+void node_promise_recall(struct node *n, const struct store_renewal *renewal, uint64_t index)
+{
+        struct node_promise *p = find_or_add(n, renewal->service, renewal->epoch);
+
+        if (!p)
+                return;
+        p->renewal = *renewal;
+        p->is_unlogged = true;
+        p->index_unlogged = index;
+}
+
 static void note(struct node *n, struct node_promise *p, const struct store_renewal *renewal)
 {
         assert(renewal->epoch == p->renewal.epoch && instant_reached(p->noted, n->now));
         p->noted = n->now;
         p->renewal.sequence = renewal->sequence;
-        if (renewal->n_position > 0) {
-                memcpy(p->renewal.position, renewal->position, renewal->n_position);
-                p->renewal.n_position = renewal->n_position;
-        }
+        if (renewal->n_position > 0)
+                note_position(n, p, renewal);
         store_lease_note(n->store, renewal->service, renewal->epoch, p->noted);
         service_lease_event(n->services,
                             &(struct service_lease_event){ .result = SERVICE_LEASE_NOTED,
@@ -183,23 +206,39 @@ static struct buffer *begin_confirmation(struct node *n, node_id holder)
 
         buffer_put_u64(b, n->voters_digest);
         buffer_put_u64(b, 0);
-        buffer_put_u64(b, node_expiry_tally(n));
+        buffer_put_u64(b, n->inquiry.tally);
         return b;
 }
 
-void node_promise_asked(struct node *n, node_id from, struct reader *r)
+bool node_promise_bars(const struct node *n, const char *service)
+{
+        const struct node_promise *p = find(n, service);
+
+        return p && !instant_reached(p->barred_until, n->now);
+}
+
+/* Rule E11: a RELEASE by the holder's earlier process may still be on its way to etcd. */
+static void bar(struct node *n, const char *service)
+{
+        find(n, service)->barred_until = instant_after(n->now, store_lease(n->store, service)->ttl);
+}
+
+void node_promise_asked(struct node *n, node_id from, struct reader *r, bool is_adopted)
 {
         struct store_renewal renewal;
         struct reader again = *r;
         struct buffer *b = NULL;
         bool ends_silence = false;
 
-        if (n->presences[from].has_etcd != n->config.has_etcd) /* rule E8 */
+        if (n->presences[from].has_etcd != n->config.has_etcd || /* rule E8 */
+            (is_adopted && !n->config.has_etcd))
                 return;
         while (r->n > 0 && get_renewal(r, &renewal)) {
                 ends_silence = ends_silence || misses_renewals(n, renewal.service);
                 if (!node_promise_make(n, &renewal))
                         continue;
+                if (is_adopted)
+                        bar(n, renewal.service);
                 if (!b)
                         b = begin_confirmation(n, from);
                 buffer_put_u64(b, renewal.epoch);
@@ -211,6 +250,7 @@ void node_promise_asked(struct node *n, node_id from, struct reader *r)
         while (again.n > 0 && get_renewal(&again, &renewal)) {
                 node_rest_travel_along(n, service_find(n->services, renewal.service));
                 pass_on(n, from, &renewal, ends_silence);
+                node_pledge_answer(n, from, &renewal);
         }
         node_rest_renewing(n);
 }
@@ -255,7 +295,10 @@ static void forget_old_position(struct node *n, const char *service)
         const struct store_lease *l = store_lease(n->store, service);
         struct node_promise *p = find(n, service);
 
-        if (p && instant_reached(instant_after(p->noted, l->ttl), l->noted))
+        if (!p || n->index_applied <= p->index_unlogged) /* a start applies old entries */
+                return;
+        p->is_unlogged = false;
+        if (instant_reached(instant_after(p->noted, l->ttl), l->noted))
                 p->renewal.n_position = 0;
 }
 

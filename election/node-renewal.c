@@ -81,8 +81,11 @@ static void take(struct node_renewed *h, struct confirmation c, bool is_valid)
         h->confirmed[c.from] = instant_later(h->confirmed[c.from], c.stamp);
         if (is_valid)
                 h->tally[c.from] = c.tally;
+        h->doubters &= (node_set)~node_set_of(c.from);
         if (c.tally != 0 && c.tally == h->tally[c.from])
                 h->vouched[c.from] = instant_later(h->vouched[c.from], c.stamp);
+        else
+                h->doubters |= node_set_of(c.from);
 }
 
 /*
@@ -97,13 +100,14 @@ static struct instant newest_vouched(const struct node *n, size_t service)
                                  service_bystanders(n->services, service));
 }
 
-/* A suspended master that cannot get enough answers would only hold its successor back. */
+/* A suspended master that too few members can vouch for would only hold its successor back. */
 static bool is_answered_by_enough(const struct node *n, size_t service)
 {
         struct instant answers[MEMBERS_MAX + 1] = { 0 };
 
         for (node_id id = 1; id <= MEMBERS_MAX; id++)
-                if (node_link_answers(n, id))
+                if (node_link_answers(n, id) &&
+                    !node_set_has(n->renewals.services[service].doubters, id))
                         answers[id] = n->now;
         return instant_reached(
                 n->now, reached_by_enough(n, answers, service_bystanders(n->services, service)));
@@ -116,7 +120,7 @@ static bool is_answered_by_enough(const struct node *n, size_t service)
 static void count(struct node *n, size_t service, struct confirmation c)
 {
         struct node_renewed *h = &n->renewals.services[service];
-        const struct confirmation own = { n->config.self, c.stamp, node_expiry_tally(n) };
+        const struct confirmation own = { n->config.self, c.stamp, n->inquiry.tally };
         bool is_valid = service_lease_is_confirmable(n->services, service);
         struct store_renewal renewal;
         struct instant confirmed;
@@ -140,9 +144,9 @@ static void add_direct(struct node *n, const struct service_renewal *r)
 {
         struct store_renewal renewal = r->record;
 
-        assert(r->old_incarnation == 0); /* rule L10 */
+        assert(r->old_incarnation == 0 || n->config.has_etcd); /* rules L10 and E11 */
         renewal.sequence = n->now.usec;
-        node_promise_put(&n->renewals.direct, &renewal);
+        node_promise_put(r->old_incarnation ? &n->renewals.adopted : &n->renewals.direct, &renewal);
         node_rest_travel_along(n, r->service);
         if (n->config.has_etcd ? rivals(n, service_bystanders(n->services, r->service)) == 0
                                : node_quorum(n) == 1)
@@ -150,10 +154,8 @@ static void add_direct(struct node *n, const struct service_renewal *r)
                       (struct confirmation){ .from = n->config.self, .stamp = n->now });
 }
 
-static void send_direct(struct node *n)
+static void send_direct(struct node *n, struct buffer *direct, enum node_extension extension)
 {
-        struct buffer *direct = &n->renewals.direct;
-
         if (direct->n == 0)
                 return;
         for (unsigned i = 0; i < n->members.n; i++) {
@@ -161,15 +163,14 @@ static void send_direct(struct node *n)
 
                 if (to == n->config.self)
                         continue;
-                buffer_put(node_send_extension(n, to, NODE_EXTENSION_RENEW), direct->bytes,
-                           direct->n);
+                buffer_put(node_send_extension(n, to, extension), direct->bytes, direct->n);
                 node_send_end(n);
         }
         buffer_clear(direct);
         node_rest_renewing(n);
 }
 
-static bool position_is_logged(const struct node *n, const struct store_renewal *renewal)
+bool node_renewal_is_position_logged(const struct node *n, const struct store_renewal *renewal)
 {
         const struct store_lease *l = store_lease(n->store, renewal->service);
 
@@ -207,10 +208,11 @@ static bool needs_entry(const struct node *n, const struct service_renewal *r)
         bool has_new_status = instant_reached(n->renewals.services[r->service].logged_at,
                                               r->position_at);
 
-        if (!r->may_confirm || (n->config.has_etcd && is_older_than_member_list(n, r)))
+        if (!r->may_confirm || r->old_incarnation != 0 ||
+            (n->config.has_etcd && is_older_than_member_list(n, r)))
                 return true;
         return !node_presence_of_all(n) || is_unconfirmed(n, r) || log_is_idle(n) ||
-               r->must_store || (has_new_status && !position_is_logged(n, &r->record));
+               r->must_store || (has_new_status && !node_renewal_is_position_logged(n, &r->record));
 }
 
 /* Whether @r can travel with what is in @c: one entry names one earlier process. */
@@ -250,8 +252,8 @@ static uint64_t add_to_entry(struct node *n, const struct service_renewal *r)
 
 uint64_t node_renewal_add(struct node *n, const struct service_renewal *r)
 {
-        bool is_direct = r->old_incarnation == 0 &&
-                         (n->config.has_etcd || node_renews_directly(n)) &&
+        bool is_direct = (n->config.has_etcd ||
+                          (r->old_incarnation == 0 && node_renews_directly(n))) &&
                          (r->may_confirm || is_answered_by_enough(n, r->service));
         bool is_logged = !is_direct || needs_entry(n, r);
 
@@ -264,7 +266,8 @@ uint64_t node_renewal_add(struct node *n, const struct service_renewal *r)
 void node_renewal_look(struct node *n)
 {
         service_lease_renew(n->services);
-        send_direct(n);
+        send_direct(n, &n->renewals.direct, NODE_EXTENSION_RENEW);
+        send_direct(n, &n->renewals.adopted, NODE_EXTENSION_RENEW_ADOPTED);
         propose_entry(n);
 }
 
@@ -296,7 +299,7 @@ void node_renewal_answered(struct node *n, node_id from, struct reader *r)
                 c.stamp.usec = value;
                 if (!instant_reached(c.stamp, n->now))
                         r->failed = true;
-                if (!r->failed)
+                if (!r->failed && instant_reached(n->started, c.stamp)) /* rule L2 */
                         count(n, service, c);
         }
 }

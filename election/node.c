@@ -526,6 +526,9 @@ static void take_event(struct node *n, const struct node_event *event)
         case NODE_ETCD_ANSWERED:
                 node_etcd_answered(n, event->answer);
                 break;
+        case NODE_MEMO_STORED:
+                node_memo_stored(n, event->ok);
+                break;
         }
 }
 
@@ -608,6 +611,8 @@ void node_step(struct node *n, const struct node_event *event, struct node_effec
         node_presence_look(n);
         node_leader_look(n);
         node_rest_look(n);
+        service_pledge_look(n->services);
+        node_memo_look(n);
         service_look(n->services);
         node_resign_look(n);
         service_pause_look(n->services);
@@ -674,6 +679,8 @@ struct node *node_new(const struct node_config *config, const struct raft_durabl
         n->config = *config;
         n->config.services = NULL;
         n->config.marks = NULL;
+        n->config.memo = NULL;
+        n->inquiry.tally = config->incarnation;
         if (config->marks)
                 n->marks = *config->marks;
         n->now = n->started = n->catch_up_at = n->leader_known = n->presence_at = now;
@@ -710,6 +717,7 @@ struct node *node_new(const struct node_config *config, const struct raft_durabl
         node_disk_start(n);
         node_etcd_start(n);
         node_backend_members_changed(n);
+        node_memo_start(n, config->memo ? config->memo : "");
         for (size_t i = 0; i < n_adopted; i++)
                 service_lease_adopt(n->services, &adopted[i]);
         return n;
@@ -730,11 +738,13 @@ void node_free(struct node *n)
         node_expiry_forget(n);
         node_snapshot_done(n);
         node_etcd_done(&n->etcd);
+        node_memo_done(&n->memo);
         raft_free(n->raft);
         store_free(n->store);
         buffer_done(&n->proposals_bytes);
         buffer_done(&n->out);
         buffer_done(&n->renewals.direct);
+        buffer_done(&n->renewals.adopted);
         free(n->renewals.entry.renewals);
         free(n->renewals.services);
         free(n->promises.list);

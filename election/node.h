@@ -32,6 +32,7 @@ struct node_config {
         uint64_t disk_incarnation; /* of our log; 0 if nobody needs to tell it from another */
         struct milestone milestone; /* the last one of our log */
         const struct marks *marks; /* of that log, by an earlier process of this boot; or NULL */
+        const char *memo; /* the text of the last NODE_MEMO that reached the disk; or NULL */
         uint64_t incarnation; /* random for each start of the process, below 2^63 */
         uint64_t seed;
         struct members members; /* founding; none in a member that joins */
@@ -113,6 +114,7 @@ enum node_event_type {
         NODE_HANDS_ADDRESSES,
         NODE_HANDS_GATE, /* the kernel's gate for @service is in the state @gate */
         NODE_ETCD_ANSWERED, /* @answer to the last NODE_ETCD */
+        NODE_MEMO_STORED, /* the last NODE_MEMO is durable, if @ok */
 };
 
 struct node_event {
@@ -184,6 +186,7 @@ enum node_effect_type {
          */
         NODE_SNAPSHOT_WRITE,
         NODE_ETCD, /* run @transaction; exactly one NODE_ETCD_ANSWERED follows */
+        NODE_MEMO, /* replace the memo on disk by @text, all or nothing; NODE_MEMO_STORED follows */
         NODE_NOTE, /* something worth a line in the journal; describe.h words it */
 };
 

@@ -13,6 +13,7 @@
 
 #include "daemon/base/entropy.h"
 #include "daemon/base/journal.h"
+#include "daemon/base/worker.h"
 #include "daemon/disk/disk.h"
 #include "daemon/disk/wal.h"
 #include "daemon/engine/handlers.h"
@@ -215,6 +216,9 @@ static void carry_out(struct engine *e, const struct node_effect *effect)
                 break;
         case NODE_ETCD:
                 engine_etcd_ask(e, effect->transaction);
+                break;
+        case NODE_MEMO:
+                engine_memo_write(e, effect->text);
                 break;
         case NODE_NOTE:
                 journal(e, &effect->note);
@@ -511,6 +515,7 @@ static void on_later(evutil_socket_t fd, short what, void *userdata)
         }
         engine_snapshot_later(e);
         engine_etcd_later(e);
+        engine_memo_later(e);
 }
 
 void engine_come_later(struct engine *e)
@@ -792,6 +797,8 @@ static void done(struct engine *e)
         cadence_done(&e->alive);
         snapshots_free(e->snapshots);
         engine_etcd_done(e);
+        if (e->memo.worker)
+                worker_free(e->memo.worker);
         node_free(e->node);
         snapshot_reader_free(e->loaded);
         wal_recovered_done(&e->recovered);

@@ -76,6 +76,11 @@ struct engine {
         struct disk *disk;
         struct snapshots *snapshots;
         struct peers *peers;
+        struct {
+                struct worker *worker; /* NULL until the first write */
+                bool has_lost_job; /* later: there was no thread for it */
+                int result; /* of the last write */
+        } memo;
         struct engine_etcd *etcd; /* NULL: the store is the built-in one */
         struct tls *tls;
         struct instant expiry_warning_due; /* of our certificate */
@@ -179,6 +184,13 @@ void engine_checks_noted(struct engine *e, const struct node_note *note);
 void engine_checks_answered(struct engine *e, const json_t *message);
 void engine_checks_retrying(struct engine *e, const json_t *message);
 void engine_checks_done(struct engine *e);
+
+/* memo.c */
+
+/* Leaves @ret alone if there is no memo. Logs an error. */
+int engine_memo_read(struct engine *e, char **ret);
+void engine_memo_write(struct engine *e, const char *text);
+void engine_memo_later(struct engine *e);
 
 /* etcd.c */
 

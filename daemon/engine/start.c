@@ -205,6 +205,7 @@ int engine_node_start(struct engine *e, const struct node_adopted *adopted, size
                                                       sizeof(*services));
         _cleanup_(freep)
         struct raft_entry *entries = NULL;
+        _cleanup_(freep) char *memo = NULL;
         struct raft_durable durable;
         struct node_config config = { .self = e->recovered.identity.node,
                                       .cluster_id = e->recovered.identity.cluster_id,
@@ -231,8 +232,11 @@ int engine_node_start(struct engine *e, const struct node_adopted *adopted, size
         r = engine_members_found(e, &config.members);
         if (r == 0)
                 r = durable_of(e, &entries, &durable);
+        if (r == 0)
+                r = engine_memo_read(e, &memo);
         if (r < 0)
                 return r;
+        config.memo = memo;
         marks_cut(&e->marks, durable.snapshot_index + durable.n_entries);
         for (size_t i = 0; i < conf->n_services; i++)
                 configure_service(conf, conf->services[i], &services[i]);

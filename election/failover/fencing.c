@@ -115,13 +115,20 @@ void fencing_promote(struct failover *f, const struct failover_view *v)
         };
 }
 
+/* The process before this one cannot have recorded a release, and etcd would take no write now. */
+static bool has_never_stopped(const struct failover *f, const struct failover_view *v)
+{
+        return f->is_resuming && v->may_acquire_at[f->config.self].usec == INSTANT_FOREVER.usec &&
+               (f->config.has_database ? own_report(f, v)->writable : v->has_addresses);
+}
+
 /* F1. The write is one of this promotion, so no earlier write of a release can come after it. */
 static bool claim(struct failover *f, const struct failover_view *v)
 {
         const struct fencing_record *r = &v->fencing;
 
-        if (r->version <= f->fencing.promotion.version_before || r->node != f->config.self ||
-            r->epoch != v->epoch || r->end != FENCING_END_NONE) {
+        if ((r->version <= f->fencing.promotion.version_before && !has_never_stopped(f, v)) ||
+            r->node != f->config.self || r->epoch != v->epoch || r->end != FENCING_END_NONE) {
                 write_record(f, v,
                              (struct fencing_record){ .epoch = v->epoch, .node = f->config.self });
                 return false;

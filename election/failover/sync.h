@@ -82,6 +82,16 @@ static inline bool sync_exists(const struct sync_record *r)
         return r->order.id != 0;
 }
 
+/* The same version, with a master whose commits wait for nobody. */
+static inline struct sync_record sync_alone(struct sync_record r)
+{
+        return (struct sync_record){ .order.id = r.order.id,
+                                     .epoch = r.epoch,
+                                     .master = r.master,
+                                     .members = node_set_of(r.master),
+                                     .since = r.since };
+}
+
 /* Whether the database of the master cannot acknowledge anything, because nobody was chosen yet. */
 static inline bool sync_is_blocked(const struct sync_record *r)
 {

@@ -67,6 +67,8 @@ struct service_backend {
         bool (*is_doubted)(void *userdata);
         /* Ends that doubt soon, for a moment at least, and calls service_leases_changed() then. */
         void (*test)(void *userdata);
+        /* A pledge has changed. service_pledges_stored() follows when the disk has all of them. */
+        void (*remember)(void *userdata);
         /* Rule K1: whether all members are known to spare the lease of a kept master. */
         bool (*all_spare_kept)(void *userdata);
         /* Rule K2: whether no member can take over without knowing the key with this @version. */
@@ -126,11 +128,12 @@ struct service_lease_event {
         uint64_t epoch;
         node_id member; /* GRANTED, RELEASED: who asked */
         uint64_t request; /* its number, if this process asked; else 0 */
+        struct instant sent; /* it left this process no earlier; INSTANT_NEVER: as it was asked */
 };
 
 /* What became of a lease, whoever asked. The local copy already shows it. */
 void service_lease_event(struct service_node *n, const struct service_lease_event *event);
-/* Rule D1: whether our lease is valid, and in the name of this process. */
+/* Rule D1: whether our lease is valid. The backend minds rule L10 for one that is adopted. */
 bool service_lease_is_confirmable(const struct service_node *n, size_t service);
 /*
  * Members have promised that our lease is not expired until a TTL after @stamped. If the lease is not
@@ -142,12 +145,58 @@ uint64_t service_lease_epoch(const struct service_node *n, size_t service);
 /* A renewal of that epoch with the current position, and without a sequence. */
 void service_lease_renewal(const struct service_node *n, size_t service, struct store_renewal *ret);
 
-/* Rule E9: the members whose confirmations our lease does not need. */
+/* Rules E9 and P2: the members whose confirmations our lease does not need. */
 node_set service_bystanders(struct service_node *n, size_t service);
 
 /* A backend asks these three before it expires a lease. Rule K1: the master is kept. */
 bool service_pause_spares(const struct service_node *n, const char *service, uint64_t epoch);
-/* Rule E9: the expiry is left to others. */
+/* Rules E9 and P1: the expiry is left to others. */
 bool service_bystanders_include_us(const struct service_node *n, const char *service);
 /* Rule S6: the holder gets more time to answer. */
 bool service_suspend_awaits(const struct service_node *n, size_t service);
+
+/* Pledges; see pledge.c. */
+
+struct service_pledge {
+        uint64_t epoch; /* this member does not expire that lease; or 0 */
+        bool gives_up_sync; /* it does not count as a synchronous standby, whatever the store says */
+};
+
+static inline bool service_pledge_exists(struct service_pledge pledge)
+{
+        return pledge.epoch != 0 || pledge.gives_up_sync;
+}
+
+/* The numbers are a format. */
+enum service_stance {
+        SERVICE_STANDS_BY, /* it has nothing to say */
+        SERVICE_STANDS_ASIDE,
+        SERVICE_STANDS_ASIDE_FROM_SYNC,
+        SERVICE_RETURNS, /* it asks to be released from its pledge */
+        SERVICE_RETURNS_TO_SYNC,
+};
+
+/* A member's answer to the direct renewal with @stamp. */
+struct service_statement {
+        node_id from;
+        uint64_t epoch;
+        struct instant stamp;
+        enum service_stance stance;
+};
+
+struct service_pledge service_pledge_of(const struct service_node *n, size_t service);
+/* An earlier process has given it. */
+void service_pledge_recall(struct service_node *n, size_t service, struct service_pledge pledge);
+void service_pledges_stored(struct service_node *n);
+/* A direct renewal has come. Gives a pledge if one is needed, and returns what to answer. */
+enum service_stance service_pledge_answer(struct service_node *n, size_t service, uint64_t epoch,
+                                          struct instant stamp);
+/* On the master. Returns whether the member is to be released. */
+bool service_pledge_heard(struct service_node *n, size_t service,
+                          const struct service_statement *told);
+/* The master has returned our statement. Returns whether that has ended the pledge. */
+bool service_pledge_released(struct service_node *n, size_t service, uint64_t epoch,
+                             struct instant stamp);
+/* The member @id has a new process, which must speak for itself. */
+void service_pledges_forget(struct service_node *n, node_id id);
+void service_pledge_look(struct service_node *n);

@@ -32,10 +32,13 @@ static struct record record_of(const struct service_node *n, const char *service
 bool service_bystanders_include_us(const struct service_node *n, const char *service)
 {
         const struct store_lease *l = n->backend->lease(n->userdata, service);
+        size_t i = service_find(n, service);
         node_set members;
 
         if (!l || l->state == STORE_LEASE_FREE || l->holder == n->config.self)
                 return false;
+        if (i < n->config.n_services && n->services[i].pledge.given.epoch == l->epoch)
+                return true;
         members = record_of(n, service).members;
         return node_set_has(members, n->config.self) &&
                node_set_has(n->backend->possible_bystanders(n->userdata, members), n->config.self);
@@ -85,7 +88,9 @@ node_set service_bystanders(struct service_node *n, size_t service)
         const struct store_lease *l = service_lease(n, s);
 
         service_order_read_all(n);
-        return is_own(s, l) && l->renewed > s->bystanders.renewed_seen ? s->bystanders.members : 0;
+        return service_pledges_aside(s) |
+               (is_own(s, l) && l->renewed > s->bystanders.renewed_seen ? s->bystanders.members
+                                                                        : 0);
 }
 
 /* Only the version that we have seen is changed, however late the request arrives. */

@@ -46,14 +46,21 @@ static bool is_being_taken(const struct service_node *n, const struct failover_v
                !instant_reached(instant_after(v->freed_at, TAKEN_WITHIN), n->now);
 }
 
-static bool would_stall_commits(const struct service_node *n, const struct node_service *s)
+/* Whether the master still needs this standby for its commits, or without etcd for its lease. */
+static bool is_still_needed(const struct service_node *n, const struct node_service *s)
 {
-        return n->drain.drain == FAILOVER_DRAIN_STOP && service_store_is_reachable(n) &&
+        /* A pledge answers one renewal, and is told with the next. */
+        usec_t limit = FAILOVER_RELIEVED_WITHIN +
+                       (service_pledge_is_due(n, s) ? 2 * s->config.renew : 0);
+
+        return n->drain.drain == FAILOVER_DRAIN_STOP &&
                !instant_reached(
-                       instant_earlier(instant_after(n->drain.began, FAILOVER_RELIEVED_WITHIN),
-                                       n->drain.until),
+                       instant_earlier(instant_after(n->drain.began, limit), n->drain.until),
                        n->now) &&
-               failover_is_still_awaited(s->failover, &s->view);
+               (service_pledge_is_due(n, s)
+                        ? !s->pledge.is_told
+                        : service_store_is_reachable(n) &&
+                                  failover_is_still_awaited(s->failover, &s->view));
 }
 
 /* Whether a service is away, or stays for a reason. Without the store a lease cannot be given back. */
@@ -65,7 +72,7 @@ static bool is_settled(const struct service_node *n, const struct node_service *
                 return true;
         switch (failover_state(s->failover)) {
         case FAILOVER_STANDBY:
-                return !would_stall_commits(n, s);
+                return !is_still_needed(n, s);
         case FAILOVER_CANDIDATE:
         case FAILOVER_FENCED:
                 return true;

@@ -110,7 +110,8 @@ bool service_lease_wanted(const struct node_service *s)
 
         if (h->epoch == 0 || h->over || !s->failover)
                 return false;
-        return h->old_incarnation != 0 || failover_wants_lease(s->failover);
+        return failover_wants_lease(s->failover) ||
+               (h->old_incarnation != 0 && failover_stands_by(failover_state(s->failover)));
 }
 
 static void send_hold(struct service_node *n, size_t service)
@@ -201,12 +202,12 @@ static void granted(struct service_node *n, size_t service, const struct service
         h->hands_asked = INSTANT_NEVER;
         /* Without the stamp nothing is known about the validity: the lease is given back. */
         h->over = !stamped ||
-                  instant_reached(
-                          instant_after(stamped->at, n->services[service].config.chain.demote),
-                          n->now);
+                  instant_reached(instant_after(instant_later(stamped->at, e->sent),
+                                                n->services[service].config.chain.demote),
+                                  n->now);
         h->renew_at = n->now;
         if (!h->over)
-                extend(n, service, stamped->at);
+                extend(n, service, instant_later(stamped->at, e->sent));
 }
 
 /* Notes once that a lease ended by the clock, and forgets it. */
@@ -258,18 +259,12 @@ static void renewed(struct service_node *n, size_t service, const struct service
         if (!stamped)
                 return;
         h->old_incarnation = 0;
-        extend(n, service, stamped->at);
-}
-
-/* Rule L10: a process that has adopted a lease must first put its own name into the log. */
-static bool may_renew_directly(const struct service_node *n, const struct node_service *s)
-{
-        return s->holder.old_incarnation == 0 && is_valid(n, s);
+        extend(n, service, instant_later(stamped->at, e->sent));
 }
 
 bool service_lease_is_confirmable(const struct service_node *n, size_t service)
 {
-        return may_renew_directly(n, &n->services[service]);
+        return is_valid(n, &n->services[service]);
 }
 
 void service_lease_confirmed(struct service_node *n, size_t service, struct instant stamped)
@@ -278,8 +273,8 @@ void service_lease_confirmed(struct service_node *n, size_t service, struct inst
         const struct node_holder *h = &s->holder;
 
         /* Rule L12: only a suspension outlasts a gap. */
-        if (h->epoch != 0 && !h->over && h->old_incarnation == 0 &&
-            !instant_reached(service_suspend_end(s), n->now) && names_us(n, h, service_lease(n, s)))
+        if (h->epoch != 0 && !h->over && !instant_reached(service_suspend_end(s), n->now) &&
+            names_us(n, h, service_lease(n, s)))
                 extend(n, service, stamped);
 }
 
@@ -397,7 +392,7 @@ static void renew(struct service_node *n, size_t service)
         struct node_service *s = &n->services[service];
         struct service_renewal r = { .service = service,
                                      .old_incarnation = s->holder.old_incarnation,
-                                     .may_confirm = may_renew_directly(n, s),
+                                     .may_confirm = is_valid(n, s),
                                      .must_store = service_pause_needs_entry(n, s) ||
                                                    service_bystanders_need_entry(n, s),
                                      .interval = renew_interval(n, s),

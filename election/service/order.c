@@ -444,7 +444,7 @@ static void promote(struct service_node *n, const struct service_event *event)
                 set_key(n, event, SERVICE_KEY_FOLLOWS, SERVICE_DELETE);
 }
 
-/* Rules K4 and E9. */
+/* Rules K4, E9 and P3. */
 static void forget_master(struct service_node *n, const struct service_event *event)
 {
         const struct node_service *s = &n->services[event->service];
@@ -453,8 +453,10 @@ static void forget_master(struct service_node *n, const struct service_event *ev
 
         if (system_key(n, SERVICE_KEY_KEPT, s).text)
                 keys[n_keys++] = SERVICE_KEY_KEPT;
-        if (service_bystanders_miss_master(n, s, n->now))
+        if (service_bystanders_miss_master(n, s, n->now)) {
+                service_pledge_void(n, &n->services[event->service]);
                 keys[n_keys++] = SERVICE_KEY_BYSTANDERS;
+        }
         for (size_t i = 0; i + 1 < n_keys; i++)
                 write_system(n, s, keys[i], SERVICE_DELETE, "", 0);
         set_key(n, event, keys[n_keys - 1], SERVICE_DELETE); /* the answer waits for the last one */

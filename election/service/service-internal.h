@@ -88,6 +88,26 @@ struct node_bystanders {
         struct instant retry_at;
 };
 
+/* This node's pledge to the master. */
+struct node_pledge {
+        struct service_pledge given;
+        bool is_stored;
+        bool is_told; /* to the master */
+        struct instant apart_since; /* commits have waited for us in vain; or INSTANT_NEVER */
+        uint64_t return_epoch; /* of the master that we ask to release us; or 0 */
+        struct instant return_stamp; /* of the first renewal that we have answered so */
+};
+
+/* The other members' pledges to this node, as their master. */
+struct node_pledges {
+        uint64_t epoch;
+        enum service_stance stances[MEMBERS_MAX + 1]; /* by id, */
+        struct instant stamps[MEMBERS_MAX + 1]; /* and the renewal that each has answered */
+        bool is_alone; /* commits wait for nobody, although the store does not say so yet */
+        bool is_record_true; /* no commit of that kind is hidden from the store */
+        struct instant write_at;
+};
+
 struct node_service {
         struct node_service_config config;
         struct failover *failover; /* NULL where this node is no member of the service */
@@ -96,6 +116,11 @@ struct node_service {
         struct node_holder holder;
         struct node_pause pause;
         struct node_bystanders bystanders;
+        struct node_pledge pledge;
+        struct service_statement
+                answered; /* the newest renewal: the master sorts statements by those */
+        struct node_pledges pledges;
+        struct sync_record sync_stored; /* the view has it as pledges amend it */
         struct node_database_status status;
         struct instant status_at; /* it came */
         struct failover_findings findings;
@@ -235,6 +260,17 @@ bool service_bystanders_miss_master(const struct service_node *n, const struct n
 void service_bystanders_read(struct service_node *n, struct node_service *s);
 /* Whether the next renewal must reach the record. */
 bool service_bystanders_need_entry(const struct service_node *n, const struct node_service *s);
+
+/* pledge.c */
+
+/* Whether this node is about to stop, and the master would lose its lease without a pledge. */
+bool service_pledge_is_due(const struct service_node *n, const struct node_service *s);
+/* This node may expire the lease again. */
+void service_pledge_void(struct service_node *n, struct node_service *s);
+/* The members that have pledged not to expire our lease. */
+node_set service_pledges_aside(const struct node_service *s);
+/* The record of synchronous replication, without the promises that pledges have set aside. */
+struct sync_record service_pledge_amend(const struct service_node *n, struct node_service *s);
 
 /* pause.c */
 /* Whether this node is the master, and would continue without a quorum. */

@@ -17,9 +17,12 @@ void service_sync_write(struct service_node *n, const struct node_service *s,
         char value[SERVICE_KEY_VALUE_SIZE];
         struct service_write write = { .action = SERVICE_DELETE,
                                        .if_absent = !sync_exists(&record),
-                                       .if_version = record.order.id };
+                                       .if_version = s->pledges.is_alone ? s->sync_stored.order.id
+                                                                         : record.order.id };
 
         if (record.members != 0) {
+                if (s->pledges.is_alone) /* rule P4 */
+                        record = sync_alone(record);
                 record.since = flips(&s->view.sync, &record) ? n->wall : s->view.sync.since;
                 service_sync_print(&record, value);
                 write.action = SERVICE_PUT;
@@ -57,12 +60,15 @@ void service_sync_read(struct service_node *n, size_t service)
         struct service_value key = service_key_get(n, SERVICE_KEY_SYNC, s->config.name);
         struct sync_record before = s->view.sync, *now = &s->view.sync;
 
-        if (key.version == before.order.id)
+        if (key.version != s->sync_stored.order.id) {
+                s->sync_stored = (struct sync_record){ 0 };
+                /* one that cannot be read has no members, and admits nobody */
+                (void)service_sync_parse(key.text, &s->sync_stored);
+                s->sync_stored.order.id = key.version;
+        }
+        *now = service_pledge_amend(n, s);
+        if (now->order.id == before.order.id)
                 return;
-        *now = (struct sync_record){ 0 };
-        /* one that cannot be read has no members, and admits nobody */
-        (void)service_sync_parse(key.text, now);
-        now->order.id = key.version;
         s->sync_order_at = INSTANT_NEVER;
         /* What a start finds in the store is no news. */
         if (n->current && now->master == n->config.self && flips(&before, now) &&

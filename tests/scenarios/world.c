@@ -196,6 +196,7 @@ static void carry_out(struct world *w, struct machine *m, const struct node_effe
                 tell_note(w, m, &e->note);
                 return;
         case NODE_ETCD:
+        case NODE_MEMO:
         case NODE_WOKEN:
         case NODE_MEMBERS:
         case NODE_SNAPSHOT_TAKE:

@@ -2,6 +2,7 @@
  * A disk: what is written becomes durable by a sync that takes its time and covers all that was
  * written before it began. At a crash a prefix of the records behind the last sync survives.
  */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -458,4 +459,30 @@ struct raft_durable disk_durable(const struct disk *d, struct raft_entry **ret_e
                                       .n_entries = d->n_entries,
                                       .snapshot_index = d->base,
                                       .snapshot_term = d->base_term };
+}
+
+static void memo_is_durable(struct sim *s, struct occurrence *o)
+{
+        struct machine *m = o->machine;
+        struct node_event event = { .type = NODE_MEMO_STORED };
+
+        if (s->now < m->disk.stalled_until) {
+                queue_plan_again(&s->queue, o, m->disk.stalled_until);
+                return;
+        }
+        if (!engine_takes(s, o))
+                return;
+        event.ok = o->n == 1 || !disk_is_full(s, m);
+        if (event.ok)
+                (void)snprintf(m->disk.memo, sizeof(m->disk.memo), "%s", (const char *)o->data);
+        engine_feed(s, m, &event);
+}
+
+void disk_write_memo(struct sim *s, struct machine *m, const char *text)
+{
+        struct occurrence *o = sim_plan_at(s, s->now + 2 * s->plan.sync_max, memo_is_durable, m);
+
+        o->life = m->engine.life;
+        o->n = strlen(text) + 1;
+        o->data = must_copy(text, o->n);
 }

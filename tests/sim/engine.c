@@ -96,6 +96,7 @@ static struct node *node_of(struct sim *s, struct machine *m, struct snapshot_re
                 .disk_incarnation = m->disk.incarnation,
                 .milestone = milestones_last(&m->disk.milestones),
                 .marks = &m->marks,
+                .memo = m->disk.memo,
                 .members = members_of(s, m),
                 .heartbeat = s->plan.heartbeat,
                 .election_timeout = s->plan.election_timeout,
@@ -367,6 +368,9 @@ static void carry_out_one(struct sim *s, struct machine *m, const struct node_ef
                 etcd_ask(s, m, e->transaction);
                 fault_aim(s, m, AIM_SENT);
                 return;
+        case NODE_MEMO:
+                disk_write_memo(s, m, e->text);
+                return;
         case NODE_NOTE:
                 note_taken(s, m, &e->note);
                 return;
@@ -407,7 +411,8 @@ static void watch_for_circles(struct sim *s, struct machine *m)
 static bool worth_telling(const struct node_event *event)
 {
         return event->type != NODE_TIMEOUT && event->type != NODE_RECEIVED &&
-               event->type != NODE_PERSISTED && event->type != NODE_ETCD_ANSWERED;
+               event->type != NODE_PERSISTED && event->type != NODE_ETCD_ANSWERED &&
+               event->type != NODE_MEMO_STORED;
 }
 
 /* Now and then, as the real engine tells its executor. */

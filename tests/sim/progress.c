@@ -10,6 +10,7 @@
 #define LOOK_EVERY (10 * USEC_PER_MSEC)
 #define FOR_GOOD (USEC_INFINITY / 2)
 #define NOTICED (15 * USEC_PER_SEC) /* members know by then what is wrong with a link */
+#define OUTAGE_NOTICED (3 * USEC_PER_SEC) /* a poll of etcd has timed out by then */
 #define AWAY_MAX (15 * USEC_PER_SEC)
 #define GRACE (3 * USEC_PER_SEC) /* and two election timeouts: rule S6 */
 #define HAND_OVER (1500 * USEC_PER_MSEC) /* a leader waits so long before it gives way */
@@ -303,7 +304,7 @@ static bool can_renew(const struct sim *s, node_set set)
 
         if (!s->plan.has_etcd)
                 return is_majority(s, set);
-        return (set & candidates) == candidates ||
+        return ((set & candidates) == candidates && !s->trial.lacks_tally) ||
                (s->now >= s->etcd.down_until &&
                 is_linked(s, s->trial.master, SIM_ETCD, GRADE_CLEAN));
 }
@@ -408,6 +409,8 @@ static void mishap(struct sim *s, struct occurrence *o)
         (void)o;
         if (t->master == NODE_NOBODY)
                 return;
+        t->lacks_tally = m->id != t->master && m->id <= s->plan.n_candidates &&
+                         (t->tallies_kept_from == 0 || s->now < t->tallies_kept_from);
         set_demands(s, m->id == t->master ? NODE_NOBODY : m->id);
         if (m->id == t->master) {
                 restart_engine(s, m);
@@ -421,6 +424,7 @@ static void etcd_fails(struct sim *s, struct occurrence *o)
 {
         (void)o;
         etcd_go_down(s, FOR_GOOD);
+        s->trial.tallies_kept_from = s->now + OUTAGE_NOTICED;
         if (s->trial.master != NODE_NOBODY)
                 set_demands(s, NODE_NOBODY);
 }

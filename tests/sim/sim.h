@@ -28,6 +28,7 @@ enum {
         SIM_PPM_USABLE = 500000, /* whose clock is faster still cannot follow a leader */
         SIM_PACKET_MAX = 1280, /* bytes; the daemon sends no larger ones */
         SIM_STORY_LINES = 200, /* what is shown before a violation */
+        SIM_MEMO_SIZE = 1024,
         SIM_LINE_SIZE = 400,
         SIM_FAILURE_SIZE = 512,
 };
@@ -226,6 +227,7 @@ struct disk {
         usec_t full_until;
         bool rotten; /* nobody starts with it any more */
         bool outdated; /* it is an older copy of what it was */
+        char memo[SIM_MEMO_SIZE];
 };
 
 struct database {
@@ -405,6 +407,8 @@ struct trial {
         bool must_serve; /* without a gap */
         bool must_survive; /* it may be suspended, but not shut down */
         bool is_suspended;
+        usec_t tallies_kept_from; /* 0: etcd is up */
+        bool lacks_tally; /* a standby has lost its own: rule E10 */
         usec_t since; /* its death */
         bool is_protected; /* its commits were, then */
         node_id hub; /* reaches all of @group, which is promised a takeover; or nobody */
@@ -781,6 +785,7 @@ void disk_tell_space(struct sim *s, struct machine *m, usec_t delay);
 void disk_add_file(struct disk *d, struct disk_file file);
 const struct disk_file *disk_find_file(const struct disk *d, uint64_t index, uint64_t term);
 void disk_write(struct sim *s, struct machine *m, const struct raft_persist *p);
+void disk_write_memo(struct sim *s, struct machine *m, const char *text);
 /* A prefix of what was written and not synced survives. */
 void disk_crash(struct sim *s, struct machine *m);
 /* What was acknowledged cannot be read any more. */

@@ -76,6 +76,7 @@ static const char *event_name(enum node_event_type type)
                 [NODE_HANDS_ADDRESSES] = "addresses changed",
                 [NODE_HANDS_GATE] = "state of the gate",
                 [NODE_ETCD_ANSWERED] = "answer of etcd",
+                [NODE_MEMO_STORED] = "memo stored",
         };
 
         return names[type];
@@ -144,6 +145,7 @@ void describe_event(const struct node_event *event, const struct describe_names 
         case NODE_RESIGN:
         case NODE_CONFIGURED:
         case NODE_ETCD_ANSWERED:
+        case NODE_MEMO_STORED:
                 break;
         }
 }
@@ -218,6 +220,9 @@ void describe_effect(const struct node_effect *effect, const struct describe_nam
                 break;
         case NODE_ETCD:
                 append(ret, size, "ask etcd");
+                break;
+        case NODE_MEMO:
+                append(ret, size, "write the memo");
                 break;
         case NODE_NOTE:
                 describe_note(&effect->note, names, ret, size);
