@@ -60,6 +60,15 @@ def test_failover_while_the_link_to_the_witness_flaps(lab):
         fail_over(lab, primary, standby)
 
 
+def test_failover_while_the_link_to_the_witness_loses_packets(lab):
+    primary, standby = fit_pair(lab)
+    watch = Watch(lab)
+    primary.die()
+    lab.cable("witness").set(loss_percent=30)
+    wait_for("a write on the standby", lambda: watch.writes(standby), poll=0.1)
+    watch.check_one_writer(1)
+
+
 def test_witness_behind_a_tunnel_catches_up_and_votes(lab):
     """What it has missed does not fit into one packet."""
     primary, standby = fit_pair(lab)
