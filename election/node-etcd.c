@@ -459,6 +459,26 @@ static bool may_repair(const struct node *n)
                node_is_member(n, n->config.self) && node_etcd_all_have_moved(n);
 }
 
+/*
+ * Of two writers, the one that is nearer to etcd wins every compare-and-swap. A holder whose
+ * renewals fail to arrive therefore gets etcd to itself for a while, well before its lease ends.
+ */
+static struct instant leave_room(const struct node *n, struct instant due)
+{
+        const struct store_lease *l;
+        struct instant until = due;
+
+        for (size_t i = 0; (l = store_lease_at(n->store, i)) != NULL; i++) {
+                if (l->state != STORE_LEASE_HELD)
+                        continue;
+                if (l->holder == n->config.self)
+                        return due;
+                if (instant_reached(instant_after(l->noted, l->ttl / 3), n->now))
+                        until = instant_later(until, instant_after(l->noted, l->ttl / 2));
+        }
+        return until;
+}
+
 /* Rule E6. A member that cannot read the log in etcd overwrites it, so that the others notice. */
 static struct instant write_due(const struct node *n)
 {
@@ -468,7 +488,7 @@ static struct instant write_due(const struct node *n)
                 return INSTANT_FOREVER;
         if (e->state == NODE_ETCD_REPAIRING || e->pending.n > 0 || e->change.n > 0 ||
             e->n_tests_passed < e->n_tests_asked)
-                return e->write_at;
+                return leave_room(n, e->write_at);
         return instant_later(e->write_at, e->proof_at);
 }
 
