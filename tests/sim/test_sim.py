@@ -41,7 +41,7 @@ def test_seed_that_once_failed_with_etcd(build, seed):
 
 
 @pytest.mark.parametrize("options", [pytest.param("--seeds 1-40", marks=pytest.mark.quick), "--seeds 41-150",
-                                     "--seeds 1-60 --sync --fence"])
+                                     "--seeds 1-60 --sync --fence", "--seeds 1-150 --etcd"])
 def test_progress_on_real_networks(build, options):
     simulate(build + "/sim", "--network", *options.split(), "--seconds", "10")
 
