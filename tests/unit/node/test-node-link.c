@@ -1,0 +1,114 @@
+/* Broken links: who knows of them, and who leads in spite of them. Node 1 is the master. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "election/base/memory.h"
+#include "tests/lib/node-rig.h"
+
+#define NOTICED (12 * USEC_PER_SEC) /* two probes */
+
+static int start(void **state)
+{
+        struct bench *b = must_alloc(1, sizeof(*b));
+
+        bench_start(b, &(struct bench_setup){ .suspend_timeout = 60 * USEC_PER_SEC });
+        bench_lead(b, 2);
+        bench_master(b, 1);
+        bench_wait(b, BENCH_TTL);
+        bench_forget(b);
+        *state = b;
+        return 0;
+}
+
+static int stop(void **state)
+{
+        bench_done(*state);
+        free(*state);
+        return 0;
+}
+
+static enum node_link_state link_at(const struct bench *b, node_id at, node_id one, node_id other)
+{
+        return node_link_view(b->machines[at].node, one, other).state;
+}
+
+static struct failover_prospect prospect_at(const struct bench *b, node_id at)
+{
+        const struct failover_voters voters = { .quorum = 2, .is_up = { false, true, true, true } };
+        struct failover_prospect prospect;
+
+        node_foresee(b->machines[at].node, 0, bench_clock(b, at), &voters, &prospect);
+        return prospect;
+}
+
+static void link_that_works_one_way_is_down_and_bars_a_failover(void **state)
+{
+        struct bench *b = *state;
+
+        assert_int_equal(link_at(b, 1, 2, 3), NODE_LINK_UP);
+        assert_int_equal(prospect_at(b, 1).successor, 2);
+
+        b->cut[3][2] = true;
+        bench_wait(b, NOTICED);
+        for (node_id at = 1; at <= 3; at++)
+                assert_int_equal(link_at(b, at, 2, 3), NODE_LINK_DOWN);
+        assert_int_equal(prospect_at(b, 1).successor, NODE_NOBODY);
+        assert_non_null(strstr(prospect_at(b, 1).reason, "cannot reach each other"));
+
+        b->cut[3][2] = false;
+        bench_wait(b, BENCH_TTL);
+        assert_int_equal(prospect_at(b, 1).successor, 2);
+}
+
+static bool is_large_for_the_witness(struct bench *b, node_id from, node_id to,
+                                     const uint8_t *bytes, size_t n)
+{
+        (void)b;
+        (void)bytes;
+        return from == 2 && to == 3 && n > PACKET_BYTES_MAX;
+}
+
+static void link_that_drops_large_packets_bars_a_failover(void **state)
+{
+        struct bench *b = *state;
+
+        b->catches = is_large_for_the_witness;
+        bench_wait(b, NOTICED);
+        assert_int_equal(link_at(b, 1, 2, 3), NODE_LINK_DROPS_LARGE);
+        assert_non_null(strstr(prospect_at(b, 1).reason, "MTU"));
+
+        b->catches = NULL;
+        bench_wait(b, BENCH_TTL);
+        assert_int_equal(prospect_at(b, 1).successor, 2);
+}
+
+static void member_that_reaches_everybody_gets_the_lead(void **state)
+{
+        struct bench *b = *state;
+        uint64_t epoch = bench_view(b, 1).epoch;
+
+        b->cut[1][2] = b->cut[2][1] = true;
+        bench_wait(b, NOTICED);
+        assert_true(node_is_leader(b->machines[3].node));
+        assert_int_equal(bench_view(b, 1).state, FAILOVER_MASTER);
+        assert_int_equal(bench_view(b, 1).epoch, epoch);
+}
+
+#define TEST(f) cmocka_unit_test_setup_teardown(f, start, stop)
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                TEST(link_that_works_one_way_is_down_and_bars_a_failover),
+                TEST(link_that_drops_large_packets_bars_a_failover),
+                TEST(member_that_reaches_everybody_gets_the_lead),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,96 @@
+/* What a member that starts during an outage of etcd makes of its memo. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "election/base/memory.h"
+#include "election/base/random.h"
+#include "tests/lib/node-rig.h"
+
+enum { TALLY = 4711, MILESTONE = 8, N_DAMAGED = 2000 };
+
+static int start(void **state)
+{
+        struct bench *b = must_alloc(1, sizeof(*b));
+
+        bench_start(b, &(struct bench_setup){ 0 });
+        b->config.has_etcd = true;
+        b->config.milestone.number = MILESTONE;
+        *state = b;
+        return 0;
+}
+
+static int stop(void **state)
+{
+        bench_done(*state);
+        free(*state);
+        return 0;
+}
+
+static const struct node *restart_with(struct bench *b, const char *memo)
+{
+        bench_stop(b, 2);
+        bench_forget(b);
+        b->config.memo = memo;
+        bench_run(b, 2, false);
+        b->config.memo = NULL;
+        return b->machines[2].node;
+}
+
+/* Rule E10. */
+static void tally_counts_only_if_no_other_process_has_run_since(void **state)
+{
+        assert_int_equal(restart_with(*state, "tally 4711 7\n")->inquiry.tally, TALLY);
+        assert_int_not_equal(restart_with(*state, "tally 4711 6\n")->inquiry.tally, TALLY);
+        assert_int_not_equal(restart_with(*state, "tally 4711\n")->inquiry.tally, TALLY);
+}
+
+static void pledge_is_found_among_lines_of_a_later_version(void **state)
+{
+        struct bench *b = *state;
+        char memo[BENCH_TEXT_SIZE];
+        struct service_pledge pledge;
+
+        (void)snprintf(memo, sizeof(memo), "novelty 1\npledge gone 3 0\npledge %s 12 1\n",
+                       b->services[0].name);
+        pledge = service_pledge_of(restart_with(b, memo)->services, 0);
+        assert_int_equal(pledge.epoch, 12);
+        assert_true(pledge.gives_up_sync);
+}
+
+static void damaged_memo_does_not_prevent_a_start(void **state)
+{
+        struct bench *b = *state;
+        struct random random = { .state = 1 };
+        char memo[BENCH_TEXT_SIZE];
+
+        for (unsigned i = 0; i < N_DAMAGED; i++) {
+                size_t n = (size_t)snprintf(
+                        memo, sizeof(memo),
+                        "tally 4711 7\npledge %s 12 1\nposition %s 12 14 00ff10\n",
+                        b->services[0].name, b->services[0].name);
+
+                for (unsigned k = 0; k <= i % 4; k++)
+                        memo[random_below(&random, n)] = (char)random_below(&random, UINT8_MAX);
+                assert_non_null(restart_with(b, memo));
+        }
+}
+
+#define TEST(f) cmocka_unit_test_setup_teardown(f, start, stop)
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                TEST(tally_counts_only_if_no_other_process_has_run_since),
+                TEST(pledge_is_found_among_lines_of_a_later_version),
+                TEST(damaged_memo_does_not_prevent_a_start),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}
