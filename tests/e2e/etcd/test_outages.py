@@ -1,6 +1,7 @@
 """etcd fails, or its operator does something to it, while clients write unique values."""
 
 import contextlib
+import os
 import signal
 
 import pytest
@@ -195,7 +196,7 @@ def test_old_master_without_etcd_hears_of_a_takeover_after_a_reboot(lab):
 @databases("postgres", long=["mariadb"])
 @pytest.mark.parametrize("outage", [etcd_down, etcd_full])
 def test_master_without_etcd_stops_until_the_standby_is_back(lab, outage):
-    """It cannot tell whether the standby still reaches etcd, until the standby vouches that it has not (rule E10)."""
+    """It cannot tell whether the standby still reaches etcd, until the standby vouches that it has not (rule D9)."""
     primary, standby = fit_pair(lab)
     observer = Observer(lab)
     since, journal, server = now(), Journal(primary), primary.postmaster()
@@ -215,13 +216,17 @@ def test_master_without_etcd_stops_until_the_standby_is_back(lab, outage):
 
 
 @databases(long=["postgres"])
-def test_rebooted_standby_cannot_vouch_for_a_suspended_master(lab):
+def test_standby_that_has_lost_its_memo_cannot_vouch_for_a_suspended_master(lab):
+    """Without its tally, it cannot tell whether it has proposed the expiry of the lease (rule D9)."""
     primary, standby = fit_pair(lab)
     observer = Observer(lab)
     since, journal = now(), Journal(primary)
     lab.etcd.kill()
     outlast_ttl(lab, observer)
+    memo = standby.dir + "/lib/raft/memo"
+    wait_for("the standby to store its tally", lambda: os.path.exists(memo), poll=0.1)
     standby.die()
+    os.remove(memo)
     journal.wait("master -> suspended")
     ttl = service(primary)["ttl_ms"] / 1000
     hold_fault(ttl)
@@ -283,10 +288,12 @@ def test_crashed_server_is_restarted_in_place_if_the_standby_may_not_write(lab):
 
 @databases("postgres", long=["mariadb"])
 def test_standby_comes_back_from_a_reboot_without_etcd(lab):
-    """Synchronous commits would wait for it."""
-    _, standby = fit_pair(lab)
-    kill_etcd_with_equal_logs(lab)
+    """Synchronous commits would wait for it. It has missed entries, which it gets from the master."""
+    primary, standby = fit_pair(lab)
     standby.die()
+    primary.ctl("pause", SERVICE)
+    primary.ctl("resume", SERVICE)
+    lab.etcd.kill()
     standby.boot()
     wait_for("the standby to stream", standby.streams, poll=0.1)
     lab.etcd.start()
@@ -294,21 +301,19 @@ def test_standby_comes_back_from_a_reboot_without_etcd(lab):
 
 
 @databases("postgres", long=["mariadb"])
-def test_standby_that_missed_a_change_waits_for_etcd_after_a_reboot(lab):
+def test_standby_gets_a_missed_change_from_the_master_after_a_reboot(lab):
     """The change is a pause, so the standby must not start its database. It confirms the master's lease meanwhile."""
     primary, standby = fit_pair(lab)
     standby.die()
     primary.ctl("pause", SERVICE)
     lab.etcd.kill()
-    journal = Journal(standby)
     standby.boot()
     wait_until_told(standby, standby.name + " cannot use etcd", "status")
-    journal.wait("starts no database until it has read etcd")
+    wait_for("the standby to learn of the pause", lambda: service(standby)["paused"], poll=0.1)
     observer = Observer(lab, PATIENT)
     since = now()
     outlast_ttl(lab, observer)
-    assert not standby.streams()
-    wait_until_told(primary, "it is not started until its node can read the cluster's store", "status")
+    assert not standby.database_pids()
     lab.etcd.start()
     lab.wait_writable()
     primary.ctl("resume", SERVICE)
