@@ -11,9 +11,9 @@ import pytest
 from etcdlab import PostgresLab
 from expect import kill_pids, now, wait_for
 from lab import SERVICE
-from observer import Observer, whole_again
-from pairlab import fit_pair
-from synclab import service, wait_until_told
+from observer import PATIENT, Observer, unused_numbers, whole_again
+from pairlab import Journal, fit_pair
+from synclab import service, wait_for_writes, wait_until_told
 from visit import enter
 
 RELAY_PORT = 3379
@@ -71,3 +71,18 @@ def test_master_does_not_give_way_to_a_standby_with_a_slow_etcd(lab):
     lab.relay.delay = 0
     wait_until_told(primary, "would take over", "can-failover", SERVICE)
     assert whole_again(lab, observer, since, moves_max=0)[0] is primary
+
+
+def test_standby_with_a_slow_etcd_takes_over_and_keeps_the_lease(lab):
+    """The answers to the acquisition and to one renewal fit into the time for which a lease may be used."""
+    primary, standby = fit_pair(lab)
+    assert standby is lab.db2
+    ttl, journal = service(standby)["ttl_ms"] / 1000, Journal(standby)
+    lab.relay.delay = 0.28 * ttl
+    wait_until_told(standby, "too slowly for a failover", "status")
+    primary.die()
+    client = lab.write_by_address(unused_numbers(), PATIENT)
+    wait_for("the takeover", standby.is_primary, poll=0.1)
+    wait_for_writes(client, 2 * ttl)
+    assert "granted too late" not in journal.text() and "master -> " not in journal.text()
+    assert journal.text().count("granted to " + standby.name) == 1
