@@ -154,27 +154,18 @@ def test_restore_does_not_bring_back_the_former_master(lab):
 
 
 @databases("postgres", long=["mariadb"])
-def test_old_master_without_etcd_reports_its_successor(lab):
+def test_old_master_without_etcd_follows_its_successor(lab):
+    """It gets the entries of the takeover from the new master."""
     primary, standby = fit_pair(lab)
     observer = Observer(lab)
     since = now()
     cut(primary, standby, lab.etcd)
     wait_for("a write on the new master", lambda: observer.local[standby].last_ack() > since)
     cut(primary, lab.etcd)
-    status = wait_until_told(primary, standby.name + " reports that it has taken over", "status")
-    assert "master unknown" in status and "was master" not in status and "[diverged]" not in status
+    wait_until_told(primary, "master %s, lease held" % standby.name, "status")
+    wait_for("the old master to stream", primary.streams, poll=0.1)
     assert primary.name + " cannot use etcd, so these verdicts may be outdated" in primary.ctl("why-not", SERVICE)
-    assert service(primary)["replication"]["outdated"]
-    assert [node["lag"] for node in service(primary)["nodes"]] == [None, None]
-    assert "clients wait" not in wait_until_told(standby, primary.name + " is suspended", "status")
-    journal = Journal(standby)
-    lab.etcd.kill()
-    journal.wait("master -> suspended")
-    wait_for("the old master to hear of it",
-             lambda: all(node["state"] == "suspended" for node in service(primary)["nodes"]), poll=0.1)
-    assert service(primary)["reported_master"] == standby.name
     run(*primary.inside("nft", "delete", "table", "inet", "adverse"))
-    lab.etcd.start()
     assert whole_again(lab, observer, since)[0] is standby
 
 
