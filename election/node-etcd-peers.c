@@ -142,8 +142,8 @@ void node_etcd_peers_told(struct node *n, node_id from, struct reader *r)
         if ((flags & END_DURABLE) && index == n->index_applied && term == n->term_applied)
                 p->version_shared = store_index(n->store);
         take_tests(n, p, r);
-        if (flags & END_WANTS_ENTRIES)
-                node_etcd_fill(n, from);
+        if ((flags & END_WANTS_ENTRIES) && n->config.has_etcd && node_shares_store(n, from))
+                node_fill(n, from, p->log_end);
 }
 
 void node_etcd_peers_forget(struct node *n)

@@ -499,12 +499,13 @@ bool node_etcd_peer_is_ahead(const struct node *n);
 /* Whether all that could become master have the changes of keys up to @version on their disks. */
 bool node_etcd_peers_have(const struct node *n, uint64_t version);
 
-/* node-etcd-fill.c */
+/* node-fill.c */
 
 bool node_etcd_wants_entries(const struct node *n);
 /* Sends the member @to the entries that it lacks. */
-void node_etcd_fill(struct node *n, node_id to);
-void node_etcd_filled(struct node *n, node_id from, struct reader *r);
+void node_fill(struct node *n, node_id to, struct etcd_mark end);
+void node_fill_candidate(struct node *n, const struct raft_message *pre_vote);
+void node_filled(struct node *n, node_id from, struct reader *r);
 
 /* node-pledge.c */
 

@@ -21,6 +21,8 @@ static void got_raft(struct node *n, node_id from, struct reader *r)
         /* Who looks for a leader that we hear may not know where it is. */
         if ((m.type == RAFT_PRE_VOTE || m.type == RAFT_VOTE) && raft_leader(n->raft) != NODE_NOBODY)
                 node_members_tell(n, from);
+        if (m.type == RAFT_PRE_VOTE)
+                node_fill_candidate(n, &m);
 }
 
 static void got_proposal(struct node *n, node_id from, struct reader *r)
@@ -164,7 +166,7 @@ static void got_extension(struct node *n, node_id from, struct reader *r)
                 node_promise_asked(n, from, r, true);
                 break;
         case NODE_EXTENSION_ENTRIES:
-                node_etcd_filled(n, from, r);
+                node_filled(n, from, r);
                 break;
         case NODE_EXTENSION_PLEDGE:
                 node_pledge_told(n, from, r);

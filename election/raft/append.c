@@ -153,6 +153,19 @@ void raft_on_append(struct raft *r, const struct raft_message *m)
                 r->ack.claimed = claimable(r); /* answered when the disk has come further */
 }
 
+/*
+ * Our log remains a prefix of a leader's log, as after a late append. Nothing is removed,
+ * acknowledged or committed, so only our next attempt at an election is affected.
+ */
+void raft_on_fill(struct raft *r, const struct raft_message *m)
+{
+        assert(m->log_index == raft_log_last(&r->log) && m->log_term == raft_log_last_term(&r->log));
+        if (r->role != RAFT_PRE_CANDIDATE || m->term > r->term)
+                return;
+        raft_become_follower(r, r->term, NODE_NOBODY);
+        take_entries(r, m);
+}
+
 void raft_on_decided(struct raft *r, const struct raft_event *event)
 {
         const struct raft_message m = { .log_index = raft_log_last(&r->log),

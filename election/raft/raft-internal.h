@@ -252,6 +252,7 @@ void raft_flush_votes(struct raft *r);
 
 /* append.c */
 void raft_on_append(struct raft *r, const struct raft_message *m);
+void raft_on_fill(struct raft *r, const struct raft_message *m);
 void raft_on_decided(struct raft *r, const struct raft_event *event);
 void raft_flush_acknowledgement(struct raft *r);
 

@@ -319,6 +319,9 @@ static void dispatch(struct raft *r, const struct raft_event *event)
                 if (r->role == RAFT_LEADER)
                         raft_update_quorum(r);
                 return;
+        case RAFT_EVENT_FILL:
+                raft_on_fill(r, event->message);
+                return;
         case RAFT_EVENT_DECIDED:
                 raft_on_decided(r, event);
                 return;

@@ -127,6 +127,7 @@ enum raft_event_type {
         RAFT_EVENT_REST, /* an idle leader may send heartbeats only every @interval; 0: it may not.
                           * One that is past half of such a pause sends its heartbeat now */
         RAFT_EVENT_SLACK, /* each wait for @target is to be longer by @interval, as it is far away */
+        RAFT_EVENT_FILL, /* @message has entries that continue our log, from a member that does not lead */
         RAFT_EVENT_DECIDED, /* an external store has ordered the log: append @commands, with their
                              * indexes and terms, and commit all; or only raise the term to
                              * @term. For members that hold no elections */

@@ -100,6 +100,28 @@ static void member_that_reaches_everybody_gets_the_lead(void **state)
         assert_int_equal(bench_view(b, 1).epoch, epoch);
 }
 
+static void hub_of_a_star_is_elected_although_its_log_is_behind(void **state)
+{
+        struct bench *b = must_alloc(1, sizeof(*b));
+
+        *state = b;
+        bench_start(b, &(struct bench_setup){ .n_nodes = 5 });
+        bench_lead(b, 1);
+        bench_master(b, 1);
+        bench_isolate(b, 3, true);
+        bench_wait(b, NOTICED);
+        assert_true(raft_index_last(b->machines[3].node->raft) <
+                    raft_index_last(b->machines[2].node->raft));
+
+        bench_stop(b, 1);
+        bench_stop(b, 5);
+        bench_isolate(b, 3, false);
+        b->cut[2][4] = b->cut[4][2] = true;
+        bench_wait(b, NOTICED);
+        assert_true(node_is_leader(b->machines[3].node));
+        assert_int_equal(bench_view(b, 2).state, FAILOVER_MASTER);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, start, stop)
 
 int main(void)
@@ -108,6 +130,8 @@ int main(void)
                 TEST(link_that_works_one_way_is_down_and_bars_a_failover),
                 TEST(link_that_drops_large_packets_bars_a_failover),
                 TEST(member_that_reaches_everybody_gets_the_lead),
+                cmocka_unit_test_teardown(hub_of_a_star_is_elected_although_its_log_is_behind,
+                                          stop),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
