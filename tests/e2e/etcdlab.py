@@ -114,6 +114,10 @@ class Etcd:
 
     def restore(self, snapshot):
         self.erase()
+        self.load(snapshot)
+
+    def load(self, snapshot):
+        """Starts members that have no data yet from @snapshot."""
         tool = PROGRAMS + "/etcdutl" if os.path.exists(PROGRAMS + "/etcdutl") else "etcdctl"
         for member in self.members:
             run("env", "ETCDCTL_API=3", tool, "snapshot", "restore", snapshot, *self._identity(member))
