@@ -109,7 +109,7 @@ env.short-certificates      = MINUTES=$(or $(MINUTES),60) LIFETIME=$(or $(LIFETI
 suite.e2e-access            = $(call e2e,security,access)
 suite.e2e-access-clients    = $(call e2e,security,access_clients)
 suite.e2e-tls-rolling       = $(call e2e,upgrade,tls_rolling)
-suite.e2e-stored            = $(call e2e,upgrade,stored)
+suite.e2e-stored            = $(call e2e,upgrade,stored stored_etcd)
 suite.e2e-mixed             = $(call e2e,upgrade,mixed)
 
 suite.e2e-cloud             = tests/cloud --ignore tests/cloud/test_schedules.py -m 'not long'
@@ -126,7 +126,7 @@ SUITES := $(patsubst suite.%,%,$(filter suite.%,$(.VARIABLES)))
 OTHER_SUITES := e2e-agent-versions e2e-agent-mysql-versions e2e-mariadb-11 e2e-mysql-debian e2e-openstack e2e-fence \
                 mariadb-11-settings e2e-etcd-newest
 
-.PHONY: $(SUITES) $(OTHER_SUITES) machines-shell fixture
+.PHONY: $(SUITES) $(OTHER_SUITES) machines-shell fixture fixture-etcd
 $(SUITES) $(OTHER_SUITES): all $(E2E_TOOLS)
 gate-debian-12: $(BUILD)/unit/test-netlink-gate
 
@@ -184,3 +184,7 @@ machines-shell:
 # Writes tests/fixtures/$(COMMIT) with the programs of that commit.
 fixture:
 	$(Q)$(SCRIPT) tests/harness/init.py $(PYTHON) tests/fixtures/make.py $(COMMIT)
+
+# The same for the log in an external etcd: tests/fixtures/etcd/$(COMMIT).
+fixture-etcd:
+	$(Q)$(SCRIPT) tests/harness/init.py $(PYTHON) tests/fixtures/make_etcd.py $(COMMIT) $(BUILT)
