@@ -85,6 +85,11 @@ static node_set possible_bystanders(void *userdata, node_set recorded)
         return set;
 }
 
+static node_set get_absent(void *userdata, node_set recorded)
+{
+        return node_etcd_absent(userdata, recorded);
+}
+
 static const struct store_lease *get_lease(void *userdata, const char *service)
 {
         const struct node *n = userdata;
@@ -315,6 +320,7 @@ const struct service_backend node_backend = {
         .all_spare_kept = all_spare_kept,
         .is_lasting = is_lasting,
         .possible_bystanders = possible_bystanders,
+        .absent = get_absent,
         .lease = get_lease,
         .position = get_position,
         .acquire = acquire,

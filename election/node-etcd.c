@@ -13,6 +13,7 @@
 #define REFUSAL_PAUSE USEC_PER_SEC
 #define SLOW_MIN (200 * USEC_PER_MSEC)
 #define PROOF_INTERVAL (60 * USEC_PER_SEC) /* a member with nothing to write tests its rights */
+#define ABSENCE (PROOF_INTERVAL * 3 / 2)
 
 enum {
         POLLS_PER_TTL = 4,
@@ -202,8 +203,11 @@ static void take_log(struct node *n, const struct etcd_answer *answer)
 {
         struct node_etcd *e = &n->etcd;
         struct etcd_mark end = node_log_end(n);
+        uint64_t index_before = end.index;
         bool is_level = etcd_log_continue(answer, &e->head, &end, take_entry, n);
 
+        if (n->current && raft_index_last(n->raft) > index_before)
+                e->others_wrote_at = n->now;
         if (!is_level && etcd_mark_wins((struct etcd_mark){ e->head.index, e->head.term }, end)) {
                 if (end.index < e->head.index)
                         load_all(n, answer);
@@ -542,6 +546,22 @@ void node_etcd_change(struct node *n, const struct raft_membership *m)
         buffer_clear(b);
         raft_members_encode(&m->members, b);
         buffer_put(b, m->context, m->n_context);
+}
+
+/* An entry does not say who wrote it, so each one counts as a sign of life of all. */
+node_set node_etcd_absent(const struct node *n, node_set recorded)
+{
+        node_set set = 0;
+
+        for (node_id id = 1; id <= MEMBERS_MAX; id++) {
+                struct instant seen = instant_later(n->contact.heard[id], n->etcd.others_wrote_at);
+
+                if (!node_set_has(recorded, id))
+                        seen = instant_later(seen, n->etcd.trusted_since);
+                if (seen.usec == INSTANT_NEVER.usec || instant_until(n->now, seen) >= ABSENCE)
+                        set |= node_set_of(id);
+        }
+        return set;
 }
 
 void node_etcd_poll(struct node *n)

@@ -282,6 +282,7 @@ struct node_etcd {
         uint64_t departure; /* the generation of the write that records a change of the store */
         struct instant trusted_since; /* nothing can have vanished unseen since then (rule E3) */
         struct instant repaired_at; /* when something was last found to have vanished */
+        struct instant others_wrote_at; /* as we saw it while we were current; or INSTANT_NEVER */
         bool needs_term; /* for our next batch */
         bool reads_all; /* the next transaction gets the checkpoint and all batches */
         bool is_damaged; /* those did not lead to the head */
@@ -481,6 +482,8 @@ void node_etcd_change(struct node *n, const struct raft_membership *m);
 bool node_etcd_is_slow(const struct node *n);
 /* Reads from etcd as soon as possible. */
 void node_etcd_poll(struct node *n);
+/* Rule E9: the members that have long given no sign of life, counting those in @recorded as such. */
+node_set node_etcd_absent(const struct node *n, node_set recorded);
 /* Rule E3: whether another member may hold a lease of @service that we do not know. */
 bool node_etcd_is_wary(const struct node *n, const char *service, usec_t ttl);
 

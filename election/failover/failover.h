@@ -314,7 +314,7 @@ struct failover_view {
         /* By node: when it may take a lease in etcd; INSTANT_FOREVER: it cannot write there. */
         struct instant may_acquire_at[MEMBERS_MAX + 1];
         usec_t slack; /* added to each wait for another node: a few round trips to the farthest */
-        bool is_bystander; /* the master's `members` lack this node, which may not expire its lease */
+        node_set bystanders; /* the master does without them, and they may not expire its lease */
         bool is_store_doubted; /* the store may have failed, and may_acquire_at not show it yet */
         bool paused;
         bool follows; /* the service is a standby cluster; see following.c */

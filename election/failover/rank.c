@@ -277,8 +277,10 @@ static bool is_eligible_for(const struct failover_config *c, const struct failov
                 return false;
         if (v->may_acquire_at[ret->node].usec == INSTANT_FOREVER.usec && !tries_anyway)
                 return reject(ret, "it cannot write to etcd, or only too slowly");
-        if (v->is_bystander && ret->node == c->self)
-                return reject(ret, "the option \"members\" on the master does not list it");
+        if (node_set_has(v->bystanders, ret->node))
+                return reject(
+                        ret,
+                        "the master does without it: it was absent, or \"members\" there does not list it");
         /* A master that is shutting down waits if it can, and a late successor is better than none. */
         if (purpose == FOR_SWITCHOVER && v->drain == FAILOVER_DRAIN_NONE &&
             !instant_reached(v->may_acquire_at[ret->node], v->now))

@@ -75,6 +75,8 @@ struct service_backend {
         bool (*is_lasting)(void *userdata, uint64_t version);
         /* Rule E9: the members that can be made bystanders. Those in @recorded are so already. */
         node_set (*possible_bystanders)(void *userdata, node_set recorded);
+        /* Those that have long given no sign of life, neither directly nor through the store. */
+        node_set (*absent)(void *userdata, node_set recorded);
 
         /* NULL if the service has never had a master. */
         const struct store_lease *(*lease)(void *userdata, const char *service);

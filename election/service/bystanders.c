@@ -1,7 +1,7 @@
 /*
- * Rule E9 of docs/leases.md: the master records which members its service does not list. Those
- * bystanders expire no lease of the service, whatever their own files say, so the master can do
- * without their confirmations.
+ * Rule E9 of docs/leases.md: the master records which members its service does not list, and which
+ * standbys have long been absent. Those bystanders expire no lease of the service, whatever their
+ * own files say, so the master can do without their confirmations.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -42,6 +42,17 @@ bool service_bystanders_include_us(const struct service_node *n, const char *ser
         members = record_of(n, service).members;
         return node_set_has(members, n->config.self) &&
                node_set_has(n->backend->possible_bystanders(n->userdata, members), n->config.self);
+}
+
+node_set service_bystanders_recorded(const struct service_node *n, const struct node_service *s)
+{
+        const struct store_lease *l = s->bystanders.members ? service_lease(n, s) : NULL;
+
+        if (!l || l->state == STORE_LEASE_FREE)
+                return 0;
+        return s->bystanders.members &
+               n->backend->possible_bystanders(n->userdata, s->bystanders.members) &
+               (node_set)~node_set_of(l->holder);
 }
 
 bool service_bystanders_miss_master(const struct service_node *n, const struct node_service *s,
@@ -99,11 +110,15 @@ static void look_at_service(struct service_node *n, struct node_service *s)
         struct node_bystanders *b = &s->bystanders;
         node_set wanted = n->members.full &
                           n->backend->possible_bystanders(n->userdata, b->members);
+        node_set absent = 0;
         char value[SERVICE_KEY_VALUE_SIZE];
 
+        /* Without a database, an absent standby misses nothing, and is fit as soon as it is back. */
+        if (wanted != 0 && s->config.failover.has_database)
+                absent = n->backend->absent(n->userdata, b->members);
         wanted &= (node_set)~node_set_of(n->config.self);
         for (unsigned i = 0; i < s->config.failover.n_members; i++)
-                wanted &= (node_set)~node_set_of(s->config.failover.members[i]);
+                wanted &= (node_set)(absent | ~node_set_of(s->config.failover.members[i]));
         if (wanted == b->members && (wanted == 0 || b->epoch_own == s->holder.epoch))
                 return;
         b->epoch_own = 0; /* our request may replace the record unseen */

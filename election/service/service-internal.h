@@ -255,6 +255,7 @@ bool service_lease_position(const struct service_node *n, const struct store_lea
 
 /* bystanders.c */
 /* Whether we are a bystander, and have seen no renewal for a TTL. The master may still be serving. */
+node_set service_bystanders_recorded(const struct service_node *n, const struct node_service *s);
 bool service_bystanders_miss_master(const struct service_node *n, const struct node_service *s,
                                     struct instant now);
 void service_bystanders_read(struct service_node *n, struct node_service *s);

@@ -50,8 +50,7 @@ void service_refresh(struct service_node *n, size_t service)
         };
         for (unsigned id = 1; id <= MEMBERS_MAX; id++)
                 v->may_acquire_at[id] = n->backend->may_acquire_at(n->userdata, (node_id)id, s->config.ttl);
-        v->is_bystander = node_set_has(s->bystanders.members, n->config.self) &&
-                          service_bystanders_include_us(n, s->config.name);
+        v->bystanders = service_bystanders_recorded(n, s);
         v->slack = n->backend->slack(n->userdata, n->members.full);
         v->is_store_doubted = n->backend->is_doubted(n->userdata);
         v->has_addresses = s->addresses;
