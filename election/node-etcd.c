@@ -553,13 +553,13 @@ node_set node_etcd_absent(const struct node *n, node_set recorded)
 {
         node_set set = 0;
 
-        for (node_id id = 1; id <= MEMBERS_MAX; id++) {
+        for (unsigned id = 1; id <= MEMBERS_MAX; id++) {
                 struct instant seen = instant_later(n->contact.heard[id], n->etcd.others_wrote_at);
 
-                if (!node_set_has(recorded, id))
+                if (!node_set_has(recorded, (node_id)id))
                         seen = instant_later(seen, n->etcd.trusted_since);
                 if (seen.usec == INSTANT_NEVER.usec || instant_until(n->now, seen) >= ABSENCE)
-                        set |= node_set_of(id);
+                        set |= node_set_of((node_id)id);
         }
         return set;
 }

@@ -63,8 +63,8 @@ static void add_trip(struct node_link *l, usec_t took)
 
 bool node_link_all_measured(const struct node *n)
 {
-        for (node_id id = 1; id <= MEMBERS_MAX; id++)
-                if (id != n->config.self && node_hears(n, id) &&
+        for (unsigned id = 1; id <= MEMBERS_MAX; id++)
+                if (id != n->config.self && node_hears(n, (node_id)id) &&
                     n->presences[id].link.n_trips <= RECENT_TRIPS)
                         return false;
         return true;
@@ -80,9 +80,9 @@ usec_t node_link_slack_max(const struct node *n, node_set among)
 {
         usec_t slack = 0;
 
-        for (node_id id = 1; id <= MEMBERS_MAX; id++)
-                if (node_set_has(among, id))
-                        slack = usec_longer(slack, node_link_slack(n, id));
+        for (unsigned id = 1; id <= MEMBERS_MAX; id++)
+                if (node_set_has(among, (node_id)id))
+                        slack = usec_longer(slack, node_link_slack(n, (node_id)id));
         return slack;
 }
 

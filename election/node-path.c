@@ -73,8 +73,8 @@ static bool has_quorum(const struct path *p, node_id leader)
 {
         unsigned count = 0;
 
-        for (node_id id = 1; id <= MEMBERS_MAX; id++)
-                count += can_vote(p, id) && is_linked(p, leader, id);
+        for (unsigned id = 1; id <= MEMBERS_MAX; id++)
+                count += can_vote(p, (node_id)id) && is_linked(p, leader, (node_id)id);
         return count >= p->voters->quorum;
 }
 
@@ -83,8 +83,9 @@ static bool is_open(const struct path *p, node_id standby)
 {
         if (can_vote(p, standby) && has_quorum(p, standby))
                 return true;
-        for (node_id id = 1; id <= MEMBERS_MAX; id++)
-                if (can_vote(p, id) && is_linked(p, standby, id) && has_quorum(p, id))
+        for (unsigned id = 1; id <= MEMBERS_MAX; id++)
+                if (can_vote(p, (node_id)id) && is_linked(p, standby, (node_id)id) &&
+                    has_quorum(p, (node_id)id))
                         return true;
         return false;
 }

@@ -230,12 +230,11 @@ void node_promise_asked(struct node *n, node_id from, struct reader *r, bool is_
         struct buffer *b = NULL;
         bool ends_silence = false;
 
-        if (n->presences[from].has_etcd != n->config.has_etcd || /* rule E8 */
-            (is_adopted && !n->config.has_etcd))
+        if (n->presences[from].has_etcd != n->config.has_etcd) /* rule E8 */
                 return;
         while (r->n > 0 && get_renewal(r, &renewal)) {
                 ends_silence = ends_silence || misses_renewals(n, renewal.service);
-                if (!node_promise_make(n, &renewal))
+                if ((is_adopted && !n->config.has_etcd) || !node_promise_make(n, &renewal))
                         continue;
                 if (is_adopted)
                         bar(n, renewal.service);

@@ -105,9 +105,9 @@ static bool is_answered_by_enough(const struct node *n, size_t service)
 {
         struct instant answers[MEMBERS_MAX + 1] = { 0 };
 
-        for (node_id id = 1; id <= MEMBERS_MAX; id++)
-                if (node_link_answers(n, id) &&
-                    !node_set_has(n->renewals.services[service].doubters, id))
+        for (unsigned id = 1; id <= MEMBERS_MAX; id++)
+                if (node_link_answers(n, (node_id)id) &&
+                    !node_set_has(n->renewals.services[service].doubters, (node_id)id))
                         answers[id] = n->now;
         return instant_reached(
                 n->now, reached_by_enough(n, answers, service_bystanders(n->services, service)));
