@@ -164,12 +164,8 @@ static enum flaw some_flaw(struct sim *s)
 
 void terrain_spoil(struct sim *s, usec_t until)
 {
-        enum {
-                NO_LINK,
-                ONE_LINK,
-                ONE_MACHINE,
-                ANY_LINK
-        } extent = sim_between(s, NO_LINK, ANY_LINK);
+        enum { NO_LINK, ONE_LINK, ONE_MACHINE, ANY_LINK };
+        uint64_t extent = sim_between(s, NO_LINK, ANY_LINK);
         node_id last = (node_id)s->plan.n_machines;
         node_id one = (node_id)sim_between(s, 1, last);
         node_id other = (node_id)(one % last + 1);
