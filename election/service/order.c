@@ -448,18 +448,22 @@ static void promote(struct service_node *n, const struct service_event *event)
 static void forget_master(struct service_node *n, const struct service_event *event)
 {
         const struct node_service *s = &n->services[event->service];
+        bool misses_master = service_bystanders_miss_master(n, s, n->now);
         enum service_key keys[3] = { SERVICE_KEY_PAUSED };
         size_t n_keys = 1;
 
         if (system_key(n, SERVICE_KEY_KEPT, s).text)
                 keys[n_keys++] = SERVICE_KEY_KEPT;
-        if (service_bystanders_miss_master(n, s, n->now)) {
-                service_pledge_void(n, &n->services[event->service]);
+        if (misses_master && system_key(n, SERVICE_KEY_BYSTANDERS, s).text)
                 keys[n_keys++] = SERVICE_KEY_BYSTANDERS;
-        }
+        if (misses_master)
+                service_pledge_void(n, &n->services[event->service]);
         for (size_t i = 0; i + 1 < n_keys; i++)
                 write_system(n, s, keys[i], SERVICE_DELETE, "", 0);
-        set_key(n, event, keys[n_keys - 1], SERVICE_DELETE); /* the answer waits for the last one */
+        if (misses_master && !system_key(n, keys[n_keys - 1], s).text)
+                answer(n, event, NULL); /* only the pledge has changed */
+        else
+                set_key(n, event, keys[n_keys - 1], SERVICE_DELETE); /* the answer waits for the last one */
 }
 
 void service_order_take(struct service_node *n, const struct service_event *event)

@@ -86,7 +86,7 @@ def test_standby_that_lacks_synchronous_commits_does_not_take_over(lab, fault):
     firewall(standby)
     lab.etcd.start()
     wait_until_told(standby, "--master-is-off", "status")
-    standby.ctl("resume", SERVICE, "--master-is-off")
+    assert "nothing to change" not in standby.ctl("resume", SERVICE, "--master-is-off")
     wait_refused(standby, "may lack commits")
     hold_fault(service(standby)["ttl_ms"] / 1000, standby.is_primary)
     assert not standby.is_primary()
