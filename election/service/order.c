@@ -298,6 +298,9 @@ static const char *move_objection(const struct service_node *n, const struct ser
             service_pause_spares(n, s->config.name, s->view.epoch))
                 return "the master does not answer, but may still be serving under pause --keep-master; "
                        "if its machine is off, run failoverctl resume --master-is-off";
+        if (event->due == 0 && service_bystanders_miss_master(n, s, n->now))
+                return "the master does not answer, but may still be serving without this node; "
+                       "if its machine is off, run failoverctl resume --master-is-off";
         if (event->due == 0 && event->order == NODE_ORDER_SWITCHOVER && master_lacks_store(n, s))
                 return "the master cannot write to etcd, or only too slowly; see failoverctl status there";
         return NULL;

@@ -86,6 +86,7 @@ def test_standby_that_lacks_synchronous_commits_does_not_take_over(lab, fault):
     firewall(standby)
     lab.etcd.start()
     wait_until_told(standby, "--master-is-off", "status")
+    assert "--master-is-off" in standby.ctl("failover", SERVICE, "--yes", "--to", standby.name, check=False)
     assert "nothing to change" not in standby.ctl("resume", SERVICE, "--master-is-off")
     wait_refused(standby, "may lack commits")
     hold_fault(service(standby)["ttl_ms"] / 1000, standby.is_primary)
