@@ -52,6 +52,7 @@ struct node_promise {
         struct instant noted; /* when it arrived */
         struct instant withheld_until; /* rule D7 */
         struct instant barred_until; /* rule E11 */
+        uint64_t adopter; /* the incarnation that has caused that */
         bool is_unlogged; /* no entry has renewed the lease since a new position has arrived, */
         struct instant unlogged_since;
         uint64_t index_unlogged; /* when we had applied this one */

@@ -213,18 +213,25 @@ static struct buffer *begin_confirmation(struct node *n, node_id holder)
 bool node_promise_bars(const struct node *n, const char *service)
 {
         const struct node_promise *p = find(n, service);
+        const struct store_lease *l = store_lease(n->store, service);
 
-        return p && !instant_reached(p->barred_until, n->now);
+        return p && !instant_reached(p->barred_until, n->now) &&
+               !(l && l->incarnation == p->adopter);
 }
 
 /* Rule E11: a RELEASE by the holder's earlier process may still be on its way to etcd. */
-static void bar(struct node *n, const char *service)
+static void bar(struct node *n, const struct store_renewal *renewal, uint64_t adopter)
 {
-        find(n, service)->barred_until = instant_after(n->now, store_lease(n->store, service)->ttl);
+        struct node_promise *p = find(n, renewal->service);
+
+        p->barred_until = instant_after(n->now, store_lease(n->store, renewal->service)->ttl);
+        if (renewal->sequence == p->renewal.sequence) /* it is the newest */
+                p->adopter = adopter;
 }
 
 void node_promise_asked(struct node *n, node_id from, struct reader *r, bool is_adopted)
 {
+        uint64_t adopter = is_adopted ? reader_get_u64(r) : 0;
         struct store_renewal renewal;
         struct reader again = *r;
         struct buffer *b = NULL;
@@ -237,7 +244,7 @@ void node_promise_asked(struct node *n, node_id from, struct reader *r, bool is_
                 if ((is_adopted && !n->config.has_etcd) || !node_promise_make(n, &renewal))
                         continue;
                 if (is_adopted)
-                        bar(n, renewal.service);
+                        bar(n, &renewal, adopter);
                 if (!b)
                         b = begin_confirmation(n, from);
                 buffer_put_u64(b, renewal.epoch);

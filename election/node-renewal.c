@@ -146,6 +146,8 @@ static void add_direct(struct node *n, const struct service_renewal *r)
 
         assert(r->old_incarnation == 0 || n->config.has_etcd); /* rules L10 and E11 */
         renewal.sequence = n->now.usec;
+        if (r->old_incarnation != 0 && n->renewals.adopted.n == 0)
+                buffer_put_u64(&n->renewals.adopted, n->config.incarnation);
         node_promise_put(r->old_incarnation ? &n->renewals.adopted : &n->renewals.direct, &renewal);
         node_rest_travel_along(n, r->service);
         if (n->config.has_etcd ? rivals(n, service_bystanders(n->services, r->service)) == 0
