@@ -369,9 +369,13 @@ static unsigned n_full(struct sim *s, const struct machine *m)
 
         for (unsigned i = 0; i < members->n_voters; i++) {
                 const struct machine *voter = member_machine(s, m, members->voters[i]);
+                usec_t since;
 
-                n += voter && voter->engine.full_since != 0 &&
-                     s->now > voter->engine.full_since + known_after;
+                if (!voter || voter->engine.full_since == 0)
+                        continue;
+                /* The leader's append and its answer must have crossed the link. */
+                since = usec_longer(voter->engine.full_since, m->engine.led_since);
+                n += s->now > since + known_after + 2 * wire_round_trip(s, m->id, voter->id);
         }
         return n;
 }
