@@ -6,6 +6,7 @@
 #include "election/failover/failover-internal.h"
 
 #define CONFIRMED_AFTER USEC_PER_SEC
+#define STALE_MAX (2 * USEC_PER_SEC) /* a node repeats so long what its stalled executor said last */
 
 bool intruder_is_own(const struct failover_view *v, const struct failover_report *own)
 {
@@ -51,12 +52,13 @@ static usec_t silence_max(const struct failover_config *c, const struct failover
         return failover_stands_by(r->state) ? USEC_INFINITY : c->report_interval * 3 / 2;
 }
 
-/* So a master has to say it three times. */
-static usec_t confirmed_after(const struct failover_config *c, const struct failover_report *r)
+/* So a master has to say it three times. The last one was writable until a moment ago. */
+static usec_t confirmed_after(const struct failover_config *c, const struct failover_report *r,
+                              bool was_master)
 {
         usec_t least = failover_stands_by(r->state) ? 0 : silence_max(c, r);
 
-        return least > CONFIRMED_AFTER ? least : CONFIRMED_AFTER;
+        return usec_longer(least, was_master ? STALE_MAX : CONFIRMED_AFTER);
 }
 
 bool failover_intruder_look(struct failover_intruder *i, const struct failover_config *c,
@@ -75,6 +77,6 @@ bool failover_intruder_look(struct failover_intruder *i, const struct failover_c
         i->suspected = true;
         i->is_unrelated = is_unrelated(v, r);
         i->certain |= is_self ||
-                      instant_reached(instant_after(i->since, confirmed_after(c, r)), r->heard);
+                      instant_reached(instant_after(i->since, confirmed_after(c, r, v->holder == node)), r->heard);
         return i->certain != was_certain;
 }
