@@ -6,7 +6,8 @@
 #include "election/failover/failover-internal.h"
 
 #define CONFIRMED_AFTER USEC_PER_SEC
-#define STALE_MAX (2 * USEC_PER_SEC) /* a node repeats so long what its stalled executor said last */
+#define STALE_MAX                                                                                  \
+        (2 * USEC_PER_SEC) /* a node repeats so long what its stalled executor said last */
 
 bool intruder_is_own(const struct failover_view *v, const struct failover_report *own)
 {
@@ -77,6 +78,8 @@ bool failover_intruder_look(struct failover_intruder *i, const struct failover_c
         i->suspected = true;
         i->is_unrelated = is_unrelated(v, r);
         i->certain |= is_self ||
-                      instant_reached(instant_after(i->since, confirmed_after(c, r, v->holder == node)), r->heard);
+                      instant_reached(
+                              instant_after(i->since, confirmed_after(c, r, v->holder == node)),
+                              r->heard);
         return i->certain != was_certain;
 }
