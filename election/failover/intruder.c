@@ -6,8 +6,8 @@
 #include "election/failover/failover-internal.h"
 
 #define CONFIRMED_AFTER USEC_PER_SEC
-#define STALE_MAX                                                                                  \
-        (2 * USEC_PER_SEC) /* a node repeats so long what its stalled executor said last */
+/* For so long a node repeats what its stalled executor said last. */
+#define STALE_MAX (2 * USEC_PER_SEC)
 
 bool intruder_is_own(const struct failover_view *v, const struct failover_report *own)
 {
