@@ -26,7 +26,9 @@ WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wstrict-prototypes -
             -Wvla
 SANITIZERS := -fsanitize=address,undefined -fno-sanitize-recover=undefined -fno-omit-frame-pointer
 SANITIZE := $(if $(SAN),$(SANITIZERS))
-CFLAGS   ?= $(if $(SAN),-O1 -g1,-O2 -g)
+# As Debian builds the package, so that the tests run what is shipped.
+HARDENING := -fstack-protector-strong -D_FORTIFY_SOURCE=2
+CFLAGS   ?= $(if $(SAN),-O1 -g1,-O2 -g $(HARDENING))
 override CFLAGS += -std=c17 -D_GNU_SOURCE -I. $(WARNINGS) $(if $(WERROR),-Werror) $(SANITIZE)
 
 # Trying make's own rules on every source and header would take seconds.
@@ -75,8 +77,7 @@ NEEDS_raft        := raft base
 NEEDS_store       := store base
 NEEDS_gossip      := gossip base
 NEEDS_failover    := failover base
-NEEDS_service     := service failover base
-NEEDS_node        := node raft store $(NEEDS_service)
+NEEDS_node        := node raft store service failover base
 NEEDS_system      := system base
 NEEDS_netlink     := netlink base
 NEEDS_conf        := conf system base
@@ -90,6 +91,7 @@ NEEDS_daemon      := daemon api problems access engine checks executor peers poo
 NEEDS_failoverctl := failoverctl problems executor etcd tls ground conf netlink system base
 NEEDS_manual      := manual daemon $(NEEDS_failoverctl)
 NEEDS_sim         := sim $(NEEDS_node)
+NEEDS_hello       := $(DATABASES) agent executor ground netlink $(NEEDS_conf) # a test of both ends of the agent protocol
 
 archive = $(BUILD)/lib$(1).a
 archives = $(foreach room,$(1),$(call archive,$(room)))
@@ -116,7 +118,7 @@ $(foreach database,$(DATABASES),$(eval $(call database_variables,$(database))))
 UNIT_SOURCES := $(wildcard tests/unit/*/test-*.c)
 UNIT := $(addprefix $(BUILD)/unit/,$(basename $(notdir $(UNIT_SOURCES))))
 
-.PHONY: all everything check check-rest check-all demo demo-cloud deps clean help install unit lint
+.PHONY: all everything check check-rest check-all check-changed check-release test demo demo-cloud deps clean help install unit lint
 all: $(addprefix $(BUILD)/,$(PROGRAMS))
 
 rooms_below = $(filter $(1)/%,$(foreach room,$(ROOMS),$(ROOM_$(room))))
@@ -145,6 +147,8 @@ $(BUILD)/%.o: %.c
 	@mkdir -p $(@D)
 	@echo "  CC   $<"
 	$(Q)$(CC) $(CPPFLAGS) $(CFLAGS) $(INCLUDES) -MMD -MP -c -o $@ $<
+
+$(BUILD)/tests/%.o $(BUILD)/e2e/%.so: HARDENING :=
 
 # The compiler does not report the files that the assembler includes.
 $(BUILD)/daemon/api/page/page.o: $(wildcard daemon/api/page/web/*)
@@ -184,17 +188,18 @@ demo-cloud:
 	$(Q)tests/cloud/fetch.sh $(PYTHON) >/dev/null
 	$(Q)$(SCRIPT) tests/harness/init.py unshare --net $(PYTHON) tests/bench/demo-cloud.py --build $(BUILD)
 
-# The quick tier of the tests, the rest, and both. Each installs what it needs.
-check:
+# The tiers of the tests. Each installs what it needs.
+check check-rest check-changed check-release:
 	$(Q)tests/lib/deps.sh check
-	$(Q)BUILD=$(BUILD) tests/lib/check.sh run quick
-
-check-rest:
-	$(Q)tests/lib/deps.sh check
-	$(Q)BUILD=$(BUILD) tests/lib/check.sh run rest
+	$(Q)BUILD=$(BUILD) tests/lib/check.sh $(or $(patsubst check-%,%,$(filter check-%,$@)),quick)
 
 check-all:
 	$(Q)BUILD=$(BUILD) .ci/run
+
+# ONLY has pytest's arguments.
+test: everything
+	$(if $(ONLY),,$(error Name the tests, as in: make test ONLY='tests/e2e/failover -k switchover'))
+	$(Q)$(RUN_SUITE)
 
 everything: all $(UNIT) $(E2E_TOOLS) $(BUILD)/sim $(BUILD)/pool
 
@@ -236,19 +241,19 @@ help:
 	@echo 'make install     install; DESTDIR= PREFIX=/usr/local'
 	@echo 'make deps        install what tests need (root); TIER=build|demo|check|all'
 	@echo
-	@echo 'make check       the quick tests, in under ten minutes (root)'
-	@echo 'make check-all   the tests that CI runs (root)'
-	@echo 'make unit        the unit tests'
+	@echo 'make check          the quick tests, in under ten minutes (root)'
+	@echo 'make check-changed  also the suites of what has changed; SINCE=HEAD (root)'
+	@echo 'make check-all      the tests that CI runs (root)'
+	@echo 'make check-release  all tests; goes on where it was interrupted (root)'
+	@echo "make test           chosen tests; ONLY='tests/e2e/failover -k switchover'"
+	@echo
 	@echo 'make lint        layers, formatting and static checkers'
-	@echo 'make e2e         one fault at a time on a real cluster (root); TESTS="a b"'
-	@echo 'make machines    the package on booted Debian machines (root)'
 	@echo 'make sim         the simulator; SEEDS=1-2000, or SEED=7 for one story'
-	@echo 'make mutants     deliberate bugs that the simulator must find'
 	@echo 'make fuzz        the fuzzers; FUZZ=wal FUZZ_SECONDS=60'
 	@echo 'make bench       outages as a client sees them (root)'
 	@echo
 	@echo 'Variables: V=1 prints commands; SAN=1, CC=clang, WERROR=1, BUILD=FOLDER'
-	@echo 'More targets: docs/contributing.md (tests), docs/measurements.md (benchmarks)'
+	@echo 'More: docs/contributing.md (tests), docs/measurements.md (benchmarks)'
 
 clean:
 	rm -rf $(BUILD)

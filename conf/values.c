@@ -12,9 +12,6 @@
 #include "election/base/memory.h"
 #include "election/base/units.h"
 
-/* PostgreSQL versions that the agent knows how to promote and rewind. */
-enum { POSTGRES_VERSION_MIN = 13, POSTGRES_VERSION_MAX = 18 };
-
 static int in_range(const struct conf_option *o, uint64_t value)
 {
         return value < o->min || value > o->max ? -ERANGE : 0;

@@ -3,6 +3,9 @@
 
 #include "conf/conf.h"
 
+/* PostgreSQL versions that the agent knows how to promote and rewind. */
+enum { POSTGRES_VERSION_MIN = 13, POSTGRES_VERSION_MAX = 18 };
+
 struct conf_option;
 
 struct conf_type {

@@ -297,7 +297,8 @@ int founding_restore(const struct conf *conf, const char *backup)
 
         if (result == 0)
                 printf("restored as the only member of \"%s\"; start failoverd, then add the "
-                       "others with failoverctl member add\n",
+                       "others with failoverctl member add\n"
+                       "Keep the old members off until their data directories are moved away: this cluster cannot stop them.\n",
                        conf->cluster.name);
         store_free(r.store);
         snapshot_reader_free(r.reader);

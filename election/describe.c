@@ -181,6 +181,13 @@ void describe_note(const struct node_note *note, const struct describe_names *na
                 say(&t, note->ok ? " no longer accepts writes without the lease"
                                  : " accepts writes without the lease: a second writable database");
                 break;
+        case NODE_NOTE_TWIN:
+                say(&t, note->ok ? "a second machine is no longer seen as " : "two machines run as ");
+                say_member(&t, names, note->member);
+                if (!note->ok)
+                        say(&t, note->is_kept_out ? ": this one is the second, and takes no part while the first runs"
+                                                  : ": power off the copy");
+                break;
         case NODE_NOTE_BAD_MESSAGE:
                 say(&t, "malformed message from ");
                 say_member(&t, names, note->member);
@@ -199,6 +206,10 @@ void describe_note(const struct node_note *note, const struct describe_names *na
         case NODE_NOTE_SNAPSHOT_INSTALLED:
                 say(&t, "received and installed a snapshot up to entry %" PRIu64 "",
                     note->index);
+                break;
+        case NODE_NOTE_DEPOSED:
+                say_member(&t, names, note->member);
+                say(&t, " has gone on without this member, which no longer votes or serves");
                 break;
         case NODE_NOTE_ETCD:
                 say(&t, note->ok ? "in step with etcd" : "no longer in step with etcd");

@@ -8,10 +8,8 @@
 #include "election/node-internal.h"
 
 /* We lag while we refuse the leader's entries because of an expiry that we do not attest. */
-static enum service_store_state get_state(void *userdata)
+enum service_store_state backend_state(const struct node *n)
 {
-        const struct node *n = userdata;
-
         if (!node_is_connected(n))
                 return SERVICE_STORE_UNREACHABLE;
         if (n->refused_at.usec != INSTANT_NEVER.usec &&
@@ -20,9 +18,8 @@ static enum service_store_state get_state(void *userdata)
         return SERVICE_STORE_REACHABLE;
 }
 
-static struct instant may_acquire_at(void *userdata, node_id member, usec_t ttl)
+struct instant backend_may_acquire_at(const struct node *n, node_id member, usec_t ttl)
 {
-        const struct node *n = userdata;
         const struct node_presence *p = &n->presences[member];
 
         if (!n->config.has_etcd)
@@ -35,41 +32,38 @@ static struct instant may_acquire_at(void *userdata, node_id member, usec_t ttl)
                                     : INSTANT_NEVER;
 }
 
-static usec_t get_slack(void *userdata, node_set members)
+usec_t backend_slack(const struct node *n, node_set members)
 {
-        return node_link_slack_max(userdata, members);
+        return node_link_slack_max(n, members);
 }
 
-static void remember(void *userdata)
+void backend_remember(struct node *n)
 {
-        ((struct node *)userdata)->memo.has_news = true;
+        n->memo.has_news = true;
 }
 
-static bool is_doubted(void *userdata)
+bool backend_is_doubted(const struct node *n)
 {
-        return node_etcd_peers_are_doubted(userdata);
+        return node_etcd_peers_are_doubted(n);
 }
 
-static void test(void *userdata)
+void backend_test(struct node *n)
 {
-        node_etcd_peers_test(userdata);
+        node_etcd_peers_test(n);
 }
 
-static bool all_spare_kept(void *userdata)
+bool backend_all_spare_kept(const struct node *n)
 {
-        return node_presence_of_all(userdata);
+        return node_presence_of_all(n);
 }
 
-static bool is_lasting(void *userdata, uint64_t version)
+bool backend_is_lasting(const struct node *n, uint64_t version)
 {
-        const struct node *n = userdata;
-
         return !n->config.has_etcd || node_etcd_peers_have(n, version);
 }
 
-static node_set possible_bystanders(void *userdata, node_set recorded)
+node_set backend_possible_bystanders(const struct node *n, node_set recorded)
 {
-        const struct node *n = userdata;
         node_set set = 0;
 
         if (!n->config.has_etcd)
@@ -85,21 +79,19 @@ static node_set possible_bystanders(void *userdata, node_set recorded)
         return set;
 }
 
-static node_set get_absent(void *userdata, node_set recorded)
+node_set backend_absent(const struct node *n, node_set recorded)
 {
-        return node_etcd_absent(userdata, recorded);
+        return node_etcd_absent(n, recorded);
 }
 
-static const struct store_lease *get_lease(void *userdata, const char *service)
+const struct store_lease *backend_lease(const struct node *n, const char *service)
 {
-        const struct node *n = userdata;
-
         return store_lease(n->store, service);
 }
 
-static bool get_position(void *userdata, const char *service, struct failover_position *ret)
+bool backend_position(const struct node *n, const char *service, struct failover_position *ret)
 {
-        return node_promise_position(userdata, service, ret);
+        return node_promise_position(n, service, ret);
 }
 
 /* Rule E5: another member may have been master meanwhile, in a part of the log that is lost. */
@@ -124,9 +116,8 @@ static bool may_acquire(const struct node *n, const char *service, usec_t ttl)
                (v.state != FAILOVER_SUSPENDED || node_may_continue(n, i));
 }
 
-static uint64_t acquire(void *userdata, const char *service, usec_t ttl)
+uint64_t backend_acquire(struct node *n, const char *service, usec_t ttl)
 {
-        struct node *n = userdata;
         struct store_command c = { .type = STORE_ACQUIRE, .origin = node_origin(n), .ttl = ttl };
 
         memcpy(c.service, service, strlen(service) + 1);
@@ -135,9 +126,9 @@ static uint64_t acquire(void *userdata, const char *service, usec_t ttl)
         return c.origin.sequence;
 }
 
-static uint64_t renew(void *userdata, const struct service_renewal *renewal)
+uint64_t backend_renew(struct node *n, const struct service_renewal *renewal)
 {
-        return node_renewal_add(userdata, renewal);
+        return node_renewal_add(n, renewal);
 }
 
 /* The store takes these commands only in the name of the process that holds the lease. */
@@ -159,10 +150,9 @@ static void record_position(struct node *n, const struct store_lease *lease,
         node_propose(n, &c);
 }
 
-static void release(void *userdata, const struct store_lease *lease, node_id reserved_for,
-                    const struct store_renewal *last)
+void backend_release(struct node *n, const struct store_lease *lease, node_id reserved_for,
+                     const struct store_renewal *last)
 {
-        struct node *n = userdata;
         struct store_command c = { .type = STORE_RELEASE,
                                    .epoch = lease->epoch,
                                    .reserved_for = reserved_for };
@@ -174,9 +164,8 @@ static void release(void *userdata, const struct store_lease *lease, node_id res
         node_propose(n, &c);
 }
 
-static struct service_value get_key(void *userdata, const char *path)
+struct service_value backend_get(const struct node *n, const char *path)
 {
-        const struct node *n = userdata;
         const struct store_node *key;
         struct store_view view;
 
@@ -186,14 +175,13 @@ static struct service_value get_key(void *userdata, const char *path)
         return (struct service_value){ .text = view.value, .version = view.modified };
 }
 
-static void write_key(void *userdata, const struct service_write *write)
+void backend_write(struct node *n, const struct service_write *write)
 {
         static const enum store_key_action actions[] = {
                 [SERVICE_PUT] = STORE_SET,
                 [SERVICE_APPEND] = STORE_CREATE,
                 [SERVICE_DELETE] = STORE_DELETE,
         };
-        struct node *n = userdata;
         const struct store_key_command c = {
                 .action = actions[write->action],
                 .path = write->path,
@@ -219,9 +207,8 @@ static unsigned count_newer(const struct store_node *directory, uint64_t created
 }
 
 /* The order is that of the log, so a wrong clock pushes nothing out. */
-static void trim(void *userdata, const char *path, unsigned n_kept)
+void backend_trim(struct node *n, const char *path, unsigned n_kept)
 {
-        struct node *n = userdata;
         const struct store_node *directory;
 
         if (store_get(n->store, path, &directory) != STORE_OK ||
@@ -238,9 +225,8 @@ static void trim(void *userdata, const char *path, unsigned n_kept)
         }
 }
 
-static void send_report(void *userdata, const char *service, const struct failover_report *report)
+void backend_report(struct node *n, const char *service, const struct failover_report *report)
 {
-        struct node *n = userdata;
         const struct raft_members *m = raft_members(n->raft);
 
         for (unsigned i = 0; i < m->n_voters; i++) {
@@ -255,84 +241,24 @@ static void send_report(void *userdata, const char *service, const struct failov
         }
 }
 
-static void add_effect(void *userdata, const struct service_effect *effect)
+void backend_effect(struct node *n, const struct node_effect *effect)
 {
-        static const enum node_effect_type types[] = {
-                [SERVICE_EFFECT_HOLD] = NODE_HOLD, [SERVICE_EFFECT_LET_GO] = NODE_LET_GO,
-                [SERVICE_EFFECT_RUN] = NODE_RUN,   [SERVICE_EFFECT_CANCEL] = NODE_CANCEL,
-                [SERVICE_EFFECT_SYNC] = NODE_SYNC,
-        };
-        struct node_effect *e;
-
-        if (effect->type == SERVICE_EFFECT_ANSWER) {
-                node_answer(userdata, effect->request, effect->objection ? NODE_REFUSED : NODE_OK,
-                            NULL, effect->objection);
-                return;
-        }
-        e = node_add(userdata, types[effect->type]);
-        e->service = effect->service;
-        e->epoch = effect->epoch;
-        e->id = effect->id;
-        e->hold = effect->hold;
-        e->run = effect->run;
-        e->sync = effect->sync;
+        *node_add(n, effect->type) = *effect;
 }
 
-static void add_note(void *userdata, const struct service_note *note)
+void backend_note(struct node *n, const struct node_note *note, const char *text)
 {
-        static const enum node_note_type types[] = {
-                [SERVICE_NOTE_LEASE_GRANTED] = NODE_NOTE_LEASE_GRANTED,
-                [SERVICE_NOTE_LEASE_EXPIRED] = NODE_NOTE_LEASE_EXPIRED,
-                [SERVICE_NOTE_LEASE_RELEASED] = NODE_NOTE_LEASE_RELEASED,
-                [SERVICE_NOTE_LEASE_REFUSED] = NODE_NOTE_LEASE_REFUSED,
-                [SERVICE_NOTE_LEASE_RAN_OUT] = NODE_NOTE_LEASE_RAN_OUT,
-                [SERVICE_NOTE_EXPIRY_EARLY] = NODE_NOTE_EXPIRY_EARLY,
-                [SERVICE_NOTE_STEP_STARTED] = NODE_NOTE_STEP_STARTED,
-                [SERVICE_NOTE_STEP_ENDED] = NODE_NOTE_STEP_ENDED,
-                [SERVICE_NOTE_MOVED] = NODE_NOTE_MOVED,
-                [SERVICE_NOTE_FAILOVER] = NODE_NOTE_FAILOVER,
-                [SERVICE_NOTE_RESTARTED] = NODE_NOTE_RESTARTED,
-                [SERVICE_NOTE_INTRUDER] = NODE_NOTE_INTRUDER,
-        };
-        struct node_note *copy = node_note(userdata, types[note->type]);
+        struct node_note *added = node_note(n, note->type);
 
-        copy->service = note->service;
-        copy->epoch = note->epoch;
-        copy->member = note->member;
-        copy->step = note->step;
-        copy->state_from = note->state_from;
-        copy->state_to = note->state_to;
-        copy->ok = note->ok;
-        copy->is_unrelated = note->is_unrelated;
-        copy->is_change = note->is_change;
-        copy->took = note->took;
-        if (note->text)
-                (void)snprintf(copy->text, sizeof(copy->text), "%s", note->text);
+        *added = *note;
+        added->term = raft_term(n->raft);
+        (void)snprintf(added->text, sizeof(added->text), "%s", text ? text : "");
 }
 
-const struct service_backend node_backend = {
-        .state = get_state,
-        .may_acquire_at = may_acquire_at,
-        .slack = get_slack,
-        .remember = remember,
-        .is_doubted = is_doubted,
-        .test = test,
-        .all_spare_kept = all_spare_kept,
-        .is_lasting = is_lasting,
-        .possible_bystanders = possible_bystanders,
-        .absent = get_absent,
-        .lease = get_lease,
-        .position = get_position,
-        .acquire = acquire,
-        .renew = renew,
-        .release = release,
-        .get = get_key,
-        .write = write_key,
-        .trim = trim,
-        .report = send_report,
-        .effect = add_effect,
-        .note = add_note,
-};
+void backend_answer(struct node *n, uint64_t request, const char *objection)
+{
+        node_answer(n, request, objection ? NODE_REFUSED : NODE_OK, NULL, objection);
+}
 
 /* What the services are told. */
 
@@ -440,32 +366,6 @@ void node_backend_members_changed(struct node *n)
                         members.full |= node_set_of(m->id);
         }
         service_members_changed(n->services, &members);
-}
-
-void node_backend_pass(struct node *n, enum service_event_type type, const struct node_event *event)
-{
-        const struct service_event e = {
-                .type = type,
-                .service = event->service,
-                .request = event->request,
-                .order = event->order,
-                .target = event->target,
-                .bootstrap = event->bootstrap,
-                .due = event->due,
-                .drain = event->drain,
-                .spared = event->spared,
-                .length = event->length,
-                .epoch = event->epoch,
-                .id = event->id,
-                .ok = event->ok,
-                .text = event->text,
-                .status = event->status,
-                .findings = event->findings,
-                .elastic = event->elastic,
-                .gate = event->gate,
-        };
-
-        service_take(n->services, &e);
 }
 
 /* What the daemon asks of the services. */

@@ -23,6 +23,7 @@ void node_disk_greeted(struct node *n, const struct node_event *event)
         if (event->from < 1 || event->from > MEMBERS_MAX || event->from == n->config.self)
                 return;
         disk = &n->disks[event->from];
+        node_twin_admitted(n, event->from, event->boot);
         /* Each start passes a milestone. */
         if (disk->incarnation != event->incarnation || disk->last.number != event->milestone.number)
                 node_presence_restarted(n, event->from);
@@ -69,6 +70,9 @@ const struct milestone *node_disk_news(const struct node *n, const struct member
 {
         const struct node_disk *disk = &n->disks[m->id];
 
+        /* Rule T4: with etcd a copy of this machine can write too, and would make the first look outdated. */
+        if (m->id == n->config.self && n->config.has_etcd)
+                return NULL;
         if (!is_of(disk, m->incarnation) || (disk->met.number <= m->milestone.number &&
                                              disk->last.number < m->milestone.number + NEWS_EVERY))
                 return NULL;

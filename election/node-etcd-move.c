@@ -1,4 +1,4 @@
-/* How a cluster moves between Raft and etcd, or to another etcd, without using two at once (rule E8). */
+/* How a cluster moves between Raft and etcd, or to another etcd, without using two at once (E8, E12). */
 #include "election/node-internal.h"
 
 /* How long a start waits for a member to announce itself, before it writes to an empty etcd. */
@@ -25,6 +25,7 @@ void node_etcd_set_place(struct node *n, uint64_t place)
                 if (n->presences[id].place == n->etcd.place)
                         n->presences[id].place = 0;
         n->etcd.place = place;
+        n->etcd.was_in_step = n->etcd.is_vouched = false;
         node_etcd_peers_tell(n);
 }
 
@@ -112,6 +113,50 @@ bool node_etcd_all_have_moved(const struct node *n)
         return n->etcd.has_settled;
 }
 
+static bool is_here(const struct node *n, node_id id)
+{
+        return node_hears(n, id) && n->presences[id].place == n->etcd.place;
+}
+
+/* A master has not been removed, and talks to no member that has. */
+static bool is_with_master(const struct node *n)
+{
+        for (size_t i = 0; i < n->config.n_services; i++) {
+                struct node_service_view v;
+
+                service_view(n->services, i, n->now, &v);
+                if (v.lease != FAILOVER_LEASE_FREE && v.holder != NODE_NOBODY &&
+                    (v.holder == n->config.self ? !instant_reached(v.valid_until, n->now)
+                                                : is_here(n, v.holder)))
+                        return true;
+        }
+        return false;
+}
+
+/*
+ * An etcd that lacks our log looks the same whether it has lost it, the others use another one, or
+ * they have removed us and not filled it yet. On the way from Raft, a majority tells these apart.
+ *
+ * If etcd has gone back to an older log under our eyes, waiting would let a member that knows no
+ * newer one continue it.
+ */
+node_set node_etcd_awaited(const struct node *n)
+{
+        const struct node_etcd *e = &n->etcd;
+        node_set awaited = 0;
+
+        if (e->state != NODE_ETCD_REPAIRING || !node_etcd_was_last_store(n) || e->is_vouched ||
+            (e->was_in_step && (e->head.index != 0 || is_with_master(n))))
+                return 0;
+        for (unsigned i = 0; i < n->members.n; i++) {
+                const struct member *m = &n->members.list[i];
+
+                if (m->id != n->config.self && m->kind == MEMBER_FULL && !is_here(n, m->id))
+                        awaited |= node_set_of(m->id);
+        }
+        return awaited;
+}
+
 /* The writer of the head that we have read has had time to tell us of it. */
 bool node_etcd_log_is_best(const struct node *n)
 {
@@ -135,6 +180,8 @@ bool node_may_campaign(const struct node *n)
         const struct raft_members *m = raft_members(n->raft);
         uint64_t term = raft_term_last(n->raft);
 
+        if (n->deposed_by != NODE_NOBODY)
+                return false;
         for (unsigned i = 0; i < m->n_voters; i++) {
                 const struct node_presence *p = &n->presences[m->voters[i]];
                 bool is_better = p->log_end.term > term ||
@@ -147,5 +194,5 @@ bool node_may_campaign(const struct node *n)
                                               : is_better && etcd_term_is_ours(p->log_end.term))
                         return false;
         }
-        return true;
+        return !node_is_kept_out(n);
 }

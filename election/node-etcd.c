@@ -1,8 +1,9 @@
 /*
  * An external etcd in the place of Raft's elections and replication. Each member still has its own
  * copy of the log. It appends by a compare-and-swap in etcd, and polls for the entries of the
- * others. One transaction is under way at a time. The rules E1 to E11 are in docs/leases.md.
+ * others. One transaction is under way at a time. The rules E1 to E12 are in docs/leases.md.
  */
+#include <assert.h>
 #include <errno.h>
 #include <string.h>
 
@@ -74,6 +75,8 @@ static void set_state(struct node *n, enum node_etcd_state state)
         e->state = state;
         if (was_ready == (state == NODE_ETCD_READY))
                 return;
+        e->was_in_step = e->was_in_step || !was_ready;
+        e->is_vouched = false;
         node_note(n, NODE_NOTE_ETCD)->ok = !was_ready;
         buffer_clear(&e->pending);
         node_request_leader_changed(n);
@@ -199,6 +202,13 @@ static bool is_left_out(const struct node *n)
         return head->disks[n->config.self] == 0 && !(ours && ours->term == head->term);
 }
 
+/* Whether the head was put back, or copied from another etcd or prefix, which may still be in use. */
+static bool is_head_copied(const struct node_etcd *e)
+{
+        return e->head.version != e->head_version ||
+               (e->head.place != 0 && e->head.place != e->place);
+}
+
 static void take_log(struct node *n, const struct etcd_answer *answer)
 {
         struct node_etcd *e = &n->etcd;
@@ -216,7 +226,7 @@ static void take_log(struct node *n, const struct etcd_answer *answer)
                 return;
         }
         e->reads_all = false;
-        if (is_level && e->head.version == e->head_version)
+        if (is_level && !is_head_copied(e))
                 set_state(n, NODE_ETCD_READY);
         else if (!is_level && is_left_out(n))
                 set_state(n, NODE_ETCD_FOREIGN);
@@ -409,6 +419,7 @@ static void make_head(struct node *n)
 
         e->next.cluster_id = n->config.cluster_id;
         e->next.version = e->head_version + 1;
+        e->next.place = e->place;
         memset(e->next.disks, 0, sizeof(e->next.disks));
         for (unsigned i = 0; i < n->members.n; i++)
                 e->next.disks[n->members.list[i].id] = n->members.list[i].incarnation;
@@ -433,6 +444,7 @@ static void add_writes(struct node *n)
         bool repairs = e->state == NODE_ETCD_REPAIRING;
         bool has_checkpoint = (repairs || is_checkpoint_due(n)) && make_checkpoint(n);
 
+        assert(node_etcd_awaited(n) == 0);
         if (repairs && !has_checkpoint)
                 return;
         e->next = e->head;
@@ -454,13 +466,14 @@ static void add_writes(struct node *n)
 static bool may_append(const struct node *n)
 {
         return n->etcd.state == NODE_ETCD_READY && node_is_member(n, n->config.self) &&
-               n->etcd.has_settled;
+               n->etcd.has_settled && !node_is_kept_out(n);
 }
 
 static bool may_repair(const struct node *n)
 {
         return n->etcd.state == NODE_ETCD_REPAIRING && !n->etcd.is_too_large &&
-               node_is_member(n, n->config.self) && node_etcd_all_have_moved(n);
+               node_is_member(n, n->config.self) && node_etcd_all_have_moved(n) &&
+               !node_is_kept_out(n) && node_etcd_awaited(n) == 0;
 }
 
 /*
@@ -509,6 +522,11 @@ void node_etcd_look(struct node *n)
         struct node_etcd *e = &n->etcd;
 
         node_etcd_depart(n);
+        if (node_is_kept_out(n) &&
+            !e->is_asking) { /* it would be outdated by the time it is written */
+                buffer_clear(&e->pending);
+                buffer_clear(&e->change);
+        }
         /* Nobody will continue a log that is left in etcd from an earlier stay. */
         if (e->state == NODE_ETCD_WAITING && !e->is_asking && node_etcd_log_is_best(n))
                 need_repair(n);
@@ -573,10 +591,11 @@ struct node_etcd_view node_etcd_view(const struct node *n)
 {
         const struct node_etcd *e = &n->etcd;
         bool waits = e->state == NODE_ETCD_REPAIRING
-                             ? !node_etcd_all_have_moved(n)
+                             ? !node_etcd_all_have_moved(n) || node_etcd_awaited(n) != 0
                              : e->state == NODE_ETCD_READY && !n->etcd.has_settled;
 
         return (struct node_etcd_view){ .state = waits ? NODE_ETCD_WAITING : e->state,
+                                        .awaited = node_etcd_awaited(n),
                                         .is_refused = e->is_refused,
                                         .is_slow = node_etcd_is_slow(n),
                                         .is_too_large = e->is_too_large };

@@ -252,6 +252,8 @@ static size_t drop_spared(const struct node *n, struct store_expiry *due, size_t
                 if (due[i].kind == STORE_LEASE_MASTER &&
                     service_bystanders_include_us(n->services, due[i].name))
                         continue; /* rule E9 */
+                if (due[i].kind == STORE_LEASE_MASTER && node_twin_spares(n, due[i].name))
+                        continue; /* rule T5 */
                 if (due[i].kind != STORE_LEASE_MASTER || service == n->config.n_services ||
                     !service_suspend_awaits(n->services, service))
                         due[n_left++] = due[i];

@@ -38,6 +38,9 @@ struct node_renewed {
         node_set doubters; /* their last confirmation had another tally */
 };
 
+/* An idle log gets an entry this often, so that a member notices if its disk hangs. */
+#define NODE_IDLE_LOG_INTERVAL (5 * USEC_PER_SEC)
+
 struct node_renewals {
         struct node_renewed *services;
         struct buffer direct, adopted; /* those that go out together; the second ones by rule E11 */
@@ -278,6 +281,8 @@ struct node_memo {
 struct node_etcd {
         enum node_etcd_state state;
         uint64_t place; /* of the last answer; 0: there has been none */
+        bool was_in_step; /* this process, with the log in that place */
+        bool is_vouched; /* the operator says that the members whom a repair awaits are off */
         struct random random;
         bool has_settled; /* Raft cannot be continuing our log */
         uint64_t departure; /* the generation of the write that records a change of the store */
@@ -319,6 +324,36 @@ struct node_etcd {
         struct buffer next_text, batch, checkpoint;
         size_t n_sent; /* bytes of @pending that are in @batch */
         uint64_t read_batch; /* it was begun after these reads were asked for */
+};
+
+/* A boot of a member, and until when it counts as alive. */
+struct node_sighting {
+        uint32_t boot;
+        struct instant until;
+};
+
+/* A boot that we have refused, because the boot @rival was heard. */
+struct node_call {
+        uint32_t boot, rival;
+        struct instant first, last;
+};
+
+/* The machines behind one member. */
+struct node_twin {
+        struct node_sighting by[MEMBERS_MAX + 1]; /* the one that each member has admitted */
+        uint32_t replaced; /* the one that we had admitted before */
+        struct node_call call;
+        struct instant reported_until, told_until; /* we have met two; another member has */
+        bool is_noted;
+        struct instant objects_until; /* the member says that we may be a second machine */
+};
+
+struct node_twins {
+        struct node_twin members[MEMBERS_MAX + 1];
+        struct instant out_until; /* we are a second machine for certain */
+        bool is_kept_out;
+        struct instant level_since; /* with the log in etcd */
+        uint64_t renewed; /* the last renewal there by another boot in our name */
 };
 
 struct node {
@@ -380,6 +415,8 @@ struct node {
         struct node_writes writes;
         struct node_etcd etcd;
         struct node_memo memo;
+        struct node_twins twins;
+        node_id deposed_by;
 
         struct buffer proposals_bytes;
         struct node_proposal *proposals;
@@ -459,12 +496,8 @@ struct buffer *node_send_extension(struct node *n, node_id to, enum node_extensi
 void node_received(struct node *n, node_id from, const uint8_t *bytes, size_t size);
 
 /* node-backend.c */
-extern const struct service_backend node_backend;
 /* Whether a master whose lease has run out may get it back. */
 bool node_may_continue(const struct node *n, size_t service);
-/* Passes an order, or an event from the executor, to the services as @type. */
-void node_backend_pass(struct node *n, enum service_event_type type,
-                       const struct node_event *event);
 /* A command about leases has been applied. */
 void node_backend_applied(struct node *n, const struct store_result *result);
 void node_backend_members_changed(struct node *n);
@@ -492,7 +525,7 @@ bool node_etcd_is_wary(const struct node *n, const char *service, usec_t ttl);
 void node_etcd_peer_tell(struct node *n, node_id to);
 void node_etcd_peers_tell(struct node *n);
 void node_etcd_peers_told(struct node *n, node_id from, struct reader *r);
-/* See is_doubted() and test() in service/backend.h. */
+/* See backend_is_doubted() and backend_test(). */
 bool node_etcd_peers_are_doubted(const struct node *n);
 void node_etcd_peers_test(struct node *n);
 /* Our log is about to be replaced by another. */
@@ -542,6 +575,12 @@ bool node_etcd_log_is_best(const struct node *n);
 /* These two say whether no member can still be continuing our log in the other store. */
 bool node_etcd_all_have_moved(const struct node *n);
 bool node_may_campaign(const struct node *n);
+/* Rule E12: the members without which we may not repair etcd. None, if it needs no repair. */
+node_set node_etcd_awaited(const struct node *n);
+
+/* node-deposed.c */
+void node_dismissed(struct node *n, node_id by, struct node_standing standing);
+void node_depose(struct node *n, node_id by);
 
 /* node-renewal.c */
 /* Whether enough members have confirmed a renewal of @service that was sent at @since or later. */
@@ -550,7 +589,7 @@ bool node_renewal_is_confirmed(const struct node *n, size_t service, struct inst
 bool node_renewal_is_position_logged(const struct node *n, const struct store_renewal *renewal);
 /* Sends the renewals that are due. */
 void node_renewal_look(struct node *n);
-/* See renew() in struct service_backend. */
+/* See backend_renew(). */
 uint64_t node_renewal_add(struct node *n, const struct service_renewal *r);
 /* The confirmations that we have for @service no longer count. */
 void node_renewal_forget(struct node *n, size_t service);
@@ -741,6 +780,21 @@ void node_disk_passed(struct node *n, const struct milestone *m);
 void node_disk_told(struct node *n, node_id from, struct reader *r);
 /* What the member list should say of @m and does not; NULL: nothing. */
 const struct milestone *node_disk_news(const struct node *n, const struct member *m);
+
+/* node-twin.c */
+void node_twin_called(struct node *n, node_id id, uint32_t boot);
+void node_twin_admitted(struct node *n, node_id id, uint32_t boot);
+void node_twin_heard(struct node *n, node_id id);
+void node_twin_hung_up(struct node *n, node_id id);
+void node_twin_judged(struct node *n, node_id from, enum twin twin);
+/* The last part of a presence. */
+void node_twin_put(const struct node *n, struct buffer *b);
+void node_twin_get(struct node *n, node_id from, struct reader *r);
+/* Whether a lease that is over by our notes may live on what another machine confirms in our name. */
+bool node_twin_spares(const struct node *n, const char *service);
+void node_twin_look(struct node *n);
+/* A machine that is kept out sends nothing: takes its messages off the list of effects. */
+void node_twin_silence(struct node *n);
 
 /* node-snapshot.c */
 void node_snapshot_look(struct node *n);

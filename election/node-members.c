@@ -513,6 +513,8 @@ const char *node_members_secede(struct node *n)
         if (n->config.has_etcd)
                 return "this cluster uses etcd, so it needs no quorum of members; use failoverctl failover and "
                        "failoverctl member remove";
+        if (n->deposed_by != NODE_NOBODY)
+                return "the cluster has gone on without this node; let it join again";
         if (!self || !member_votes(self))
                 return "this node is not a voting member";
         if (n->members.n == 1)

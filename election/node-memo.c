@@ -1,7 +1,7 @@
 /*
  * What a member learns while the log stands still, and must still know after a restart: its tally,
- * the masters' last positions, and its pledges. The memo is text, with one fact on each line. It is
- * empty while the store works.
+ * the masters' last positions, its pledges, and that it is deposed. The memo is text, with one fact
+ * on each line. It is empty while the store works.
  */
 #include <assert.h>
 #include <inttypes.h>
@@ -43,6 +43,10 @@ static size_t compose(const struct node *n, struct buffer *b)
         size_t n_binding;
 
         buffer_clear(b);
+        if (n->deposed_by != NODE_NOBODY) {
+                (void)snprintf(text, sizeof(text), "deposed %u\n", n->deposed_by);
+                buffer_put_text(b, text);
+        }
         if (lacks_etcd(n)) {
                 (void)snprintf(text, sizeof(text), "tally %" PRIu64 " %" PRIu64 "\n",
                                n->inquiry.tally, n->disks[n->config.self].last.number);
@@ -157,7 +161,7 @@ static void recall_tally(struct node *n, uint64_t tally, const char *rest)
 static void recall(struct node *n, const char *line)
 {
         char name[NAME_SIZE];
-        uint64_t tally;
+        uint64_t tally, by;
         int used = 0;
 
         static_assert(NAME_SIZE == 64, "the width in the formats below");
@@ -167,6 +171,8 @@ static void recall(struct node *n, const char *line)
                 recall_position(n, name, line + used);
         else if (sscanf(line, "pledge %63s%n", name, &used) == 1)
                 recall_pledge(n, name, line + used);
+        else if (sscanf(line, "deposed %" SCNu64, &by) == 1 && by >= 1 && by <= MEMBERS_MAX)
+                node_depose(n, (node_id)by);
 }
 
 void node_memo_start(struct node *n, const char *text)

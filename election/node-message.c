@@ -200,6 +200,10 @@ static void got_extension(struct node *n, node_id from, struct reader *r)
  */
 static bool is_heard(const struct node *n, node_id from, uint8_t type)
 {
+        if (n->deposed_by != NODE_NOBODY)
+                return false;
+        if (type != NODE_MESSAGE_REPORT && service_keeps_out(n->services, from))
+                return false;
         if (n->config.has_etcd && type != NODE_MESSAGE_REPORT && type != NODE_MESSAGE_MEMBERS &&
             type != NODE_MESSAGE_MILESTONE)
                 return false;
@@ -219,6 +223,10 @@ void node_received(struct node *n, node_id from, const uint8_t *bytes, size_t si
 
         if (from == n->config.self || from < 1 || from > MEMBERS_MAX || !is_heard(n, from, type))
                 return;
+        if (node_is_kept_out(n))
+                return;
+        if (!node_message_is_for_all(bytes, size))
+                node_twin_heard(n, from);
         node_outage_heard(n, from);
         n->presences[from].link.has_spoken = true;
         switch (type) {

@@ -218,6 +218,7 @@ void node_presence_tell(struct node *n, node_id to)
         if (n->watchdog.is_on)
                 put_watchdog(b, &n->watchdog);
         node_link_put(n, to, b);
+        node_twin_put(n, b);
         node_send_end(n);
 }
 
@@ -251,6 +252,8 @@ void node_presence_told(struct node *n, node_id from, struct reader *r)
                 get_watchdog(r, &watchdog);
         if (r->n > 0)
                 node_link_get(n, from, r);
+        if (r->n > 0)
+                node_twin_get(n, from, r);
         if (r->failed)
                 return;
         n->presences[from].is_told = true;

@@ -8,9 +8,6 @@
 
 #include "election/node-internal.h"
 
-/* An idle log gets an entry this often, so that a member notices if its disk hangs. */
-#define IDLE_LOG_INTERVAL (5 * USEC_PER_SEC)
-
 /* Rule E7: the other members that can expire a lease in etcd. */
 static node_set rivals(const struct node *n, node_set bystanders)
 {
@@ -189,11 +186,14 @@ static bool is_unconfirmed(const struct node *n, const struct service_renewal *r
         return instant_reached(instant_after(confirmed, 2 * r->interval), n->now);
 }
 
-static bool log_is_idle(const struct node *n)
+/* In etcd, other entries are no sign of this holder's life (rule T5). */
+static bool log_is_idle(const struct node *n, size_t service)
 {
         struct instant last = instant_later(n->writes.begun_at, n->renewals.logged_at);
 
-        return instant_reached(instant_after(last, IDLE_LOG_INTERVAL), n->now);
+        if (n->config.has_etcd)
+                last = n->renewals.services[service].logged_at;
+        return instant_reached(instant_after(last, NODE_IDLE_LOG_INTERVAL), n->now);
 }
 
 /* With etcd, a new member waits for a logged renewal (rule E7). */
@@ -213,7 +213,7 @@ static bool needs_entry(const struct node *n, const struct service_renewal *r)
         if (!r->may_confirm || r->old_incarnation != 0 ||
             (n->config.has_etcd && is_older_than_member_list(n, r)))
                 return true;
-        return !node_presence_of_all(n) || is_unconfirmed(n, r) || log_is_idle(n) ||
+        return !node_presence_of_all(n) || is_unconfirmed(n, r) || log_is_idle(n, r->service) ||
                r->must_store || (has_new_status && !node_renewal_is_position_logged(n, &r->record));
 }
 

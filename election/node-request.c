@@ -284,7 +284,7 @@ void node_request_decided(struct node *n, uint64_t sequence, bool is_appended, b
 
 void node_set_current(struct node *n)
 {
-        if (n->current)
+        if (n->current || node_is_kept_out(n))
                 return;
         n->current = true;
         node_note(n, NODE_NOTE_CURRENT)->index = n->index_applied;

@@ -428,17 +428,39 @@ static void take_hint(struct node *n, node_id about, enum gossip_evidence eviden
                                           .type = RAFT_EVENT_SUSPECT, .now = n->now, .target = about });
 }
 
+/* Rule E12. The operator cannot vouch for a member that we hear. */
+static void take_word_for_repair(struct node *n, const struct node_event *event)
+{
+        struct node_service_view v;
+
+        for (node_id id = 1; id <= MEMBERS_MAX; id++) {
+                if (node_set_has(node_etcd_awaited(n), id) && node_hears(n, id)) {
+                        node_answer(n, event->request, NODE_REFUSED, NULL,
+                                    "another member is running, and does not use this etcd");
+                        return;
+                }
+        }
+        n->etcd.is_vouched = true;
+        service_view(n->services, event->order.service, n->now, &v);
+        if (v.paused || v.is_kept || v.is_master_unknown)
+                service_take(n->services, event);
+        else
+                node_answer(n, event->request, NODE_OK, NULL, NULL);
+}
+
 static void take_order(struct node *n, const struct node_event *event)
 {
-        if (event->order == NODE_ORDER_SECEDE) {
-                const char *objection = node_members_secede(n);
-
-                node_answer(n, event->request, objection ? NODE_REFUSED : NODE_OK, NULL, objection);
+        if (event->order.type == NODE_ORDER_SECEDE) {
+                backend_answer(n, event->request, node_members_secede(n));
                 return;
         }
-        if (event->order == NODE_ORDER_DRAIN)
+        if (event->order.type == NODE_ORDER_MASTER_IS_OFF && node_etcd_awaited(n) != 0) {
+                take_word_for_repair(n, event);
+                return;
+        }
+        if (event->order.type == NODE_ORDER_DRAIN)
                 n->resignation.n_tries = 0;
-        node_backend_pass(n, SERVICE_EVENT_ORDER, event);
+        service_take(n->services, event);
 }
 
 static void take_event(struct node *n, const struct node_event *event)
@@ -487,6 +509,18 @@ static void take_event(struct node *n, const struct node_event *event)
         case NODE_GREETED:
                 node_disk_greeted(n, event);
                 break;
+        case NODE_CALLED:
+                node_twin_called(n, event->from, event->boot);
+                break;
+        case NODE_HUNG_UP:
+                node_twin_hung_up(n, event->from);
+                break;
+        case NODE_JUDGED:
+                node_twin_judged(n, event->from, event->twin);
+                break;
+        case NODE_DISMISSED:
+                node_dismissed(n, event->from, event->standing);
+                break;
         case NODE_SNAPSHOT_ORDERED:
                 node_snapshot_order(n);
                 break;
@@ -503,25 +537,13 @@ static void take_event(struct node *n, const struct node_event *event)
                 configure(n, event->config);
                 break;
         case NODE_HANDS_STATUS:
-                node_backend_pass(n, SERVICE_EVENT_STATUS, event);
-                break;
         case NODE_HANDS_ACK:
-                node_backend_pass(n, SERVICE_EVENT_ACK, event);
-                break;
         case NODE_CHECKED:
-                node_backend_pass(n, SERVICE_EVENT_CHECKED, event);
-                break;
         case NODE_HANDS_DONE:
-                node_backend_pass(n, SERVICE_EVENT_DONE, event);
-                break;
         case NODE_HANDS_CLOSED:
-                node_backend_pass(n, SERVICE_EVENT_CLOSED, event);
-                break;
         case NODE_HANDS_ADDRESSES:
-                node_backend_pass(n, SERVICE_EVENT_ADDRESSES, event);
-                break;
         case NODE_HANDS_GATE:
-                node_backend_pass(n, SERVICE_EVENT_GATE, event);
+                service_take(n->services, event);
                 break;
         case NODE_ETCD_ANSWERED:
                 node_etcd_answered(n, event->answer);
@@ -599,6 +621,7 @@ void node_step(struct node *n, const struct node_event *event, struct node_effec
 {
         begin(n, event);
         take_event(n, event);
+        node_twin_look(n);
         look_at_raft(n);
         if (!event->more)
                 apply_some(n);
@@ -629,6 +652,7 @@ void node_step(struct node *n, const struct node_event *event, struct node_effec
         }
         node_snapshot_look(n);
         n->has_remains = store_release(n->store, RELEASED_AT_ONCE);
+        node_twin_silence(n);
         finish(n, ret);
 }
 
@@ -659,7 +683,7 @@ static struct service_node *new_services(struct node *n, const struct node_confi
                                                .request_timeout = config->request_timeout,
                                                .n_services = config->n_services };
 
-        return service_node_new(&c, config->services, &node_backend, n, n->now);
+        return service_node_new(&c, config->services, n, n->now);
 }
 
 struct node *node_new(const struct node_config *config, const struct raft_durable *durable,

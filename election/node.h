@@ -9,10 +9,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "election/base/boot.h"
 #include "election/base/etcd.h"
 #include "election/base/marks.h"
 #include "election/base/names.h"
 #include "election/base/time.h"
+#include "election/events/events.h"
 #include "election/failover/failover.h"
 #include "election/gossip/gossip.h"
 #include "election/members.h"
@@ -33,7 +35,7 @@ struct node_config {
         struct milestone milestone; /* the last one of our log */
         const struct marks *marks; /* of that log, by an earlier process of this boot; or NULL */
         const char *memo; /* the text of the last NODE_MEMO that reached the disk; or NULL */
-        uint64_t incarnation; /* random for each start of the process, below 2^63 */
+        uint64_t incarnation; /* differs for each start of the process, below 2^63; see boot.h */
         uint64_t seed;
         struct members members; /* founding; none in a member that joins */
         usec_t heartbeat;
@@ -46,16 +48,6 @@ struct node_config {
         bool has_etcd; /* an external etcd orders the log; see node-etcd.c */
         const struct node_service_config *services; /* the same names on each member, copied */
         size_t n_services;
-};
-
-/* A snapshot, or a part of one. */
-struct node_snapshot {
-        uint64_t index; /* of the last entry that it holds, */
-        uint64_t term; /* and its term: these two name it */
-        uint64_t bytes; /* of all of it */
-        uint64_t offset; /* of a part */
-        size_t n_wanted; /* bytes that a part should have, if there are so many */
-        bool is_last; /* nothing follows the part */
 };
 
 enum node_change_type {
@@ -73,194 +65,6 @@ struct node_change {
         enum member_kind kind; /* ADD */
         struct endpoint peer; /* ADD and UPDATE */
         struct endpoint api;
-};
-
-enum node_event_type {
-        NODE_TIMEOUT, /* node_deadline() has come */
-        NODE_RECEIVED, /* @bytes of one message from the member @from */
-        NODE_PERSISTED, /* all NODE_PERSIST effects up to @generation are durable; @milestone is the
-                         * last one of our log, or zeros: no news */
-        NODE_WRITE, /* a client's @key change; NODE_ANSWERED with @request follows */
-        NODE_READ, /* a client wants to read what is true now; NODE_ANSWERED follows */
-        /*
-         * @evidence that the member @from is gone, or well after all. A hint: it may shorten a wait,
-         * and never ends a lease or replaces a vote.
-         */
-        NODE_HINT,
-        NODE_FORGET, /* the client of @request has gone */
-        NODE_ORDER, /* switchover, failover, pause, …; NODE_ANSWERED follows */
-        NODE_RESIGN, /* this process is about to end: if it leads the log, somebody else shall */
-        NODE_SPACE, /* our disk has room for more, if @ok; else it is full */
-        NODE_CHANGE, /* of the member list: @change; NODE_ANSWERED follows */
-        NODE_SEEN, /* the machine behind @from has the disk @incarnation */
-        NODE_GREETED, /* by @from, whose log on the disk @incarnation is at @milestone */
-        NODE_SNAPSHOT_ORDERED, /* for a backup: NODE_SNAPSHOT_TAKE follows if anything is newer */
-        NODE_SNAPSHOT_TAKEN, /* @snapshot is durable, with its bytes, if @ok */
-        NODE_SNAPSHOT_PART_READ, /* the part @snapshot for the member @from: @bytes, if @ok */
-        /* the part asked for last; the last one: all is durable, if @ok */
-        NODE_SNAPSHOT_PART_WRITTEN,
-        /*
-         * @config has other options for how a service is handled (mode, max_loss, priority and their like) or
-         * for snapshots. All else in it stays as it began: times, members, services.
-         */
-        NODE_CONFIGURED,
-        NODE_HANDS_STATUS, /* @status of the database of @service */
-        NODE_HANDS_ACK, /* the hold of @service and @epoch is armed; @ok: they would suspend */
-        NODE_CHECKED, /* the checks of @service have new @findings */
-        NODE_HANDS_DONE, /* step @id of @service ended: @ok, @text, @status->position */
-        NODE_HANDS_CLOSED, /* the hands let go of @service by themselves: @ok if it is proved */
-        /* clients reach this node at those of @service: @ok; @text: what is in the way, or would
-         * be */
-        NODE_HANDS_ADDRESSES,
-        NODE_HANDS_GATE, /* the kernel's gate for @service is in the state @gate */
-        NODE_ETCD_ANSWERED, /* @answer to the last NODE_ETCD */
-        NODE_MEMO_STORED, /* the last NODE_MEMO is durable, if @ok */
-};
-
-struct node_event {
-        enum node_event_type type;
-        struct instant now; /* read after the event happened; never earlier than the event before */
-        uint64_t wall; /* microseconds since 1970: for the history, never for a decision */
-        bool more; /* another event follows at once: what may go out together waits for it; in
-                    * node_deadline(), which is now if there is such */
-        uint64_t request; /* the caller's number, not 0 */
-        node_id from;
-        enum gossip_evidence evidence;
-        const uint8_t *bytes;
-        size_t n;
-        uint64_t generation;
-        const struct store_key_command *key;
-        const struct node_change *change;
-        const struct node_config *config;
-        uint64_t incarnation;
-        struct milestone milestone;
-        struct node_snapshot snapshot;
-        size_t service;
-        enum node_order order;
-        node_id target;
-        enum failover_bootstrap bootstrap;
-        uint64_t due; /* of a switchover, by the wall clock; 0: now */
-        enum failover_drain drain;
-        uint64_t spared; /* a bit for each service */
-        usec_t length;
-        uint64_t epoch;
-        uint64_t id;
-        bool ok;
-        const char *text;
-        const struct node_database_status *status;
-        const struct failover_findings *findings;
-        /* NODE_HANDS_ADDRESSES: it is about these instead */
-        const struct failover_elastic *elastic;
-        enum gate_state gate; /* NODE_HANDS_GATE */
-        const struct etcd_answer *answer;
-};
-
-enum node_outcome {
-        NODE_OK, /* carried out, or what is read now is true */
-        NODE_REFUSED, /* by the rules: @text says why */
-        NODE_NO_QUORUM, /* nothing was done, or for a write: not known in time */
-        NODE_OVERLOADED, /* too many requests, nothing was done */
-        NODE_FULL, /* the disk of the leader is full, or those of a majority; nothing was done */
-};
-
-enum node_effect_type {
-        NODE_PERSIST, /* @persist; entries by node_entry_at() */
-        NODE_SEND, /* @bytes to the member @to, now */
-        NODE_ANSWERED, /* @request: @outcome, @result of a write */
-        NODE_HOLD, /* the lease of @service, @epoch is ours: deadlines in @hold */
-        NODE_LET_GO, /* the lease of @service, @epoch is over and all is closed: disarm */
-        NODE_RUN, /* step @run of @service under @epoch */
-        NODE_CANCEL, /* step @id of @service is no longer wanted */
-        NODE_SYNC, /* the database of @service is to follow @sync, which each NODE_RUN has, too */
-        NODE_WOKEN, /* @watchers of the store have something to take */
-        NODE_MEMBERS, /* node_members() or node_contacts() has changed; also in the first step */
-        /*
-         * Write a snapshot of what is now, by node_snapshot_write(), before the next step or from a
-         * copy of this moment; NODE_SNAPSHOT_TAKEN follows.
-         */
-        NODE_SNAPSHOT_TAKE,
-        NODE_SNAPSHOT_READ, /* @snapshot->n_wanted bytes of @snapshot for the member @to */
-        /*
-         * Write a part that was received; offset 0 begins anew, whatever was begun before. The last
-         * one is confirmed when all of it is durable under its name.
-         */
-        NODE_SNAPSHOT_WRITE,
-        NODE_ETCD, /* run @transaction; exactly one NODE_ETCD_ANSWERED follows */
-        NODE_MEMO, /* replace the memo on disk by @text, all or nothing; NODE_MEMO_STORED follows */
-        NODE_NOTE, /* something worth a line in the journal; describe.h words it */
-};
-
-enum node_note_type {
-        NODE_NOTE_RAFT, /* @raft */
-        NODE_NOTE_ROLE, /* Raft role, term or leader changed */
-        NODE_NOTE_CURRENT, /* has caught up after the start */
-        NODE_NOTE_LEASE_GRANTED, /* @service, @epoch to @member */
-        /* @service, @epoch, of @member; @took: since its time was over by our own notes */
-        NODE_NOTE_LEASE_EXPIRED,
-        NODE_NOTE_LEASE_RELEASED,
-        NODE_NOTE_LEASE_REFUSED, /* a renewal of ours was refused */
-        NODE_NOTE_LEASE_RAN_OUT, /* no renewal was confirmed in time */
-        /* our lease was taken while it was valid by our clock: a clock lied */
-        NODE_NOTE_EXPIRY_EARLY,
-        NODE_NOTE_EXPIRY_REFUSED, /* an expiry was not attested */
-        NODE_NOTE_STEP_STARTED, /* @step */
-        NODE_NOTE_STEP_ENDED, /* @step, @ok, @took, @text */
-        NODE_NOTE_MOVED, /* failover state @state_from to @state_to, @text */
-        NODE_NOTE_FAILOVER, /* @text; @ok if it tells of the promotion of a standby cluster */
-        /* the restart that was ordered here is over: @ok, @took without the database, @text */
-        NODE_NOTE_RESTARTED,
-        /* @member writes without the lease of @service; @ok: no more, after @took */
-        NODE_NOTE_INTRUDER,
-        NODE_NOTE_BAD_MESSAGE, /* from @member */
-        NODE_NOTE_MEMBERS, /* the member list is now that of entry @index */
-        NODE_NOTE_SNAPSHOT_TAKEN, /* of all up to @index */
-        NODE_NOTE_SNAPSHOT_SENT, /* to @member, begun */
-        NODE_NOTE_SNAPSHOT_INSTALLED, /* of all up to @index */
-        NODE_NOTE_ETCD, /* @ok: this member can use etcd now; else it no longer can */
-        NODE_NOTE_ETCD_REPAIRED, /* our log up to @index has replaced what etcd had */
-};
-
-struct node_note {
-        enum node_note_type type;
-        size_t service;
-        uint64_t epoch;
-        uint64_t term;
-        node_id member;
-        enum raft_role role;
-        enum raft_note raft;
-        uint64_t index;
-        enum failover_step step;
-        enum failover_state state_from;
-        enum failover_state state_to;
-        bool ok;
-        bool is_unrelated; /* INTRUDER: its database never had the data of the service */
-        bool is_change; /* FAILOVER: it goes into the history, as a change of master */
-        usec_t took;
-        char text[FAILOVER_REASON_SIZE];
-};
-
-struct node_effect {
-        enum node_effect_type type;
-        node_id to;
-        const uint8_t *bytes; /* SEND, SNAPSHOT_WRITE; valid until the next step */
-        size_t n;
-        struct node_snapshot snapshot;
-        struct raft_persist persist;
-        uint64_t request;
-        enum node_outcome outcome;
-        const struct store_result
-                *result; /* of a write that was applied; valid until the next step */
-        const char *text; /* valid until the next step */
-        size_t service;
-        uint64_t epoch;
-        uint64_t id;
-        struct node_hold hold;
-        struct node_run run;
-        struct sync_order sync;
-        const uint64_t *watchers;
-        size_t n_watchers;
-        const struct etcd_transaction *transaction; /* valid until it is answered */
-        struct node_note note;
 };
 
 struct node_effects {
@@ -326,6 +130,20 @@ bool node_message_is_for_all(const uint8_t *bytes, size_t n);
 bool node_recognises(const struct node *n, node_id id, uint64_t incarnation,
                      const struct milestones *milestones);
 
+/* Whether the member @id lives on another machine than @boot. If so, @boot must be refused. */
+enum twin node_twin_of(const struct node *n, node_id id, uint32_t boot);
+/* Whether two machines have lately run as the member @id, by any member's word. */
+bool node_has_twin(const struct node *n, node_id id);
+/* Whether this machine takes no part, because another one runs as this member, or may do so. */
+bool node_is_kept_out(const struct node *n);
+
+/* Whether @id is missing from our committed member list. @ret is then for its NODE_DISMISSED. */
+bool node_dismisses(const struct node *n, node_id id, struct node_standing *ret);
+/* Whether such an answer of @by proves that this node is no member any more. */
+bool node_is_superseded(const struct node *n, node_id by, struct node_standing standing);
+/* The member that has gone on without this one, which therefore takes no part; or nobody. */
+node_id node_deposed_by(const struct node *n);
+
 /* Writes a snapshot of what is now to @sink. Returns 0, or its negative result. */
 int node_snapshot_write(const struct node *n, store_sink *sink, void *userdata);
 
@@ -372,6 +190,7 @@ enum node_etcd_state {
 
 struct node_etcd_view {
         enum node_etcd_state state;
+        node_set awaited; /* a repair waits for these members, or for the operator (rule E12) */
         bool is_refused; /* our last write was */
         bool is_slow; /* its answers come too late for a lease to be used */
         bool is_too_large; /* the store does not fit into a checkpoint */

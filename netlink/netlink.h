@@ -143,6 +143,10 @@ int netlink_address_is_connected(struct netlink *nl, const char *interface,
 int netlink_interface_for(struct netlink *nl, const struct address *address,
                           char ret[static IFNAMSIZ]);
 
+/* The name of the interface that has @address. -EADDRNOTAVAIL: there is none. */
+int netlink_interface_of(struct netlink *nl, const struct address *address,
+                         char ret[static IFNAMSIZ]);
+
 /*
  * Makes the network of @vip, the first @prefix_len bits of its address, reachable through its interface, with @vip as
  * the source. Any route that others have for that network goes first. @vip must be in place; @valid_sec is what

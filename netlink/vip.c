@@ -391,6 +391,28 @@ static bool is_neighbour(const struct host_address *have, const struct address *
                address_in_prefix(address, &have->address, have->prefix_len);
 }
 
+int netlink_interface_of(struct netlink *nl, const struct address *address,
+                         char ret[static IFNAMSIZ])
+{
+        const struct host_address *have;
+        struct link_state link;
+        size_t n, i = 0;
+        int r;
+
+        r = netlink_host_addresses(nl, &have, &n);
+        if (r < 0)
+                return r;
+        while (i < n && !address_equal(&have[i].address, address))
+                i++;
+        if (i == n)
+                return -EADDRNOTAVAIL;
+        r = netlink_link_get_by_index(nl, have[i].ifindex, &link);
+        if (r < 0)
+                return r;
+        memcpy(ret, link.interface, IFNAMSIZ);
+        return 0;
+}
+
 int netlink_interface_for(struct netlink *nl, const struct address *address,
                           char ret[static IFNAMSIZ])
 {

@@ -8,6 +8,7 @@ version=$1
 build=$2
 jobs=${3:-auto}
 tree=$build/deb/failoverd
+objects=${OBJECTS:-$build}
 cd "$(dirname "$0")/.."
 
 if ! command -v apt-get >/dev/null; then
@@ -31,9 +32,15 @@ flock 9
 if [ -n "$(find Makefile packaging/make packaging/debian/rules -newer "$build/deb/log" 2>&1)" ]; then
         rm -rf "$build/deb"
 fi
+# The tests set OBJECTS to the folder of their build, so that nothing is compiled twice.
+if [ -n "${OBJECTS:-}" ]; then
+        mkdir -p "$build/deb/objects"
+        (cd "$OBJECTS" && find actions conf daemon election netlink packaging system -name '*.o' ! -name version.o \
+                -exec cp -p --parents -t "$build/deb/objects" {} +)
+fi
 rm -rf "$tree"
 mkdir -p "$tree"
-tar --exclude=./build --exclude=./.git --exclude="./${build##*/}" -cf - . | tar -xf - -C "$tree"
+tar --exclude=./build --exclude=./.git --exclude="./${build##*/}" --exclude="./${objects##*/}" -cf - . | tar -xf - -C "$tree"
 cp -r packaging/debian "$tree/debian"
 cat >"$tree/debian/changelog" <<EOF
 failoverd ($version) unstable; urgency=medium

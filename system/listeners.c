@@ -48,14 +48,34 @@ static bool has_inode(const struct search *s, unsigned long inode)
         return false;
 }
 
+static size_t count_port(const struct search *s, uint16_t port)
+{
+        size_t n = 0;
+
+        for (size_t i = 0; i < s->n; i++)
+                n += s->found[i].port == port;
+        return n;
+}
+
+/* In a full list, a new port replaces a socket whose port is there twice. NULL: it is left out. */
+static struct endpoint *find_room(struct search *s, uint16_t port)
+{
+        if (s->n < s->max)
+                return &s->found[s->n++];
+        for (size_t i = 0; i < s->n && count_port(s, port) == 0; i++)
+                if (count_port(s, s->found[i].port) > 1)
+                        return &s->found[i];
+        return NULL;
+}
+
 static void take_listener(const struct inet_diag_msg *m, void *userdata)
 {
         struct search *s = userdata;
         struct endpoint *e;
 
-        if (s->n == s->max || !has_inode(s, m->idiag_inode))
+        e = has_inode(s, m->idiag_inode) ? find_room(s, ntohs(m->id.idiag_sport)) : NULL;
+        if (!e)
                 return;
-        e = &s->found[s->n++];
         memset(e, 0, sizeof(*e));
         e->address.family = m->idiag_family;
         memcpy(&e->address.v6, m->id.idiag_src, address_size(&e->address));

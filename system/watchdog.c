@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <linux/watchdog.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -48,6 +49,54 @@ static bool has_caused_last_boot(const char *path)
                (strtoul(line, NULL, 10) & WDIOF_CARDRESET) != 0;
 }
 
+/* The kernel takes "-" for "_" in the name of a parameter. */
+static bool sets_noboot(char *line)
+{
+        static const char option[] = "soft_noboot=";
+        const char *found;
+
+        line[strcspn(line, "#")] = '\0';
+        for (char *dash = line; (dash = strchr(dash, '-'));)
+                *dash = '_';
+        found = strstr(line, option);
+        return found && strstr(line, "softdog") && strtol(found + strlen(option), NULL, 0) != 0;
+}
+
+static bool file_sets_noboot(const char *path)
+{
+        FILE *file = fopen(path, "re");
+        bool is_set = false;
+        char *line = NULL;
+        size_t size = 0;
+
+        if (!file)
+                return false;
+        while (!is_set && getline(&line, &size, file) > 0)
+                is_set = sets_noboot(line);
+        free(line);
+        (void)fclose(file); /* only read from */
+        return is_set;
+}
+
+/* softdog does not show its parameters in sysfs, so we look where they are set. */
+static bool softdog_never_resets(char ret_why[static WATCHDOG_WHY_SIZE])
+{
+        glob_t files = { 0 };
+        bool is_set = false;
+
+        (void)glob("{/proc/cmdline,/etc/modules,/{etc,run,lib,usr/local/lib}/modprobe.d/*.conf}",
+                   GLOB_BRACE, NULL, &files); /* or there are none */
+        for (size_t i = 0; !is_set && i < files.gl_pathc; i++) {
+                is_set = file_sets_noboot(files.gl_pathv[i]);
+                if (is_set)
+                        words_print(ret_why, WATCHDOG_WHY_SIZE,
+                                    "softdog resets nothing, because %s sets soft_noboot",
+                                    files.gl_pathv[i]);
+        }
+        globfree(&files);
+        return is_set;
+}
+
 static bool find_identity(const char *identity, char ret[static WATCHDOG_PATH_SIZE])
 {
         for (unsigned i = 0; i < DEVICES_MAX; i++) {
@@ -77,6 +126,8 @@ bool watchdog_find(const char *name, struct watchdog_device *ret,
         }
         d.is_running = says(d.path, "state", "active");
         d.is_softdog = says(d.path, "identity", "Software Watchdog");
+        if (d.is_softdog && softdog_never_resets(ret_why))
+                return false;
         d.has_reset = has_caused_last_boot(d.path);
         *ret = d;
         return true;

@@ -22,7 +22,8 @@ struct watchdog_device {
 
 /*
  * Finds the device that @name means, without opening it. @name is a path such as /dev/watchdog0, or
- * the identity of a driver. Returns false, and why, if there is none that could be stopped again.
+ * the identity of a driver. Returns false, and why, if there is none that resets the machine and
+ * could be stopped again.
  */
 bool watchdog_find(const char *name, struct watchdog_device *ret,
                    char ret_why[static WATCHDOG_WHY_SIZE]);

@@ -4,7 +4,8 @@ import os
 
 import environment
 
-pytest_plugins = ["harness.isolation", "harness.labs", "harness.selection", "harness.summary"]
+pytest_plugins = ["harness.isolation", "harness.journal", "harness.labs", "harness.selection", "harness.summary",
+                  "harness.tiers"]
 
 environment.clean()
 

@@ -1,4 +1,4 @@
-# Make targets that run a selection of the tests; docs/contributing.md describes them.
+# Names for selections of the tests, some of them at a larger size than "make test" gives them.
 # suite.TARGET has pytest's arguments, and env.TARGET the variables that enlarge its tests.
 
 # $(call e2e,SUBJECT,NAMES) is tests/e2e/SUBJECT/test_NAME.py for each name.
@@ -118,7 +118,9 @@ env.cloud-schedules         = SCHEDULES=$(or $(SCHEDULES),200) JOBS=12
 
 suite.machines              = tests/machines -m 'not long'
 suite.power-failures        = tests/machines/test_endurance.py::test_power_failures -s
+env.power-failures          = ROUNDS=$(or $(ROUNDS),20)
 suite.restarts              = tests/machines/test_endurance.py::test_restarts -s
+env.restarts                = ROUNDS=$(or $(ROUNDS),50)
 suite.package               = tests/package
 suite.extending             = tests/docs/test_extending.py
 
@@ -131,7 +133,7 @@ $(SUITES) $(OTHER_SUITES): all $(E2E_TOOLS)
 gate-debian-12: $(BUILD)/unit/test-netlink-gate
 
 # Somebody chose these tests and may have enlarged them, so only their own waits limit them.
-RUN_SUITE = $(PYTEST) --timeout 0
+RUN_SUITE = $(PYTEST) --timeout 0 $(ONLY)
 
 $(SUITES):
 	$(Q)$(env.$@) $(RUN_SUITE) $(suite.$@)
@@ -140,12 +142,12 @@ $(SUITES):
 e2e-agent-versions:
 	$(Q)for version in $(or $(VERSIONS),13 17 18); do \
 		MAKEFLAGS= tests/lib/postgres.sh $$version \
-			make WERROR=1 BUILD=build/postgres-$$version e2e-agent TESTS="$(TESTS)" || exit 1; \
+			make WERROR=1 BUILD=build/postgres-$$version e2e-agent TESTS="$(TESTS)" || exit; \
 	done
 
 e2e-agent-mysql-versions:
 	$(Q)for version in $(or $(MYSQL_VERSIONS),8.0 8.4 9); do \
-		MYSQL=$$version $(RUN_SUITE) $(suite.e2e-agent-mysql) || exit 1; \
+		MYSQL=$$version $(RUN_SUITE) $(suite.e2e-agent-mysql) || exit; \
 	done
 
 e2e-mariadb-11:
@@ -160,15 +162,23 @@ e2e-mysql-debian:
 e2e-etcd-newest:
 	$(Q)tests/lib/etcd.sh $(RUN_SUITE) $(suite.e2e-etcd)
 
-e2e-openstack:
+.PHONY: emulators openstack-emulator redfish-emulator
+emulators: openstack-emulator redfish-emulator
+
+openstack-emulator:
 	$(Q)tests/cloud/unpack-openstack.sh /var/cache/failoverd-tests/openstack
+
+SUSHY = /var/cache/failoverd-tests/sushy
+redfish-emulator:
+	$(Q)test -x $(SUSHY)/bin/sushy-emulator || { $(PYTHON) -m venv $(SUSHY) && $(SUSHY)/bin/pip install -q sushy-tools==2.2.0; }
+
+e2e-openstack: openstack-emulator
 	$(Q)$(RUN_SUITE) tests/cloud/test_agent.py -m long
 	$(Q)$(env.cloud-schedules) PROVIDERS=openstack JOBS=2 $(RUN_SUITE) $(suite.cloud-schedules)
 
-SUSHY = /var/cache/failoverd-tests/sushy
 e2e-fence:
 	$(Q)tests/lib/deps.sh check fence-agents ipmitool openipmi python3-venv
-	$(Q)test -x $(SUSHY)/bin/sushy-emulator || { $(PYTHON) -m venv $(SUSHY) && $(SUSHY)/bin/pip install -q sushy-tools==2.2.0; }
+	$(Q)$(MAKE) --no-print-directory redfish-emulator
 	$(Q)$(RUN_SUITE) tests/e2e/fence
 
 # Pictures of the status page in $(BUILD)/screenshots, and the one in the README.

@@ -8,6 +8,7 @@
 #include <event2/event.h>
 #include <stdbool.h>
 
+#include "actions/agent/attempts.h"
 #include "actions/agent/database.h"
 #include "actions/agent/hold/closing.h"
 #include "actions/agent/hold/epoch.h"
@@ -62,6 +63,7 @@ struct agent {
         struct disk disk;
         struct upgrade upgrade;
         struct sync sync;
+        struct attempts attempts;
         struct proofs proofs;
         struct task tasks[TASKS_MAX];
         struct step *step;

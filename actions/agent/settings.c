@@ -1,4 +1,4 @@
-/* Reading the executor's hello. */
+/* Reading the executor's hello. Values only have to fit here: conf/options.c says which ones make sense. */
 #include "actions/agent/settings.h"
 
 #include <errno.h>
@@ -14,14 +14,11 @@
 enum {
         RISE_DEFAULT = 1,
         FALL_DEFAULT = 3,
-        COUNT_MAX = 1000, /* of rise and fall */
 };
 
 #define INTERVAL_DEFAULT USEC_PER_SEC
 #define TIMEOUT_DEFAULT (2 * USEC_PER_SEC)
 #define DISK_TIMEOUT_DEFAULT (10 * USEC_PER_SEC)
-#define INTERVAL_MIN (50 * USEC_PER_MSEC)
-#define INTERVAL_MAX (600 * USEC_PER_SEC)
 
 int settings_text(const json_t *object, const char *name, char *ret, size_t size, char *why)
 {
@@ -68,6 +65,12 @@ int settings_number(const json_t *object, const char *name, uint64_t min, uint64
         }
         *ret = (uint64_t)json_integer_value(value);
         return 0;
+}
+
+int settings_duration(const json_t *object, const char *name, usec_t *ret, char *why)
+{
+        /* Its multiples are added to instants. */
+        return settings_number(object, name, 1, INT64_MAX / 1024, ret, why);
 }
 
 static int take_command(const json_t *object, const char *name, struct command *ret, char *why)
@@ -218,11 +221,11 @@ static int take_numbers(const json_t *config, const struct settings_kind *kind, 
         s->health_timeout = TIMEOUT_DEFAULT;
         s->disk_timeout = DISK_TIMEOUT_DEFAULT;
         if (settings_number(config, "port", 1, UINT16_MAX, &port, why) < 0 ||
-            settings_number(config, "rise", 1, COUNT_MAX, &rise, why) < 0 ||
-            settings_number(config, "fall", 1, COUNT_MAX, &fall, why) < 0 ||
-            settings_number(config, "health_interval_usec", INTERVAL_MIN, INTERVAL_MAX, &s->health_interval, why) < 0 ||
-            settings_number(config, "health_timeout_usec", INTERVAL_MIN, INTERVAL_MAX, &s->health_timeout, why) < 0 ||
-            settings_number(config, "disk_timeout_usec", INTERVAL_MIN, INTERVAL_MAX, &s->disk_timeout, why) < 0)
+            settings_number(config, "rise", 1, UINT16_MAX, &rise, why) < 0 ||
+            settings_number(config, "fall", 1, UINT16_MAX, &fall, why) < 0 ||
+            settings_duration(config, "health_interval_usec", &s->health_interval, why) < 0 ||
+            settings_duration(config, "health_timeout_usec", &s->health_timeout, why) < 0 ||
+            settings_duration(config, "disk_timeout_usec", &s->disk_timeout, why) < 0)
                 return -EINVAL;
         s->port = (uint16_t)port;
         s->rise = (unsigned)rise;

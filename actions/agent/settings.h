@@ -12,6 +12,7 @@
 enum {
         PATH_SIZE = 1024, /* bytes of a path, with the final NUL */
         PATH_MAX_GIVEN = 896, /* bytes of a path that the executor gives; ours are in it */
+        SETTING_SIZE = 1025, /* bytes of a text from the configuration, with the final NUL */
         TEXT_SIZE = 256, /* bytes of an error or reason, with the final NUL */
         COMMAND_ARGS_MAX = 32, /* arguments of a configured command */
 };
@@ -99,3 +100,4 @@ int settings_text(const json_t *object, const char *name, char *ret, size_t size
 int settings_path(const json_t *object, const char *name, char *ret, char *why);
 int settings_number(const json_t *object, const char *name, uint64_t min, uint64_t max,
                     uint64_t *ret, char *why);
+int settings_duration(const json_t *object, const char *name, usec_t *ret, char *why);

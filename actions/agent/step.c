@@ -351,8 +351,8 @@ static bool has_time(const struct step *s)
 }
 
 /*
- * An operator's copy makes all else needless. A standby that looks for its master is to freeze when that is gone, but
- * only while its server runs: a rejoin that has closed it changes files, and must come to its end.
+ * An operator's copy makes all else needless. A standby whose master is gone must freeze, or start if it is down, and
+ * a rejoin may wait minutes for that master. A step that is at risk would leave no database if it were cut off.
  */
 static bool gives_way(const struct agent *a, const struct step *s)
 {
@@ -366,6 +366,8 @@ static bool gives_way(const struct agent *a, const struct step *s)
         if (s->type == TYPE_CLONE)
                 return !protocol[running].needs_hold && running != TYPE_DEMOTE && running != TYPE_BOOTSTRAP &&
                        running != TYPE_CLONE && !is_at_risk(a);
+        if (s->type == TYPE_START)
+                return running == TYPE_REJOIN && !is_at_risk(a);
         return s->type == TYPE_FREEZE && a->watch.state == WATCH_ALIVE &&
                (running == TYPE_REJOIN || running == TYPE_FOLLOW);
 }
@@ -392,8 +394,8 @@ static const char *make_room(struct agent *a, const struct step *s)
         step_cancel(a, s->type == TYPE_DEMOTE      ? "the database must be shut down"
                        : s->epoch > a->step->epoch ? "a newer epoch has begun"
                        : s->type == TYPE_CLONE     ? "a clone was requested"
-                       : s->type == TYPE_FREEZE && !has_time(a->step) ? "its master has failed"
-                                                   : "other work has priority");
+                       : protocol[a->step->type].needs_primary ? "its master has failed"
+                                                               : "other work has priority");
         return NULL;
 }
 
@@ -425,6 +427,9 @@ static int begin(struct agent *a, struct step *s)
                 return -ENOMEM;
         assert(!protocol[s->type].needs_hold || (a->hold.armed && a->hold.epoch == s->epoch)); /* L11 */
         a->step = s;
+        s->order.is_repair = s->type == TYPE_REJOIN;
+        if (s->order.is_repair || s->type == TYPE_CLONE)
+                attempts_begin(&a->attempts, s->epoch, clock_now());
         sync_yield(a);
         step_poll(a);
         return 0;

@@ -8,8 +8,11 @@
 #include "election/base/words.h"
 
 #define LOOK_INTERVAL (5 * USEC_PER_SEC)
+#define STRANGER_INTERVAL USEC_PER_SEC
 #define RETRY (500 * USEC_PER_MSEC)
 #define JOB_LIMIT (10 * USEC_PER_SEC)
+/* A program that has lost its connection retries after 5 s. */
+#define QUARANTINE (12 * USEC_PER_SEC)
 /*
  * The engine repeats its order, or that it has none, while the status has a different id. No order
  * has this one, so an engine of any version answers it.
@@ -52,13 +55,42 @@ void sync_take(struct agent *a, const json_t *order)
         a->sync.wanted = wanted;
 }
 
-/* The position stays that of the first answer: standbys are to reach it. */
+void sync_see_stranger(struct agent *a, const char *text)
+{
+        struct sync_stranger *x = &a->sync.stranger;
+        struct instant now = clock_now();
+        bool is_new = x->text[0] == '\0';
+
+        if (sync_is_unmanaged(&a->sync.wanted)) {
+                *x = (struct sync_stranger){ 0 };
+        } else if (text[0] == '\0') {
+                x->is_gone = !is_new && instant_reached(instant_after(x->seen, QUARANTINE), now);
+        } else {
+                *x = (struct sync_stranger){ .seen = now };
+                words_print(x->text, sizeof(x->text), "%s", text);
+                if (is_new && a->sync.wanted.id != 0) {
+                        agent_log(a, "warning", "%s", text);
+                        status_send(a, true);
+                }
+        }
+}
+
+/*
+ * The position stays that of the first answer: standbys are to reach it. What a stranger has
+ * acknowledged lies beyond, so a new one is needed when that is gone.
+ */
 static void take_answer(struct agent *a, const struct sync_found *found)
 {
         struct sync *s = &a->sync;
 
-        if (s->found.id != s->id_begun || s->found.lsn == 0 || found->lsn == 0)
+        if (found->knows_strangers)
+                sync_see_stranger(a, found->stranger);
+        s->found.memo = found->memo;
+        if (s->found.id != s->id_begun || s->found.lsn == 0 || found->lsn == 0 ||
+            s->stranger.is_outlived)
                 s->found.lsn = found->lsn;
+        if (s->stranger.is_outlived)
+                s->stranger = (struct sync_stranger){ 0 };
         s->found.id = s->id_begun;
         s->found.number = found->number;
         agent_warn(a, s->found.escape, found->escape);
@@ -79,6 +111,8 @@ static void on_done(struct agent *a, const struct work_result *result)
         else
                 words_print(trouble, sizeof(trouble), "cannot verify synchronous replication: %s",
                             result->error);
+        if (s->stranger.text[0] != '\0')
+                s->again = instant_earlier(s->again, instant_after(clock_now(), STRANGER_INTERVAL));
         agent_warn(a, s->trouble, trouble);
         status_send(a, true);
         sync_look(a);
@@ -104,16 +138,24 @@ void sync_look(struct agent *a)
             !is_undisturbed(a))
                 return;
         is_primary = a->database->role(a) == ROLE_PRIMARY;
-        if (s->id_begun == s->wanted.id && s->was_primary == is_primary &&
+        if (s->id_begun == s->wanted.id && s->was_primary == is_primary && !s->is_hurried &&
             !instant_reached(s->again, now))
                 return;
         s->id_begun = s->wanted.id;
         s->was_primary = is_primary;
         s->again = INSTANT_NEVER;
+        s->is_hurried = false;
+        s->stranger.is_outlived = s->stranger.is_gone;
         if (s->wanted.number == 0) /* also if the job is cut off */
                 s->found.number = 0;
         /* on failure, the next call tries again */
         (void)agent_work(a, a->database->synchronize, &order, JOB_LIMIT, on_done, &s->worker);
+}
+
+void sync_hurry(struct agent *a)
+{
+        a->sync.is_hurried = true;
+        sync_look(a);
 }
 
 void sync_yield(struct agent *a)
@@ -132,10 +174,15 @@ json_t *sync_json(const struct agent *a)
 {
         const struct sync *s = &a->sync;
         json_int_t id = s->wanted.is_known ? (json_int_t)s->found.id : ID_UNKNOWN;
+        const char *stranger = s->stranger.text,
+                   *other = s->trouble[0] ? s->trouble : s->found.escape;
+        char escape[TEXT_SIZE];
 
         if (!a->database->synchronize || (sync_is_unmanaged(&s->wanted) && s->found.id == 0))
                 return NULL;
-        return json_pack("{s:I, s:i, s:I, s:s}", "id", id, "number", (int)s->found.number, "lsn",
-                         (json_int_t)s->found.lsn, "escape",
-                         s->trouble[0] ? s->trouble : s->found.escape);
+        words_print(escape, sizeof(escape), "%s%s%s", stranger, stranger[0] && other[0] ? "; " : "",
+                    other);
+        return json_pack("{s:I, s:i, s:I, s:s}", "id", id, "number",
+                         stranger[0] ? 0 : (int)s->found.number, "lsn", (json_int_t)s->found.lsn,
+                         "escape", escape);
 }

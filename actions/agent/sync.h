@@ -25,6 +25,12 @@ struct sync_wanted {
         unsigned n_standbys;
 };
 
+/* What a job of MariaDB or MySQL leaves for the next one. */
+struct sync_memo {
+        uint64_t member_ids, n_acknowledging; /* when there last was no stranger */
+        uint64_t n_times_off, n_unacknowledged;
+};
+
 /* What the job has achieved. It begins with what the last one said of the same server, or zeros. */
 struct sync_found {
         uint64_t id; /* of the order; not for the job to change */
@@ -32,14 +38,27 @@ struct sync_found {
         uint64_t lsn; /* of a primary, read when the order was in force; 0 on a standby */
         char escape[TEXT_SIZE]; /* how commits can be acknowledged all the same, or empty */
         char delay[TEXT_SIZE]; /* why commits wait though standbys have them, or empty */
+        bool knows_strangers; /* the job has looked, so the next is for sync_see_stranger() */
+        char stranger[TEXT_SIZE];
+        struct sync_memo memo;
+};
+
+/* Something that is no member's standby, and can acknowledge commits or could a moment ago. */
+struct sync_stranger {
+        char text[TEXT_SIZE]; /* who it is; empty if there is none */
+        struct instant seen;
+        bool is_gone; /* for long enough */
+        bool is_outlived; /* the last job began after that, so its position covers the stranger */
 };
 
 struct sync {
         struct sync_wanted wanted;
         struct sync_found found;
+        struct sync_stranger stranger;
         uint64_t id_begun; /* the order that the last job was for, */
         bool was_primary; /* and the role of the server then */
         struct instant again;
+        bool is_hurried;
         struct process *worker;
         char trouble[TEXT_SIZE]; /* why that has failed */
 };
@@ -50,8 +69,15 @@ bool sync_is_unmanaged(const struct sync_wanted *wanted);
 
 /* The order from now on; NULL is none. */
 void sync_take(struct agent *a, const json_t *order);
+/*
+ * After each look at who can acknowledge commits: @text names one that is no member's standby, or is
+ * empty. The answer promises no copy from then on, until the stranger has stayed away for a while.
+ */
+void sync_see_stranger(struct agent *a, const char *text);
 /* Begins the job if it is due, and no step is in the way. */
 void sync_look(struct agent *a);
+/* Makes it due, also if it is running: what it looks at has changed. */
+void sync_hurry(struct agent *a);
 /* Ends it, because a step begins. */
 void sync_yield(struct agent *a);
 /* The server is gone. */

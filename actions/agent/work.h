@@ -27,6 +27,7 @@ struct task;
 struct work_order {
         uint64_t epoch;
         struct instant deadline;
+        bool is_repair; /* a rejoin, which no operator has asked for */
         bool has_primary;
         struct member primary;
         const struct details *details; /* or NULL */

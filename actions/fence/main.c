@@ -3,6 +3,9 @@
  * fence agent, and then runs the agent. ACTION is "off" or "status". The exit status is 0 if the
  * machine has been powered off, or is on; 2 if "status" finds it off; and 1 with a line of output
  * for any failure. The caller keeps the time, and kills the process group.
+ *
+ * With an agent that takes a suspended machine for off, both actions exit with 2 and a line of output
+ * if the machine may be suspended, and "status" also has a line of output if it is on.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -12,6 +15,7 @@
 
 #include "actions/fence/agent.h"
 #include "actions/fence/options.h"
+#include "actions/fence/suspension.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 #include "election/base/version.h"
@@ -72,7 +76,17 @@ static int act(const char *path, const struct options *options, const char *acti
 
         options_print(options, &lines);
         r = agent_run(path, &lines, action, &run);
-        return r < 0 ? fail(strerror(-r)) : judge(options, &run, action);
+        r = r < 0 ? fail(strerror(-r)) : judge(options, &run, action);
+        if (r == FAILED || !suspension_passes_for_off(path))
+                return r;
+        if (r == DONE && strcmp(action, "status") == 0) {
+                puts("the agent reports a suspended machine as off");
+                return r;
+        }
+        if (suspension_was_switched_off(&run) || suspension_is_ruled_out(path, options))
+                return r;
+        puts("the machine may be only suspended, which the agent reports as off");
+        return IS_OFF;
 }
 
 static int run(const char *action, const char *agent)

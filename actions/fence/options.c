@@ -78,7 +78,9 @@ static void begin_parameter(struct reading *r, const char *name)
 {
         r->choices[0] = '\0';
         r->is_chosen = false;
-        for (struct option *o = r->options->list; o < r->options->list + r->options->n; o++) {
+        for (size_t i = 0; i < r->options->n; i++) {
+                struct option *o = &r->options->list[i];
+
                 if (strcmp(o->name, name) != 0)
                         continue;
                 if (r->current)

@@ -49,7 +49,7 @@ static void describe_stopped(const struct agent *a, struct status *s)
                 s->state = "absent";
                 return;
         }
-        s->clean = disk->is_clean;
+        s->facts.clean = disk->is_clean;
         s->version = last->version;
         s->timeline = last->timeline;
         memcpy(s->system_id, last->system_id, sizeof(s->system_id));
@@ -155,8 +155,14 @@ void server_describe(const struct agent *a, struct status *ret)
         ret->streaming = v->is_read_only && v->receives && v->applier_error[0] == '\0' &&
                          a->server->errant.n == 0;
         ret->frozen = v->is_read_only && !v->is_receiver_on;
-        ret->has_more = v->is_read_only && v->has_more;
-        ret->delay = v->is_read_only ? v->delay : 0;
+        ret->facts.has_more = v->is_read_only && v->has_more;
+        ret->facts.differs = v->is_read_only && a->server->differs;
+        /* It must not take over before it is known whether verify has found it to differ. */
+        if (v->is_read_only && !a->server->knows_difference && ret->healthy) {
+                ret->healthy = false;
+                ret->facts.unsure = true;
+        }
+        ret->facts.delay = v->is_read_only ? v->delay : 0;
         ret->timeline = v->timeline;
         /* Partial sets are ranked by these numbers, so errant transactions must not count. */
         n_errant = a->server->errant.n <= v->applied ? a->server->errant.n : 0;

@@ -33,6 +33,7 @@ static const struct dialect dialects[] = {
                 .port = "Master_Port",
                 .user = "Master_User",
                 .receiver = "Slave_IO_Running",
+                .receiver_state = "Slave_IO_State",
                 .applier = "Slave_SQL_Running",
                 .received = "Gtid_IO_Pos",
                 .receiver_error = "Last_IO_Error",
@@ -73,9 +74,9 @@ static const struct dialect dialects[] = {
                 .keep_acknowledged = "SET GLOBAL sync_relay_log = 1, GLOBAL sync_relay_log_info = 1,"
                                      " GLOBAL rpl_semi_sync_slave_kill_conn_timeout = 1",
 
-                /* Directories in a data directory are databases; these are there while a copy is made, and until it
-                   replicates. */
-                .start_args = { "--ignore-db-dirs=" SWAP_MADE, "--ignore-db-dirs=" SWAP_REPLACED, "--read-only=ON",
+                /* Directories in a data directory are databases; these hold a copy, or what it has replaced. */
+                .start_args = { "--ignore-db-dirs=" SWAP_MADE, "--ignore-db-dirs=" SWAP_REPLACED,
+                                "--ignore-db-dirs=" SWAP_KEPT, "--read-only=ON",
                                 "--skip-slave-start=ON", "--relay-log-recovery=OFF", "--event-scheduler=OFF",
                                 "--rpl-semi-sync-master-enabled=OFF" },
                 .needed = { { "read-only", "read_only = ON" },
@@ -125,6 +126,7 @@ static const struct dialect dialects[] = {
                 .port = "Source_Port",
                 .user = "Source_User",
                 .receiver = "Replica_IO_Running",
+                .receiver_state = "Replica_IO_State",
                 .applier = "Replica_SQL_Running",
                 .received = "Retrieved_Gtid_Set",
                 .receiver_error = "Last_IO_Error",

@@ -50,7 +50,7 @@ enum {
         NEEDED_OPTIONS_MAX = 8,
         ADVISED_OPTIONS_MAX = 6,
         COPY_PROGRAMS_MAX = 3,
-        START_ARGS_MAX = 8,
+        START_ARGS_MAX = 9,
 };
 
 struct dialect {
@@ -79,6 +79,7 @@ struct dialect {
         /* a column, and what is in it when nothing is left to apply */
         const char *applier_state, *all_applied;
         const char *relay_file, *relay_place; /* where the applier is */
+        const char *receiver_state;
         const char *source_file, *source_place; /* where the receiver is, in its source's log */
         const char *heartbeats, *heartbeat_period;
         const char *heartbeat_sql; /* has those two columns; NULL: sources_sql does */

@@ -38,6 +38,7 @@ static void done(struct agent *a)
 static void begin(struct agent *a)
 {
         filtered_begin(a);
+        delayed_begin(a);
         view_hurry(a);
 }
 
@@ -183,7 +184,7 @@ const struct database mysql = {
         .tend = tend,
         .tasks = { &admin_port_task, &jam_task, &copies_task, &settle_task, &veto_task, &log_filter_task,
                    &filtered_task, &silence_task, &server_probe, &credentials_probe, &standbys_probe, &links_task,
-                   &errant_task, &log_task },
+                   &errant_task, &log_task, &delayed_task },
         .role = server_role,
         .position = server_position,
         .find_upstream = server_find_upstream,

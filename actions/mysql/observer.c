@@ -148,11 +148,9 @@ static int read_settings(struct observer *o, const json_t *config, char *why)
         if (r == 0)
                 r = settings_path(config, "socket", o->own.socket, why);
         if (r == 0)
-                r = settings_number(config, "health_interval_usec", 1, INT64_MAX,
-                                    &s->health_interval, why);
+                r = settings_duration(config, "health_interval_usec", &s->health_interval, why);
         if (r == 0)
-                r = settings_number(config, "health_timeout_usec", 1, INT64_MAX, &s->health_timeout,
-                                    why);
+                r = settings_duration(config, "health_timeout_usec", &s->health_timeout, why);
         return r;
 }
 

@@ -2,12 +2,12 @@
 #pragma once
 
 #include "actions/agent/agent.h"
-#include "actions/agent/attempts.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/own-settings.h"
 #include "actions/mysql/rows.h"
 #include "actions/mysql/session.h"
 #include "actions/mysql/tasks/admin-port.h"
+#include "actions/mysql/tasks/delayed.h"
 #include "actions/mysql/tasks/errant.h"
 #include "actions/mysql/tasks/filtered.h"
 #include "actions/mysql/tasks/jam.h"
@@ -27,12 +27,11 @@ struct last_seen {
         struct gtid_set gtids;
         uint64_t lsn;
         unsigned version;
-        usec_t delay; /* of a standby */
+        struct delayed delayed;
 };
 
 /* What only this agent knows. */
 struct server {
-        struct attempts attempts;
         struct session *watching; /* of the health check */
         struct view view;
         struct pulse pulse;
@@ -48,12 +47,15 @@ struct server {
         uint32_t good_files; /* see struct findings */
         bool is_quiet; /* it has ended all writing in good order */
         struct last_seen last;
+        struct delayed noted; /* on the disk */
         char log_index[PATH_SIZE]; /* the files of its binary log, as last heard of */
         struct findings directory; /* of a server that is closed */
         /* for its end, which is as good as a shutdown; until there is another server */
         bool is_flushed;
         struct gtid_set flushed; /* all that it has then */
         bool is_settled; /* as the master that it is now */
+        bool differs; /* see struct findings */
+        bool knows_difference; /* since the server was found; before that, @differs says nothing */
         char copy_warning[TEXT_SIZE]; /* see struct findings */
         char settle_warning[TEXT_SIZE];
         unsigned hazards; /* of a master, see struct findings */

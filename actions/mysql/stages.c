@@ -10,7 +10,7 @@ enum progress stage_work(struct agent *a, struct step *s, work_job *job)
         s->notes->details.waits_for_standbys = a->server->directory.waits_for_standbys;
         s->notes->details.watching_id = session_id(a->server->watching);
         s->notes->details.is_held = a->server->view.is_held;
-        s->notes->details.delay = a->server->last.delay;
+        s->notes->details.delay = a->server->last.delayed.delay;
         s->order.details = &s->notes->details;
         return step_work(a, s, job);
 }

@@ -39,7 +39,7 @@ static enum progress copy_make(struct agent *a, struct step *s)
         enum progress progress = stage_work(a, s, work_copy);
 
         if ((progress == STEP_NEXT || progress == STEP_FAILED) && s->found->has_copied)
-                attempts_note_copy(&a->server->attempts);
+                attempts_note_copy(&a->attempts, clock_now());
         return progress;
 }
 
@@ -60,7 +60,7 @@ static enum progress copy_wait(struct agent *a, struct step *s)
 
 static enum progress tidy(struct agent *a, struct step *s)
 {
-        a->server->attempts = (struct attempts){ 0 };
+        attempts_note_streaming(&a->attempts, s->order.is_repair);
         return stage_work(a, s, work_tidy);
 }
 
@@ -183,7 +183,7 @@ static enum progress rejoin_wait(struct agent *a, struct step *s)
         progress = stage_streaming(a, s);
         if (progress == STEP_FAILED)
                 return start_again(a, s);
-        if (progress == STEP_NEXT && may_be_refused(s->notes, v->asked))
+        if (progress == STEP_NEXT && (v->is_greeting || may_be_refused(s->notes, v->asked)))
                 return STEP_WAIT;
         if (progress == STEP_NEXT || !instant_reached(s->notes->followed, v->asked))
                 return progress;
@@ -231,7 +231,7 @@ static enum progress rejoin_flashback(struct agent *a, struct step *s)
 static enum progress rejoin_judge(struct agent *a, struct step *s)
 {
         const char *why = s->notes->why[0] ? s->notes->why : "a clone was requested";
-        struct instant now = clock_now(), copy_at = a->server->attempts.copy_at;
+        struct instant now = clock_now(), copy_at = a->attempts.copy_at;
 
         s->result.diverged = s->notes->has_diverged; /* also if it goes no further */
         /* What to do comes first: status shows only the beginning. */

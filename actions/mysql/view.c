@@ -10,9 +10,15 @@
 
 #include "actions/mysql/server.h"
 #include "actions/mysql/tables.h"
+#include "election/base/crc32c.h"
 #include "election/base/memory.h"
 
 #define CONNECT_RETRY (10 * USEC_PER_MSEC)
+#define SEMI_SYNC(name) "'Rpl_semi_sync_master_" name "', 'Rpl_semi_sync_source_" name "', "
+/* clang-format off */
+#define SEMI_SYNC_SQL "SHOW GLOBAL STATUS WHERE variable_name IN (" SEMI_SYNC("wait_sessions") \
+        SEMI_SYNC("clients") SEMI_SYNC("status") SEMI_SYNC("no_times") SEMI_SYNC("no_tx") "'Slave_connections')"
+/* clang-format on */
 
 /* Why a master that does not answer us is known to serve its clients; or NULL. */
 static const char *find_sign_of_life(struct agent *a)
@@ -53,7 +59,6 @@ static void remember(struct agent *a, const struct view *v)
         last->gtids = v->gtids;
         last->lsn = v->lsn;
         last->version = v->version;
-        last->delay = v->is_read_only ? v->delay : 0;
         memcpy(last->system_id, v->system_id, sizeof(last->system_id));
         memcpy(a->server->log_index, v->log_index, sizeof(v->log_index));
 }
@@ -94,16 +99,22 @@ static void look_for_discarded(const struct agent *a, struct view *v)
  * An operator stops a delayed standby to keep a mistake from it, and may then remove the delay and run it up to that
  * point. It stays theirs, and counts as delayed, until they start it without an end.
  */
-static void look_for_hold(const struct agent *a, struct view *v)
+static void look_for_hold(struct agent *a, struct view *v)
 {
         const struct view *before = &a->server->view;
+        struct delayed *last = &a->server->last.delayed;
 
-        if (!v->is_read_only || v->upstream[0] == '\0' || (v->applies && !v->has_until))
-                return;
-        v->is_held = before->is_held || (before->delay > 0 && before->applies && !a->step &&
-                                         v->applier_error[0] == '\0');
+        if (v->is_read_only && v->upstream[0] != '\0' && (!v->applies || v->has_until))
+                v->is_held = last->is_held || before->is_held ||
+                             (before->delay > 0 && before->applies && !a->step &&
+                              v->applier_error[0] == '\0');
         if (v->is_held && v->delay == 0)
-                v->delay = before->delay;
+                v->delay = last->delay;
+        /* A shutdown stops the applier too, so a hold outlasts the server only if it was seen twice. */
+        last->is_held = v->is_held && (last->is_held || (before->is_held && !a->closing.active));
+        /* A clone, or a server that was reset for a moment, has no source and cannot tell. */
+        if (!v->is_read_only || v->upstream[0] != '\0' || !a->step)
+                last->delay = v->is_read_only ? v->delay : 0;
 }
 
 static void finish(struct agent *a, int error, const char *why)
@@ -151,15 +162,23 @@ static void on_waiting(MYSQL_RES *result, int error, const char *why, void *user
         struct view *v = &a->server->pulse.next;
         MYSQL_ROW row;
 
-        while (result && (row = mysql_fetch_row(result)) && row[0] && row[1])
+        while (result && (row = mysql_fetch_row(result)) && row[0] && row[1]) {
+                if (!strstr(row[0], "_wait_sessions"))
+                        v->semi_sync_sum = crc32c(v->semi_sync_sum, row[1], strlen(row[1]) + 1);
+                if (v->lsn != a->server->view.lsn)
+                        continue;
                 if (strstr(row[0], "_clients")) {
                         v->has_counted = true;
                         v->n_standbys = strtoul(row[1], NULL, 10);
                 } else if (strstr(row[0], "_status")) {
                         v->is_semi_sync = strcmp(row[1], "ON") == 0;
-                } else {
+                } else if (strstr(row[0], "_wait_sessions")) {
                         v->waits_for_standby |= strtoul(row[1], NULL, 10) > 0;
                 }
+        }
+        if (result && a->sync.wanted.number > 0 &&
+            v->semi_sync_sum != a->server->view.semi_sync_sum)
+                sync_hurry(a);
         finish(a, error == -EPROTO ? 0 : error, why);
 }
 
@@ -197,13 +216,8 @@ static void on_identity(MYSQL_RES *result, int error, const char *why, void *use
                 v->timeline = row[1] ? (uint32_t)strtoul(row[1], NULL, 10) : 0;
                 v->wants_copy = row[2] && strcmp(row[2], "0") != 0;
         }
-        if (row && !v->is_read_only && v->lsn == a->server->view.lsn)
-                ask(a,
-                    "SHOW GLOBAL STATUS WHERE variable_name IN ('Rpl_semi_sync_master_wait_sessions',"
-                    " 'Rpl_semi_sync_source_wait_sessions', 'Rpl_semi_sync_master_clients',"
-                    " 'Rpl_semi_sync_source_clients', 'Rpl_semi_sync_master_status',"
-                    " 'Rpl_semi_sync_source_status')",
-                    on_waiting);
+        if (row && !v->is_read_only && (v->lsn == a->server->view.lsn || a->sync.wanted.number > 0))
+                ask(a, SEMI_SYNC_SQL, on_waiting);
         else if (d && d->heartbeat_sql && v->is_read_only && v->receives)
                 ask(a, d->heartbeat_sql, on_heartbeat);
         else
@@ -219,11 +233,13 @@ static bool tells_of_purge(const struct dialect *d, const char *error)
 static void take_source(struct view *v, const struct dialect *d, MYSQL_RES *result, MYSQL_ROW row)
 {
         const char *receiver = rows_text(result, row, d->receiver);
+        const char *state = rows_text(result, row, d->receiver_state);
 
         snprintf(v->upstream, sizeof(v->upstream), "%s", rows_text(result, row, d->host));
         v->upstream_port = (uint16_t)strtoul(rows_text(result, row, d->port), NULL, 10);
         v->receives = strcmp(receiver, "Yes") == 0;
         v->is_receiver_on = strcmp(receiver, "No") != 0;
+        v->is_greeting = strstr(state, "Checking ") || strstr(state, "Registering ");
         v->applies = strcmp(rows_text(result, row, d->applier), "Yes") == 0;
         v->delay = strtoul(rows_text(result, row, "SQL_Delay"), NULL, 10) * USEC_PER_SEC;
         v->has_until = strcmp(rows_text(result, row, "Until_Condition"), "None") != 0;

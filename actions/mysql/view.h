@@ -16,6 +16,7 @@ struct view {
         bool is_read_only;
         bool receives; /* connected to its source */
         bool is_receiver_on; /* the same, or tries to */
+        bool is_greeting; /* connected, but has not asked for the log yet */
         bool applies;
         usec_t delay; /* on purpose */
         bool has_until; /* its applier was started with UNTIL */
@@ -37,11 +38,12 @@ struct view {
         struct heartbeat_sample heartbeat;
         char heartbeat_refusal[TEXT_SIZE]; /* why the server does not tell its count; or empty */
         char log_index[PATH_SIZE];
-        /* a commit does, to be confirmed; asked only while nothing is committed */
+        /* a commit does, to be confirmed; false while others are committed */
         bool waits_for_standby;
-        bool has_counted; /* the semi-synchronous standbys; asked only then, too */
+        bool has_counted; /* the semi-synchronous standbys; only while nothing is committed */
         unsigned long n_standbys;
-        bool is_semi_sync; /* commits need an acknowledgement; asked only then, too */
+        bool is_semi_sync; /* commits need an acknowledgement; only then, too */
+        uint32_t semi_sync_sum; /* changes with the replicas, and if a commit does not wait */
         bool wants_copy; /* another member, of this server */
         const char *filter; /* by which it does not apply all that comes; or NULL */
         unsigned version;

@@ -2,7 +2,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "actions/postgres/jobs/wal/work-restore.h"
 #include "actions/postgres/server.h"
+#include "election/base/words.h"
+#include "system/files.h"
 
 static bool is_of_another_version(const struct agent *a)
 {
@@ -42,7 +45,7 @@ static void describe_stopped(const struct agent *a, struct status *s)
         s->version = disk->version * 10000;
         if (!disk->has_control)
                 return;
-        s->clean = controldata_is_clean(&disk->control);
+        s->facts.clean = controldata_is_clean(&disk->control);
         snprintf(s->system_id, sizeof(s->system_id), "%s", disk->control.system_id);
         s->timeline = disk->control.timeline;
         s->lsn = disk->control.checkpoint;
@@ -62,6 +65,28 @@ static const char *restore_trouble(const struct view *v)
                        : "a restored backup is recovering to its target";
 }
 
+/* Restore tools remove the control file first, and write it last. */
+static bool is_restoring(const struct agent *a)
+{
+        char control[PATH_SIZE + 32];
+
+        if (a->server->view.known || a->disk.state != DISK_WELL)
+                return a->server->view.has_target;
+        words_print(control, sizeof(control), "%s/global/pg_control", a->settings.data_dir);
+        return restore_is_pending(&a->settings) ||
+               (a->server->directory.has_control && !file_exists(control));
+}
+
+static bool is_unchecked(const struct agent *a)
+{
+        return a->server->is_unchecked && a->server->view.in_recovery;
+}
+
+static const char *copy_trouble(const struct agent *a)
+{
+        return is_unchecked(a) ? "its clone may lack databases" : "";
+}
+
 static const char *delay_trouble(const struct view *v)
 {
         return v->awaits_delay && !v->receiver
@@ -73,13 +98,21 @@ static const char *delay_trouble(const struct view *v)
 static void describe_reason(const struct agent *a, struct status *s)
 {
         const char *const reasons[] = {
-                recovery_trouble(a),        restore_trouble(&a->server->view),
-                a->health.reason,           a->disk.reason,
-                access_trouble(a),          delay_trouble(&a->server->view),
-                upstream_trouble(a),        a->sync.found.delay,
-                a->server->fitness.text,    a->server->slots_warning,
-                a->server->archive_warning, a->server->archive.warning,
-                a->server->logical.warning, a->server->programs_warning,
+                recovery_trouble(a),
+                restore_trouble(&a->server->view),
+                copy_trouble(a),
+                a->health.reason,
+                a->disk.reason,
+                access_trouble(a),
+                delay_trouble(&a->server->view),
+                upstream_trouble(a),
+                a->sync.found.delay,
+                a->server->fitness.text,
+                a->server->slots_warning,
+                a->server->archive_warning,
+                a->server->archive.warning,
+                a->server->logical.warning,
+                a->server->programs_warning,
         };
 
         if (s->reason[0] == '\0' && !a->server->view.known && watch_sees_other_port(a))
@@ -95,7 +128,8 @@ static void describe_alive(const struct agent *a, struct status *s)
 
         if (a->watch.state == WATCH_ALIVE && !a->watch.stuck && is_of_another_version(a))
                 s->state = "foreign";
-        s->healthy = s->healthy && !a->server->fitness.is_short && !v->has_target;
+        s->healthy = s->healthy && !a->server->fitness.is_short && !v->has_target &&
+                     !is_unchecked(a);
         describe_reason(a, s);
         if (!v->known && a->server->crash.end != 0) {
                 s->role = "primary";
@@ -105,12 +139,14 @@ static void describe_alive(const struct agent *a, struct status *s)
         }
         if (!v->known)
                 return;
-        s->streaming = v->streaming && !v->is_set_by_others;
+        s->streaming = v->streaming && !v->is_set_by_others && !is_unchecked(a);
         s->frozen = v->frozen;
-        s->failover_slots = v->in_recovery ? a->server->logical.n_ready : 0;
-        s->has_more = v->has_more;
-        s->delay = v->delay;
-        snprintf(s->pending_restart, sizeof(s->pending_restart), "%s", a->server->pending_restart);
+        s->facts.failover_slots = v->in_recovery ? a->server->logical.n_ready
+                                                 : a->server->logical.n_own;
+        s->facts.deposed = v->deposed;
+        s->facts.has_more = v->has_more;
+        s->facts.delay = v->delay;
+        words_print(s->facts.pending_restart, FACT_TEXT_SIZE, "%s", a->server->pending_restart);
         snprintf(s->system_id, sizeof(s->system_id), "%s", v->system_id);
         s->timeline = v->timeline;
         s->lsn = v->lsn;
@@ -121,6 +157,7 @@ static void describe_alive(const struct agent *a, struct status *s)
 
 void server_describe(const struct agent *a, struct status *ret)
 {
+        ret->facts.restoring = is_restoring(a);
         if (a->watch.state == WATCH_NONE)
                 describe_stopped(a, ret);
         else

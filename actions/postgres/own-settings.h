@@ -23,13 +23,13 @@ struct own_settings {
         char clone_command[4 * PATH_SIZE]; /* for the shell; or empty */
         bool takes_service_settings;
         const struct service_files *service_files; /* that have passed their trial here; or NULL */
-        char upstream[PATH_SIZE + 1]; /* of a standby cluster, for libpq; empty: only the archive */
+        char upstream[SETTING_SIZE]; /* of a standby cluster, for libpq; empty: only the archive */
         char upstream_slot[NAME_SIZE]; /* or empty */
         const struct version_facts *facts;
         char config_file[PATH_SIZE]; /* empty: in the data directory */
         bool config_is_found; /* there, and not given: see outside.h */
         char socket_dir[PATH_SIZE];
-        char listen[TEXT_SIZE]; /* empty: as configured in the server */
+        char listen[SETTING_SIZE]; /* empty: as configured in the server */
         char dbname[DBNAME_SIZE]; /* that our own connections use: see work-connect.h */
         char primary_dbname[DBNAME_SIZE]; /* in a job: that those to order.primary use */
 };

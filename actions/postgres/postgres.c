@@ -46,6 +46,7 @@ static const struct task_kind starters_task = {
 static void begin(struct agent *a)
 {
         unit_look(a);
+        step_look_at_copy(a);
         view_hurry(a);
         /* A service that has had a master is ours to start, whichever agent has set it up. */
         if (a->epoch.highest > 0)
@@ -160,7 +161,7 @@ const struct database postgres = {
         .tasks = { &access_task, &fitness_task, &logical_task, &archive_keep_task, &archive_task,
                    &crash_task, &unit_task, &log_task, &starters_task, &commit_probe, &server_probe,
                    &credentials_probe, &standbys_probe, &service_trial_task, &service_apply_task,
-                   &upstream_task },
+                   &upstream_task, &pause_task, &depose_task },
         .more_proofs = 1U << PROOF_STANDBYS | 1U << PROOF_RECEIVER,
         .role = server_role,
         .position = server_position,

@@ -7,7 +7,6 @@
 #include <stdint.h>
 
 #include "actions/agent/agent.h"
-#include "actions/agent/attempts.h"
 #include "actions/agent/report/replay.h"
 #include "actions/postgres/formats/pidfile.h"
 #include "actions/postgres/jobs/jobs.h"
@@ -15,6 +14,7 @@
 #include "actions/postgres/probe.h"
 #include "actions/postgres/readers.h"
 #include "actions/postgres/receivers.h"
+#include "actions/postgres/senders.h"
 #include "actions/postgres/session.h"
 #include "actions/postgres/shutdown.h"
 #include "actions/postgres/tasks/access.h"
@@ -23,6 +23,7 @@
 #include "actions/postgres/tasks/fitness.h"
 #include "actions/postgres/tasks/guard.h"
 #include "actions/postgres/tasks/logical.h"
+#include "actions/postgres/tasks/pause.h"
 #include "actions/postgres/tasks/proofs.h"
 #include "actions/postgres/tasks/recovery.h"
 #include "actions/postgres/tasks/round.h"
@@ -36,11 +37,13 @@
 /* What only PostgreSQL's agent knows. */
 struct server {
         struct receivers receivers;
+        struct senders senders;
         struct recovery recovery;
         struct readers readers;
         struct crash crash;
         struct fitness fitness;
         struct logical logical;
+        struct pause pause;
         struct replay replay;
         struct idle_mark idle;
         struct guard guard;
@@ -62,8 +65,8 @@ struct server {
         struct pulse pulse;
         struct shutdown shutdown;
         struct findings directory; /* of a server that is closed */
-        struct attempts attempts;
         unsigned n_rewinds; /* in a row, that failed for a reason that may pass */
+        bool is_unchecked; /* see WORK_UNCHECKED_MARK */
         bool checkpoint_wanted; /* as soon as there is a connection for it */
 };
 
@@ -74,6 +77,8 @@ const char *server_trouble(const struct agent *a);
 void server_describe(const struct agent *a, struct status *ret);
 bool server_find_log(const char *data_dir, struct commit_log *ret);
 
+/* Reads WORK_UNCHECKED_MARK into is_unchecked. The operator has vouched for a copy that is the primary. */
+void step_look_at_copy(struct agent *a);
 /* The connection for checkpoints is there. */
 void step_background_ready(struct agent *a);
 /* Closes a standby and starts it again. */

@@ -19,6 +19,7 @@ struct notes {
         struct instant moved;
         struct instant awaited_until; /* the pg_ctl that has started the server */
         struct instant checked; /* when the ancestry was compared */
+        bool leaves_upstream; /* the server that is promoted has led a standby cluster */
         bool cloned;
         bool from_backup; /* by clone_command */
         bool started_again; /* a server that ended was started once more */

@@ -114,6 +114,8 @@ static enum progress promote_synchronize(struct agent *a, struct step *s)
 
 static enum progress promote_open(struct agent *a, struct step *s)
 {
+        if (a->server->view.leads && a->settings.own->upstream[0] != '\0')
+                s->notes->leaves_upstream = true;
         if (a->watch.state != WATCH_ALIVE && !s->notes->started_again)
                 return start_again(a, s);
         if (s->fresh && is_held_by_archive(a, s))
@@ -182,6 +184,19 @@ static enum progress promote_again(struct agent *a, struct step *s)
         return step_goto(s, stage_start);
 }
 
+/* A new master that cannot stop the old one is still better than none. */
+static enum progress promote_count(struct agent *a, struct step *s)
+{
+        if (!s->notes->leaves_upstream)
+                return STEP_NEXT;
+        if (stage_work(a, s, work_count_promotion) == STEP_WAIT)
+                return STEP_WAIT;
+        if (s->error[0] != '\0')
+                agent_log(a, "warning", "the former upstream will not be told to stop: %s", s->error);
+        s->error[0] = '\0';
+        return STEP_NEXT;
+}
+
 static enum progress promote_verify(struct agent *a, struct step *s)
 {
         enum progress progress = promotion_end(a, s);
@@ -200,6 +215,7 @@ static step_stage *const promote_stages[] = {
         promote_open,
         promote_opened,
         stage_guarded,
+        promote_count,
         promote_verify,
         /* Only reached from where the archive hangs. */
         promote_leave_archive,

@@ -2,6 +2,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "actions/postgres/jobs/work-files.h"
 #include "actions/postgres/stages.h"
@@ -44,7 +45,7 @@ static enum progress count_lost(struct agent *a, struct step *s)
 
 /* --- rejoin */
 
-static step_stage rejoin_check, rejoin_start, rejoin_wait;
+static step_stage rejoin_check, rejoin_start, compare_copy, rejoin_wait;
 
 /*
  * A server that was rewound or copied needs WAL of its primary before it answers. Started to follow nobody, because the
@@ -75,7 +76,7 @@ static enum progress rejoin_follow(struct agent *a, struct step *s)
         progress = stage_work(a, s, work_follow);
         if (progress == STEP_NEXT) {
                 watch_signal(a, SIGHUP);
-                return step_goto(s, rejoin_wait);
+                return step_goto(s, a->server->is_unchecked ? compare_copy : rejoin_wait);
         }
         return progress == STEP_FAILED && s->result.diverged ? STEP_NEXT : progress;
 }
@@ -100,14 +101,25 @@ static enum progress close_that_of_others(struct agent *a, struct step *s)
         return step_goto(s, rejoin_known);
 }
 
+void step_look_at_copy(struct agent *a)
+{
+        char path[PATH_SIZE + 32];
+
+        snprintf(path, sizeof(path), "%s/" WORK_UNCHECKED_MARK, a->settings.state_dir);
+        if (server_role(a) == ROLE_PRIMARY)
+                (void)unlink(path); /* tried again at the next look */
+        a->server->is_unchecked = access(path, F_OK) == 0;
+}
+
 /* Whatever a rejoin or copy has come to, once its files are in place. */
 static void note_attempt(struct agent *a, const struct findings *found)
 {
         struct server *s = a->server;
 
+        step_look_at_copy(a);
         s->n_rewinds = found->cause == CAUSE_REWIND ? s->n_rewinds + 1 : 0;
         if (found->cloned || found->cause == CAUSE_COPY)
-                attempts_note_copy(&s->attempts);
+                attempts_note_copy(&a->attempts, clock_now());
 }
 
 static enum progress rejoin_work(struct agent *a, struct step *s)
@@ -116,7 +128,7 @@ static enum progress rejoin_work(struct agent *a, struct step *s)
 
         if (s->fresh) {
                 s->notes->details.clone_now = s->notes->attempts >= ATTEMPTS_MAX;
-                s->notes->details.copy_at = a->server->attempts.copy_at;
+                s->notes->details.copy_at = a->attempts.copy_at;
                 s->notes->details.n_rewinds = a->server->n_rewinds;
         }
         progress = stage_work(a, s, work_rejoin);
@@ -134,14 +146,14 @@ static enum progress rejoin_work(struct agent *a, struct step *s)
 static bool may_copy(const struct agent *a, const struct step *s)
 {
         return s->notes->details.clone && s->found->cause != CAUSE_HERE &&
-               instant_reached(a->server->attempts.copy_at, clock_now());
+               instant_reached(a->attempts.copy_at, clock_now());
 }
 
 /* What clone_command has restored does not become a standby, as when the archive lacks WAL. */
 static enum progress copy_primary(struct agent *a, struct step *s)
 {
-        agent_log(a, "warning", "the restored backup does not stream%s%s; using pg_basebackup instead",
-                  s->error[0] ? ": " : "", s->error);
+        agent_log(a, "warning", "the restored backup %s%s%s; using pg_basebackup instead",
+                  s->found->is_incomplete ? "is incomplete" : "does not stream", s->error[0] ? ": " : "", s->error);
         s->error[0] = '\0';
         s->notes->from_backup = s->notes->explaining = s->notes->started_again = false;
         s->notes->details.copy = s->notes->details.from_primary = true;
@@ -211,6 +223,21 @@ static enum progress rejoin_answers(struct agent *a, struct step *s)
         return progress == STEP_FAILED ? start_again(a, s) : progress;
 }
 
+static enum progress compare_copy(struct agent *a, struct step *s)
+{
+        enum progress progress;
+
+        if (s->fresh && !s->notes->cloned && !a->server->is_unchecked)
+                return STEP_NEXT;
+        progress = stage_work(a, s, work_compare_copy);
+        if (progress == STEP_NEXT)
+                a->server->is_unchecked = false;
+        if (progress != STEP_FAILED || !s->found->is_incomplete)
+                return progress;
+        a->server->is_unchecked = true;
+        return try_harder(a, s, ATTEMPTS_MAX);
+}
+
 /* Once a second the histories are compared again, since replay may have caught up meanwhile. */
 static enum progress rejoin_compare(struct agent *a, struct step *s)
 {
@@ -230,7 +257,7 @@ static bool patience_is_over(const struct agent *a, struct step *s, struct insta
 {
         usec_t quick = a->server->view.has_archive ? PATIENCE / 2 : CHECK_INTERVAL;
 
-        if (a->server->view.awaits_delay || s->notes->replayed != a->server->view.replayed ||
+        if (a->server->view.awaits_delay || a->server->pause.is_held || s->notes->replayed != a->server->view.replayed ||
             s->notes->moved.usec == INSTANT_NEVER.usec) {
                 s->notes->replayed = a->server->view.replayed;
                 s->notes->moved = now;
@@ -257,7 +284,7 @@ static enum progress rejoin_wait(struct agent *a, struct step *s)
 
 static enum progress rejoin_tidy(struct agent *a, struct step *s)
 {
-        a->server->attempts = (struct attempts){ 0 };
+        attempts_note_streaming(&a->attempts, s->order.is_repair);
         a->server->n_rewinds = 0;
         return stage_work(a, s, work_tidy);
 }
@@ -279,8 +306,8 @@ static enum progress rejoin_adopt(struct agent *a, struct step *s)
 
 static step_stage *const rejoin_stages[] = {
         rejoin_known, rejoin_follow,  rejoin_check,   count_lost,  rejoin_close, rejoin_work,
-        rejoin_start, rejoin_answers, rejoin_compare, rejoin_wait,  rejoin_tidy, rejoin_adopt,
-        NULL,
+        rejoin_start, rejoin_answers, compare_copy,   rejoin_compare, rejoin_wait, rejoin_tidy,
+        rejoin_adopt, NULL,
 };
 
 const struct step_kind step_rejoin = {
@@ -344,7 +371,7 @@ static enum progress clone_streams(struct agent *a, struct step *s)
 
 static step_stage *const clone_stages[] = {
         rejoin_known,  clone_check, count_lost,    rejoin_close, clone_work,      clone_start,
-        clone_answers, clone_wait,  clone_streams, rejoin_tidy, stage_starters, NULL,
+        clone_answers, compare_copy, clone_wait, clone_streams, rejoin_tidy, stage_starters, NULL,
 };
 
 const struct step_kind step_clone = {

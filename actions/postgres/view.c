@@ -48,6 +48,8 @@ enum column {
         COLUMN_SENDER_IS_SILENT,
         COLUMN_VERSION,
         COLUMN_LEADS,
+        COLUMN_SENDERS,
+        COLUMN_DEPOSED,
         COLUMN_COUNT,
 };
 
@@ -90,7 +92,11 @@ const char view_sql[] =
         /* After half of this timeout, a receiver asks its sender for a sign of life. */
         " now() - w.last_msg_receipt_time > interval '2 s' +"
         "  nullif(current_setting('wal_receiver_timeout'), '0')::interval / 2,"
-        " current_setting('server_version_num'), current_setting('" WORK_LEADER_SETTING "', true) = 'on'"
+        " current_setting('server_version_num'), current_setting('" WORK_LEADER_SETTING "', true) = 'on',"
+        " CASE WHEN NOT pg_is_in_recovery() AND current_setting('synchronous_standby_names') <> '' THEN"
+        "  (" SENDERS_SQL ")"
+        " END,"
+        " EXISTS (SELECT FROM pg_get_replication_slots() WHERE slot_name = '" WORK_DEPOSED_SLOT "' AND temporary)"
         " FROM pg_stat_get_wal_receiver() w";
 
 static const char *text_of(const PGresult *result, enum column column)
@@ -210,11 +216,15 @@ bool view_take(struct agent *a, const PGresult *result, struct instant asked)
                 take_standby(a, result);
         else
                 take_primary(a, result);
+        senders_look(a, text_of(result, COLUMN_SENDERS));
         if (v->in_recovery)
                 crash_forget(a);
         else
                 crash_note_primary(a);
+        v->deposed = !v->in_recovery && is_true(result, COLUMN_DEPOSED);
         v->known = true;
+        if (a->server->is_unchecked && !v->in_recovery)
+                step_look_at_copy(a);
         v->asked = asked;
         v->taken = clock_now();
         promotion_heard(a, v->in_recovery);
@@ -417,6 +427,7 @@ void view_forget(struct agent *a)
         session_reset(s->background);
         probe_reset(s->probe);
         s->view = (struct view){ 0 };
+        s->senders = (struct senders){ 0 };
         s->pulse = (struct pulse){ .retry = s->pulse.retry };
 }
 

@@ -17,6 +17,7 @@ struct view {
         bool pings_sender; /* the receiver does, when nothing arrives */
         bool sender_is_silent; /* for longer than such a ping takes */
         bool is_set_by_others; /* whom it follows; it has yet to be rejoined, whether or not it streams */
+        bool deposed; /* see work-depose.c */
         bool leads; /* it is set to follow the upstream of a standby cluster */
         bool has_archive; /* WAL may come from there, too */
         bool has_target; /* it is a restored backup that recovers to a point in time, and no standby */

@@ -113,9 +113,9 @@ static bool take_services(const struct api *a, struct http_request *r, const cha
 static void begin(struct api *a, struct http_request *r, const struct form *form)
 {
         const char *stop = form_value(form, "stop");
-        struct engine_order order = { .order = NODE_ORDER_DRAIN,
-                                      .drain = FAILOVER_DRAIN_MOVE,
-                                      .length = WITHIN_DEFAULT };
+        struct node_order order = { .type = NODE_ORDER_DRAIN,
+                                    .drain = FAILOVER_DRAIN_MOVE,
+                                    .length = WITHIN_DEFAULT };
         struct call *c;
 
         if (!take_within(r, form_value(form, "within_ms"), &order.length) ||

@@ -47,7 +47,7 @@ plain_handler api_page;
 /* service.c */
 form_handler api_who_is_master;
 service_handler api_reply_why_not, api_result, api_progress;
-void api_order(struct api *a, struct http_request *r, enum node_order verb,
+void api_order(struct api *a, struct http_request *r, enum node_order_type verb,
                const struct api_target *t, const struct form *form);
 
 /* drill.c */

@@ -45,7 +45,7 @@ static void no_v3(struct api *a, struct http_request *r)
 #define CLOSED     { DEMAND_UNKNOWN_METHOD, RIGHT_ADMIN }
 #define UNKNOWN    { DEMAND_UNKNOWN_PATH, RIGHT_ADMIN }
 
-#define DO(verb)  &(const enum node_order){ NODE_ORDER_##verb }
+#define DO(verb)  &(const enum node_order_type){ NODE_ORDER_##verb }
 #define EDIT(...) &(const struct auth_resource){ __VA_ARGS__ }
 /* For the first service, and for one that is named. */
 #define CHECK(path, who, handler) \

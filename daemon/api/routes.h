@@ -20,7 +20,7 @@ struct route {
         service_handler *service;
         gossip_handler *gossip;
         health_answer *check;
-        const enum node_order *order;
+        const enum node_order_type *order;
         const struct auth_resource *auth;
 };
 

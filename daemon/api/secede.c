@@ -25,11 +25,12 @@ static void on_answer(struct call *c, const struct node_effect *answer)
 
 void api_secede(struct api *a, struct http_request *r, const struct form *form)
 {
-        const struct engine_order order = { .order = NODE_ORDER_SECEDE };
+        const struct node_order order = { .type = NODE_ORDER_SECEDE };
         struct call *c;
 
         (void)form;
-        if (!conf_uses_etcd(a->conf) && reaches_quorum(a)) {
+        if (!conf_uses_etcd(a->conf) && node_deposed_by(engine_node(a->engine)) == NODE_NOBODY &&
+            reaches_quorum(a)) {
                 api_reply_outcome(
                         r,
                         &(struct node_effect){

@@ -192,7 +192,7 @@ static void on_ordered(struct call *c, const struct node_effect *answer)
 }
 
 static void begin_order(struct api *a, struct http_request *r, const struct api_target *t,
-                        const struct engine_order *order)
+                        const struct node_order *order)
 {
         struct call *c = call_new(a, r, on_ordered, NULL, NULL);
 
@@ -204,9 +204,9 @@ static void begin_order(struct api *a, struct http_request *r, const struct api_
 }
 
 static bool take_target(struct api *a, struct http_request *r, const struct api_target *t,
-                        const char *to, struct engine_order *order)
+                        const char *to, struct node_order *order)
 {
-        if (!to && order->order != NODE_ORDER_FAILOVER)
+        if (!to && order->type != NODE_ORDER_FAILOVER)
                 return true;
         if (!to) {
                 api_reply_error(r, HTTP_BADREQUEST, "name the new master: ?to=NODE");
@@ -222,13 +222,13 @@ static bool take_target(struct api *a, struct http_request *r, const struct api_
 }
 
 static bool take_method(struct http_request *r, const struct api_target *t, const struct form *form,
-                        struct engine_order *order)
+                        struct node_order *order)
 {
         const char *method = form_value(form, "method");
         bool is_postgres = conf_service_postgres(t->conf) != NULL;
         enum failover_bootstrap last = is_postgres ? FAILOVER_BOOTSTRAP_FOLLOW_ADOPT : FAILOVER_BOOTSTRAP_ADOPT_RESTART;
 
-        if (order->order != NODE_ORDER_BOOTSTRAP)
+        if (order->type != NODE_ORDER_BOOTSTRAP)
                 return true;
         for (enum failover_bootstrap how = 0; method && how <= last; how++) {
                 if (strcmp(method, failover_bootstrap_name(how)) != 0)
@@ -242,14 +242,14 @@ static bool take_method(struct http_request *r, const struct api_target *t, cons
         return false;
 }
 
-static bool take_time(struct http_request *r, const char *at, struct engine_order *order)
+static bool take_time(struct http_request *r, const char *at, struct node_order *order)
 {
         uint64_t seconds;
 
         if (!at)
                 return true;
-        if (order->order != NODE_ORDER_SWITCHOVER || number_parse(at, &seconds) < 0 || seconds == 0 ||
-            seconds > clock_wall() / USEC_PER_SEC + SCHEDULE_SECONDS_MAX) {
+        if (order->type != NODE_ORDER_SWITCHOVER || number_parse(at, &seconds) < 0 ||
+            seconds == 0 || seconds > clock_wall() / USEC_PER_SEC + SCHEDULE_SECONDS_MAX) {
                 api_reply_error(r, HTTP_BADREQUEST, "at: only a switchover can be scheduled, in seconds since 1970, and at most a year ahead");
                 return false;
         }
@@ -258,7 +258,7 @@ static bool take_time(struct http_request *r, const char *at, struct engine_orde
 }
 
 /* A parameter of pause and of resume makes another order of each. */
-static enum node_order variant_of(enum node_order verb, const struct form *form)
+static enum node_order_type variant_of(enum node_order_type verb, const struct form *form)
 {
         const char *master = form_value(form, "master");
 
@@ -269,12 +269,12 @@ static enum node_order variant_of(enum node_order verb, const struct form *form)
         return verb;
 }
 
-void api_order(struct api *a, struct http_request *r, enum node_order verb,
+void api_order(struct api *a, struct http_request *r, enum node_order_type verb,
                const struct api_target *t, const struct form *form)
 {
-        struct engine_order order = { .order = variant_of(verb, form), .service = t->service };
+        struct node_order order = { .type = variant_of(verb, form), .service = t->service };
 
-        if (form_value(form, "master") && order.order == verb) {
+        if (form_value(form, "master") && order.type == verb) {
                 api_reply_error(r, HTTP_BADREQUEST, "use pause?master=keep or resume?master=off");
                 return;
         }

@@ -71,7 +71,7 @@ static json_t *settings_json(const struct api *a, const struct api_target *t)
                 json_auto_t *report = name ? settings_report(a->engine, t->conf->name, name) : NULL;
                 bool takes_part = !api_has_other_database(&v, id);
                 /* Its rejoin can last for the whole delay, and it tries nothing meanwhile. */
-                bool is_late = v.reports[id].delay > 0 && !v.reports[id].streaming;
+                bool is_late = v.reports[id].facts.delay > 0 && !v.reports[id].streaming;
                 bool is_running = takes_part && !is_late && engine_is_up(a->engine, id) &&
                                   v.reports[id].known &&
                                   v.reports[id].database == FAILOVER_DATABASE_RUNNING;

@@ -31,12 +31,14 @@
 
 /* Explained in packaging/failoverd.catalog. */
 #define MESSAGE_OLD_COPY "5c9e0d1b7a3f4e62b8d4716fa20c93e5"
+#define MESSAGE_TWIN "e3a7c41d92b84f0c8d5a6b17f09e2c64"
 #define MESSAGE_INTRUDER "84db703511f742dba486c601e95ad4ec"
 
 #define CLIENTS_FEW 4
 #define RESIGN_MAX (60 * USEC_PER_MSEC) /* less than the executor gives us */
 #define TURN_MAX (2 * USEC_PER_MSEC)
 #define TIMER_MAX (10 * USEC_PER_SEC)
+#define DEFENCE (3 * USEC_PER_SEC)
 
 static void stop(struct engine *e, int exit_status)
 {
@@ -97,8 +99,10 @@ static int priority_of(const struct node_note *note)
 {
         switch (note->type) {
         case NODE_NOTE_EXPIRY_EARLY:
+        case NODE_NOTE_DEPOSED:
                 return LOG_ALERT;
         case NODE_NOTE_INTRUDER:
+        case NODE_NOTE_TWIN:
                 return note->ok ? LOG_NOTICE : LOG_ALERT;
         case NODE_NOTE_LEASE_REFUSED:
         case NODE_NOTE_LEASE_RAN_OUT:
@@ -148,13 +152,22 @@ static bool is_repeated(struct engine *e, const struct node_note *note)
         return had_asked;
 }
 
+static const char *message_id_of(const struct node_note *note)
+{
+        if (note->ok)
+                return NULL;
+        if (note->type == NODE_NOTE_TWIN)
+                return MESSAGE_TWIN;
+        return note->type == NODE_NOTE_INTRUDER ? MESSAGE_INTRUDER : NULL;
+}
+
 static void journal(struct engine *e, const struct node_note *note)
 {
         bool has_service = note->service < e->conf->n_services;
         struct log_fields fields = {
                 .priority = is_repeated(e, note) ? LOG_DEBUG : priority_of(note),
                 .service = has_service ? e->conf->services[note->service]->name : NULL,
-                .message_id = note->type == NODE_NOTE_INTRUDER && !note->ok ? MESSAGE_INTRUDER : NULL,
+                .message_id = message_id_of(note),
                 .epoch = note->epoch,
                 .role = note->type == NODE_NOTE_MOVED ? failover_state_name(note->state_to) : NULL,
                 .took = note->took,
@@ -196,6 +209,7 @@ static void carry_out(struct engine *e, const struct node_effect *effect)
         case NODE_SYNC:
         case NODE_RUN:
         case NODE_CANCEL:
+                engine_fence_step_begun(e, effect);
                 hands_tell(e->link, e->conf, effect);
                 break;
         case NODE_WOKEN:
@@ -419,7 +433,7 @@ static void on_received(void *userdata, node_id from, const uint8_t *bytes, size
 }
 
 static bool recognise(void *userdata, node_id node, uint64_t incarnation,
-                      const struct milestones *milestones)
+                      const struct milestones *milestones, uint32_t boot)
 {
         struct engine *e = userdata;
 
@@ -428,8 +442,48 @@ static bool recognise(void *userdata, node_id node, uint64_t incarnation,
         engine_feed(e, &(struct node_event){ .type = NODE_GREETED,
                                              .from = node,
                                              .incarnation = incarnation,
+                                             .boot = boot,
                                              .milestone = milestones_last(milestones) });
         return true;
+}
+
+static enum twin judge(void *userdata, node_id node, uint32_t boot)
+{
+        struct engine *e = userdata;
+
+        engine_feed(e, &(struct node_event){ .type = NODE_CALLED, .from = node, .boot = boot });
+        return node_twin_of(e->node, node, boot);
+}
+
+static void on_judged(void *userdata, node_id node, enum twin twin)
+{
+        engine_feed(userdata, &(struct node_event){ .type = NODE_JUDGED, .from = node, .twin = twin });
+}
+
+static bool is_kept_out(void *userdata)
+{
+        return node_is_kept_out(((struct engine *)userdata)->node);
+}
+
+static bool dismisses(void *userdata, node_id node, const struct address *from,
+                      struct peers_standing *ret)
+{
+        struct engine *e = userdata;
+        struct node_standing standing;
+
+        if (!node_dismisses(e->node, node, &standing))
+                return false;
+        if (node >= 1 && node <= MEMBERS_MAX)
+                e->callers[node] = (struct engine_caller){ .address = *from, .at = clock_now() };
+        *ret = (struct peers_standing){ .term = standing.term, .index = standing.index };
+        return true;
+}
+
+static void on_dismissed(void *userdata, node_id by, struct peers_standing standing)
+{
+        engine_feed(userdata, &(struct node_event){ .type = NODE_DISMISSED,
+                                                    .from = by,
+                                                    .standing = { standing.term, standing.index } });
 }
 
 /* The core keeps in the log whose disk is whose. */
@@ -441,6 +495,25 @@ static void tell_seen(struct engine *e, node_id id)
                 engine_feed(e, &(struct node_event){ .type = NODE_SEEN,
                                                      .from = id,
                                                      .incarnation = status.incarnation });
+}
+
+static void tell_alive(struct engine *e)
+{
+        json_t *message = json_pack("{s:s}", "type", "alive");
+
+        if (!instant_reached(e->defends_until, e->now) && !node_is_kept_out(e->node))
+                (void)json_object_set_new(message, "announce", json_true()); /* or next time */
+        (void)link_send(e->link, message); /* or the link ends us */
+}
+
+/*
+ * A copy of this machine draws our packets to itself with its first ARP request, and our connections
+ * break. We must be heard again before the members take it for a reboot. The copy has no connection to lose.
+ */
+static void defend_address(struct engine *e)
+{
+        e->defends_until = instant_after(clock_now(), DEFENCE);
+        tell_alive(e);
 }
 
 static void on_peers_event(void *userdata, const struct peers_event *event)
@@ -456,12 +529,15 @@ static void on_peers_event(void *userdata, const struct peers_event *event)
                 break;
         case PEERS_DOWN:
                 log_info("lost the connection to %s: %s", name, event->reason);
+                defend_address(e);
                 break;
         case PEERS_HEARD:
                 log_debug("%s has connected", name);
                 break;
         case PEERS_LOST:
                 log_debug("%s has disconnected: %s", name, event->reason);
+                if (event->has_hung_up)
+                        engine_feed(e, &(struct node_event){ .type = NODE_HUNG_UP, .from = event->node });
                 /* A process that died closes its connections; whether it did, the others say. */
                 engine_feed(e, &(struct node_event){ .type = NODE_HINT,
                                                      .from = event->node,
@@ -559,7 +635,7 @@ static void on_alive(void *userdata)
 {
         struct engine *e = userdata;
 
-        (void)link_send(e->link, json_pack("{s:s}", "type", "alive")); /* or the link ends us */
+        tell_alive(e);
         e->is_preferred = e->is_preferred || session_prefer();
         engine_tls_refresh(e);
         follow_trips(e);
@@ -595,6 +671,7 @@ static int start_peers(struct engine *e)
         struct peers_config config = { .cluster_id = e->recovered.identity.cluster_id,
                                        .self = e->recovered.identity.node,
                                        .incarnation = e->disk_incarnation,
+                                       .boot = boot_of(e->incarnation),
                                        .home = e->home,
                                        .milestones = &e->milestones,
                                        .connect_timeout = 2 * e->conf->cluster.election_timeout,
@@ -603,6 +680,11 @@ static int start_peers(struct engine *e)
                                                    .event = on_peers_event,
                                                    .userdata = e,
                                                    .recognise = recognise,
+                                                   .judge = judge,
+                                                   .judged = on_judged,
+                                                   .is_kept_out = is_kept_out,
+                                                   .dismisses = dismisses,
+                                                   .dismissed = on_dismissed,
                                                    .is_for_all = node_message_is_for_all };
 
         config.tls = e->tls = tls_new(e->conf);
@@ -623,6 +705,7 @@ static void on_hello(struct engine *e, json_t *message)
                 log_info("service %s: the executor still holds lease %" PRIu64,
                          e->conf->services[adopted[i].service]->name, adopted[i].epoch);
         engine_marks_read(e, message);
+        e->incarnation = boot_incarnation(engine_marks_boot(message), entropy_number());
         engine_vitals_greeted(e, message);
         e->home = (struct endpoint){ self->address, self->raft_port };
         engine_etcd_start(e);
@@ -683,6 +766,7 @@ static void on_message(struct link *l, const char *type, json_t *message, void *
                 engine_reload(e, message_get_string(message, "path"));
         else if (hands_read_event(e->conf, type, message, &hands)) {
                 engine_vitals_heard(e, &hands.event, message);
+                engine_fence_step_ended(e, &hands.event);
                 engine_feed(e, &hands.event);
         }
 }
@@ -736,7 +820,6 @@ static int start(struct engine *e)
                                                         .closed = on_link_closed };
         int fd, r;
 
-        e->incarnation = entropy_number();
         e->base = new_base();
         if (!e->base)
                 return -ENOMEM;

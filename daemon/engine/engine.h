@@ -79,10 +79,16 @@ bool engine_is_connected(const struct engine *e, node_id id, char *ret_reason, s
 bool engine_is_up(const struct engine *e, node_id id);
 /* Whether the cluster has removed this member. It informs people; no decision uses it. */
 bool engine_is_removed(const struct engine *e);
+/* Where failoverd still runs as the former member @id, or NULL. For people, too. */
+const struct address *engine_former_member(const struct engine *e, node_id id);
 /* Why this member cannot judge the services, as words to follow its name; or NULL. */
 const char *engine_why_uninformed(const struct engine *e);
 /* What the death of its master would do to @service. False if this member cannot know: the reason says why. */
 bool engine_foresee(const struct engine *e, size_t service, struct failover_prospect *ret);
+
+/* Whether the fence device of @m has told @tester that @m is off while it ran, and not "on" since. */
+bool engine_fence_has_misled(const struct engine *e, const struct conf_member *m,
+                             const struct conf_member *tester);
 /* How often hooks without must_succeed have failed at @step, which did not fail for that. */
 uint64_t engine_hook_failures(const struct engine *e, size_t service, enum failover_step step);
 /* The last "status" message about @service on this machine, or NULL. */
@@ -108,17 +114,7 @@ uint64_t engine_write(struct engine *e, const struct store_key_command *key, eng
                       void *userdata);
 uint64_t engine_read(struct engine *e, engine_answer *answer, void *userdata);
 
-struct engine_order {
-        enum node_order order;
-        size_t service;
-        node_id target;
-        enum failover_bootstrap bootstrap;
-        uint64_t due;
-        enum failover_drain drain;
-        uint64_t spared;
-        usec_t length;
-};
-uint64_t engine_order(struct engine *e, const struct engine_order *order, engine_answer *answer,
+uint64_t engine_order(struct engine *e, const struct node_order *order, engine_answer *answer,
                       void *userdata);
 
 /* Copies @event into the history. May be called from anywhere in the loop, once there is a node. */

@@ -161,6 +161,17 @@ void engine_etcd_second(struct engine *e)
         x->is_measuring = worker_add(x->measurer, &j->job);
 }
 
+static json_t *names_of(const struct conf *conf, node_set members)
+{
+        json_t *names = json_array();
+
+        for (size_t i = 0; i < conf->cluster.n_members; i++)
+                if (node_set_has(members, conf->cluster.members[i]->id))
+                        (void)json_array_append_new(names,
+                                                    json_string(conf->cluster.members[i]->name));
+        return names;
+}
+
 json_t *engine_etcd_json(const struct engine *e)
 {
         static const char *const states[] = {
@@ -187,6 +198,8 @@ json_t *engine_etcd_json(const struct engine *e)
                       "store_too_large", (int)v.is_too_large, "error",
                       trouble->text[0] ? trouble->text : NULL, "advice",
                       trouble->text[0] ? trouble->advice : NULL);
+        if (v.awaited != 0)
+                (void)json_object_set_new(o, "awaits", names_of(e->conf, v.awaited));
         if (x->measured)
                 (void)json_object_update(o, x->measured);
         return o;

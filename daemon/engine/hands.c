@@ -312,32 +312,43 @@ static void read_proof(const json_t *proof, struct proof *ret)
         proof_set_text(ret, text ? text : "");
 }
 
+static void read_facts(const json_t *message, struct database_facts *ret)
+{
+        for (const struct fact *f = fact_table; f->key; f++) {
+                struct fact_key key = fact_agent_key(f);
+                uint64_t number = 0;
+
+                if (f->type == FACT_TEXT) {
+                        fact_set_text(f, ret, message_get_string(message, key.s));
+                        continue;
+                }
+                if (f->type == FACT_FLAG)
+                        number = message_is_true(message, key.s);
+                else
+                        (void)message_get_u64(message, key.s, &number); /* 0 if it is not told */
+                fact_set_number(f, ret, number);
+        }
+}
+
 static void read_status(const struct conf *conf, const json_t *message,
                         struct node_database_status *ret)
 {
         const char *reason = message_get_string(message, "reason");
         const char *upstream = message_get_string(message, "upstream");
-        const char *pending = message_get_string(message, "pending_restart");
         char gtid_error[GTID_ERROR_SIZE];
 
         *ret = (struct node_database_status){
                 .state = read_state(message_get_string(message, "state")),
                 .role = read_role(message_get_string(message, "role")),
                 .healthy = message_is_true(message, "healthy"),
-                .unsure = message_is_true(message, "unsure"),
                 .writable = message_is_true(message, "writable"),
                 .streaming = message_is_true(message, "streaming"),
                 .frozen = message_is_true(message, "frozen"),
-                .has_more = message_is_true(message, "has_more"),
-                .clean = message_is_true(message, "clean"),
-                .outdated = message_is_true(message, "outdated"),
                 .disk = read_disk(message_get_string(message, "disk")),
                 .upstream = upstream ? conf_member_id(conf, upstream) : NODE_NOBODY,
         };
-        (void)message_get_u64(message, "failover_slots", &ret->failover_slots); /* 0 if it is not told */
-        (void)message_get_u64(message, "delay_usec", &ret->delay);
+        read_facts(message, &ret->facts);
         (void)message_get_u64(message, "replayed", &ret->replayed);
-        words_print(ret->pending_restart, sizeof(ret->pending_restart), "%s", pending ? pending : "");
         read_position(message, &ret->position, gtid_error);
         read_sync(json_object_get(message, "sync"), ret);
         for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++)

@@ -30,7 +30,20 @@ struct engine_recording {
 
 enum { ENGINE_STALL_SECONDS = 60 };
 
-/* Kept for monitoring only. */
+/* What this process has seen a fence device say of a machine that ran, the last time. */
+enum engine_device_verdict {
+        ENGINE_DEVICE_UNJUDGED,
+        ENGINE_DEVICE_RIGHT,
+        ENGINE_DEVICE_WRONG,
+};
+
+struct engine_fencing {
+        enum engine_device_verdict verdicts[MEMBERS_MAX + 1];
+        bool is_writing; /* one of them to the store */
+        struct node_run attempts[SERVICES_MAX]; /* the last step "power_off" of each */
+};
+
+/* Kept for monitoring; only the tests in @fences also decide something. */
 struct engine_vitals {
         json_t *statuses[SERVICES_MAX];
         json_t *files, *strays, *fences; /* from the last messages of these types, or NULL */
@@ -105,6 +118,7 @@ struct engine {
         bool is_standby_told[SERVICES_MAX]; /* since the start, or since it last served */
         struct engine_prospect prospects[SERVICES_MAX];
         struct engine_vitals vitals;
+        struct engine_fencing fencing;
         struct engine_settings settings[SERVICES_MAX];
 
         /* Of the start. */
@@ -113,6 +127,11 @@ struct engine {
         struct snapshot_id loaded_id;
         struct members joined; /* whom a member that joins can talk to; else none */
         bool has_told_removal;
+        /* by id: who has last called under one that the member list lacks */
+        struct engine_caller {
+                struct address address;
+                struct instant at;
+        } callers[MEMBERS_MAX + 1];
         uint64_t disk_incarnation;
         struct milestones milestones; /* of our log, as it is now */
 
@@ -121,6 +140,7 @@ struct engine {
         struct waiter *waiters;
         uint64_t n_requests;
         uint64_t incarnation;
+        struct instant defends_until; /* the executor announces our own address */
         uint64_t cluster_id; /* as the log has it */
         struct instant now; /* of the last event: the core's time never goes back */
         uint64_t generation; /* the last one that the disk reported */
@@ -161,6 +181,8 @@ int engine_node_start(struct engine *e, const struct node_adopted *adopted, size
 
 /* marks.c: what the executor's hello says of the age of our log, and what it is told of it. */
 void engine_marks_read(struct engine *e, const json_t *hello);
+/* The boot that an earlier engine on this machine had, or a new one. */
+uint32_t engine_marks_boot(const json_t *hello);
 /* Once the node has started. Replaces what an earlier engine has left with the executor. */
 void engine_marks_resume(struct engine *e, const json_t *hello);
 void engine_marks_tell(struct engine *e);
@@ -207,6 +229,11 @@ void engine_fence_configure(const struct conf *conf, const struct conf_service *
                             struct node_service_config *ret);
 /* Fills in the devices of @ret, which are zero. */
 void engine_fence_tests(const struct engine *e, struct node_faults *ret);
+/* Judges the devices by the executor's last tests, and keeps the store up to date. */
+void engine_fence_look(struct engine *e);
+/* Of any step. A power-off by a device that is not believed is turned into a failure. */
+void engine_fence_step_begun(struct engine *e, const struct node_effect *effect);
+void engine_fence_step_ended(const struct engine *e, struct node_event *event);
 
 /* watchdog.c */
 void engine_watchdog_heard(struct engine *e, const json_t *message);

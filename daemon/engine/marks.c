@@ -1,7 +1,9 @@
 /*
  * The age of what is in the log outlives this process: the executor keeps it for the next one. It is told
- * whose log that is, since another one at the same place is younger.
+ * whose log that is, since another one at the same place is younger. The number of this boot (boot.h) is
+ * kept with it, and so is lost when the machine goes down.
  */
+#include "daemon/base/entropy.h"
 #include "daemon/engine/internal.h"
 #include "system/clock.h"
 #include "system/link.h"
@@ -23,6 +25,16 @@ static bool is_of_our_log(const struct engine *e, const json_t *received)
                message_get_u64(received, "incarnation", &incarnation) &&
                cluster_id == (e->recovered.identity.cluster_id & INT64_MAX) &&
                incarnation == (e->disk_incarnation & INT64_MAX);
+}
+
+uint32_t engine_marks_boot(const json_t *hello)
+{
+        uint64_t boot;
+
+        if (!message_get_u64(json_object_get(hello, "received"), "boot", &boot) ||
+            boot == BOOT_UNKNOWN || boot > BOOT_MAX)
+                boot = 1 + entropy_number() % BOOT_MAX;
+        return (uint32_t)boot;
 }
 
 void engine_marks_read(struct engine *e, const json_t *hello)
@@ -70,7 +82,8 @@ void engine_marks_tell(struct engine *e)
         }
         /* Without it ages begin anew. */
         (void)link_send(e->link,
-                        json_pack("{s:s, s:I, s:I, s:o, s:o}", "type", "received", "cluster_id",
+                        json_pack("{s:s, s:I, s:I, s:I, s:o, s:o}", "type", "received", "boot",
+                                  (json_int_t)boot_of(e->incarnation), "cluster_id",
                                   (json_int_t)(e->cluster_id & INT64_MAX), "incarnation",
                                   (json_int_t)(e->disk_incarnation & INT64_MAX), KEY, list,
                                   "events", events));

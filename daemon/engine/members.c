@@ -8,6 +8,9 @@
 #include "daemon/engine/joining.h"
 #include "daemon/gossip/gossip.h"
 #include "daemon/peers/peers.h"
+#include "system/clock.h"
+
+#define CALLS_WITHIN (3 * USEC_PER_SEC) /* a member that is refused tries once a second */
 
 static enum member_kind kind_of(enum conf_role role)
 {
@@ -150,6 +153,8 @@ bool engine_is_removed(const struct engine *e)
         const struct members *list = list_of(e);
         unsigned n_others = 0, n_up = 0, n_refusing = 0;
 
+        if (node_deposed_by(e->node) != NODE_NOBODY)
+                return true;
         for (unsigned i = 0; e->peers && i < list->n; i++) {
                 struct peers_status status;
 
@@ -162,6 +167,16 @@ bool engine_is_removed(const struct engine *e)
         if (2 * n_refusing > n_others)
                 return true;
         return n_others > 0 && n_up == 0 && !members_by_name(list, e->conf->node.name);
+}
+
+const struct address *engine_former_member(const struct engine *e, node_id id)
+{
+        const struct engine_caller *c = &e->callers[id];
+
+        if (c->at.usec == 0 || instant_reached(instant_after(c->at, CALLS_WITHIN), clock_now()) ||
+            members_by_id(list_of(e), id))
+                return NULL;
+        return &c->address;
 }
 
 void engine_members_second(struct engine *e)

@@ -74,18 +74,10 @@ uint64_t engine_change(struct engine *e, const struct node_change *change, engin
         return submit(e, &event, answer_cb, userdata);
 }
 
-uint64_t engine_order(struct engine *e, const struct engine_order *order, engine_answer *answer_cb,
+uint64_t engine_order(struct engine *e, const struct node_order *order, engine_answer *answer_cb,
                       void *userdata)
 {
-        struct node_event event = { .type = NODE_ORDER,
-                                    .order = order->order,
-                                    .service = order->service,
-                                    .target = order->target,
-                                    .bootstrap = order->bootstrap,
-                                    .due = order->due,
-                                    .drain = order->drain,
-                                    .spared = order->spared,
-                                    .length = order->length };
+        struct node_event event = { .type = NODE_ORDER, .order = *order };
 
         return submit(e, &event, answer_cb, userdata);
 }

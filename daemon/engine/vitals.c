@@ -155,6 +155,7 @@ static void tell_faults(struct engine *e)
 
 void engine_vitals_second(struct engine *e)
 {
+        engine_fence_look(e);
         tell_faults(e);
         e->vitals.second = (e->vitals.second + 1) % ENGINE_STALL_SECONDS;
         e->vitals.stalls[e->vitals.second] = 0;

@@ -153,8 +153,9 @@ static void on_state(struct executor *x, struct service *s, json_t *message)
 static void on_alive(struct executor *x, struct service *s, json_t *message)
 {
         (void)s;
-        (void)message;
         engine_child_alive(x);
+        if (json_is_true(json_object_get(message, "announce")))
+                addresses_announce_own(x);
 }
 
 static void on_ready(struct executor *x, struct service *s, json_t *message)

@@ -11,6 +11,34 @@
 #include "daemon/peers/wire.h"
 #include "system/clock.h"
 
+/* How soon a machine asks again that is not known to be a second one. */
+#define VERDICT_PAUSE (200 * USEC_PER_MSEC)
+
+static bool is_kept_out(const struct peers *p)
+{
+        return p->callbacks.is_kept_out && p->callbacks.is_kept_out(p->callbacks.userdata);
+}
+
+static enum twin judge(const struct peers *p, const struct peers_greeting *greeting)
+{
+        const struct peers_callbacks *c = &p->callbacks;
+
+        return c->judge ? c->judge(c->userdata, greeting->from, greeting->boot) : TWIN_NONE;
+}
+
+static const char *words_for(enum twin twin)
+{
+        switch (twin) {
+        case TWIN_CERTAIN:
+                return "two machines run as one member";
+        case TWIN_POSSIBLE:
+                return "the member was heard on another boot a moment ago";
+        case TWIN_NONE:
+                break;
+        }
+        return "one of the two machines is kept out as a possible copy";
+}
+
 void conn_greet(struct conn *conn, node_id to, const char *refusal)
 {
         struct peers *p = conn->p;
@@ -21,6 +49,12 @@ void conn_greet(struct conn *conn, node_id to, const char *refusal)
                 .is_refusal = refusal != NULL,
                 .is_outdated = conn->is_outdated,
                 .is_unlisted = conn->is_unlisted,
+                .is_verdict = conn->is_verdict,
+                .twin = conn->twin,
+                .boot = p->config.boot,
+                .is_kept_out = is_kept_out(p),
+                .standing = conn->standing,
+                .seal = conn->seal,
         };
 
         /* Only members may know our disk, since it identifies us. */
@@ -55,6 +89,8 @@ static void conn_refuse(struct conn *conn, const struct peers_greeting *greeting
         bufferevent_setcb(conn->bev, NULL, on_refusal_written, conn_ended, conn);
         (void)bufferevent_disable(conn->bev, EV_READ); /* what comes is of no interest */
         peers_arm(conn->deadline, GREETING_USEC);
+        if (conn->is_verdict) /* the core reports it */
+                return;
         if (peer && address_equal(&peer->member.endpoint.address, &conn->from))
                 peers_tell_refusal(peer, conn->is_outdated ? PEERS_OUTDATED : PEERS_REFUSED,
                                    reason);
@@ -100,7 +136,8 @@ static bool is_recognised(const struct peer *peer, const struct peers_greeting *
         const struct peers_callbacks *c = &peer->p->callbacks;
 
         if (!c->recognise ||
-            c->recognise(c->userdata, greeting->from, greeting->incarnation, &greeting->milestones))
+            c->recognise(c->userdata, greeting->from, greeting->incarnation, &greeting->milestones,
+                         greeting->boot))
                 return true;
         return refuse(ret,
                       "member %u runs on an older copy of its data directory and lacks newer entries, "
@@ -126,6 +163,10 @@ static void adopt(struct conn *conn, struct peer *peer, const struct peers_greet
         /* What we send goes to this one, and to no copy elsewhere. */
         if (peer->out && !address_equal(&peer->out->to.address, &conn->from))
                 peer_lose_out(peer, "it has moved");
+        if (peer->status.is_up && peer->out->boot != conn->boot)
+                peer_lose_out(peer, "it has booted again");
+        if (peer->aside && peer->aside->boot != conn->boot) /* it is judged when it returns */
+                conn_free(TAKE_PTR(peer->aside));
         /* What has kept it from taking our TLS may be over. */
         if (conn->session)
                 succession_try(peer);
@@ -172,6 +213,34 @@ static void adopt_aside(struct conn *conn, struct peer *peer)
                 peers_arm(peer->retry, 0);
 }
 
+/* This comes before a look at the log: what a second machine says of that must not be remembered. */
+static bool is_one_kept_out(struct conn *conn, const struct peers_greeting *greeting)
+{
+        conn->boot = greeting->boot;
+        conn->twin = judge(conn->p, greeting);
+        return conn->twin != TWIN_NONE || greeting->is_kept_out || is_kept_out(conn->p);
+}
+
+static void dismiss(struct conn *conn, const struct peers_greeting *greeting)
+{
+        const struct peers_callbacks *c = &conn->p->callbacks;
+
+        if (conn->is_unlisted && c->dismisses &&
+            c->dismisses(c->userdata, greeting->from, &conn->from, &conn->standing))
+                conn->seal = tls_seal(conn->p->config.incarnation, greeting->incarnation);
+}
+
+/* It stops a master, so it counts only from the very member that we have called. */
+static bool is_dismissal(const struct peer *peer, const struct peers_greeting *greeting)
+{
+        const struct peers_config *c = &peer->p->config;
+
+        return greeting->standing.index != 0 && greeting->cluster_id == c->cluster_id &&
+               greeting->from == peer->member.node && greeting->to == c->self &&
+               (peer->incarnation == 0 ||
+                greeting->seal == tls_seal(peer->incarnation, c->incarnation));
+}
+
 static void hear_greeting(struct conn *conn, const struct peers_greeting *greeting)
 {
         struct peer *peer = peers_find(conn->p, greeting->from);
@@ -181,6 +250,7 @@ static void hear_greeting(struct conn *conn, const struct peers_greeting *greeti
         if (!conn_tls_check(conn, peer))
                 return;
         if (!peer) {
+                dismiss(conn, greeting);
                 (void)refuse(reason, "there is no other member %u: it was removed, or not added yet", greeting->from);
                 conn_refuse(conn, greeting, reason);
         } else if (!is_listed && !names_disk(peer, greeting)) {
@@ -189,6 +259,9 @@ static void hear_greeting(struct conn *conn, const struct peers_greeting *greeti
                 conn_refuse(conn, greeting, reason);
         } else if (!fits(peer, greeting, reason)) {
                 conn_refuse(conn, greeting, reason);
+        } else if (is_one_kept_out(conn, greeting)) {
+                conn->is_verdict = true;
+                conn_refuse(conn, greeting, words_for(conn->twin));
         } else if (!is_listed) {
                 adopt_aside(conn, peer);
         } else if (!is_recognised(peer, greeting, reason)) {
@@ -217,6 +290,19 @@ static bool was_overtaken(const struct conn *conn)
         return own && milestones_last(own).number > conn->named;
 }
 
+static void hear_verdict(struct conn *conn, enum twin twin)
+{
+        const struct peers_callbacks *c = &conn->p->callbacks;
+        struct peer *peer = conn->peer;
+        bool was_kept_out = is_kept_out(conn->p);
+
+        if (c->judged)
+                c->judged(c->userdata, peer->member.node, twin);
+        if (twin != TWIN_CERTAIN && (was_kept_out || twin == TWIN_POSSIBLE))
+                peer->backoff = VERDICT_PAUSE;
+        conn_lose(conn, words_for(twin));
+}
+
 static void hear_answer(struct conn *conn, const struct peers_greeting *greeting)
 {
         struct peer *peer = conn->peer;
@@ -226,6 +312,18 @@ static void hear_answer(struct conn *conn, const struct peers_greeting *greeting
         if (greeting->is_outdated && was_overtaken(conn)) {
                 conn_lose(conn, "this member's log has changed in the meantime");
                 return;
+        }
+        if (greeting->from == peer->member.node && fits(peer, greeting, reason)) {
+                if (greeting->is_verdict) {
+                        hear_verdict(conn, greeting->twin);
+                        return;
+                }
+                conn->boot = greeting->boot;
+                conn->twin = judge(conn->p, greeting);
+                if (conn->twin != TWIN_NONE) {
+                        conn_lose(conn, words_for(conn->twin));
+                        return;
+                }
         }
         if (greeting->is_outdated && greeting->from == peer->member.node &&
             fits(peer, greeting, reason))
@@ -241,6 +339,9 @@ static void hear_answer(struct conn *conn, const struct peers_greeting *greeting
                 peers_tell_refusal(peer, type, reason);
                 conn_lose(conn, reason);
                 peer->status.lacks_us = greeting->is_unlisted && !peer->status.is_up;
+                if (peer->p->callbacks.dismissed && is_dismissal(peer, greeting))
+                        peer->p->callbacks.dismissed(peer->p->callbacks.userdata, peer->member.node,
+                                                     greeting->standing);
                 return;
         }
         if (conn == peer->successor)

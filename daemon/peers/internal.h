@@ -35,6 +35,12 @@ struct conn {
         /* what the other side has on its disk is an older copy, so it is refused */
         bool is_outdated;
         bool is_unlisted;
+        bool is_verdict; /* it is refused only to be told @twin */
+        enum twin twin;
+        uint32_t boot; /* of the other side */
+        bool has_hung_up;
+        struct peers_standing standing; /* for its refusal, as in struct peers_greeting */
+        uint64_t seal;
         uint64_t named; /* the last milestone of our log in our greeting */
         struct address from; /* of one that was accepted */
         struct address own; /* our end of one that we made */

@@ -139,9 +139,14 @@ void peer_lose_out(struct peer *peer, const char *reason)
 
 static void lose_in(struct peer *peer, const char *reason)
 {
+        const struct peers_event event = { .type = PEERS_LOST,
+                                           .node = peer->member.node,
+                                           .reason = reason,
+                                           .has_hung_up = peer->in->has_hung_up };
+
         conn_free(TAKE_PTR(peer->in));
         peer->status.is_heard = false;
-        peers_tell(peer->p, PEERS_LOST, peer->member.node, reason);
+        peer->p->callbacks.event(peer->p->callbacks.userdata, &event);
 }
 
 void conn_lose(struct conn *conn, const char *reason)
@@ -247,6 +252,7 @@ void conn_ended(struct bufferevent *bev, short what, void *userdata)
         int error = EVUTIL_SOCKET_ERROR();
 
         (void)bev;
+        conn->has_hung_up = what & BEV_EVENT_EOF; /* a reset can come from any machine with the address */
         if (what & BEV_EVENT_EOF)
                 conn_rebuffed(conn, PEERS_CLOSED);
         else if (error == ECONNRESET)

@@ -10,6 +10,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "election/base/boot.h"
 #include "election/base/cleanup.h"
 #include "election/base/endpoint.h"
 #include "election/base/milestone.h"
@@ -40,6 +41,7 @@ struct peers_config {
         uint64_t cluster_id;
         node_id self;
         uint64_t incarnation; /* of our disk, from the log */
+        uint32_t boot; /* of this machine */
         struct endpoint home; /* where our own files say that we live; port 0: they say nothing */
         const struct milestones *milestones; /* of our log, as it is now; the caller's. Or NULL */
         struct peers_member members[MEMBERS_MAX]; /* all, with ourselves */
@@ -49,6 +51,12 @@ struct peers_config {
         usec_t silence_max; /* until a connection with unanswered bytes is given up; 0: 1 s */
         uint64_t seed; /* of the back-off's jitter */
         struct tls *tls; /* the caller's, or NULL */
+};
+
+/* How far the log of a member is committed. */
+struct peers_standing {
+        uint64_t term;
+        uint64_t index;
 };
 
 enum peers_event_type {
@@ -68,6 +76,7 @@ struct peers_event {
         enum peers_event_type type;
         node_id node; /* NODE_NOBODY with PEERS_STRANGER and PEERS_ADDRESS_… */
         const char *reason; /* words for the journal; never NULL */
+        bool has_hung_up; /* PEERS_LOST: the other side has closed the connection itself */
 };
 
 /* The loop calls these; they may call peers_send() and peers_status(), not peers_free(). */
@@ -80,12 +89,23 @@ struct peers_callbacks {
          * no older copy. What it names now is remembered. NULL: always.
          */
         bool (*recognise)(void *userdata, node_id node, uint64_t incarnation,
-                          const struct milestones *milestones);
+                          const struct milestones *milestones, uint32_t boot);
+        /* Whether @node lives on another machine than @boot. NULL, as the next two: never. */
+        enum twin (*judge)(void *userdata, node_id node, uint32_t boot);
+        /* What @node says of this machine. */
+        void (*judged)(void *userdata, node_id node, enum twin twin);
+        /* While this is so, we only ask the members for their verdict, and no connection opens. */
+        bool (*is_kept_out)(void *userdata);
         /*
          * Whether a message is taken from a member that is not where the list has it. It may be a copy of
          * the machine, so that nothing may count as its promise. NULL: none is.
          */
         bool (*is_for_all)(const uint8_t *bytes, size_t n);
+        /* Whether @node, which calls from @from, is missing from our committed list. NULL: never. */
+        bool (*dismisses)(void *userdata, node_id node, const struct address *from,
+                          struct peers_standing *ret);
+        /* The member @by, on the disk that we know it by, has said that of us. May be NULL. */
+        void (*dismissed)(void *userdata, node_id by, struct peers_standing standing);
 };
 
 /*

@@ -27,6 +27,13 @@ struct peers_greeting {
         bool is_refusal; /* only in an answer: @reason says why, the connection ends */
         bool is_outdated; /* and it is because the log of the other side is an older copy */
         bool is_unlisted; /* or because the other side is not in the sender's member list */
+        bool is_verdict; /* or only to tell the other side @twin, about itself */
+        enum twin twin;
+        uint32_t boot; /* of the sender; not in a refusal, as the next */
+        bool is_kept_out; /* the sender wants a verdict, and no connection */
+        /* With is_unlisted, if that list is committed: up to where; else 0. Earlier versions send 0. */
+        struct peers_standing standing;
+        uint64_t seal; /* with a standing: shows the sender's disk to one who knows it already */
         char reason[PEERS_REASON_SIZE];
 };
 

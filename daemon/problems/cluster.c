@@ -46,6 +46,35 @@ static void judge_watchdog(const struct subject *s, const json_t *watchdog)
                                "run \"failoverctl switchover %s\"", service);
 }
 
+static json_int_t time_to_reset(const json_t *member)
+{
+        const json_t *watchdog = json_object_get(member, "watchdog");
+
+        return number_at(watchdog, "timeout_ms") + number_at(watchdog, "lateness_ms");
+}
+
+/* A standby works out from its own times when a silent master has stopped, and stops replicating. */
+static void judge_watchdog_times(json_t *list, const json_t *members)
+{
+        const json_t *first = NULL, *member;
+        size_t i;
+
+        json_array_foreach(members, i, member) {
+                const struct subject s = { .list = list, .node = text_at(member, "name") };
+
+                if (time_to_reset(member) == 0)
+                        continue;
+                if (!first)
+                        first = member;
+                if (time_to_reset(member) != time_to_reset(first))
+                        problem_advise(problem_add(&s, PROBLEM_WATCHDOG,
+                                                   "the watchdogs of %s and %s have different "
+                                                   "times, so a failover can lose commits",
+                                                   text_at(first, "name"), s.node),
+                                       "use the same timeout and lateness on all nodes");
+        }
+}
+
 static void judge_member(json_t *list, const char *here, const json_t *member)
 {
         const struct subject s = { .list = list, .node = text_at(member, "name") };
@@ -143,6 +172,22 @@ static void add_no_quorum(const struct subject *s, const json_t *status)
                             s->node);
 }
 
+/* First in the list, because it explains why the second machine reaches nobody. */
+static void judge_twins(json_t *list, const json_t *status)
+{
+        const json_t *member;
+        size_t i;
+
+        json_array_foreach(json_object_get(status, "members"), i, member) {
+                const struct subject s = { .list = list, .node = text_at(member, "name") };
+                bool is_second = is_true(status, "kept_out") && is_word(status, "node", s.node);
+
+                if (is_true(member, "duplicated"))
+                        problem_add(&s, PROBLEM_MEMBER_DUPLICATED, "two machines run as %s%s",
+                                    s.node, is_second ? ", and this one is kept out" : "");
+        }
+}
+
 void problems_of_cluster(json_t *list, const json_t *status)
 {
         const struct subject s = { .list = list, .node = text_at(status, "node") };
@@ -150,11 +195,25 @@ void problems_of_cluster(json_t *list, const json_t *status)
         const json_t *disk = json_object_get(status, "disk");
         size_t i;
 
+        if (has_text(raft, "deposed_by")) {
+                problem_add(&s, PROBLEM_REMOVED,
+                            "%s was removed from cluster %s: %s has gone on without it, after "
+                            "\"secede\" or \"member remove\", so it serves nothing",
+                            s.node, text_at(status, "cluster"), text_at(raft, "deposed_by"));
+                return;
+        }
         if (is_true(raft, "removed")) {
                 problem_add(&s, PROBLEM_REMOVED, "%s was removed from cluster %s", s.node,
                             text_at(status, "cluster"));
                 return;
         }
+        judge_twins(list, status);
+        json_array_foreach(json_object_get(raft, "former_members"), i, member)
+                problem_add(
+                        &s, PROBLEM_FORMER_MEMBER,
+                        "a former member at %s still runs failoverd, and is told to stop serving; "
+                        "to reuse it, move its directory raft away and run failoverctl member add",
+                        json_is_string(member) ? json_string_value(member) : "");
         judge_certificates(&s, status);
         judge_files(&s, json_object_get(status, "files"));
         if (is_true(status, "gossip_lost"))
@@ -167,6 +226,7 @@ void problems_of_cluster(json_t *list, const json_t *status)
                 add_no_quorum(&s, status);
         json_array_foreach(json_object_get(status, "members"), i, member)
                 judge_member(list, s.node, member);
+        judge_watchdog_times(list, json_object_get(status, "members"));
         problems_of_links(list, status);
         if (is_word(disk, "state", "hangs"))
                 add_hung_disk(&s);

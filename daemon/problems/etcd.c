@@ -32,7 +32,11 @@ static void add_unusable(const struct subject *s, const json_t *etcd)
                                            "%s waits for the other members before it writes to "
                                            "this etcd",
                                            s->node),
-                               "start them with the same etcd and prefix");
+                               "start them with the same etcd and prefix%s",
+                               json_object_get(etcd, "awaits")
+                                       ? "; only if all that are missing are powered off, run "
+                                         "\"failoverctl resume SERVICE --master-is-off\""
+                                       : "");
         else if (has_text(etcd, "error"))
                 problem_advise(problem_add(s, PROBLEM_NO_QUORUM, "%s cannot use etcd: %s", s->node,
                                            text_at(etcd, "error")),

@@ -13,8 +13,8 @@ static void judge_test(const struct subject *s, const json_t *test)
         else if (is_word(test, "result", "wrong"))
                 problem = problem_add(
                         s, PROBLEM_FENCE_DEVICE,
-                        "the fence device of %s reports to %s that the machine is off, "
-                        "but it is running",
+                        "the fence device of %s is not believed: it has reported to %s that the "
+                        "machine is off while it was running",
                         s->node, by);
         else if (is_word(test, "result", "missing"))
                 problem = problem_add(s, PROBLEM_FENCE_DEVICE,
@@ -58,9 +58,10 @@ static const json_t *device_of(const json_t *status, const char *member)
 bool problems_member_is_off(const json_t *status, const char *name)
 {
         const json_t *device = device_of(status, name);
+        const json_t *off = entry_with(json_object_get(device, "tests"), "result", "off");
 
-        return is_word(device, "state", "passed") &&
-               entry_with(json_object_get(device, "tests"), "result", "off") &&
+        /* A text says that it may be suspended instead. */
+        return is_word(device, "state", "passed") && off && !has_text(off, "text") &&
                !entry_with(json_object_get(device, "tests"), "result", "on");
 }
 
@@ -83,7 +84,8 @@ static void judge_successors(const struct subject *s, const json_t *service, con
                                     n.node, master);
         }
         if (is_word(json_object_get(service, "fencing"), "on_failure", "wait") &&
-            is_word(entry_with(tests, "by", next), "result", "failed"))
+            (is_word(entry_with(tests, "by", next), "result", "failed") ||
+             (next[0] != '\0' && entry_with(tests, "result", "wrong"))))
                 problem_advise(problem_add(s, PROBLEM_CANNOT_FAIL_OVER,
                                            "service %s cannot fail over: %s would wait for the "
                                            "fence device of %s",

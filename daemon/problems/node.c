@@ -300,13 +300,11 @@ static bool judge_obstacle(const struct subject *s, const json_t *node)
 /* Returns whether @reason is only a note of the agent. A note explains no fault, and hides none. */
 static bool judge_note(const struct subject *s, const char *reason)
 {
-        static const char prefix[] = "note: ";
+        const char *note = text_after(reason, REASON_NOTE_PREFIX);
 
-        if (strncmp(reason, prefix, strlen(prefix)) != 0)
-                return false;
-        problem_add(s, PROBLEM_DATABASE_NOTE, "the database on %s: %s", s->node,
-                    reason + strlen(prefix));
-        return true;
+        if (note)
+                problem_add(s, PROBLEM_DATABASE_NOTE, "the database on %s: %s", s->node, note);
+        return note != NULL;
 }
 
 /* With gate = off, conf/checks/check-service.c refuses a shorter TTL. */
@@ -369,4 +367,9 @@ void problems_of_node(const struct subject *s, const json_t *status, const json_
                 judge_unmanaged(s, service, node, reason);
         else if (!needs_no_database_yet(service, node))
                 judge_database(s, service, node, reason);
+        if (problems_node_has(node, CONDITION_REJOIN_FAILS))
+                problem_add(s, PROBLEM_REJOIN_FAILS,
+                            "the repair of the database on %s keeps failing or does not last, so "
+                            "failoverd waits longer before each try",
+                            s->node);
 }

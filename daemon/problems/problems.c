@@ -17,11 +17,13 @@ static const struct {
         const char *advice;
 } codes[PROBLEM_CODES] = {
         [PROBLEM_REMOVED]             = { "removed",             CRITICAL, "stop failoverd on this machine, or add it again with an empty data directory" },
+        [PROBLEM_FORMER_MEMBER]       = { "former_member",       NOTICE,   "stop failoverd on that machine, or add it again with an empty data directory" },
         [PROBLEM_NO_QUORUM]           = { "no_quorum",           CRITICAL, "start the other members, or repair the network between them" },
         [PROBLEM_NOT_CURRENT]         = { "not_current",         WARNING,  "ask another member" },
         [PROBLEM_NOT_VOTING]          = { "not_voting",          WARNING,  "ask a voting member" },
         [PROBLEM_MEMBER_UNREACHABLE]  = { "member_unreachable",  WARNING,  "check the network, that machine, and failoverd on it; with TLS, also see \"failoverctl tls status\"" },
         [PROBLEM_MEMBER_SILENT]       = { "member_silent",       WARNING,  "check whether that machine is frozen or overloaded" },
+        [PROBLEM_MEMBER_DUPLICATED]   = { "member_duplicated",   CRITICAL, "power off the copy; \"failoverctl status\" on each of the two says which one is kept out" },
         [PROBLEM_LINK]                = { "link",                WARNING,  "check the routes and firewalls between those two machines" },
         [PROBLEM_MEMBERS_DIFFER]      = { "members_differ",      WARNING,  "correct the configuration files" },
         [PROBLEM_CONFIG_INVALID]      = { "config_invalid",      WARNING,  "run \"failoverctl config check\" there, and correct the files" },
@@ -36,6 +38,7 @@ static const struct {
         [PROBLEM_TWO_MASTERS]         = { "two_masters",         CRITICAL, "if failoverd does not shut that database down, stop it yourself" },
         [PROBLEM_FENCED]              = { "fenced",              CRITICAL, "disconnect that machine from its clients, or power it off" },
         [PROBLEM_FENCE_FAILED]        = { "fence_failed",        CRITICAL, "power that machine off, and confirm that with \"failoverctl failover\"" },
+        [PROBLEM_DEPOSED]             = { "deposed",             CRITICAL, "attach this cluster to the promoted one" },
         [PROBLEM_NO_MASTER]           = { "no_master",           CRITICAL, "check that failoverd is up on the nodes of the service" },
         [PROBLEM_MASTER_NOT_SERVING]  = { "master_not_serving",  CRITICAL, "if this lasts, read the journal on that node" },
         [PROBLEM_HANDOVER_PENDING]    = { "handover_pending",    WARNING,  "if this lasts, read the journal on that node" },
@@ -53,6 +56,7 @@ static const struct {
         [PROBLEM_NOT_WRITABLE]        = { "not_writable",        CRITICAL, "if this lasts, read the journal on that node" },
         [PROBLEM_REJOINING]           = { "rejoining",           NOTICE,   "wait a few seconds" },
         [PROBLEM_NOT_STREAMING]       = { "not_streaming",       WARNING,  "if this lasts, read the journal and the database's log on that node" },
+        [PROBLEM_REJOIN_FAILS]        = { "rejoin_fails",        WARNING,  "read the journal on that node and remove the cause; \"failoverctl clone\" there does not wait" },
         [PROBLEM_STANDBY_LAGS]        = { "standby_lags",        WARNING,  "check the network and the standby's disk" },
         [PROBLEM_DIVERGED]            = { "diverged",            WARNING,  "unless it rejoins by itself, save the data that you need and clone it" },
 
@@ -82,7 +86,7 @@ static const struct {
         [PROBLEM_CANNOT_PROMOTE]      = { "cannot_promote",      WARNING,  "run \"failoverctl preflight\" there" },
         [PROBLEM_STANDBY_STALLED]     = { "standby_stalled",     WARNING,  "check the network, and read the database's log on that node" },
         [PROBLEM_STANDBY_CLOSED]      = { "standby_closed",      WARNING,  "check the standby's firewall, listen address and access rules, and the password file on the master" },
-        [PROBLEM_REPLAY_DELAYED]      = { "replay_delayed",      WARNING,  "remove the cause of the delay, or give a standby that keeps up a higher priority" },
+        [PROBLEM_REPLAY_DELAYED]      = { "replay_delayed",      WARNING,  "remove the cause of the delay, or add a standby that keeps up" },
         [PROBLEM_CONNECTIONS_FULL]    = { "connections_full",    WARNING,  "end idle sessions on that database, or raise its connection limit" },
         [PROBLEM_EVIDENCE_PENDING]    = { "evidence_pending",    NOTICE,   "wait a few seconds" },
         [PROBLEM_EVIDENCE_MISSING]    = { "evidence_missing",    WARNING,  "check whether that database still answers new connections" },

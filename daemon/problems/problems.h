@@ -15,11 +15,13 @@
 /* The names are an interface, and each has a heading in docs/runbook.md. */
 enum problem_code {
         PROBLEM_REMOVED,
+        PROBLEM_FORMER_MEMBER,
         PROBLEM_NO_QUORUM,
         PROBLEM_NOT_CURRENT,
         PROBLEM_NOT_VOTING,
         PROBLEM_MEMBER_UNREACHABLE,
         PROBLEM_MEMBER_SILENT,
+        PROBLEM_MEMBER_DUPLICATED,
         PROBLEM_LINK,
         PROBLEM_MEMBERS_DIFFER,
         PROBLEM_CONFIG_INVALID,
@@ -34,6 +36,7 @@ enum problem_code {
         PROBLEM_TWO_MASTERS,
         PROBLEM_FENCED,
         PROBLEM_FENCE_FAILED,
+        PROBLEM_DEPOSED,
         PROBLEM_NO_MASTER,
         PROBLEM_MASTER_NOT_SERVING,
         PROBLEM_HANDOVER_PENDING,
@@ -51,6 +54,7 @@ enum problem_code {
         PROBLEM_NOT_WRITABLE,
         PROBLEM_REJOINING,
         PROBLEM_NOT_STREAMING,
+        PROBLEM_REJOIN_FAILS,
         PROBLEM_STANDBY_LAGS,
         PROBLEM_DIVERGED,
 

@@ -158,10 +158,10 @@ bool problems_node_is_delayed(const json_t *node)
 }
 
 /*
- * Standbys are ranked by what they have received, which is mostly the same, and then by priority.
+ * Standbys are ranked by what they have received, which is mostly the same, and then by their replay.
  * The successor of the moment is no guide: under load it changes with each report.
  */
-static bool has_better_standby(const json_t *service, const json_t *delayed)
+static bool has_better_standby(const json_t *service)
 {
         const json_t *node;
         size_t i;
@@ -169,8 +169,7 @@ static bool has_better_standby(const json_t *service, const json_t *delayed)
         json_array_foreach(json_object_get(service, "nodes"), i, node)
                 if (is_true(node, "streaming") && is_up(service, node) &&
                     !problems_node_is_delayed(node) &&
-                    !problems_node_has(node, CONDITION_NEVER_PROMOTED) &&
-                    number_at(node, "priority") > number_at(delayed, "priority"))
+                    !problems_node_has(node, CONDITION_NEVER_PROMOTED))
                         return true;
         return false;
 }
@@ -181,7 +180,7 @@ void problems_of_delay(const struct subject *s, const json_t *service, const jso
 
         if (s->is_master || problems_node_has(node, CONDITION_NEVER_PROMOTED))
                 return;
-        if (problems_node_is_delayed(node) && !has_better_standby(service, node))
+        if (problems_node_is_delayed(node) && !has_better_standby(service))
                 problem_add(s, PROBLEM_REPLAY_DELAYED,
                             "a failover to %s would have to wait for its delayed replay%s%s",
                             s->node, colon_before(text), text);

@@ -6,7 +6,15 @@ static void judge_standbys(const struct subject *s, const json_t *replication)
         json_int_t copies = number_at(replication, "copies");
         json_int_t wanted = number_at(replication, "wanted");
 
-        if (is_true(replication, "waits"))
+        if (is_true(replication, "foreign_acks"))
+                problem_advise(
+                        problem_add(
+                                s, PROBLEM_UNPROTECTED,
+                                "something other than a standby can acknowledge the commits of service %s: they are "
+                                "safe on the master only, and there is no automatic failover",
+                                s->service),
+                        "sync_bypassed names the cause; if that is a replica, stop it or make it asynchronous");
+        else if (is_true(replication, "waits"))
                 problem_add(s, PROBLEM_COMMITS_BLOCKED,
                             "commits of service %s are blocked: too few synchronous standbys are "
                             "streaming (%" JSON_INTEGER_FORMAT " needed)",

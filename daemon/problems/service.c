@@ -97,7 +97,7 @@ static void judge_lease(const struct subject *s, const json_t *service)
                                 s, PROBLEM_PAUSED,
                                 "service %s has no automatic failover until its master confirms the resume",
                                 s->service),
-                        "if the master's machine is off, run \"failoverctl resume %s --master-is-off\"",
+                        "if the master's machine is off, or has rebooted since the pause, run \"failoverctl resume %s --master-is-off\"",
                         s->service);
 }
 
@@ -258,6 +258,17 @@ void problems_of_service(json_t *list, const json_t *status, const json_t *servi
         judge_disk_here(&here, json_object_get(service, "disk_here"));
         if (!is_true(raft, "current") || is_true(raft, "removed"))
                 return; /* all else comes from an old log */
+        if (is_true(service, "deposed")) {
+                problem_advise(
+                        problem_add(
+                                &s, PROBLEM_DEPOSED,
+                                "service %s has no master here, because its standby cluster was promoted",
+                                s.service),
+                        "set upstream to that cluster and pause the service; then, on one node of this cluster, "
+                        "stop the database and run \"failoverctl bootstrap %s --standby --adopt --yes\"",
+                        s.service);
+                return;
+        }
         if (has_text(service, "reported_master")) {
                 problem_add(
                         &here, PROBLEM_NOT_CURRENT,

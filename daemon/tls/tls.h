@@ -166,3 +166,6 @@ const char *tls_session_serial(const struct tls_session *s);
 /* The member whose certificate that is, or NULL. Valid until the configuration changes. */
 const char *tls_session_member(const struct tls_session *s);
 const struct tls_dates *tls_session_dates(const struct tls_session *s);
+
+/* Shows knowledge of @secret to one who has it too, and nothing of it to others. Needs no certificates. */
+uint64_t tls_seal(uint64_t secret, uint64_t challenge);

@@ -26,6 +26,8 @@ void etcd_head_encode(const struct etcd_head *head, struct buffer *b)
                 (void)snprintf(text, sizeof(text), "%" PRIx64 ",", head->disks[id]);
                 buffer_put_text(b, text);
         }
+        (void)snprintf(text, sizeof(text), " place=%" PRIx64, head->place);
+        buffer_put_text(b, text);
 }
 
 int etcd_head_decode(const uint8_t *bytes, size_t n, struct etcd_head *ret)
@@ -54,6 +56,8 @@ int etcd_head_decode(const uint8_t *bytes, size_t n, struct etcd_head *ret)
         }
         if (used == 0 || head.index >= INDEX_MAX || head.checkpoint >= head.index)
                 return -EBADMSG;
+        if (sscanf(rest + used, " place=%" SCNx64, &head.place) != 1)
+                head.place = 0;
         *ret = head;
         return 0;
 }

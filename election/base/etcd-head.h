@@ -14,6 +14,8 @@ struct etcd_head {
         uint64_t version; /* that etcd gives the key by this write; another one: it was put back */
         uint64_t repair; /* differs after each repair */
         uint64_t disks[MEMBERS_MAX + 1]; /* the members' data directories, by id; 0: unknown */
+        uint64_t
+                place; /* where it was written, as in struct etcd_answer; 0: by an earlier version */
 };
 
 void etcd_head_encode(const struct etcd_head *head, struct buffer *b);

@@ -67,6 +67,8 @@ void bootstrap_begin(struct failover *f, const struct failover_view *v, enum fai
 
 static bool is_stored(const struct failover *f, const struct failover_view *v)
 {
+        if (v->deposed)
+                return false;
         if (!follows(f->first.how) || v->lease == FAILOVER_LEASE_UNUSED)
                 return v->follows == follows(f->first.how);
         return v->follows && v->stale_epoch == v->epoch && !node_set_has(v->stale, f->config.self);

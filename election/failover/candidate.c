@@ -3,6 +3,7 @@
  * others, and the choice. Two nodes that choose differently cost time, never safety: the store
  * grants one lease.
  */
+#include <assert.h>
 #include <stdio.h>
 
 #include "election/failover/failover-internal.h"
@@ -23,7 +24,7 @@ static bool is_ordered(const struct failover *f, const struct failover_view *v)
 
 bool candidate_may_run(const struct failover *f, const struct failover_view *v)
 {
-        if (v->lease != FAILOVER_LEASE_FREE || v->drain != FAILOVER_DRAIN_NONE)
+        if (v->lease != FAILOVER_LEASE_FREE || v->drain != FAILOVER_DRAIN_NONE || v->deposed)
                 return false;
         return is_ordered(f, v) || (f->config.automatic && !v->paused);
 }
@@ -31,6 +32,7 @@ bool candidate_may_run(const struct failover *f, const struct failover_view *v)
 /* Whether every member that could be eligible has said where it stands for this free lease. */
 static bool all_have_reported(const struct failover *f, const struct failover_view *v)
 {
+        assert(v->lease == FAILOVER_LEASE_FREE);
         for (unsigned i = 0; i < f->config.n_members; i++) {
                 node_id node = f->config.members[i];
                 const struct failover_report *r = &v->reports[node];
@@ -64,19 +66,10 @@ static void set_waits(struct failover *f, const char *what, node_id node, const 
         (void)snprintf(f->waits, sizeof(f->waits), "waits %s %s%s", what, failover_member(&f->config, node), why);
 }
 
-/* Whether the last master has been further than the database here. */
-static bool had_more(const struct failover *f, const struct failover_view *v)
-{
-        const struct failover_position *own = &own_report(f, v)->position;
-        enum position_relation relation = position_compare(own, &v->recorded, NULL);
-
-        return relation == POSITION_BEHIND || (relation != POSITION_AHEAD && position_order(own, &v->recorded) < 0);
-}
-
 /* Nobody can have more than whoever was master last, if that still has what it had. */
 static bool has_all(const struct failover *f, const struct failover_view *v)
 {
-        return v->holder == f->config.self && v->has_recorded && !had_more(f, v);
+        return v->holder == f->config.self && v->has_recorded && !rank_is_behind_record(v, f->config.self);
 }
 
 /* A server runs for some health checks before it counts as healthy. */
@@ -154,7 +147,7 @@ static bool was_no_failure(const struct failover *f, const struct failover_view 
         const struct failover_report *last = &v->reports[v->holder];
 
         return f->served_epoch != v->epoch || f->started_round == v->freed ||
-               (last->known && last->drained && last->clean);
+               (last->known && last->drained && last->facts.clean);
 }
 
 /*
@@ -166,8 +159,8 @@ static bool last_master_may_return(struct failover *f, const struct failover_vie
         struct instant limit = instant_after(f->waited_since, FAILOVER_RETURN_WAIT);
 
         if (v->holder == NODE_NOBODY || v->holder == f->config.self || v->reserved_for == f->config.self ||
-            v->reports[v->holder].database == FAILOVER_DATABASE_ABSENT || !v->has_recorded ||
-            !had_more(f, v) || !was_no_failure(f, v) || has_returned_with_less(f, v) ||
+            v->reports[v->holder].database == FAILOVER_DATABASE_ABSENT ||
+            !rank_is_behind_record(v, f->config.self) || !was_no_failure(f, v) || has_returned_with_less(f, v) ||
             instant_reached(limit, v->now))
                 return false;
         set_waits(f, "for", v->holder, ", the last master, which has more data");
@@ -201,6 +194,7 @@ bool candidate_is_chosen(struct failover *f, const struct failover_view *v)
         bool eligible;
         unsigned rank;
 
+        assert(f->state == FAILOVER_CANDIDATE && candidate_may_run(f, v));
         if (f->waited_round != v->freed) {
                 f->waited_round = v->freed;
                 f->waited_since = v->now;

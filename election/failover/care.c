@@ -3,6 +3,7 @@
  * for a free lease, made a standby of the master. One step at a time, repeated with a growing
  * pause when it fails.
  */
+#include <assert.h>
 #include <string.h>
 
 #include "election/failover/failover-internal.h"
@@ -14,9 +15,11 @@
 #define CARE_POLL (20 * USEC_PER_MSEC) /* between two questions how far the database is */
 #define CARE_CALM (60 * USEC_PER_SEC) /* without closing it, until the next time is as if it were the first */
 #define REJOIN_QUIET (10 * USEC_PER_SEC) /* how long a rejoin is no matter for complaint */
+#define REJOIN_FAILURES 2 /* in a row, after which it is */
 
 void care_run(struct failover *f, const struct failover_view *v, enum failover_step step, usec_t limit, node_id peer)
 {
+        assert(step != FAILOVER_STEP_PROMOTE && step != FAILOVER_STEP_RESTART && step != FAILOVER_STEP_ADDRESS_ADD); /* L11 */
         /* Whatever else is done to a database, it may receive again. */
         if (step != FAILOVER_STEP_FREEZE && step != FAILOVER_STEP_POSITION)
                 f->frozen_epoch = 0;
@@ -61,6 +64,7 @@ void care_step_ended(struct failover *f, const struct failover_view *v, bool ok,
 {
         enum failover_step kind = f->care_kind;
 
+        assert(f->care_step != 0);
         f->care_step = 0;
         f->care_kind = FAILOVER_STEP_NONE;
         f->care_paused = kind;
@@ -134,6 +138,7 @@ static void prepare_candidate(struct failover *f, const struct failover_view *v)
         const struct failover_report *own = own_report(f, v);
         node_id other;
 
+        assert(v->lease == FAILOVER_LEASE_FREE);
         if (is_stopped(own) && v->drain == FAILOVER_DRAIN_STOP)
                 return;
         if (is_stopped(own)) {
@@ -249,11 +254,12 @@ static void follow_master(struct failover *f, const struct failover_view *v)
         const struct failover_report *own = own_report(f, v);
         bool running = own->database == FAILOVER_DATABASE_RUNNING;
 
+        assert(v->lease == FAILOVER_LEASE_THEIRS && f->care_step == 0);
         if (v->holder == f->config.self || (!care_master_serves(f, v) && f->frozen_epoch != v->epoch))
                 return;
         if (running && own->streaming && own->upstream == v->holder && !f->is_ahead && !f->errant.needs_rejoin &&
             !failover_is_stale(f, v)) {
-                if (own->outdated && f->config.upgrade_restart && care_master_serves(f, v))
+                if (own->facts.outdated && f->config.upgrade_restart && care_master_serves(f, v))
                         close_for_upgrade(f, v);
                 return;
         }
@@ -377,11 +383,22 @@ bool failover_is_rejoining(const struct failover *f, const struct failover_view 
                !instant_reached(instant_after(f->apart_since, REJOIN_QUIET), v->now);
 }
 
+bool failover_rejoin_fails(const struct failover *f, const struct failover_view *v)
+{
+        bool is_apart = f->apart_since.usec != INSTANT_NEVER.usec;
+
+        return f->state == FAILOVER_STANDBY && v->lease == FAILOVER_LEASE_THEIRS && !v->paused &&
+               f->care_paused == FAILOVER_STEP_REJOIN && f->care_failures >= REJOIN_FAILURES &&
+               (is_apart ? instant_reached(instant_after(f->apart_since, REJOIN_QUIET), v->now)
+                         : f->is_ahead || f->errant.needs_rejoin);
+}
+
 void care_look(struct failover *f, const struct failover_view *v)
 {
         const struct failover_report *own = own_report(f, v);
         bool ends;
 
+        assert(failover_is_closed(f));
         bootstrap_look(f, v);
         if (!f->config.has_database || v->lease == FAILOVER_LEASE_UNUSED)
                 return;

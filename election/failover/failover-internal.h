@@ -150,10 +150,19 @@ struct failover_sync {
         uint64_t new_epoch;
         uint64_t resumed_epoch; /* continues the one in the record, after a suspension */
         uint64_t doubted; /* the version of the record at which the last standby was lost; or 0 */
+        unsigned conditions; /* see failover_sync_conditions() */
+        uint64_t bypassed_epoch; /* its database last said that it counts on no standby; or 0 */
         uint64_t written_over; /* the version that the last write replaces */
         struct instant written_at;
         bool is_watching;
         struct failover_standby standbys[MEMBERS_MAX + 1]; /* by node */
+};
+
+/* Whether the database here still has all that it had before its start; see quorum.c. */
+struct failover_confirmation {
+        struct instant running_since; /* NEVER: it does not run */
+        uint64_t epoch, goal; /* the first lsn that this master has reported since */
+        bool is_given;
 };
 
 /* See suspension.c. */
@@ -241,6 +250,7 @@ struct failover {
         enum failover_cause cause_code;
         enum failover_cause yielded;
         struct failover_sync sync;
+        struct failover_confirmation confirmation;
         struct failover_failback failback;
         struct failover_suspension suspension;
         struct failover_fencing fencing;
@@ -359,7 +369,9 @@ node_set standbys_by_site(const struct failover *f, const struct failover_view *
 unsigned standbys_count_at(const struct failover *f, const struct failover_view *v, node_set among,
                            uint64_t lsn);
 
-/* quorum.c: whether @node has every acknowledged commit. There is a record. */
+/* quorum.c */
+void quorum_look(struct failover *f, const struct failover_view *v);
+/* Whether @node has every acknowledged commit. There is a record. */
 bool quorum_admits(const struct failover_config *c, const struct failover_view *v, node_id node,
                    char ret_why_not[static FAILOVER_REASON_SIZE]);
 
@@ -449,9 +461,10 @@ bool target_find_for_elastic(const struct failover *f, const struct failover_vie
 /* As failover_rank(), for a hand-over: that gives its target everything, synchronous standby or not. */
 unsigned rank_targets(const struct failover_config *c, const struct failover_view *v,
                       struct failover_verdict *ret);
-/* As failover_rank(), for a forecast. */
-unsigned rank_prospects(const struct failover_config *c, const struct failover_view *v,
-                        struct failover_verdict *ret);
+/* Whether the last master has reported more than @node has. */
+bool rank_is_behind_record(const struct failover_view *v, node_id node);
+/* What would delay or endanger its promotion, by its own tests; or NULL. */
+const char *rank_flaw(const struct failover_report *r);
 bool rank_finds_other(const struct failover *f, const struct failover_view *v, node_id *ret);
 bool rank_is_fresh(const struct failover_config *c, const struct failover_view *v, node_id node);
 /*

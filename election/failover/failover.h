@@ -14,6 +14,7 @@
 
 #include "election/base/names.h"
 #include "election/base/status/conditions.h"
+#include "election/base/status/facts.h"
 #include "election/base/status/gate-state.h"
 #include "election/base/status/proofs.h"
 #include "election/base/time.h"
@@ -216,11 +217,8 @@ struct failover_report {
         struct failover_checks checks;
         bool writable;
         bool streaming;
-        uint64_t failover_slots; /* of logical subscribers, that are ready on this standby */
-        usec_t delay; /* by which this standby replays late on purpose */
+        struct database_facts facts;
         bool frozen; /* receives nothing any more, for the free lease of @round */
-        bool clean; /* when down: shut down cleanly */
-        bool outdated; /* runs programs that were replaced: a restart is due */
         bool closed; /* nothing of ours serves: no address, no writable database */
         /* of this node only; the others hear that it is not healthy, and why */
         enum failover_disk disk;
@@ -238,18 +236,18 @@ struct failover_report {
         char site[NAME_SIZE]; /* where its machine stands, or empty */
         /* how commits there can escape synchronous replication, or empty */
         char escape[FAILOVER_REASON_SIZE];
-        char pending_restart
-                [FAILOVER_REASON_SIZE]; /* the settings that wait for one. Only for people */
         bool is_kept; /* a master that needs no quorum now. Only for people */
         bool can_follow; /* its version knows standby clusters */
         char reason[FAILOVER_REASON_SIZE]; /* why it is not healthy, or cannot have the addresses */
         unsigned conditions; /* enum condition; includes those of @checks */
-        struct proof proofs[PROOF_KINDS]; /* with their age at @heard. For people only */
+        struct proof proofs[PROOF_KINDS]; /* with their age at @heard */
         enum failover_cause yielded; /* see failover_yielded() */
 };
 
 /* How long a candidate waits for the last master, which has more, if it has not seen that fail. */
 #define FAILOVER_RETURN_WAIT (60 * USEC_PER_SEC)
+
+#define REASON_DEPOSED "the service goes on elsewhere, and is deposed here"
 
 enum failover_lease_state {
         FAILOVER_LEASE_UNUSED, /* never granted: the service was not set up yet */
@@ -286,6 +284,7 @@ struct failover_view {
         struct instant now;
         enum failover_lease_state lease;
         node_id holder; /* of the lease, or who held it last */
+        bool is_of_other_boot; /* EARLIER: the holder may be another machine, and alive */
         uint64_t epoch; /* of the lease, or of the last mastership */
         uint64_t freed; /* log index that freed it */
         bool expired; /* it was freed because it ran out */
@@ -318,6 +317,7 @@ struct failover_view {
         bool is_store_doubted; /* the store may have failed, and may_acquire_at not show it yet */
         bool paused;
         bool follows; /* the service is a standby cluster; see following.c */
+        bool deposed; /* the service goes on elsewhere, and no lease of this store counts */
         node_set stale; /* nodes that must be cloned from a master */
         uint64_t stale_epoch; /* that is later than this one */
         enum failover_drain drain; /* of this node */
@@ -492,6 +492,12 @@ bool failover_is_stale(const struct failover *f, const struct failover_view *v);
 /* How many transactions the database here has that its master never had; @ret_text names them, or is empty. */
 uint64_t failover_errant(const struct failover *f, const char **ret_text);
 
+/* The node whose restore a failover would undo, or NODE_NOBODY. */
+node_id failover_find_restore(const struct failover_config *c, const struct failover_view *v);
+/* Which of CONDITION_UNCONFIRMED and CONDITION_FOREIGN_ACKS are the case. */
+unsigned failover_sync_conditions(const struct failover *f);
+/* Whether CONDITION_REJOIN_FAILS is the case. */
+bool failover_rejoin_fails(const struct failover *f, const struct failover_view *view);
 /* Whether CONDITION_REJOINING is the case. */
 bool failover_is_rejoining(const struct failover *f, const struct failover_view *view);
 /* CONDITION_RESTART, CONDITION_SWITCHOVER or 0. */

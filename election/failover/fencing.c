@@ -4,6 +4,8 @@
  */
 #include "election/failover/fencing.h"
 
+#include <assert.h>
+
 #include "election/base/words.h"
 #include "election/failover/moves.h"
 
@@ -42,8 +44,11 @@ static bool record_own_end(struct failover *f, const struct failover_view *v)
 {
         struct fencing_record next = v->fencing;
 
+        assert(v->fencing.node == f->config.self); /* F3 */
         if (f->fencing.own_end == FENCING_END_NONE)
                 return v->lease != FAILOVER_LEASE_OURS && happen(f, v, MASTER_UNVERIFIED, "");
+        if (v->is_of_other_boot) /* L13: while it lives, it renews the lease */
+                return false;
         next.end = f->fencing.own_end;
         write_record(f, v, next);
         return false;
@@ -127,6 +132,7 @@ static bool claim(struct failover *f, const struct failover_view *v)
 {
         const struct fencing_record *r = &v->fencing;
 
+        assert(f->fencing.promotion.step == 0 && !must_power_off(f, v)); /* F2 */
         if ((r->version <= f->fencing.promotion.version_before && !has_never_stopped(f, v)) ||
             r->node != f->config.self || r->epoch != v->epoch || r->end != FENCING_END_NONE) {
                 write_record(f, v,
@@ -171,6 +177,8 @@ static void attempt(struct failover *f, const struct failover_view *v)
 {
         struct fencing_promotion *p = &f->fencing.promotion;
 
+        assert(holds_lease(v) && p->is_held_back && p->step == 0);
+        assert(v->fencing.node != f->config.self); /* a node never powers itself off */
         if (!instant_reached(p->attempt_at, v->now)) {
                 f->wake = instant_earlier(f->wake, p->attempt_at);
                 return;
@@ -213,6 +221,7 @@ void fencing_step_ended(struct failover *f, const struct failover_view *v, const
         const char *name = failover_member(&f->config, p->victim);
         struct failover_effect *e = add_result(f, !error);
 
+        assert(p->step != 0 && p->victim != NODE_NOBODY);
         e->took = instant_until(v->now, p->attempt_at);
         p->step = 0;
         p->version_before = v->fencing.version;
@@ -262,6 +271,7 @@ static bool go_on(struct failover *f, const struct failover_view *v)
 {
         const struct fencing_promotion *p = &f->fencing.promotion;
 
+        assert(f->plan_step == 0); /* F1 */
         if (p->n_failures > 0 && v->drain != FAILOVER_DRAIN_NONE)
                 return happen(f, v, MASTER_STEPS_FAILED, "this node is being drained");
         take_operators_word(f, v);

@@ -1,4 +1,6 @@
 /* The reasons for which a master hands over, and the target's progress while it does. */
+#include <assert.h>
+
 #include "election/failover/moves.h"
 
 /* The old master is about to follow, or streams already and is known to be healthy only after some looks. */
@@ -110,7 +112,7 @@ bool look_at_upgrade(struct failover *f, const struct failover_view *v)
         char why_not[FAILOVER_REASON_SIZE];
         node_id target;
 
-        if (f->state != FAILOVER_MASTER || !own_report(f, v)->outdated) {
+        if (f->state != FAILOVER_MASTER || !own_report(f, v)->facts.outdated) {
                 f->upgrade_at = INSTANT_NEVER;
                 return false;
         }
@@ -122,7 +124,7 @@ bool look_at_upgrade(struct failover *f, const struct failover_view *v)
                 f->wake = instant_earlier(f->wake, f->upgrade_at);
                 return false;
         }
-        if (!target_find(f, v, &target, why_not) || v->reports[target].outdated)
+        if (!target_find(f, v, &target, why_not) || v->reports[target].facts.outdated)
                 return false;
         f->target = target;
         f->is_ordered = false;
@@ -216,6 +218,7 @@ static const char *target_trouble(const struct failover *f, const struct failove
         const struct failover_report *r = &v->reports[f->target];
         struct instant grace = instant_after(f->closed_at, FAILOVER_TARGET_GRACE + v->slack);
 
+        assert(f->state == FAILOVER_SWITCHING && f->target != NODE_NOBODY);
         if (!rank_is_fresh(&f->config, v, f->target))
                 return "it stopped reporting";
         if (v->may_acquire_at[f->target].usec == INSTANT_FOREVER.usec)
@@ -242,6 +245,7 @@ static bool target_has_everything(const struct failover *f, const struct failove
 {
         const struct failover_report *r = &v->reports[f->target];
 
+        assert(f->plan_done); /* only a closed database has a last position */
         if (!f->config.has_database || order_forces(v, f->target))
                 return true;
         return position_says_how_far(&f->closed) && position_missing(&r->position, &f->closed) == 0 &&

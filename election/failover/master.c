@@ -57,6 +57,8 @@ static void campaign(struct failover *f, const struct failover_view *v)
 {
         const char *last = failover_member(&f->config, v->holder);
 
+        assert(failover_is_closed(f) && f->plan_step == 0); /* nothing serves before the grant */
+        assert(!f->config.has_database || bootstrap_is_ready(f, v) || rank_is_eligible(&f->config, v, f->config.self));
         if (v->lease == FAILOVER_LEASE_UNUSED || v->holder == NODE_NOBODY)
                 set_cause(f, FAILOVER_CAUSE_FIRST, "the first master");
         else if (bootstrap_is_ready(f, v))
@@ -69,6 +71,7 @@ static void campaign(struct failover *f, const struct failover_view *v)
                 set_cause(f, FAILOVER_CAUSE_RELEASED, "%s" CHANGE_RELEASED "%s", last,
                           v->reports[v->holder].yielded == FAILOVER_CAUSE_UNHEALTHY ? " after its database failed" : "");
         assert(v->lease == FAILOVER_LEASE_FREE || v->lease == FAILOVER_LEASE_UNUSED);
+        assert(!v->deposed);
         f->began = v->freed_at.usec ? v->freed_at : v->now;
         sync_campaign(f, v);
         failover_add(f, FAILOVER_CAMPAIGN);
@@ -147,6 +150,7 @@ static void end_earlier_order(struct failover *f, const struct failover_view *v)
 
 static void rule(struct failover *f, const struct failover_view *v)
 {
+        assert(f->plan_done && !f->fencing.promotion.is_held_back);
         /* A master that was only taken up again is no change of master. */
         if (f->cause[0]) {
                 struct failover_effect *e = failover_add(f, FAILOVER_HISTORY);
@@ -189,6 +193,7 @@ bool is_stopping(const struct failover *f, const struct failover_view *v)
 /* The checkpoint comes first, while clients are still served: a stop leaves half of its time for the rest. */
 static void hand_over(struct failover *f, const struct failover_view *v)
 {
+        assert(holds_lease(v) && f->target != f->config.self);
         f->began = v->now;
         f->closed = (struct failover_position){ 0 };
         f->awaits_target = false;
@@ -203,6 +208,7 @@ static void hand_over(struct failover *f, const struct failover_view *v)
 
 static void give_to_target(struct failover *f, const struct failover_view *v)
 {
+        assert(f->target != NODE_NOBODY && f->target != f->config.self);
         assert(failover_is_closed(f)); /* L7 */
         fencing_released(f);
         plan_drop(f);
@@ -214,6 +220,7 @@ static void give_to_target(struct failover *f, const struct failover_view *v)
 
 static void restart(struct failover *f, const struct failover_view *v)
 {
+        assert(holds_lease(v) && f->config.has_database);
         set_cause(f, FAILOVER_CAUSE_RESTART, "the database was restarted in place");
         f->began = v->now;
         plan_restart(f, v);
@@ -228,6 +235,7 @@ static void restart_by_force(struct failover *f, const struct failover_view *v)
 
 static void renew(struct failover *f, const struct failover_view *v)
 {
+        assert(holds_lease(v) && restart_is_ready(f));
         set_cause(f, FAILOVER_CAUSE_RESTART, "the operator restarted the database");
         f->began = v->now;
         restart_close(f, v);
@@ -245,6 +253,7 @@ static void undo_handover(struct failover *f, const struct failover_view *v)
 
 static void stay(struct failover *f, const struct failover_view *v)
 {
+        assert(f->state == FAILOVER_SWITCHING);
         plan_drop(f);
         end_in_vain(f, v, OUTCOME_UNDONE);
 }
@@ -277,6 +286,9 @@ static void close_by_force(struct failover *f, const struct failover_view *v)
 
 static void release(struct failover *f, const struct failover_view *v)
 {
+        if (v->is_of_other_boot && f->state != FAILOVER_RELEASING)
+                failover_text(failover_add(f, FAILOVER_NOTE),
+                              "the lease is left to expire: it is from another boot, which may still be running");
         fencing_released(f);
         plan_drop(f);
         failover_add(f, FAILOVER_RELEASE)->peer = f->release_reserved ? f->target : NODE_NOBODY;
@@ -285,6 +297,7 @@ static void release(struct failover *f, const struct failover_view *v)
 
 static void rest(struct failover *f, const struct failover_view *v)
 {
+        assert(failover_is_closed(f)); /* L7 */
         plan_drop(f);
         f->release_reserved = false;
         f->began = INSTANT_NEVER;
@@ -414,6 +427,7 @@ static void move(struct failover *f, const struct failover_view *v, const struct
                                          .from = f->state,
                                          .to = rule->next };
 
+        assert(rule->state == f->state);
         failover_text(&moved, "%s%s%s", rule->text, detail[0] ? ": " : "", detail);
         memcpy(f->why, moved.text, sizeof(f->why));
         f->deadline = INSTANT_FOREVER;

@@ -7,7 +7,8 @@
 /* Whether this node may act as the master now. */
 static inline bool holds_lease(const struct failover_view *v)
 {
-        return v->lease == FAILOVER_LEASE_OURS && !instant_reached(v->demote_at, v->now);
+        return v->lease == FAILOVER_LEASE_OURS && !instant_reached(v->demote_at, v->now) &&
+               !v->deposed;
 }
 
 /* master.c */

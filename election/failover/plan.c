@@ -43,6 +43,8 @@ void plan_run_step(struct failover *f, const struct failover_view *v)
         enum failover_step step = f->plan.steps[f->plan.current];
         struct instant deadline = failover_step_is_hook(step) ? hooks_begin(f, v, step) : deadline_of(f, v, step);
 
+        assert(f->plan.current < f->plan.n);
+        assert(!opens(step) || !f->leads); /* a standby cluster takes no writes */
         f->plan_step = failover_run(f, step, deadline, f->target);
         f->effects[f->n_effects - 1].mode = f->demote_mode;
 }
@@ -65,6 +67,7 @@ void plan_start(struct failover *f, const struct failover_view *v, const enum fa
 
 void plan_next(struct failover *f, const struct failover_view *v)
 {
+        assert(f->plan.current < f->plan.n && !f->plan_done);
         f->plan_step = 0;
         f->plan.current++;
         f->plan_done = f->plan.current >= f->plan.n;
@@ -89,6 +92,7 @@ void plan_promotion(struct failover *f, const struct failover_view *v)
         static const enum failover_step steps[] = { FAILOVER_STEP_BEFORE_PROMOTE, FAILOVER_STEP_PROMOTE,
                                                     FAILOVER_STEP_ADDRESS_ADD };
 
+        assert(v->lease == FAILOVER_LEASE_OURS); /* L11 */
         hooks_promotion(f, v);
         plan_start(f, v, steps, 3);
 }
@@ -97,6 +101,7 @@ void plan_addresses(struct failover *f, const struct failover_view *v)
 {
         static const enum failover_step step = FAILOVER_STEP_ADDRESS_ADD;
 
+        assert(f->state == FAILOVER_MASTER && v->lease == FAILOVER_LEASE_OURS);
         plan_start(f, v, &step, 1);
 }
 
@@ -146,6 +151,7 @@ void plan_handover(struct failover *f, const struct failover_view *v)
                                                     FAILOVER_STEP_AFTER_DEMOTE };
         unsigned first = health_is_good(f, v) ? 0 : 1;
 
+        assert(f->state == FAILOVER_MASTER);
         f->demote_mode = FAILOVER_MODE_FAST;
         plan_start(f, v, steps + first, 5 - first);
 }

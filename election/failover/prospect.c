@@ -27,7 +27,7 @@ static bool has_master(const struct failover_view *v)
 static unsigned rank_standbys(const struct failover_config *c, const struct failover_view *v,
                               struct failover_verdict ret[static MEMBERS_MAX])
 {
-        unsigned n_all = rank_prospects(c, v, ret), n = 0;
+        unsigned n_all = failover_why_not(c, v, ret), n = 0;
 
         for (unsigned i = 0; i < n_all; i++)
                 if (!has_master(v) || ret[i].node != v->holder)
@@ -83,7 +83,7 @@ static node_id find_last_resort(const struct failover_config *c, const struct fa
 
         vacant.lease = FAILOVER_LEASE_FREE;
         vacant.reserved_for = NODE_NOBODY;
-        n = rank_prospects(c, &vacant, verdicts);
+        n = failover_why_not(c, &vacant, verdicts);
         for (unsigned i = 0; i < n && verdicts[i].eligible; i++) {
                 node_id node = verdicts[i].node;
 

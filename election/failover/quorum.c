@@ -1,11 +1,59 @@
 /*
  * Whether a node has every acknowledged commit, by the record of synchronous replication (sync.h). A commit is on more
  * than `copies` of the members, so any `members - copies` of them include one that has it.
+ *
+ * That takes members which keep what they have acknowledged. A database that has been stopped may have been restored
+ * or cloned meanwhile, so it is unconfirmed until it has caught up with a master again.
  */
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "election/failover/failover-internal.h"
+
+static void confirm(struct failover *f, const struct failover_view *v)
+{
+        const struct failover_report *own = own_report(f, v), *master = &v->reports[v->holder];
+        struct failover_confirmation *c = &f->confirmation;
+
+        if (own->database != FAILOVER_DATABASE_RUNNING && own->database != FAILOVER_DATABASE_HUNG) {
+                *c = (struct failover_confirmation){ .running_since = INSTANT_NEVER };
+                return;
+        }
+        if (c->running_since.usec == INSTANT_NEVER.usec)
+                c->running_since = v->now;
+        if (f->state == FAILOVER_MASTER)
+                c->is_given = true;
+        if (v->lease != FAILOVER_LEASE_THEIRS || !care_master_serves(f, v) ||
+            !instant_reached(c->running_since, master->heard) ||
+            !position_says_how_far(&master->position))
+                return;
+        if (c->epoch != v->epoch) {
+                c->epoch = v->epoch;
+                c->goal = master->position.lsn;
+        }
+        if (own->streaming && own->upstream == v->holder && own->position.lsn >= c->goal)
+                c->is_given = true;
+}
+
+void quorum_look(struct failover *f, const struct failover_view *v)
+{
+        unsigned before = f->sync.conditions;
+
+        confirm(f, v);
+        f->sync.conditions = 0;
+        if (sync_exists(&v->sync) && !f->confirmation.is_given)
+                f->sync.conditions |= CONDITION_UNCONFIRMED;
+        if (f->sync.bypassed_epoch != 0 && f->sync.bypassed_epoch == v->sync.epoch)
+                f->sync.conditions |= CONDITION_FOREIGN_ACKS;
+        if (f->sync.conditions != before)
+                failover_add(f, FAILOVER_REPORT);
+}
+
+unsigned failover_sync_conditions(const struct failover *f)
+{
+        return f->sync.conditions;
+}
 
 /* Whether @other has nothing that @node lacks. While there is a master: whether it could say so afterwards. */
 static bool vouches(const struct failover_config *c, const struct failover_view *v, node_id other,
@@ -41,12 +89,33 @@ static void name_doubtful(const struct failover_config *c, node_set doubtful,
         }
 }
 
+static node_set find_unconfirmed(const struct failover_view *v, node_set among)
+{
+        node_set set = 0;
+
+        for (node_id node = 1; node <= (node_id)MEMBERS_MAX; node++)
+                if (v->reports[node].conditions & CONDITION_UNCONFIRMED)
+                        set |= node_set_of(node);
+        return set & among;
+}
+
+/* Whether each acknowledged commit is on a member that is not in @doubtful. */
+static bool is_covered(const struct sync_record *r, unsigned copies, node_set doubtful)
+{
+        assert((doubtful & ~r->members) == 0);
+        return !node_set_has(doubtful, r->master) || node_set_count(doubtful) <= copies;
+}
+
 bool quorum_admits(const struct failover_config *c, const struct failover_view *v, node_id node,
                    char ret_why_not[static FAILOVER_REASON_SIZE])
 {
         const struct sync_record *r = &v->sync;
+        /* The master may have been unable to record it. */
+        bool has_foreign_acks = v->reports[r->master].conditions & CONDITION_FOREIGN_ACKS;
+        unsigned copies = has_foreign_acks ? 0 : r->copies;
         node_set doubtful = 0;
 
+        assert(sync_exists(r));
         if (!node_set_has(r->members, node)) {
                 (void)snprintf(
                         ret_why_not, FAILOVER_REASON_SIZE,
@@ -62,8 +131,23 @@ bool quorum_admits(const struct failover_config *c, const struct failover_view *
         for (node_id other = 1; other <= (node_id)MEMBERS_MAX; other++)
                 if (node_set_has(r->members, other) && !vouches(c, v, other, node))
                         doubtful |= node_set_of(other);
-        if (!node_set_has(doubtful, r->master) || node_set_count(doubtful) <= r->copies)
+        assert(!node_set_has(doubtful, node));
+        if (!is_covered(r, copies, doubtful)) {
+                name_doubtful(c, doubtful, ret_why_not);
+                if (has_foreign_acks)
+                        (void)snprintf(
+                                ret_why_not, FAILOVER_REASON_SIZE,
+                                "something other than a standby can acknowledge the commits of %s, so it may lack some",
+                                failover_member(c, r->master));
+                return false;
+        }
+        /* Once all members have been compared, there is no better copy to wait for. */
+        if (doubtful == 0 || !rank_is_behind_record(v, node) ||
+            is_covered(r, copies, doubtful | find_unconfirmed(v, r->members)))
                 return true;
-        name_doubtful(c, doubtful, ret_why_not);
+        (void)snprintf(ret_why_not, FAILOVER_REASON_SIZE,
+                       "it may lack acknowledged commits: it has less than %s had, and a database "
+                       "was restarted or restored since",
+                       failover_member(c, r->master));
         return false;
 }

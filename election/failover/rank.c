@@ -1,4 +1,5 @@
 /* Who should be the next master, and why the others should not: one comparison, reasons kept. */
+#include <assert.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -32,6 +33,15 @@ bool rank_is_fresh(const struct failover_config *c, const struct failover_view *
         return r->known && !instant_reached(instant_after(r->heard, age_max), v->now);
 }
 
+bool rank_is_behind_record(const struct failover_view *v, node_id node)
+{
+        const struct failover_position *p = &v->reports[node].position;
+        enum position_relation relation = position_compare(p, &v->recorded, NULL);
+
+        return v->has_recorded &&
+               (relation == POSITION_BEHIND || (relation != POSITION_AHEAD && position_order(p, &v->recorded) < 0));
+}
+
 /* Whether it may be lost that @loss is missing of what the last master had. */
 static bool loss_fits(const struct failover_config *c, const struct failover_view *v, uint64_t loss,
                       struct failover_verdict *ret)
@@ -40,6 +50,7 @@ static bool loss_fits(const struct failover_config *c, const struct failover_vie
         uint64_t max = counts ? c->max_lost_transactions : c->max_loss;
         char distance[POSITION_TEXT_SIZE];
 
+        assert(v->has_recorded && v->sync.copies == 0); /* with a promise, the quorum decides */
         position_print_distance(&v->recorded, loss, distance);
         return loss <= max || reject(ret, "%s behind the last master, %s is %" PRIu64, distance,
                                      counts ? "max_lost_transactions" : "max_loss", max);
@@ -112,6 +123,8 @@ static bool fit(const struct failover_config *c, const struct failover_view *v,
 {
         const struct failover_report *r = &v->reports[ret->node];
 
+        if (v->deposed)
+                return reject(ret, REASON_DEPOSED);
         if (!r->known && ret->node != c->self)
                 return reject(ret, "has never reported");
         if (!rank_is_fresh(c, v, ret->node))
@@ -120,7 +133,11 @@ static bool fit(const struct failover_config *c, const struct failover_view *v,
         if (r->state == FAILOVER_FENCED)
                 return reject(ret, "fenced: it could not verify that it has released the service");
         if ((r->conditions & CONDITION_NEVER_PROMOTED) && !is_exempt(v, ret->node))
-                return reject(ret, "%s", r->delay > 0 ? "it is a delayed standby" : "it has may_be_promoted = false");
+                return reject(ret, "%s",
+                              r->facts.delay > 0 ? "it is a delayed standby"
+                                                 : "it has may_be_promoted = false");
+        if ((r->conditions & CONDITION_DIFFERS) && !is_exempt(v, ret->node))
+                return reject(ret, "verify found that its data differ from the master's");
         if (r->conditions & CONDITION_BARRED)
                 return reject(ret, "%s", r->reason);
         if (r->drained)
@@ -173,71 +190,129 @@ static bool are_in_step(const struct failover_view *v, node_id a, node_id b)
         return keeps_up(v, a) && keeps_up(v, b);
 }
 
-/* Whether @a goes before @b among the eligible: health and data first, then what people prefer. */
+const char *rank_flaw(const struct failover_report *r)
+{
+        if (r->conditions & CONDITION_PROMOTION_WOULD_FAIL)
+                return "a hook of its promotion cannot be started";
+        if (r->proofs[PROOF_PROMOTION].state == PROOF_FAILED)
+                return "it is not ready for a promotion";
+        if (r->proofs[PROOF_REPLAY].state == PROOF_FAILED)
+                return "it does not apply what it receives";
+        if (r->proofs[PROOF_REPLAY].state == PROOF_DELAYED)
+                return "it has much left to apply";
+        if (r->proofs[PROOF_SETTINGS].state == PROOF_FAILED)
+                return "its settings are unusable";
+        return NULL;
+}
+
+/* What decides between two eligible nodes, in this order: health and data first, then what people prefer. */
+enum criterion {
+        BY_ORDER,
+        BY_HEALTH,
+        BY_ERRANT, /* whoever follows one that has transactions of its own gets them, or cannot follow */
+        BY_DATA,
+        BY_CHECKS,
+        BY_FLAW,
+        BY_CLOUD,
+        BY_SLOTS,
+        BY_PRIORITY,
+        BY_LAST_MASTER,
+        BY_SITE,
+        BY_NUMBER,
+};
+
+/* The higher, the better. */
+static uint64_t score(const struct failover_config *c, const struct failover_view *v, node_id node, enum criterion by)
+{
+        const struct failover_report *r = &v->reports[node];
+
+        switch (by) {
+        case BY_ORDER:
+                return order_forces(v, node);
+        case BY_HEALTH:
+                return !rank_is_unhealthy(c, v, node);
+        case BY_ERRANT:
+                return r->n_errant == 0;
+        case BY_CHECKS:
+                return !is_red(r);
+        case BY_FLAW:
+                return !rank_flaw(r);
+        case BY_CLOUD:
+                return !failover_elastic_fails(&r->elastic);
+        case BY_SLOTS:
+                return r->facts.failover_slots;
+        case BY_PRIORITY:
+                return r->priority;
+        case BY_LAST_MASTER:
+                return was_sound_master(c, v, node);
+        case BY_SITE:
+                return is_at_masters_site(v, node);
+        case BY_NUMBER:
+                return MEMBERS_MAX - node;
+        case BY_DATA: /* positions are compared, not counted */
+                break;
+        }
+        return 0;
+}
+
+/* Whether @a goes before @b, and by which criterion that is so or not. */
+static bool is_better(const struct failover_config *c, const struct failover_view *v, node_id a, node_id b,
+                      enum criterion *ret_by)
+{
+        int order = are_in_step(v, a, b) ? 0 : position_order(&v->reports[a].position, &v->reports[b].position);
+        enum criterion by = BY_ORDER;
+
+        assert(a != b);
+        while (by == BY_DATA ? order == 0 : score(c, v, a, by) == score(c, v, b, by))
+                by++;
+        assert(by <= BY_NUMBER);
+        *ret_by = by;
+        return by == BY_DATA ? order > 0 : score(c, v, a, by) > score(c, v, b, by);
+}
+
 static bool goes_before(const struct failover_config *c, const struct failover_view *v,
                         const struct failover_verdict *a, const struct failover_verdict *b)
 {
-        const struct failover_report *ra = &v->reports[a->node], *rb = &v->reports[b->node];
-        bool a_fails = rank_is_unhealthy(c, v, a->node), b_fails = rank_is_unhealthy(c, v, b->node);
-        int order = position_order(&ra->position, &rb->position);
+        enum criterion by;
 
-        if (a->eligible != b->eligible)
-                return a->eligible;
-        if (order_is_current(v, FAILOVER_ORDER_FAILOVER) &&
-            (a->node == v->order.target) != (b->node == v->order.target))
-                return a->node == v->order.target;
-        if (a_fails != b_fails)
-                return b_fails;
-        /* Whoever follows one that has transactions of its own gets them, or cannot follow. */
-        if ((ra->n_errant > 0) != (rb->n_errant > 0))
-                return rb->n_errant > 0;
-        if (order != 0 && !are_in_step(v, a->node, b->node))
-                return order > 0;
-        if (is_red(ra) != is_red(rb))
-                return is_red(rb);
-        if (failover_elastic_fails(&ra->elastic) != failover_elastic_fails(&rb->elastic))
-                return failover_elastic_fails(&rb->elastic);
-        if (ra->failover_slots != rb->failover_slots)
-                return ra->failover_slots > rb->failover_slots;
-        if (ra->priority != rb->priority)
-                return ra->priority > rb->priority;
-        if (was_sound_master(c, v, a->node) != was_sound_master(c, v, b->node))
-                return was_sound_master(c, v, a->node);
-        if (is_at_masters_site(v, a->node) != is_at_masters_site(v, b->node))
-                return is_at_masters_site(v, a->node);
-        return a->node < b->node;
+        return a->eligible != b->eligible ? a->eligible : is_better(c, v, a->node, b->node, &by);
 }
 
+/* Names the criterion by which @ret has lost to @best, unless add_doubt() does. */
 static void describe_place(const struct failover_config *c, const struct failover_view *v,
                            const struct failover_verdict *best, struct failover_verdict *ret)
 {
+        static const char *const phrases[BY_NUMBER + 1] = {
+                [BY_ORDER] = ", but the operator has chosen another node",
+                [BY_DATA] = ", but on an older timeline than the best",
+                [BY_SLOTS] = ", with fewer failover slots than the best",
+                [BY_PRIORITY] = ", but with a lower priority than the best",
+                [BY_LAST_MASTER] = ", but the last master is preferred",
+                [BY_SITE] = ", but not at the master's site",
+                [BY_NUMBER] = ", but the best is preferred by priority or name",
+        };
+        const struct failover_report *r = &v->reports[ret->node];
         const struct failover_position *there = &v->reports[best->node].position;
-        bool lacks_cloud = failover_elastic_fails(&v->reports[ret->node].elastic);
         char text[POSITION_TEXT_SIZE];
+        enum criterion by;
         uint64_t distance;
-        enum position_relation relation =
-                position_compare(&v->reports[ret->node].position, there, &distance);
 
-        position_print_distance(there, distance, text);
-        if (ret == best && !lacks_cloud)
-                (void)reject(ret, "the best candidate");
-        else if (lacks_cloud || rank_is_unhealthy(c, v, ret->node) || v->reports[ret->node].n_errant > 0 ||
-                 is_red(&v->reports[ret->node]))
-                (void)reject(ret, "fit");
-        else if (relation == POSITION_DIVERGED)
-                (void)reject(ret, "fit, but on an older timeline than the best");
-        else if (relation == POSITION_BEHIND && !are_in_step(v, ret->node, best->node))
+        assert(best->eligible && ret->eligible);
+        if (ret == best) {
+                bool is_last_resort = failover_elastic_fails(&r->elastic) || rank_is_unhealthy(c, v, ret->node);
+
+                (void)reject(ret, is_last_resort ? "fit" : "the best candidate");
+                return;
+        }
+        (void)is_better(c, v, best->node, ret->node, &by);
+        if (by == BY_DATA && position_compare(&r->position, there, &distance) == POSITION_BEHIND) {
+                position_print_distance(there, distance, text);
                 (void)reject(ret, "fit, but %s behind the best", text);
-        else if (v->reports[ret->node].failover_slots < v->reports[best->node].failover_slots)
-                (void)reject(ret, "fit, with fewer failover slots than the best");
-        else if (v->reports[ret->node].priority < v->reports[best->node].priority)
-                (void)reject(ret, "fit, but with a lower priority than the best");
-        else if (was_sound_master(c, v, best->node))
-                (void)reject(ret, "fit, but the last master is preferred");
-        else if (is_at_masters_site(v, best->node) && !is_at_masters_site(v, ret->node))
-                (void)reject(ret, "fit, but not at the master's site");
-        else
-                (void)reject(ret, "fit, but the best is preferred by priority or name");
+        } else if (by == BY_FLAW && rank_flaw(r)) {
+                (void)reject(ret, "fit, but %s", rank_flaw(r));
+        } else {
+                (void)reject(ret, "fit%s", phrases[by] ? phrases[by] : "");
+        }
 }
 
 /* What speaks against a database that is well all the same, as a library that sorts in another way. */
@@ -254,9 +329,10 @@ static void add_doubt(const struct failover_config *c, const struct failover_vie
         if (r->database == FAILOVER_DATABASE_RUNNING && r->healthy && r->reason[0] != '\0' &&
             !(r->conditions & CONDITION_REJOINING))
                 (void)snprintf(ret->reason + n, sizeof(ret->reason) - n, ", but %s", r->reason);
-        else if (r->failover_slots > 0)
-                (void)snprintf(ret->reason + n, sizeof(ret->reason) - n, "; %" PRIu64 " failover slot%s ready",
-                               r->failover_slots, r->failover_slots == 1 ? " is" : "s are");
+        else if (r->facts.failover_slots > 0 && r->role == FAILOVER_ROLE_STANDBY)
+                (void)snprintf(ret->reason + n, sizeof(ret->reason) - n,
+                               "; %" PRIu64 " failover slot%s ready", r->facts.failover_slots,
+                               r->facts.failover_slots == 1 ? " is" : "s are");
         if (ret->eligible && failover_elastic_fails(&r->elastic)) {
                 const char *why = failover_elastic_trouble(&r->elastic);
 
@@ -265,7 +341,7 @@ static void add_doubt(const struct failover_config *c, const struct failover_vie
         }
 }
 
-enum purpose { FOR_FAILOVER, FOR_SWITCHOVER, FOR_PROSPECT, FOR_PEOPLE };
+enum purpose { FOR_FAILOVER, FOR_SWITCHOVER, FOR_PEOPLE };
 
 static bool is_eligible_for(const struct failover_config *c, const struct failover_view *v, enum purpose purpose,
                             struct failover_verdict *ret)
@@ -299,6 +375,7 @@ static unsigned rank(const struct failover_config *c, const struct failover_view
 {
         unsigned n = 0;
 
+        assert(c->n_members <= MEMBERS_MAX);
         for (unsigned i = 0; i < c->n_members; i++) {
                 struct failover_verdict verdict = { .node = c->members[i] };
                 unsigned at = n;
@@ -332,11 +409,6 @@ unsigned failover_why_not(const struct failover_config *c, const struct failover
 unsigned rank_targets(const struct failover_config *c, const struct failover_view *v, struct failover_verdict *ret)
 {
         return rank(c, v, FOR_SWITCHOVER, ret);
-}
-
-unsigned rank_prospects(const struct failover_config *c, const struct failover_view *v, struct failover_verdict *ret)
-{
-        return rank(c, v, FOR_PROSPECT, ret);
 }
 
 bool rank_finds_other(const struct failover *f, const struct failover_view *v, node_id *ret)

@@ -1,4 +1,5 @@
 /* Which standbys the commits of a master should wait for. A bad choice costs time, never a commit: see sync.c. */
+#include <assert.h>
 #include <string.h>
 
 #include "election/failover/failover-internal.h"
@@ -104,6 +105,7 @@ static void watch(struct failover *f, const struct failover_view *v, node_id nod
         struct failover_standby *s = &f->sync.standbys[node];
         uint64_t own = own_report(f, v)->position.lsn, lsn = v->reports[node].position.lsn;
 
+        assert(node != f->config.self);
         if (!follows(f, v, node))
                 s->goal = 0; /* it is out of date when the standby returns */
         if (follows(f, v, node) && (lsn != s->lsn || lsn >= own)) {
@@ -153,7 +155,7 @@ static node_set at_other_sites(const struct failover *f, const struct failover_v
         return set & among;
 }
 
-/* One that keeps up, that could take over, that people prefer, that is near, that is chosen already. */
+/* One that keeps up, that could take over without delay, that people prefer, that is near, that is chosen already. */
 static uint64_t merit_of(const struct failover *f, const struct failover_view *v, node_id node)
 {
         const struct failover_report *r = &v->reports[node];
@@ -163,6 +165,7 @@ static uint64_t merit_of(const struct failover *f, const struct failover_view *v
         merit = merit << 1 |
                 (r->healthy && !r->drained &&
                  !(r->conditions & (CONDITION_NEVER_PROMOTED | CONDITION_NO_WATCHDOG)));
+        merit = merit << 1 | !rank_flaw(r);
         merit = merit << 32 | r->priority;
         merit = merit << 1 | (strcmp(r->site, f->config.site) == 0);
         return merit << 1 | node_set_has(v->sync.order.standbys, node);
@@ -188,6 +191,7 @@ node_set standbys_by_site(const struct failover *f, const struct failover_view *
 {
         node_set far = at_other_sites(f, v, among);
 
+        assert(number > 0);
         if (!f->config.sync.spans_sites || (far == 0 && f->config.sync.mode != SYNC_STRICT))
                 return among;
         return far | best_of(f, v, among ^ far, number - 1);
@@ -229,6 +233,7 @@ struct sync_order standbys_choose(const struct failover *f, const struct failove
         node_set set = find_usable(f, v, &awaits);
         unsigned number = p->number;
 
+        assert(f->sync.is_watching);
         if (p->mode == SYNC_ASYNC || (p->mode == SYNC_SYNC && !awaits))
                 return (struct sync_order){ 0 };
         if (p->mode == SYNC_SYNC && set == 0)

@@ -34,6 +34,7 @@ static bool gate_may_close(const struct failover_view *v)
 
 void suspension_begin(struct failover *f, const struct failover_view *v)
 {
+        assert(suspension_begins(f, v)); /* S1 */
         plan_drop(f);
         f->suspension = (struct failover_suspension){ .epoch = v->epoch,
                                                       .began = v->demote_at,
@@ -67,6 +68,7 @@ void suspension_ended(struct failover *f, const struct failover_view *v,
 {
         struct failover_effect *e = failover_add(f, FAILOVER_SUSPENSION);
 
+        assert(moved->from == FAILOVER_SUSPENDED && moved->to != FAILOVER_SUSPENDED);
         e->ok = moved->to == FAILOVER_MASTER;
         e->took = instant_until(v->now, f->suspension.began);
         /* If the executor and the agent stalled too, nobody froze the server. */
@@ -95,6 +97,8 @@ static const char *find_obstacle(const struct failover *f, const struct failover
                                                    : "another node has got the lease";
         if (v->drain == FAILOVER_DRAIN_STOP)
                 return "failoverd is stopping on that node";
+        if (v->deposed)
+                return REASON_DEPOSED;
         if (v->lease == FAILOVER_LEASE_FREE && order_is_current(v, FAILOVER_ORDER_FAILOVER) &&
             v->order.target != f->config.self)
                 return "the operator has chosen another master";

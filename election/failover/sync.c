@@ -5,6 +5,7 @@
  */
 #include "election/failover/sync.h"
 
+#include <assert.h>
 #include <strings.h>
 
 #include "election/failover/failover-internal.h"
@@ -40,6 +41,7 @@ static void write_record(struct failover *f, const struct failover_view *v, stru
 {
         struct failover_sync *s = &f->sync;
 
+        assert(v->lease == FAILOVER_LEASE_OURS); /* only a master writes it */
         if (s->written_over != v->sync.order.id ||
             instant_reached(instant_after(s->written_at, WRITE_RETRY), v->now)) {
                 next.order.id = v->sync.order.id;
@@ -164,6 +166,7 @@ static void go_alone(struct failover *f, const struct failover_view *v)
 {
         struct failover_sync *s = &f->sync;
 
+        assert(f->config.sync.mode != SYNC_STRICT); /* its commits always wait */
         if (s->doubted == 0)
                 s->doubted = v->sync.order.id;
         if (s->new_epoch == v->epoch || (s->doubted != v->sync.order.id && is_answered(v)))
@@ -175,9 +178,11 @@ static void go_alone(struct failover *f, const struct failover_view *v)
 /* Nothing was acknowledged beyond the answer, so the floor stands for the members of before, and nobody need wait. */
 static void unblock(struct failover *f, const struct failover_view *v, struct sync_order wanted)
 {
-        const struct sync_answer answer = { .number = wanted.number, .lsn = v->sync_answer.lsn };
+        const struct sync_answer answer = { .number = v->sync_answer.number > 0 ? wanted.number : 0,
+                                            .lsn = v->sync_answer.lsn };
         struct sync_record next = v->sync;
 
+        assert(sync_is_blocked(&v->sync) && !f->config.sync.is_nameless);
         next.order = wanted;
         if (is_answered(v) && wanted.standbys != 0)
                 write_record(f, v, narrowed(f, next, &answer));
@@ -191,6 +196,8 @@ static void narrow(struct failover *f, const struct failover_view *v)
                             instant_reached(instant_after(f->sync.written_at, FLOOR_INTERVAL),
                                             v->now);
 
+        assert(next.copies <= r->order.number &&
+               next.copies <= v->sync_answer.number); /* no more than is in force */
         if (!is_answered(v) || standbys_count_at(f, v, r->order.standbys, next.floor) < next.copies)
                 return;
         if (next.members != r->members || is_floor_due || next.copies != r->copies)
@@ -201,6 +208,9 @@ static void approach(struct failover *f, const struct failover_view *v, struct s
 {
         const struct sync_record *r = &v->sync;
 
+        assert(v->sync.epoch == v->epoch); /* the record was claimed */
+        assert(f->config.sync.mode != SYNC_STRICT ||
+               wanted.number == f->config.sync.number); /* strict never waits for fewer */
         if (wanted.number == 0 && r->order.number > 0) {
                 go_alone(f, v);
                 return;
@@ -221,6 +231,7 @@ static struct sync_record carried_over(const struct failover_view *v)
 {
         struct sync_record r = v->sync;
 
+        assert(v->sync.master == v->holder);
         r.epoch = v->epoch;
         return r;
 }
@@ -246,6 +257,10 @@ void sync_look(struct failover *f, const struct failover_view *v)
                 return;
         }
         standbys_watch(f, v);
+        if (is_answered(v))
+                f->sync.bypassed_epoch = v->sync.order.number > 0 && v->sync_answer.number == 0
+                                                 ? v->epoch
+                                                 : 0;
         if (v->sync.epoch == v->epoch)
                 approach(f, v, standbys_choose(f, v));
         else if (f->sync.resumed_epoch == v->epoch && v->sync.master == f->config.self)

@@ -55,7 +55,10 @@ struct sync_order {
         unsigned number;
 };
 
-/* The order @id is in force, with @number or more. What was acknowledged under earlier ones ends at @lsn. */
+/*
+ * The order @id is in force, with @number or more: that is 0 while anything but a member's standby can acknowledge.
+ * What was acknowledged under earlier orders, or by such a stranger, ends at @lsn.
+ */
 struct sync_answer {
         uint64_t id;
         unsigned number;

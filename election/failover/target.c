@@ -1,4 +1,5 @@
 /* To whom a master can hand over without losing anything, and what is in the way. */
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -60,6 +61,12 @@ static bool is_fit(const struct failover *f, const struct failover_view *v,
                 return true;
         if (!r->streaming || r->upstream != f->config.self)
                 return object(ret_why_not, "%s is not streaming from the master", name);
+        if (order_is_current(v, FAILOVER_ORDER_SWITCHOVER) &&
+            r->facts.failover_slots < own->facts.failover_slots)
+                return object(ret_why_not,
+                              "%s has %" PRIu64 " of %" PRIu64
+                              " failover slots ready; see \"failoverctl why-not\"",
+                              name, r->facts.failover_slots, own->facts.failover_slots);
         if (missing <= missing_max)
                 return true;
         position_print_distance(&own->position, missing, distance);
@@ -134,4 +141,21 @@ bool target_find_for_elastic(const struct failover *f, const struct failover_vie
                 }
         }
         return is_found;
+}
+
+node_id failover_find_restore(const struct failover_config *c, const struct failover_view *v)
+{
+        node_id found = NODE_NOBODY;
+
+        for (unsigned i = 0; i < c->n_members; i++) {
+                const struct failover_report *r = &v->reports[c->members[i]];
+
+                if (!rank_is_fresh(c, v, c->members[i]))
+                        continue;
+                if (r->conditions & CONDITION_RESTORING)
+                        found = c->members[i];
+                else if (r->writable)
+                        return NODE_NOBODY; /* it is only a standby that is made of a backup */
+        }
+        return found;
 }

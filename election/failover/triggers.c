@@ -8,6 +8,7 @@
 
 static bool look_at_grant(struct failover *f, const struct failover_view *v)
 {
+        assert(holds_lease(v) && !is_acting(f));
         if (!master_rule_for(f->state, MASTER_LEASE_OURS))
                 return false;
         switch (sync_claim(f, v)) {
@@ -29,7 +30,8 @@ static bool look_at_lease(struct failover *f, const struct failover_view *v)
                 return look_at_suspension(f, v);
         if (is_acting(f)) {
                 f->wake = instant_earlier(f->wake, v->demote_at);
-                return !ours && happen(f, v, suspension_begins(f, v) ? MASTER_LEASE_LATE : MASTER_LEASE_ENDED, "");
+                return !ours && happen(f, v, suspension_begins(f, v) ? MASTER_LEASE_LATE : MASTER_LEASE_ENDED,
+                                       v->deposed ? REASON_DEPOSED : "");
         }
         if (ours)
                 return look_at_grant(f, v);
@@ -303,6 +305,7 @@ static void look(struct failover *f, const struct failover_view *v)
         hooks_look(f, v);
         errant_look(f, v);
         sync_look(f, v);
+        quorum_look(f, v);
         if (f->state == FAILOVER_STANDBY || f->state == FAILOVER_CANDIDATE)
                 care_look(f, v);
 }
@@ -313,6 +316,7 @@ static void handover_step_ended(struct failover *f, const struct failover_event 
 {
         bool had_own_time = step == FAILOVER_STEP_CHECKPOINT || failover_step_is_hook(step);
 
+        assert(f->state == FAILOVER_SWITCHING);
         if (had_own_time && is_stopping(f, v))
                 f->deadline = v->drain_until;
         else if (had_own_time)
@@ -344,17 +348,10 @@ static bool may_veto(const struct failover *f, const struct failover_view *v)
         return health_is_good(f, v) && !is_stopping(f, v) && !order_forces(v, f->target);
 }
 
-/* Why the agent refuses the target of a hand-over, by the error of its checkpoint; or NULL. */
-static const char *refusal_in(const char *error)
-{
-        static const char label[] = "refused: ";
-
-        return error && strncmp(error, label, strlen(label)) == 0 ? error + strlen(label) : NULL;
-}
-
 static void step_ended(struct failover *f, const struct failover_event *event,
                        const struct failover_view *v)
 {
+        const char *refusal = text_after(event->text, ERROR_REFUSAL_PREFIX);
         bool ok = event->type == FAILOVER_EVENT_STEP_DONE;
         enum failover_step step;
 
@@ -381,9 +378,9 @@ static void step_ended(struct failover *f, const struct failover_event *event,
                 (void)happen(f, v, MASTER_VETOED, event->text ? event->text : "");
                 return;
         }
-        if (!ok && step == FAILOVER_STEP_CHECKPOINT && refusal_in(event->text) && may_veto(f, v)) {
+        if (!ok && step == FAILOVER_STEP_CHECKPOINT && refusal && may_veto(f, v)) {
                 f->plan_step = 0;
-                (void)happen(f, v, MASTER_TARGET_LOST, refusal_in(event->text));
+                (void)happen(f, v, MASTER_TARGET_LOST, refusal);
                 return;
         }
         if (!ok && v->paused && step == FAILOVER_STEP_PROMOTE && resumes_hung_server(f, v) && holds_lease(v)) {
@@ -438,6 +435,8 @@ void failover_step(struct failover *f, const struct failover_event *event,
         look(f, view);
         assert(!is_acting(f) || holds_lease(view)); /* L11 */
         assert(f->state != FAILOVER_SUSPENDED || f->plan_step == 0);
+        assert(!failover_stands_by(f->state) || f->plan_step == 0);
+        assert(f->fencing.promotion.step == 0 || f->state == FAILOVER_PROMOTING);
         planned_look(f, view);
         *ret = (struct failover_effects){ .list = f->effects, .n = f->n_effects };
 }

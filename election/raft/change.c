@@ -96,15 +96,18 @@ void raft_on_change(struct raft *r, const struct raft_event *event)
         raft_broadcast(r);
 }
 
+enum { SECESSION_TERMS = 1000000 };
+
 /*
  * No majority agrees to this, so Raft's guarantees end here for what this log lacks. The entry has a term of its own,
- * and the election that follows commits it with all before it.
+ * and the election that follows commits it with all before it. That term is one that the others do not reach if they go
+ * on too, so this log stays the later one.
  */
 void raft_on_secede(struct raft *r, const struct raft_event *event)
 {
         const struct raft_membership *m = event->membership;
         struct raft_entry entry = { .index = raft_log_last(&r->log) + 1,
-                                    .term = r->term + 1,
+                                    .term = r->term + SECESSION_TERMS,
                                     .type = RAFT_ENTRY_MEMBERS };
         struct buffer b = { 0 };
 

@@ -1,7 +1,7 @@
 /*
- * The interface between the services and the store that keeps their leases and keys. The first half
- * is what a backend provides, the second what it tells the services. The built-in replica
- * implements it in election/node-backend.c. docs/leases.md says what a backend must guarantee.
+ * Between the services and the replica that keeps their leases and keys. The first half is what they
+ * ask of it, in election/node-backend.c; the second is what it tells them. docs/leases.md says what
+ * it must guarantee.
  */
 #pragma once
 
@@ -55,53 +55,54 @@ struct service_renewal {
 /*
  * No function blocks, and none keeps its arguments. Reads come from a local copy, and what they
  * return is valid until that changes. A request may be lost without notice. Its result is told
- * later, never during the call; only renew() may call back, and not with a result.
+ * later, never during the call; only backend_renew() may call back, and not with a result.
  */
-struct service_backend {
-        enum service_store_state (*state)(void *userdata);
-        /* From when @member may get a lease. INSTANT_FOREVER: it cannot at present. */
-        struct instant (*may_acquire_at)(void *userdata, node_id member, usec_t ttl);
-        /* How much longer than on a local network the farthest of @members may take to react. */
-        usec_t (*slack)(void *userdata, node_set members);
-        /* Whether the store may have failed so recently that may_acquire_at() does not show it. */
-        bool (*is_doubted)(void *userdata);
-        /* Ends that doubt soon, for a moment at least, and calls service_leases_changed() then. */
-        void (*test)(void *userdata);
-        /* A pledge has changed. service_pledges_stored() follows when the disk has all of them. */
-        void (*remember)(void *userdata);
-        /* Rule K1: whether all members are known to spare the lease of a kept master. */
-        bool (*all_spare_kept)(void *userdata);
-        /* Rule K2: whether no member can take over without knowing the key with this @version. */
-        bool (*is_lasting)(void *userdata, uint64_t version);
-        /* Rule E9: the members that can be made bystanders. Those in @recorded are so already. */
-        node_set (*possible_bystanders)(void *userdata, node_set recorded);
-        /* Those that have long given no sign of life, neither directly nor through the store. */
-        node_set (*absent)(void *userdata, node_set recorded);
 
-        /* NULL if the service has never had a master. */
-        const struct store_lease *(*lease)(void *userdata, const char *service);
-        /* The master's position, if one has arrived by another way than the record. */
-        bool (*position)(void *userdata, const char *service, struct failover_position *ret);
-        /* Requests a free lease. Returns a number for the request: not 0, and never used before. */
-        uint64_t (*acquire)(void *userdata, const char *service, usec_t ttl);
-        /* Returns such a number too, or 0 if nothing was sent to the store. */
-        uint64_t (*renew)(void *userdata, const struct service_renewal *renewal);
-        /* Frees @lease, of any process of this node. @last has a final position, or is NULL. */
-        void (*release)(void *userdata, const struct store_lease *lease, node_id reserved_for,
-                        const struct store_renewal *last);
+enum service_store_state backend_state(const struct node *n);
+/* From when @member may get a lease. INSTANT_FOREVER: it cannot at present. */
+struct instant backend_may_acquire_at(const struct node *n, node_id member, usec_t ttl);
+/* How much longer than on a local network the farthest of @members may take to react. */
+usec_t backend_slack(const struct node *n, node_set members);
+/* Whether the store may have failed so recently that backend_may_acquire_at() does not show it. */
+bool backend_is_doubted(const struct node *n);
+/* Ends that doubt soon, for a moment at least, and calls service_leases_changed() then. */
+void backend_test(struct node *n);
+/* A pledge has changed. service_pledges_stored() follows when the disk has all of them. */
+void backend_remember(struct node *n);
+/* Rule K1: whether all members are known to spare the lease of a kept master. */
+bool backend_all_spare_kept(const struct node *n);
+/* Rule K2: whether no member can take over without knowing the key with this @version. */
+bool backend_is_lasting(const struct node *n, uint64_t version);
+/* Rule E9: the members that can be made bystanders. Those in @recorded are so already. */
+node_set backend_possible_bystanders(const struct node *n, node_set recorded);
+/* Those that have long given no sign of life, neither directly nor through the store. */
+node_set backend_absent(const struct node *n, node_set recorded);
 
-        struct service_value (*get)(void *userdata, const char *path);
-        /* Takes effect at most once. The services see the result only by get(). */
-        void (*write)(void *userdata, const struct service_write *write);
-        /* Deletes the keys in @directory, except for the @n_kept that were created last. */
-        void (*trim)(void *userdata, const char *directory, unsigned n_kept);
+/* NULL if the service has never had a master. */
+const struct store_lease *backend_lease(const struct node *n, const char *service);
+/* The master's position, if one has arrived by another way than the record. */
+bool backend_position(const struct node *n, const char *service, struct failover_position *ret);
+/* Requests a free lease. Returns a number for the request: not 0, and never used before. */
+uint64_t backend_acquire(struct node *n, const char *service, usec_t ttl);
+/* Returns such a number too, or 0 if nothing was sent to the store. */
+uint64_t backend_renew(struct node *n, const struct service_renewal *renewal);
+/* Frees @lease, of any process of this node. @last has a final position, or is NULL. */
+void backend_release(struct node *n, const struct store_lease *lease, node_id reserved_for,
+                     const struct store_renewal *last);
 
-        /* Sends @report to the other members that take part in failovers. */
-        void (*report)(void *userdata, const char *service, const struct failover_report *report);
-        /* These two are for the daemon, and are passed on in the order of the calls. */
-        void (*effect)(void *userdata, const struct service_effect *effect);
-        void (*note)(void *userdata, const struct service_note *note);
-};
+struct service_value backend_get(const struct node *n, const char *path);
+/* Takes effect at most once. The services see the result only by backend_get(). */
+void backend_write(struct node *n, const struct service_write *write);
+/* Deletes the keys in @directory, except for the @n_kept that were created last. */
+void backend_trim(struct node *n, const char *directory, unsigned n_kept);
+
+/* Sends @report to the other members that take part in failovers. */
+void backend_report(struct node *n, const char *service, const struct failover_report *report);
+/* These three are for the daemon, and are passed on in the order of the calls. */
+void backend_effect(struct node *n, const struct node_effect *effect);
+void backend_note(struct node *n, const struct node_note *note, const char *text);
+/* The order @request is accepted, unless there is an @objection, which is valid until the next step. */
+void backend_answer(struct node *n, uint64_t request, const char *objection);
 
 /* The local copy has all that was stored before this process started. Until then, it is history. */
 void service_store_caught_up(struct service_node *n);
@@ -144,6 +145,10 @@ bool service_lease_is_confirmable(const struct service_node *n, size_t service);
 void service_lease_confirmed(struct service_node *n, size_t service, struct instant stamped);
 /* The epoch that this process holds or held last, or 0. */
 uint64_t service_lease_epoch(const struct service_node *n, size_t service);
+/* Whether this process holds a lease, or is suspended under one. */
+bool service_lease_holds_any(const struct service_node *n);
+/* Whether @l is held in this node's name, and nothing proves that this machine is its holder. */
+bool service_lease_is_of_other_boot(const struct service_node *n, const struct store_lease *l);
 /* A renewal of that epoch with the current position, and without a sequence. */
 void service_lease_renewal(const struct service_node *n, size_t service, struct store_renewal *ret);
 

@@ -31,7 +31,7 @@ static struct record record_of(const struct service_node *n, const char *service
 
 bool service_bystanders_include_us(const struct service_node *n, const char *service)
 {
-        const struct store_lease *l = n->backend->lease(n->userdata, service);
+        const struct store_lease *l = backend_lease(n->node, service);
         size_t i = service_find(n, service);
         node_set members;
 
@@ -41,7 +41,7 @@ bool service_bystanders_include_us(const struct service_node *n, const char *ser
                 return true;
         members = record_of(n, service).members;
         return node_set_has(members, n->config.self) &&
-               node_set_has(n->backend->possible_bystanders(n->userdata, members), n->config.self);
+               node_set_has(backend_possible_bystanders(n->node, members), n->config.self);
 }
 
 node_set service_bystanders_recorded(const struct service_node *n, const struct node_service *s)
@@ -50,8 +50,7 @@ node_set service_bystanders_recorded(const struct service_node *n, const struct 
 
         if (!l || l->state == STORE_LEASE_FREE)
                 return 0;
-        return s->bystanders.members &
-               n->backend->possible_bystanders(n->userdata, s->bystanders.members) &
+        return s->bystanders.members & backend_possible_bystanders(n->node, s->bystanders.members) &
                (node_set)~node_set_of(l->holder);
 }
 
@@ -108,14 +107,13 @@ node_set service_bystanders(struct service_node *n, size_t service)
 static void look_at_service(struct service_node *n, struct node_service *s)
 {
         struct node_bystanders *b = &s->bystanders;
-        node_set wanted = n->members.full &
-                          n->backend->possible_bystanders(n->userdata, b->members);
+        node_set wanted = n->members.full & backend_possible_bystanders(n->node, b->members);
         node_set absent = 0;
         char value[SERVICE_KEY_VALUE_SIZE];
 
         /* Without a database, an absent standby misses nothing, and is fit as soon as it is back. */
         if (wanted != 0 && s->config.failover.has_database)
-                absent = n->backend->absent(n->userdata, b->members);
+                absent = backend_absent(n->node, b->members);
         wanted &= (node_set)~node_set_of(n->config.self);
         for (unsigned i = 0; i < s->config.failover.n_members; i++)
                 wanted &= (node_set)(absent | ~node_set_of(s->config.failover.members[i]));

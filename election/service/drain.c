@@ -20,15 +20,15 @@ static void change(struct service_node *n, enum failover_drain drain)
         }
 }
 
-void service_drain_begin(struct service_node *n, const struct service_event *event)
+void service_drain_begin(struct service_node *n, const struct node_event *event)
 {
         n->drain.id++;
-        n->drain.spared = event->spared;
+        n->drain.spared = event->order.spared;
         n->drain.began = n->now;
-        n->drain.until = instant_after(n->now, event->length);
+        n->drain.until = instant_after(n->now, event->order.length);
         n->drain.ends_at = instant_after(n->drain.until, NOT_STOPPED);
         n->drain.is_settled = false;
-        change(n, event->drain);
+        change(n, event->order.drain);
 }
 
 enum failover_drain service_drain_of(const struct service_node *n, size_t service)

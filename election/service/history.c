@@ -76,12 +76,12 @@ void service_history_add(struct service_node *n, const struct history_event *eve
 static void write_entry(struct service_node *n, struct node_history_entry *entry, const char *path)
 {
         entry->write_at = instant_after(n->now, n->config.request_timeout);
-        n->backend->write(n->userdata, &(struct service_write){ .action = SERVICE_PUT,
-                                                                .path = path,
-                                                                .value = entry->value,
-                                                                .if_absent = true,
-                                                                .ttl = HISTORY_TTL,
-                                                                .is_dispensable = true });
+        backend_write(n->node, &(struct service_write){ .action = SERVICE_PUT,
+                                                        .path = path,
+                                                        .value = entry->value,
+                                                        .if_absent = true,
+                                                        .ttl = HISTORY_TTL,
+                                                        .is_dispensable = true });
 }
 
 void service_history_look(struct service_node *n)
@@ -91,12 +91,12 @@ void service_history_look(struct service_node *n)
                 char path[sizeof(entry->directory) + ID_SIZE];
 
                 (void)snprintf(path, sizeof(path), "%s/%s", entry->directory, entry->id);
-                if (n->backend->get(n->userdata, path).version == 0) {
+                if (backend_get(n->node, path).version == 0) {
                         if (instant_reached(entry->write_at, n->now))
                                 write_entry(n, entry, path);
                         return;
                 }
-                n->backend->trim(n->userdata, entry->directory, HISTORY_KIND_MAX);
+                backend_trim(n->node, entry->directory, HISTORY_KIND_MAX);
                 drop(&n->history);
         }
 }

@@ -44,6 +44,7 @@ enum service_key {
         SERVICE_KEY_PAUSED,
         SERVICE_KEY_FOLLOWS,
         SERVICE_KEY_STALE,
+        SERVICE_KEY_DEPOSED,
         SERVICE_KEY_KEPT,
         SERVICE_KEY_BYSTANDERS,
         SERVICE_KEY_SYNC,

@@ -1,11 +1,12 @@
 /*
  * This process as the holder of leases: stamps before it asks, validity that counts from the stamp
- * of an accepted request, and nothing after its end. The rules L1 to L12 are named where they are
+ * of an accepted request, and nothing after its end. The rules L1 to L13 are named where they are
  * kept; the argument for them is in docs/leases.md.
  */
 #include <assert.h>
 #include <string.h>
 
+#include "election/base/boot.h"
 #include "election/service/service-internal.h"
 
 /* The part of @length that a lease of @ttl has, if one as in the configuration has all of it. */
@@ -104,6 +105,26 @@ enum failover_lease_state service_lease_state(const struct service_node *n, size
         return l->holder == n->config.self ? FAILOVER_LEASE_EARLIER : FAILOVER_LEASE_THEIRS;
 }
 
+/* An adopted lease may be from an earlier version, whose incarnation names no boot. */
+bool service_lease_is_of_other_boot(const struct service_node *n, const struct store_lease *l)
+{
+        size_t service;
+
+        if (!l || l->state == STORE_LEASE_FREE || l->holder != n->config.self ||
+            boot_of(l->incarnation) == boot_of(n->config.incarnation))
+                return false;
+        service = service_find(n, l->service);
+        return service == n->config.n_services || n->services[service].holder.epoch != l->epoch;
+}
+
+bool service_lease_holds_any(const struct service_node *n)
+{
+        for (size_t i = 0; i < n->config.n_services; i++)
+                if (n->services[i].holder.epoch != 0 && !n->services[i].holder.over)
+                        return true;
+        return false;
+}
+
 bool service_lease_wanted(const struct node_service *s)
 {
         const struct node_holder *h = &s->holder;
@@ -118,7 +139,7 @@ static void send_hold(struct service_node *n, size_t service)
 {
         struct node_service *s = &n->services[service];
         struct node_holder *h = &s->holder;
-        struct service_effect e = { .type = SERVICE_EFFECT_HOLD, .service = service, .epoch = h->epoch };
+        struct node_effect e = { .type = NODE_HOLD, .service = service, .epoch = h->epoch };
 
         h->suspend_until = service_suspend_until(s, h->demote_at);
         s->looked_at = false;
@@ -131,7 +152,7 @@ static void send_hold(struct service_node *n, size_t service)
                                      .ttl = ttl_held(n, s),
                                      .suspend_until = h->suspend_until,
                                      .resumes = h->resumes };
-        service_effect(n, &e);
+        backend_effect(n->node, &e);
 }
 
 /* The chain of deadlines counts from the stamp, whenever the answer came (rule L1). */
@@ -168,14 +189,17 @@ void service_lease_allow_suspension(struct service_node *n, size_t service)
                 send_hold(n, service);
 }
 
-static void note_lease(struct service_node *n, enum service_note_type type, size_t service, uint64_t epoch,
-                       node_id member)
+static void note_lease(struct service_node *n, enum node_note_type type, size_t service,
+                       uint64_t epoch, node_id member)
 {
-        service_note(n, &(struct service_note){ .type = type, .service = service, .epoch = epoch, .member = member });
+        backend_note(n->node,
+                     &(struct node_note){
+                             .type = type, .service = service, .epoch = epoch, .member = member },
+                     NULL);
 }
 
 /* What is applied after a start, before this node is current, is history: nobody wants to hear it. */
-static void note_news(struct service_node *n, enum service_note_type type, size_t service,
+static void note_news(struct service_node *n, enum node_note_type type, size_t service,
                       const struct service_lease_event *e)
 {
         if (n->current)
@@ -189,7 +213,7 @@ static void granted(struct service_node *n, size_t service, const struct service
 
         n->services[service].view.is_in_turn = n->services[service].has_campaigned;
         n->services[service].has_campaigned = false;
-        note_news(n, SERVICE_NOTE_LEASE_GRANTED, service, e);
+        note_news(n, NODE_NOTE_LEASE_GRANTED, service, e);
         if (e->request == 0)
                 return;
         stamped = stamp_of(h, e->request);
@@ -219,7 +243,7 @@ static void look_at_end(struct service_node *n, size_t service)
                 return;
         h->over = true;
         n->services[service].looked_at = false;
-        note_lease(n, SERVICE_NOTE_LEASE_RAN_OUT, service, h->epoch, n->config.self);
+        note_lease(n, NODE_NOTE_LEASE_RAN_OUT, service, h->epoch, n->config.self);
 }
 
 /*
@@ -239,7 +263,7 @@ static void refused(struct service_node *n, size_t service)
                 return;
         }
         h->over = true;
-        note_lease(n, SERVICE_NOTE_LEASE_REFUSED, service, h->epoch, n->config.self);
+        note_lease(n, NODE_NOTE_LEASE_REFUSED, service, h->epoch, n->config.self);
 }
 
 static void renewed(struct service_node *n, size_t service, const struct service_lease_event *e)
@@ -286,14 +310,16 @@ static void expired(struct service_node *n, size_t service, uint64_t epoch)
 
         if (epoch == h->epoch && !h->over && !instant_reached(h->valid_until, n->now)) {
                 h->over = true;
-                note_lease(n, SERVICE_NOTE_EXPIRY_EARLY, service, epoch, n->config.self);
+                note_lease(n, NODE_NOTE_EXPIRY_EARLY, service, epoch, n->config.self);
         }
         if (n->current)
-                service_note(n, &(struct service_note){ .type = SERVICE_NOTE_LEASE_EXPIRED,
-                                                        .service = service,
-                                                        .epoch = epoch,
-                                                        .member = l ? l->holder : NODE_NOBODY,
-                                                        .took = instant_until(n->now, s->over_at) });
+                backend_note(n->node,
+                             &(struct node_note){ .type = NODE_NOTE_LEASE_EXPIRED,
+                                                  .service = service,
+                                                  .epoch = epoch,
+                                                  .member = l ? l->holder : NODE_NOBODY,
+                                                  .took = instant_until(n->now, s->over_at) },
+                             NULL);
 }
 
 void service_lease_event(struct service_node *n, const struct service_lease_event *event)
@@ -312,7 +338,7 @@ void service_lease_event(struct service_node *n, const struct service_lease_even
                 renewed(n, service, event);
                 break;
         case SERVICE_LEASE_RELEASED:
-                note_news(n, SERVICE_NOTE_LEASE_RELEASED, service, event);
+                note_news(n, NODE_NOTE_LEASE_RELEASED, service, event);
                 break;
         case SERVICE_LEASE_EXPIRED:
                 expired(n, service, event->epoch);
@@ -359,7 +385,7 @@ bool service_lease_position(const struct service_node *n, const struct store_lea
 {
         struct failover_position logged, direct;
         bool has_logged = logged_position(l, &logged);
-        bool has_direct = n->backend->position(n->userdata, l->service, &direct);
+        bool has_direct = backend_position(n->node, l->service, &direct);
 
         if (has_direct && has_logged)
                 has_direct = position_compare(&direct, &logged, NULL) != POSITION_OTHER_SYSTEM &&
@@ -400,7 +426,7 @@ static void renew(struct service_node *n, size_t service)
         uint64_t request;
 
         service_lease_renewal(n, service, &r.record);
-        request = n->backend->renew(n->userdata, &r);
+        request = backend_renew(n->node, &r);
         if (request != 0)
                 stamp(n, &s->holder, request);
 }
@@ -426,7 +452,7 @@ void service_lease_campaign(struct service_node *n, size_t service)
 {
         struct node_service *s = &n->services[service];
 
-        stamp(n, &s->holder, n->backend->acquire(n->userdata, s->config.name, s->config.ttl));
+        stamp(n, &s->holder, backend_acquire(n->node, s->config.name, s->config.ttl));
 }
 
 /*
@@ -458,12 +484,15 @@ void service_lease_release(struct service_node *n, size_t service, node_id reser
         s->holder.over = true;
         /* Also when the lease is gone: a hold that stays armed would close what comes after it. */
         if (s->holder.epoch != 0)
-                service_effect(n, &(struct service_effect){ .type = SERVICE_EFFECT_LET_GO, .service = service,
-                                                            .epoch = s->holder.epoch });
+                backend_effect(n->node, &(struct node_effect){ .type = NODE_LET_GO,
+                                                               .service = service,
+                                                               .epoch = s->holder.epoch });
         if (!l || l->state == STORE_LEASE_FREE || l->holder != n->config.self)
                 return;
+        if (service_lease_is_of_other_boot(n, l)) /* rule L13 */
+                return;
         has_last = reserved_for == NODE_NOBODY && final_position(s, l, &last);
-        n->backend->release(n->userdata, l, reserved_for, has_last ? &last : NULL);
+        backend_release(n->node, l, reserved_for, has_last ? &last : NULL);
 }
 
 struct instant service_lease_deadline(const struct service_node *n)

@@ -8,12 +8,15 @@
 #include <string.h>
 
 #include "election/base/status/outcome.h"
+#include "election/base/words.h"
 #include "election/service/service-internal.h"
 
 #define SCHEDULE_GRACE (300 * USEC_PER_SEC) /* by which a scheduled switchover may be late */
 #define RESTART_ASKED_TTL (10 * USEC_PER_SEC) /* a node that was away must not restart long afterwards */
 #define STALE_RETRY USEC_PER_SEC
 #define END_RETRY (2 * USEC_PER_SEC)
+#define FAILOVER_TTL (60 * USEC_PER_SEC)
+#define SWITCHOVER_TTL (80 * USEC_PER_SEC) /* its checkpoint may take a minute, and it must be there for its result */
 #define RESTART_TTL (2 * 3600 * USEC_PER_SEC)
 
 static struct service_value system_key(const struct service_node *n, enum service_key key, const struct node_service *s)
@@ -29,20 +32,19 @@ static void write_system(struct service_node *n, const struct node_service *s, e
 }
 
 /* Fails if the key exists, so that an order never replaces another one. */
-static void create_key(struct service_node *n, const struct service_event *event, enum service_key key,
+static void create_key(struct service_node *n, const struct node_event *event, enum service_key key,
                        const char *value, usec_t ttl)
 {
         const struct service_write write = { .action = SERVICE_PUT, .value = value, .if_absent = true, .ttl = ttl,
                                              .request = event->request };
 
-        service_key_write(n, &n->services[event->service], key, write);
+        service_key_write(n, &n->services[event->order.service], key, write);
 }
 
 /* The order is accepted if @objection is NULL. */
-static void answer(struct service_node *n, const struct service_event *event, const char *objection)
+static void answer(struct service_node *n, const struct node_event *event, const char *objection)
 {
-        service_effect(n, &(struct service_effect){ .type = SERVICE_EFFECT_ANSWER, .request = event->request,
-                                                    .objection = objection });
+        backend_answer(n->node, event->request, objection);
 }
 
 static void read_deferred(const struct service_node *n, struct node_service *s)
@@ -65,12 +67,13 @@ static void read_follows(struct service_node *n, size_t service)
         s->view.follows = system_key(n, SERVICE_KEY_FOLLOWS, s).text != NULL;
         if (!n->current || followed == s->view.follows)
                 return;
-        service_note(n, &(struct service_note){ .type = SERVICE_NOTE_FAILOVER,
-                                                .service = service,
-                                                .epoch = s->view.epoch,
-                                                .ok = followed,
-                                                .text = followed ? "the service is no longer a standby cluster"
-                                                                 : "the service is now a standby cluster" });
+        backend_note(n->node,
+                     &(struct node_note){ .type = NODE_NOTE_FAILOVER,
+                                          .service = service,
+                                          .epoch = s->view.epoch,
+                                          .ok = followed },
+                     followed ? "the service is no longer a standby cluster"
+                              : "the service is now a standby cluster");
 }
 
 static void read_stale(const struct service_node *n, struct node_service *s)
@@ -101,7 +104,10 @@ static void leave_stale(struct service_node *n, struct node_service *s)
         write_stale(n, s, s->view.stale_epoch, s->view.stale, system_key(n, SERVICE_KEY_STALE, s).version);
 }
 
-/* The list of stale nodes is stored first, so that no standby cluster is without it. The core asks until both are. */
+/*
+ * The list of stale nodes is stored first, so that no standby cluster is without it, and a deposed service is cleared last.
+ * The core asks until all is done.
+ */
 void service_order_follows(struct service_node *n, const struct node_service *s, bool follows)
 {
         bool is_listed = s->view.stale_epoch == s->view.epoch && !node_set_has(s->view.stale, n->config.self);
@@ -111,6 +117,8 @@ void service_order_follows(struct service_node *n, const struct node_service *s,
                 members |= node_set_of(s->config.failover.members[i]);
         if (follows && !is_listed)
                 write_stale(n, s, s->view.epoch, members, 0);
+        else if (follows == s->view.follows && s->deposed.is_stored)
+                write_system(n, s, SERVICE_KEY_DEPOSED, SERVICE_DELETE, "", 0);
         else
                 write_system(n, s, SERVICE_KEY_FOLLOWS, follows ? SERVICE_PUT : SERVICE_DELETE, "1", 0);
 }
@@ -134,6 +142,7 @@ void service_order_read_all(struct service_node *n)
                 service_sync_read(n, i);
                 read_follows(n, i);
                 read_stale(n, s);
+                service_deposed_read(n, s);
                 service_fencing_read(n, s);
                 read_deferred(n, s);
                 s->looked_at = false;
@@ -203,39 +212,45 @@ void service_order_history(struct service_node *n, const struct node_service *s,
 /* Orders that come. */
 
 /* An order that is carried out by whoever is or becomes master goes into the store. */
-static void store_order(struct service_node *n, const struct service_event *event, enum failover_order_type type)
+static void store_order(struct service_node *n, const struct node_event *event,
+                        enum failover_order_type type)
 {
-        const struct node_service *s = &n->services[event->service];
-        const struct failover_order order = { .type = type, .epoch = s->view.epoch, .target = event->target };
-        usec_t ttl = NODE_ORDER_TTL_SEC * USEC_PER_SEC + failover_hooks_limit(&s->config.failover);
+        const struct node_service *s = &n->services[event->order.service];
+        const struct failover_order order = { .type = type,
+                                              .epoch = s->view.epoch,
+                                              .target = event->order.target };
+        usec_t ttl = (type == FAILOVER_ORDER_SWITCHOVER ? SWITCHOVER_TTL : FAILOVER_TTL) +
+                     failover_hooks_limit(&s->config.failover);
         char value[SERVICE_KEY_VALUE_SIZE];
 
         service_order_print(&order, value);
         create_key(n, event, SERVICE_KEY_ORDER, value, ttl);
 }
 
-static void set_key(struct service_node *n, const struct service_event *event, enum service_key key,
+static void set_key(struct service_node *n, const struct node_event *event, enum service_key key,
                     enum service_action action)
 {
-        const char *value = event->order == NODE_ORDER_KEEP_MASTER ? SERVICE_PAUSE_KEEPS : "1";
+        const char *value = event->order.type == NODE_ORDER_KEEP_MASTER ? SERVICE_PAUSE_KEEPS : "1";
 
-        service_key_write(n, &n->services[event->service], key,
-                          (struct service_write){ .action = action, .value = value, .request = event->request });
+        service_key_write(n, &n->services[event->order.service], key,
+                          (struct service_write){
+                                  .action = action, .value = value, .request = event->request });
 }
 
 /* An order for the database of this very node; NULL if it may be begun, or why not. */
-static const char *local_objection(const struct service_node *n, const struct service_event *event)
+static const char *local_objection(const struct service_node *n, const struct node_event *event)
 {
-        const struct node_service *s = &n->services[event->service];
+        const struct node_service *s = &n->services[event->order.service];
 
         if (!s->failover || !s->config.failover.has_database)
                 return "this node has no database for that service";
         if (!n->current)
                 return "this node has not caught up with the cluster yet";
-        if (event->order == NODE_ORDER_RESTART)
+        if (event->order.type == NODE_ORDER_RESTART)
                 return failover_restart_objection(s->failover, &s->view);
-        if (event->order == NODE_ORDER_BOOTSTRAP) {
-                const char *objection = failover_bootstrap_objection(s->failover, &s->view, event->bootstrap);
+        if (event->order.type == NODE_ORDER_BOOTSTRAP) {
+                const char *objection = failover_bootstrap_objection(s->failover, &s->view,
+                                                                     event->order.bootstrap);
 
                 if (!objection && service_lacks_watchdog(n, s))
                         return "the required watchdog of this node is unusable";
@@ -250,72 +265,81 @@ static const char *local_objection(const struct service_node *n, const struct se
         return NULL;
 }
 
-static enum failover_event_type local_event(enum node_order order)
+static enum failover_event_type local_event(enum node_order_type order)
 {
         if (order == NODE_ORDER_RESTART)
                 return FAILOVER_EVENT_RESTART;
         return order == NODE_ORDER_BOOTSTRAP ? FAILOVER_EVENT_BOOTSTRAP : FAILOVER_EVENT_CLONE;
 }
 
-static void local_order(struct service_node *n, const struct service_event *event)
+static void local_order(struct service_node *n, const struct node_event *event)
 {
         const char *objection;
 
-        service_refresh(n, event->service);
+        service_refresh(n, event->order.service);
         objection = local_objection(n, event);
         answer(n, event, objection);
         if (objection)
                 return;
-        service_step(n, event->service,
-                     &(struct failover_event){ .type = local_event(event->order),
-                                               .bootstrap = event->bootstrap });
+        service_step(n, event->order.service,
+                     &(struct failover_event){ .type = local_event(event->order.type),
+                                               .bootstrap = event->order.bootstrap });
 }
 
 /* It would not see an order until it is back, and would then switch over when nobody expects it. */
 static bool master_lacks_store(const struct service_node *n, const struct node_service *s)
 {
         return s->view.lease == FAILOVER_LEASE_THEIRS && s->view.reports[s->view.holder].known &&
-               n->backend->may_acquire_at(n->userdata, s->view.holder, s->config.ttl).usec == INSTANT_FOREVER.usec;
+               backend_may_acquire_at(n->node, s->view.holder, s->config.ttl).usec ==
+                       INSTANT_FOREVER.usec;
 }
 
 /* NULL if the order may be written down, or why not. */
-static const char *move_objection(const struct service_node *n, const struct service_event *event)
+static const char *move_objection(const struct service_node *n, const struct node_event *event)
 {
-        const struct node_service *s = &n->services[event->service];
+        const struct node_service *s = &n->services[event->order.service];
 
-        if (event->target != NODE_NOBODY && !service_has(&s->config.failover, event->target))
+        if (event->order.target != NODE_NOBODY &&
+            !service_has(&s->config.failover, event->order.target))
                 return "this service has no member of that name";
         if (!n->current)
                 return "this node has not caught up with the cluster yet";
-        if (event->due != 0 && event->due <= n->wall)
+        if (s->view.deposed)
+                return REASON_DEPOSED;
+        if (event->order.due != 0 && event->order.due <= n->wall)
                 return "that time has passed";
         if (s->view.epoch == 0)
                 return "the service has never had a master: bootstrap it first";
-        if (event->order == NODE_ORDER_SWITCHOVER && s->view.lease == FAILOVER_LEASE_FREE)
+        if (event->order.type == NODE_ORDER_SWITCHOVER && s->view.lease == FAILOVER_LEASE_FREE)
                 return "the service has no master to switch over from; "
                        "see failoverctl why-not and failoverctl failover";
-        if (event->due == 0 && s->view.lease == FAILOVER_LEASE_THEIRS && instant_reached(s->over_at, n->now) &&
+        if (event->order.due == 0 && s->view.lease == FAILOVER_LEASE_THEIRS &&
+            instant_reached(s->over_at, n->now) &&
             service_pause_spares(n, s->config.name, s->view.epoch))
                 return "the master does not answer, but may still be serving under pause --keep-master; "
                        "if its machine is off, run failoverctl resume --master-is-off";
-        if (event->due == 0 && service_bystanders_miss_master(n, s, n->now))
+        if (event->order.due == 0 && service_bystanders_miss_master(n, s, n->now))
                 return "the master does not answer, but may still be serving without this node; "
                        "if its machine is off, run failoverctl resume --master-is-off";
-        if (event->due == 0 && event->order == NODE_ORDER_SWITCHOVER && master_lacks_store(n, s))
+        if (event->order.due == 0 && event->order.type == NODE_ORDER_SWITCHOVER &&
+            master_lacks_store(n, s))
                 return "the master cannot write to etcd, or only too slowly; see failoverctl status there";
         return NULL;
 }
 
 /* Orders that wait. */
 
-static void store_schedule(struct service_node *n, const struct service_event *event)
+static void store_schedule(struct service_node *n, const struct node_event *event)
 {
-        const struct node_service *s = &n->services[event->service];
-        const struct service_schedule schedule = { .epoch = s->view.epoch, .target = event->target, .wall = event->due };
+        const struct node_service *s = &n->services[event->order.service];
+        const struct service_schedule schedule = { .epoch = s->view.epoch,
+                                                   .target = event->order.target,
+                                                   .wall = event->order.due };
         char value[SERVICE_KEY_VALUE_SIZE];
 
         service_schedule_print(&schedule, value);
-        create_key(n, event, SERVICE_KEY_SCHEDULE, value, event->due - n->wall + SCHEDULE_GRACE);
+        create_key(n, event, SERVICE_KEY_SCHEDULE, value,
+                   event->order.due - n->wall + SCHEDULE_GRACE);
 }
 
 /* It ends only the mastership that the operator saw, so it cannot happen twice. */
@@ -331,7 +355,10 @@ static void look_at_schedule(struct service_node *n, size_t service)
         d->schedule_taken = d->schedule_id;
         write_system(n, s, SERVICE_KEY_SCHEDULE, SERVICE_DELETE, "", 0);
         if (!is_void && !s->view.paused) {
-                store_order(n, &(struct service_event){ .service = service, .target = d->schedule.target }, FAILOVER_ORDER_SWITCHOVER);
+                store_order(n,
+                            &(struct node_event){
+                                    .order = { .service = service, .target = d->schedule.target } },
+                            FAILOVER_ORDER_SWITCHOVER);
                 return;
         }
         service_history_add(n, &(struct history_event){
@@ -355,7 +382,8 @@ static void write_restart(struct service_node *n, const struct node_service *s, 
 
 static void look_at_restart(struct service_node *n, size_t service)
 {
-        const struct service_event order = { .order = NODE_ORDER_RESTART, .service = service };
+        const struct node_event order = { .order = { .type = NODE_ORDER_RESTART,
+                                                     .service = service } };
         struct node_service *s = &n->services[service];
         struct node_deferred *d = &s->deferred;
         const char *objection;
@@ -397,35 +425,35 @@ void service_order_look(struct service_node *n, size_t service)
 }
 
 /* An order under way comes first. */
-static void cancel(struct service_node *n, const struct service_event *event)
+static void cancel(struct service_node *n, const struct node_event *event)
 {
-        const struct node_service *s = &n->services[event->service];
+        const struct node_service *s = &n->services[event->order.service];
         bool is_scheduled = s->view.order.type == FAILOVER_ORDER_NONE && s->deferred.schedule_id != 0;
 
         set_key(n, event, is_scheduled ? SERVICE_KEY_SCHEDULE : SERVICE_KEY_ORDER, SERVICE_DELETE);
 }
 
-static void ordered_move(struct service_node *n, const struct service_event *event)
+static void ordered_move(struct service_node *n, const struct node_event *event)
 {
-        bool forced = event->order == NODE_ORDER_FAILOVER;
+        bool forced = event->order.type == NODE_ORDER_FAILOVER;
         const char *objection;
 
-        service_refresh(n, event->service);
+        service_refresh(n, event->order.service);
         objection = move_objection(n, event);
         if (objection) {
                 answer(n, event, objection);
                 return;
         }
-        if (event->due != 0) {
+        if (event->order.due != 0) {
                 store_schedule(n, event);
                 return;
         }
         store_order(n, event, forced ? FAILOVER_ORDER_FAILOVER : FAILOVER_ORDER_SWITCHOVER);
 }
 
-static void keep_master(struct service_node *n, const struct service_event *event)
+static void keep_master(struct service_node *n, const struct node_event *event)
 {
-        const char *objection = service_pause_objection(n, event->service);
+        const char *objection = service_pause_objection(n, event->order.service);
 
         if (objection)
                 answer(n, event, objection);
@@ -433,12 +461,29 @@ static void keep_master(struct service_node *n, const struct service_event *even
                 set_key(n, event, SERVICE_KEY_PAUSED, SERVICE_PUT);
 }
 
-static void promote(struct service_node *n, const struct service_event *event)
+/* A standby would take over, with the data from before the restore. */
+static bool refuses_resume(struct service_node *n, const struct node_event *event)
 {
-        struct node_service *s = &n->services[event->service];
-        struct failover_config judge = service_judge(n, event->service);
+        struct node_service *s = &n->services[event->order.service];
+        node_id node;
 
-        service_refresh(n, event->service);
+        service_refresh(n, event->order.service);
+        node = failover_find_restore(&s->config.failover, &s->view);
+        if (node == NODE_NOBODY)
+                return false;
+        words_print(s->objection, sizeof(s->objection),
+                    "a backup is being restored on %s: finish that, or stop failoverd there to give it up",
+                    s->config.failover.names[node]);
+        answer(n, event, s->objection);
+        return true;
+}
+
+static void promote(struct service_node *n, const struct node_event *event)
+{
+        struct node_service *s = &n->services[event->order.service];
+        struct failover_config judge = service_judge(n, event->order.service);
+
+        service_refresh(n, event->order.service);
         if (!n->current)
                 answer(n, event, "this node has not caught up with the cluster yet");
         else if (failover_objects_to_promotion(&judge, &s->view, s->objection))
@@ -448,9 +493,9 @@ static void promote(struct service_node *n, const struct service_event *event)
 }
 
 /* Rules K4, E9 and P3. */
-static void forget_master(struct service_node *n, const struct service_event *event)
+static void forget_master(struct service_node *n, const struct node_event *event)
 {
-        const struct node_service *s = &n->services[event->service];
+        const struct node_service *s = &n->services[event->order.service];
         bool misses_master = service_bystanders_miss_master(n, s, n->now);
         enum service_key keys[3] = { SERVICE_KEY_PAUSED };
         size_t n_keys = 1;
@@ -460,7 +505,7 @@ static void forget_master(struct service_node *n, const struct service_event *ev
         if (misses_master && system_key(n, SERVICE_KEY_BYSTANDERS, s).text)
                 keys[n_keys++] = SERVICE_KEY_BYSTANDERS;
         if (misses_master)
-                service_pledge_void(n, &n->services[event->service]);
+                service_pledge_void(n, &n->services[event->order.service]);
         for (size_t i = 0; i + 1 < n_keys; i++)
                 write_system(n, s, keys[i], SERVICE_DELETE, "", 0);
         if (misses_master && !system_key(n, keys[n_keys - 1], s).text)
@@ -469,15 +514,15 @@ static void forget_master(struct service_node *n, const struct service_event *ev
                 set_key(n, event, keys[n_keys - 1], SERVICE_DELETE); /* the answer waits for the last one */
 }
 
-void service_order_take(struct service_node *n, const struct service_event *event)
+void service_order_take(struct service_node *n, const struct node_event *event)
 {
-        if (event->order == NODE_ORDER_DRAIN) {
+        if (event->order.type == NODE_ORDER_DRAIN) {
                 service_drain_begin(n, event);
                 answer(n, event, NULL);
                 return;
         }
-        assert(event->service < n->config.n_services);
-        switch (event->order) {
+        assert(event->order.service < n->config.n_services);
+        switch (event->order.type) {
         case NODE_ORDER_SWITCHOVER:
         case NODE_ORDER_FAILOVER:
                 ordered_move(n, event);
@@ -489,13 +534,15 @@ void service_order_take(struct service_node *n, const struct service_event *even
                 set_key(n, event, SERVICE_KEY_PAUSED, SERVICE_PUT);
                 break;
         case NODE_ORDER_RESUME:
-                set_key(n, event, SERVICE_KEY_PAUSED, SERVICE_DELETE);
+                if (!refuses_resume(n, event))
+                        set_key(n, event, SERVICE_KEY_PAUSED, SERVICE_DELETE);
                 break;
         case NODE_ORDER_KEEP_MASTER:
                 keep_master(n, event);
                 break;
         case NODE_ORDER_MASTER_IS_OFF:
-                forget_master(n, event);
+                if (!refuses_resume(n, event))
+                        forget_master(n, event);
                 break;
         case NODE_ORDER_PROMOTE:
                 promote(n, event);
@@ -505,11 +552,13 @@ void service_order_take(struct service_node *n, const struct service_event *even
                 local_order(n, event);
                 break;
         case NODE_ORDER_RESTART:
-                if (event->target == NODE_NOBODY)
+                if (event->order.target == NODE_NOBODY)
                         local_order(n, event);
                 else
-                        write_restart(n, &n->services[event->service],
-                                      &(struct service_restart){ .node = event->target, .text = "" }, event->request);
+                        write_restart(n, &n->services[event->order.service],
+                                      &(struct service_restart){ .node = event->order.target,
+                                                                 .text = "" },
+                                      event->request);
                 break;
         case NODE_ORDER_DRAIN: /* of no service */
         case NODE_ORDER_SECEDE: /* never passed to us */

@@ -15,7 +15,7 @@ static bool is_unhealthy(const struct node_service *s)
 {
         const struct node_database_status *d = &s->status;
 
-        if (d->healthy || d->unsure)
+        if (d->healthy || d->facts.unsure)
                 return false;
         return s->config.failover.has_database
                        ? d->state == FAILOVER_DATABASE_RUNNING && d->disk == FAILOVER_DISK_WELL
@@ -50,11 +50,18 @@ static unsigned conditions_of(const struct service_node *n, const struct node_se
                 conditions |= CONDITION_AHEAD;
         if (conditions == 0 && !has_joined_unfit(s) && failover_is_rejoining(s->failover, &s->view))
                 conditions |= CONDITION_REJOINING;
-        if (s->status.delay > 0)
+        if (failover_rejoin_fails(s->failover, &s->view))
+                conditions |= CONDITION_REJOIN_FAILS;
+        if (s->status.facts.delay > 0)
                 conditions |= CONDITION_NEVER_PROMOTED | CONDITION_NEVER_SYNCHRONOUS;
         if (s->view.drain == FAILOVER_DRAIN_STOP || failover_is_leaving(s->failover))
                 conditions |= CONDITION_LEAVING;
-        return conditions | s->config.failover.exclusions | failover_planned(s->failover, &s->view);
+        if (s->status.facts.restoring && s->view.paused)
+                conditions |= CONDITION_RESTORING;
+        if (s->status.facts.differs)
+                conditions |= CONDITION_DIFFERS;
+        return conditions | s->config.failover.exclusions |
+               failover_planned(s->failover, &s->view) | failover_sync_conditions(s->failover);
 }
 
 /*
@@ -98,6 +105,9 @@ static void explain(const struct service_node *n, const struct node_service *s, 
         else if (d->reason[0] == '\0' && !d->streaming &&
                  (s->view.lease == FAILOVER_LEASE_THEIRS || d->state != FAILOVER_DATABASE_RUNNING))
                 put_reason(r, errant, s->why_apart);
+        else if (d->state == FAILOVER_DATABASE_STARTING && s->why_apart[0] != '\0')
+                /* Its agent says only that it cannot connect yet. */
+                words_print(r->reason, sizeof(r->reason), "the last try failed: %s", s->why_apart);
         else
                 put_reason(r, errant, calls_old_master(s) ? "" : d->reason);
 }
@@ -119,10 +129,7 @@ void service_own_report(struct service_node *n, struct node_service *s)
                 .unhealthy = is_unhealthy(s),
                 .writable = d->writable,
                 .streaming = d->streaming,
-                .failover_slots = d->failover_slots,
-                .delay = d->delay,
-                .clean = d->clean,
-                .outdated = d->outdated,
+                .facts = d->facts,
                 .disk = d->disk,
                 .closed = failover_is_closed(s->failover),
                 .drained = service_drain_of(n, (size_t)(s - n->services)) != FAILOVER_DRAIN_NONE ||
@@ -146,10 +153,9 @@ void service_own_report(struct service_node *n, struct node_service *s)
                 r->checks = s->readers.checks;
         r->n_errant = failover_errant(s->failover, &errant);
         r->frozen = r->round != 0 && r->round == s->view.freed &&
-                    !(d->has_more && sync_exists(&s->view.sync));
+                    !(d->facts.has_more && sync_exists(&s->view.sync));
         memcpy(r->site, s->config.failover.site, sizeof(r->site));
         memcpy(r->escape, d->escape, sizeof(r->escape));
-        memcpy(r->pending_restart, d->pending_restart, sizeof(r->pending_restart));
         for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++) {
                 r->proofs[kind] = d->proofs[kind];
                 r->proofs[kind].age += instant_until(n->now, s->status_at);

@@ -40,7 +40,7 @@ const char *service_pause_objection(const struct service_node *n, size_t service
                 return "this node has not caught up with the cluster yet";
         if (!l || l->state != STORE_LEASE_HELD)
                 return "the service has no master to keep";
-        if (!n->backend->all_spare_kept(n->userdata))
+        if (!backend_all_spare_kept(n->node))
                 return "a member runs an earlier version, or has not been heard since this node "
                        "started: it might replace the master";
         return NULL;
@@ -91,8 +91,7 @@ bool service_pause_keeps(const struct service_node *n, const struct node_service
         const struct store_lease *l = service_lease(n, s);
 
         return is_wanted(n, s, l) && is_claimed(s) && l->renewed > s->pause.renewed_seen &&
-               s->holder.old_incarnation == 0 &&
-               n->backend->is_lasting(n->userdata, s->pause.version);
+               s->holder.old_incarnation == 0 && backend_is_lasting(n->node, s->pause.version);
 }
 
 bool service_pause_extends(struct service_node *n, struct node_service *s)
@@ -119,13 +118,21 @@ static void change_claim(struct service_node *n, struct node_service *s, enum se
                                                   .if_version = s->pause.version });
 }
 
+/* A copy of the machine has the same name, and cannot know that the master has stopped (rule L13). */
+static bool may_still_extend_elsewhere(const struct service_node *n, const struct node_service *s,
+                                       const struct store_lease *l)
+{
+        return service_lease_is_of_other_boot(n, l) &&
+               service_pause_spares(n, s->config.name, l->epoch);
+}
+
 /* Rule K3. An earlier process may have extended its hold until this one started. */
 static bool may_withdraw(const struct service_node *n, const struct node_service *s,
                          const struct store_lease *l)
 {
         struct instant last = instant_later(s->pause.extended_at, n->started);
 
-        return l && l->holder == n->config.self &&
+        return l && l->holder == n->config.self && !may_still_extend_elsewhere(n, s, l) &&
                instant_reached(instant_after(last, l->ttl), n->now);
 }
 
@@ -135,7 +142,7 @@ static void look_at_service(struct service_node *n, struct node_service *s)
 
         if (is_wanted(n, s, l)) {
                 /* An earlier process that claimed this epoch has heard all members. */
-                if (!is_claimed(s) && (n->backend->all_spare_kept(n->userdata) ||
+                if (!is_claimed(s) && (backend_all_spare_kept(n->node) ||
                                        service_pause_spares(n, s->config.name, l->epoch)))
                         change_claim(n, s, SERVICE_PUT);
         } else if (s->pause.version != 0 && may_withdraw(n, s, l)) {

@@ -21,7 +21,7 @@ static void set_pledge(struct service_node *n, struct node_service *s, struct se
 {
         s->pledge = (struct node_pledge){ .given = pledge };
         n->has_read_keys = false;
-        n->backend->remember(n->userdata);
+        backend_remember(n->node);
 }
 
 void service_pledge_recall(struct service_node *n, size_t service, struct service_pledge pledge)
@@ -37,8 +37,7 @@ void service_pledges_stored(struct service_node *n)
 
 static bool lacks_store(const struct service_node *n, const struct node_service *s, node_id id)
 {
-        return n->backend->may_acquire_at(n->userdata, id, s->config.ttl).usec ==
-               INSTANT_FOREVER.usec;
+        return backend_may_acquire_at(n->node, id, s->config.ttl).usec == INSTANT_FOREVER.usec;
 }
 
 bool service_pledge_is_due(const struct service_node *n, const struct node_service *s)

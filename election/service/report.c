@@ -9,33 +9,30 @@ enum {
         CONDITIONS_NOT_SENT = CONDITIONS_KNOWN + 1,
 };
 
-/* The numbers are a format. */
+/* The numbers are a format. The others are the tags of facts, in election/base/status/facts.c. */
 enum extension {
         EXTENSION_SITE = 1,
         EXTENSION_ESCAPE = 2,
         EXTENSION_CHECKS_COLOR = 3,
         EXTENSION_CHECKS_PROBLEM = 4,
         EXTENSION_ELASTIC = 5,
-        EXTENSION_FAILOVER_SLOTS = 6,
         EXTENSION_WALL = 7,
         EXTENSION_CONDITIONS = 8,
         EXTENSION_YIELDED = 9,
         EXTENSION_GATE = 10,
         EXTENSION_VIPS_DIGEST = 11,
-        EXTENSION_DELAY = 12,
         EXTENSION_SYNC_ID = 13,
-        EXTENSION_PENDING_RESTART = 15,
         EXTENSION_PROOF = 16, /* once for each */
         EXTENSION_SUSPENDED = 24, /* earlier versions see a master that is not writable */
         EXTENSION_KEPT = 31,
         EXTENSION_CAN_FOLLOW = 32,
 };
 
-static void put_text(struct buffer *b, enum extension tag, const char *text)
+static void put_text(struct buffer *b, uint8_t tag, const char *text)
 {
         if (text[0] == '\0')
                 return;
-        buffer_put_u8(b, (uint8_t)tag);
+        buffer_put_u8(b, tag);
         buffer_put_string(b, text);
 }
 
@@ -114,14 +111,14 @@ static void get_proof(struct reader *r, struct proof ret[static PROOF_KINDS])
         ret[kind] = p;
 }
 
-static void put_any_number(struct buffer *b, enum extension tag, uint64_t number)
+static void put_any_number(struct buffer *b, uint8_t tag, uint64_t number)
 {
-        buffer_put_u8(b, (uint8_t)tag);
+        buffer_put_u8(b, tag);
         buffer_put_u32(b, sizeof(number));
         buffer_put_u64(b, number);
 }
 
-static void put_number(struct buffer *b, enum extension tag, uint64_t number)
+static void put_number(struct buffer *b, uint8_t tag, uint64_t number)
 {
         if (number != 0)
                 put_any_number(b, tag, number);
@@ -162,6 +159,34 @@ static enum gate_state get_gate(struct reader *r)
         return state < GATE_STATES ? (enum gate_state)state : GATE_UNKNOWN;
 }
 
+static void put_facts(struct buffer *b, const struct database_facts *facts)
+{
+        for (const struct fact *f = fact_table; f->key; f++) {
+                if (f->tag != 0 && f->type == FACT_TEXT)
+                        put_text(b, f->tag, fact_text(f, facts));
+                else if (f->tag != 0)
+                        put_number(b, f->tag, fact_number(f, facts));
+        }
+}
+
+static void get_fact(struct reader *r, uint8_t tag, struct database_facts *ret)
+{
+        const struct fact *f = fact_table;
+        char text[FACT_TEXT_SIZE] = "";
+        size_t n;
+
+        while (f->key && f->tag != tag)
+                f++;
+        if (!f->key || tag == 0) {
+                (void)reader_get_blob(r, &n); /* of a later version */
+        } else if (f->type == FACT_TEXT) {
+                reader_get_string(r, text, sizeof(text));
+                fact_set_text(f, ret, text);
+        } else {
+                fact_set_number(f, ret, get_number(r));
+        }
+}
+
 static void put_extensions(struct buffer *b, const struct failover_report *r)
 {
         put_elastic(b, &r->elastic);
@@ -170,7 +195,7 @@ static void put_extensions(struct buffer *b, const struct failover_report *r)
         put_text(b, EXTENSION_CHECKS_PROBLEM, r->checks.problem);
         put_number(b, EXTENSION_WALL, r->wall);
         put_text(b, EXTENSION_ESCAPE, r->escape);
-        put_number(b, EXTENSION_FAILOVER_SLOTS, r->failover_slots);
+        put_facts(b, &r->facts);
         put_conditions(b, r);
         for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++)
                 put_proof(b, kind, &r->proofs[kind]);
@@ -180,16 +205,14 @@ static void put_extensions(struct buffer *b, const struct failover_report *r)
         put_number(b, EXTENSION_KEPT, r->is_kept);
         put_number(b, EXTENSION_CAN_FOLLOW, r->can_follow);
         put_number(b, EXTENSION_VIPS_DIGEST, r->vips_digest);
-        put_number(b, EXTENSION_DELAY, r->delay);
         put_number(b, EXTENSION_SYNC_ID, r->sync_id);
-        put_text(b, EXTENSION_PENDING_RESTART, r->pending_restart);
 }
 
 static void get_extension(struct reader *r, struct failover_report *ret)
 {
-        size_t n;
+        uint8_t tag = reader_get_u8(r);
 
-        switch (reader_get_u8(r)) {
+        switch (tag) {
         case EXTENSION_ELASTIC:
                 get_elastic(r, &ret->elastic);
                 break;
@@ -210,9 +233,6 @@ static void get_extension(struct reader *r, struct failover_report *ret)
                 break;
         case EXTENSION_ESCAPE:
                 reader_get_string(r, ret->escape, sizeof(ret->escape));
-                break;
-        case EXTENSION_FAILOVER_SLOTS:
-                ret->failover_slots = get_number(r);
                 break;
         case EXTENSION_CONDITIONS:
                 ret->conditions = (unsigned)(get_number(r) & CONDITIONS_KNOWN);
@@ -236,17 +256,11 @@ static void get_extension(struct reader *r, struct failover_report *ret)
         case EXTENSION_VIPS_DIGEST:
                 ret->vips_digest = get_number(r);
                 break;
-        case EXTENSION_PENDING_RESTART:
-                reader_get_string(r, ret->pending_restart, sizeof(ret->pending_restart));
-                break;
         case EXTENSION_SYNC_ID:
                 ret->sync_id = get_number(r);
                 break;
-        case EXTENSION_DELAY:
-                ret->delay = get_number(r);
-                break;
         default:
-                (void)reader_get_blob(r, &n); /* of a later version */
+                get_fact(r, tag, &ret->facts);
         }
 }
 
@@ -283,8 +297,8 @@ void service_report_put(struct buffer *b, const struct failover_report *r)
 {
         uint8_t position[POSITION_BYTES];
         uint8_t flags = (uint8_t)(r->healthy | r->writable << 1 | r->streaming << 2 |
-                                  r->frozen << 3 | r->clean << 4 | r->closed << 5 |
-                                  r->drained << 6 | r->outdated << 7);
+                                  r->frozen << 3 | r->facts.clean << 4 | r->closed << 5 |
+                                  r->drained << 6 | r->facts.outdated << 7);
 
         buffer_put_u8(b, (uint8_t)(r->state == FAILOVER_SUSPENDED ? FAILOVER_MASTER : r->state));
         buffer_put_u8(b, (uint8_t)r->database);
@@ -316,10 +330,10 @@ void service_report_get(struct reader *r, struct failover_report *ret)
                                          .writable = flags & 2,
                                          .streaming = flags & 4,
                                          .frozen = flags & 8,
-                                         .clean = flags & 16,
+                                         .facts.clean = flags & 16,
                                          .closed = flags & 32,
                                          .drained = flags & 64,
-                                         .outdated = flags & 128 };
+                                         .facts.outdated = flags & 128 };
         ret->round = reader_get_u64(r);
         ret->epoch = reader_get_u64(r);
         position_get(r, &ret->position);

@@ -8,7 +8,6 @@
 
 enum {
         NODE_STAMPS_MAX = 64, /* renewals of one service that are not answered */
-        NODE_ORDER_TTL_SEC = 60,
 };
 
 /* The lease clock when a request for the lease was made (rule L1). */
@@ -128,6 +127,11 @@ struct node_service {
         struct node_deferred deferred;
         struct instant stale_retry_at; /* this node asks again then to be taken off that list */
         struct {
+                bool is_told; /* by the database here, and not in the store yet */
+                bool is_stored;
+                struct instant write_at;
+        } deposed;
+        struct {
                 struct readers lag;
                 struct failover_checks checks; /* FAILOVER_UNCHECKED in other services */
         } readers;
@@ -164,12 +168,12 @@ struct node_drain {
 
 struct service_node {
         struct service_node_config config;
-        const struct service_backend *backend;
-        void *userdata; /* of the backend */
+        struct node *node; /* only for backend.h */
         struct instant now;
         uint64_t wall;
         struct instant started;
         bool current; /* see service_store_caught_up() */
+        bool is_deposed; /* see service_depose_all() */
         bool has_read_keys; /* none has changed since */
         struct instant switched_at; /* see service_store_switched() */
         struct service_members members;
@@ -186,23 +190,13 @@ struct service_node {
 
 static inline bool service_store_is_reachable(const struct service_node *n)
 {
-        return n->backend->state(n->userdata) != SERVICE_STORE_UNREACHABLE;
+        return backend_state(n->node) != SERVICE_STORE_UNREACHABLE;
 }
 
 static inline const struct store_lease *service_lease(const struct service_node *n,
                                                       const struct node_service *s)
 {
-        return n->backend->lease(n->userdata, s->config.name);
-}
-
-static inline void service_effect(struct service_node *n, const struct service_effect *effect)
-{
-        n->backend->effect(n->userdata, effect);
-}
-
-static inline void service_note(struct service_node *n, const struct service_note *note)
-{
-        n->backend->note(n->userdata, note);
+        return backend_lease(n->node, s->config.name);
 }
 
 static inline bool service_lacks_watchdog(const struct service_node *n,
@@ -298,7 +292,7 @@ struct history_event service_suspend_cut_short(const struct service_node *n,
                                                const struct node_service *s);
 
 /* drain.c */
-void service_drain_begin(struct service_node *n, const struct service_event *event);
+void service_drain_begin(struct service_node *n, const struct node_event *event);
 enum failover_drain service_drain_of(const struct service_node *n, size_t service);
 struct instant service_drain_deadline(const struct service_node *n);
 
@@ -334,7 +328,7 @@ void service_fencing_ended(struct service_node *n, const struct node_service *s,
                            const struct failover_effect *f);
 
 /* order.c */
-void service_order_take(struct service_node *n, const struct service_event *event);
+void service_order_take(struct service_node *n, const struct node_event *event);
 /* Into the views: what is ordered, and whether the service is paused. */
 void service_order_read_all(struct service_node *n);
 /* Begins the deferred orders of a service that are due here. */
@@ -348,3 +342,8 @@ void service_order_ended(struct service_node *n, struct node_service *s,
 void service_order_follows(struct service_node *n, const struct node_service *s, bool follows);
 void service_order_history(struct service_node *n, const struct node_service *s,
                            const struct failover_effect *f);
+
+/* deposed.c */
+void service_deposed_read(const struct service_node *n, struct node_service *s);
+void service_deposed_look(struct service_node *n, struct node_service *s);
+bool service_is_deposed(const struct service_node *n, const struct node_service *s);

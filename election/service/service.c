@@ -39,7 +39,9 @@ void service_refresh(struct service_node *n, size_t service)
         v->drain = service_drain_of(n, service);
         v->drain_id = n->drain.id;
         v->drain_until = n->drain.until;
+        v->deposed = service_is_deposed(n, s);
         v->lease = service_lease_state(n, service);
+        v->is_of_other_boot = service_lease_is_of_other_boot(n, l);
         v->valid_until = s->holder.valid_until;
         v->demote_at = s->holder.demote_at;
         v->tenure = (struct failover_tenure){
@@ -49,10 +51,10 @@ void service_refresh(struct service_node *n, size_t service)
                 .hands_answer = service_lease_hands_answer(n, s),
         };
         for (unsigned id = 1; id <= MEMBERS_MAX; id++)
-                v->may_acquire_at[id] = n->backend->may_acquire_at(n->userdata, (node_id)id, s->config.ttl);
+                v->may_acquire_at[id] = backend_may_acquire_at(n->node, (node_id)id, s->config.ttl);
         v->bystanders = service_bystanders_recorded(n, s);
-        v->slack = n->backend->slack(n->userdata, n->members.full);
-        v->is_store_doubted = n->backend->is_doubted(n->userdata);
+        v->slack = backend_slack(n->node, n->members.full);
+        v->is_store_doubted = backend_is_doubted(n->node);
         v->has_addresses = s->addresses;
         v->sync_answer = s->status.sync;
         v->is_fenced_first = service_fencing_comes_second(n, s);
@@ -80,7 +82,7 @@ void service_refresh(struct service_node *n, size_t service)
 /* Before we have caught up, or while the store's changes do not reach us, we do not know who has the lease by now. */
 bool service_knows_holder(const struct service_node *n)
 {
-        return n->current && n->backend->state(n->userdata) == SERVICE_STORE_REACHABLE;
+        return n->current && backend_state(n->node) == SERVICE_STORE_REACHABLE;
 }
 
 /* What the executor said while it held the lease of an earlier engine is no news, if it has stood still since. */
@@ -103,13 +105,16 @@ static void look_for_intruder(struct service_node *n, size_t service, node_id id
         }
         if (!failover_intruder_look(i, &s->config.failover, &s->view, id, id == n->config.self))
                 return;
-        service_note(n, &(struct service_note){ .type = SERVICE_NOTE_INTRUDER,
-                                                .service = service,
-                                                .epoch = s->view.epoch,
-                                                .member = id,
-                                                .ok = !i->certain,
-                                                .is_unrelated = i->is_unrelated,
-                                                .took = i->certain ? 0 : instant_until(n->now, i->since) });
+        backend_note(
+                n->node,
+                &(struct node_note){ .type = NODE_NOTE_INTRUDER,
+                                     .service = service,
+                                     .epoch = s->view.epoch,
+                                     .member = id,
+                                     .ok = !i->certain,
+                                     .is_unrelated = i->is_unrelated,
+                                     .took = i->certain ? 0 : instant_until(n->now, i->since) },
+                NULL);
 }
 
 static void send_report(struct service_node *n, size_t service)
@@ -118,7 +123,7 @@ static void send_report(struct service_node *n, size_t service)
 
         service_own_report(n, s);
         s->report_at = instant_after(n->now, s->config.failover.report_interval);
-        n->backend->report(n->userdata, s->config.name, &s->view.reports[n->config.self]);
+        backend_report(n->node, s->config.name, &s->view.reports[n->config.self]);
 }
 
 /* The first leader's own data are stale too, if the service has been writing. */
@@ -130,17 +135,18 @@ static bool is_attached(const struct node_service *s, const struct failover_effe
 }
 
 /* Completes @note with the service and its epoch. */
-static void add_note(struct service_node *n, size_t service, struct service_note note)
+static void add_note(struct service_node *n, size_t service, struct node_note note,
+                     const char *text)
 {
         note.service = service;
         note.epoch = n->services[service].view.epoch;
-        service_note(n, &note);
+        backend_note(n->node, &note, text);
 }
 
 static void run_step(struct service_node *n, size_t service, const struct failover_effect *f)
 {
         struct node_service *s = &n->services[service];
-        struct service_effect e = { .type = SERVICE_EFFECT_RUN, .service = service, .epoch = s->view.epoch };
+        struct node_effect e = { .type = NODE_RUN, .service = service, .epoch = s->view.epoch };
 
         if (e.epoch < s->holder.epoch) /* the log has forked, and the executor would refuse to stop the service */
                 e.epoch = s->holder.epoch;
@@ -154,31 +160,38 @@ static void run_step(struct service_node *n, size_t service, const struct failov
                                    .follows = s->view.follows,
                                    .is_stale = failover_is_stale(s->failover, &s->view) || is_attached(s, f),
                                    .peer = f->peer };
-        service_effect(n, &e);
+        backend_effect(n->node, &e);
         s->step_started = n->now;
         s->step_started_id = f->id;
         s->step_started_kind = f->step;
         if (f->step == FAILOVER_STEP_POSITION)
                 return; /* asked many times a second during a hand-over */
-        add_note(n, service, (struct service_note){ .type = SERVICE_NOTE_STEP_STARTED, .step = f->step });
+        add_note(n, service, (struct node_note){ .type = NODE_NOTE_STEP_STARTED, .step = f->step },
+                 NULL);
 }
 
 static void note_text(struct service_node *n, size_t service, const struct failover_effect *f)
 {
-        add_note(n, service, (struct service_note){ .type = SERVICE_NOTE_FAILOVER, .is_change = f->type == FAILOVER_HISTORY,
-                                                    .took = f->took, .text = f->text });
+        add_note(n, service,
+                 (struct node_note){ .type = NODE_NOTE_FAILOVER,
+                                     .is_change = f->type == FAILOVER_HISTORY,
+                                     .took = f->took },
+                 f->text);
 }
 
 static void note_move(struct service_node *n, size_t service, const struct failover_effect *f)
 {
-        add_note(n, service, (struct service_note){ .type = SERVICE_NOTE_MOVED, .state_from = f->from, .state_to = f->to,
-                                                    .text = f->text });
+        add_note(n, service,
+                 (struct node_note){
+                         .type = NODE_NOTE_MOVED, .state_from = f->from, .state_to = f->to },
+                 f->text);
 }
 
 static void note_restarted(struct service_node *n, size_t service, const struct failover_effect *f)
 {
-        add_note(n, service, (struct service_note){ .type = SERVICE_NOTE_RESTARTED, .ok = f->ok, .took = f->took,
-                                                    .text = f->text });
+        add_note(n, service,
+                 (struct node_note){ .type = NODE_NOTE_RESTARTED, .ok = f->ok, .took = f->took },
+                 f->text);
 }
 
 /* Returns whether the others should hear of it. */
@@ -195,14 +208,15 @@ static bool carry_out(struct service_node *n, size_t service, const struct failo
                 service_lease_release(n, service, f->peer);
                 return false;
         case FAILOVER_TEST_STORE:
-                n->backend->test(n->userdata);
+                backend_test(n->node);
                 return false;
         case FAILOVER_RUN:
                 run_step(n, service, f);
                 return false;
         case FAILOVER_CANCEL:
-                service_effect(n, &(struct service_effect){ .type = SERVICE_EFFECT_CANCEL, .service = service,
-                                                            .id = f->id });
+                backend_effect(n->node, &(struct node_effect){ .type = NODE_CANCEL,
+                                                               .service = service,
+                                                               .id = f->id });
                 return false;
         case FAILOVER_REPORT:
                 return true;
@@ -308,6 +322,7 @@ void service_look(struct service_node *n)
                 service_readers_look(n, s);
                 if (n->current) {
                         service_sync_order(n, i);
+                        service_deposed_look(n, s);
                         service_order_look(n, i);
                         look(n, i);
                 }
@@ -333,6 +348,23 @@ void service_report_early(struct service_node *n, size_t service, usec_t slack)
         s->report_at = instant_after(s->report_at, slack);
 }
 
+/* Such a version reports before it asks for the lease. */
+static bool would_promote(const struct service_node *n, const struct node_service *s, node_id id)
+{
+        const struct failover_report *r = &s->view.reports[id];
+
+        return s->view.follows && r->known && !r->can_follow &&
+               !instant_reached(instant_after(r->heard, 2 * s->config.ttl), n->now);
+}
+
+bool service_keeps_out(const struct service_node *n, node_id id)
+{
+        for (size_t i = 0; i < n->config.n_services; i++)
+                if (would_promote(n, &n->services[i], id))
+                        return true;
+        return false;
+}
+
 void service_reported(struct service_node *n, node_id from, size_t service,
                       const struct failover_report *report)
 {
@@ -341,6 +373,11 @@ void service_reported(struct service_node *n, node_id from, size_t service,
         s->view.reports[from] = *report;
         s->view.reports[from].heard = n->now;
         s->view.reports[from].heard_wall = n->wall;
+        if (would_promote(n, s, from)) {
+                s->view.reports[from].healthy = false;
+                words_print(s->view.reports[from].reason, FAILOVER_REASON_SIZE, "%s",
+                            "its version of failoverd would promote the standby cluster, so it is kept out; upgrade it");
+        }
         service_note_claim(s, from, report);
         s->looked_at = false;
         service_refresh(n, service);
@@ -352,10 +389,8 @@ static bool differs(const struct node_database_status *a, const struct node_data
 {
         return a->state != b->state || a->role != b->role || a->healthy != b->healthy ||
                a->writable != b->writable || a->streaming != b->streaming ||
-               a->failover_slots != b->failover_slots ||
-               a->frozen != b->frozen || a->clean != b->clean || a->outdated != b->outdated ||
-               a->disk != b->disk || a->unsure != b->unsure || a->upstream != b->upstream ||
-               a->has_more != b->has_more || a->sync.id != b->sync.id ||
+               a->frozen != b->frozen || a->disk != b->disk || a->upstream != b->upstream ||
+               a->sync.id != b->sync.id || facts_have_news(&a->facts, &b->facts) ||
                !position_is_on_line(&a->position, &b->position);
 }
 
@@ -374,6 +409,7 @@ static void got_status(struct service_node *n, size_t service, const struct node
 
         s->status = *status;
         s->status_at = n->now;
+        s->deposed.is_told |= status->facts.deposed && !s->deposed.is_stored && !s->view.follows;
         s->looked_at = false;
         if (changed && s->failover)
                 send_report(n, service);
@@ -417,7 +453,7 @@ static bool brings_up(enum failover_step step)
                step == FAILOVER_STEP_RESTART || step == FAILOVER_STEP_PROMOTE || step == FAILOVER_STEP_LEAD;
 }
 
-static void note_step_ended(struct service_node *n, const struct service_event *event)
+static void note_step_ended(struct service_node *n, const struct node_event *event)
 {
         struct node_service *s = &n->services[event->service];
         char text[FAILOVER_REASON_SIZE];
@@ -425,24 +461,25 @@ static void note_step_ended(struct service_node *n, const struct service_event *
         if (event->id != s->step_started_id || s->step_started_kind == FAILOVER_STEP_POSITION)
                 return;
         words_print(text, sizeof(text), "%s", event->text ? event->text : "");
-        add_note(n, event->service, (struct service_note){ .type = SERVICE_NOTE_STEP_ENDED,
-                                                           .step = s->step_started_kind,
-                                                           .ok = event->ok,
-                                                           .took = n->now.usec - s->step_started.usec,
-                                                           .text = text });
+        add_note(n, event->service,
+                 (struct node_note){ .type = NODE_NOTE_STEP_ENDED,
+                                     .step = s->step_started_kind,
+                                     .ok = event->ok,
+                                     .took = n->now.usec - s->step_started.usec },
+                 text);
         if (brings_up(s->step_started_kind))
                 (void)snprintf(s->why_apart, sizeof(s->why_apart), "%s", event->ok ? "" : text);
 }
 
 /* What a step did not report stays unknown to whoever waits for it. */
-static void take_position(struct node_service *s, const struct service_event *event,
+static void take_position(struct node_service *s, const struct node_event *event,
                           struct failover_event *f)
 {
         if (event->status && position_update(&s->status.position, &event->status->position))
                 f->position = s->status.position;
 }
 
-static void got_done(struct service_node *n, const struct service_event *event)
+static void got_done(struct service_node *n, const struct node_event *event)
 {
         struct node_service *s = &n->services[event->service];
         bool ours = event->id == s->step_started_id;
@@ -463,7 +500,7 @@ static void got_done(struct service_node *n, const struct service_event *event)
                 send_report(n, event->service);
 }
 
-static void got_closed(struct service_node *n, const struct service_event *event)
+static void got_closed(struct service_node *n, const struct node_event *event)
 {
         struct node_service *s = &n->services[event->service];
         /* What has ended a suspension has also ended the epoch that was to continue it. */
@@ -480,7 +517,7 @@ static void got_closed(struct service_node *n, const struct service_event *event
                                                        .text = event->text });
 }
 
-static void got_addresses(struct service_node *n, const struct service_event *event)
+static void got_addresses(struct service_node *n, const struct node_event *event)
 {
         struct node_service *s = &n->services[event->service];
         char problem[FAILOVER_REASON_SIZE];
@@ -501,11 +538,11 @@ static void got_addresses(struct service_node *n, const struct service_event *ev
                 send_report(n, event->service);
 }
 
-void service_take(struct service_node *n, const struct service_event *event)
+void service_take(struct service_node *n, const struct node_event *event)
 {
         struct node_service *s;
 
-        if (event->type == SERVICE_EVENT_ORDER) {
+        if (event->type == NODE_ORDER) {
                 service_order_take(n, event);
                 return;
         }
@@ -514,30 +551,30 @@ void service_take(struct service_node *n, const struct service_event *event)
         if (!s->failover)
                 return;
         switch (event->type) {
-        case SERVICE_EVENT_STATUS:
+        case NODE_HANDS_STATUS:
                 got_status(n, event->service, event->status);
                 break;
-        case SERVICE_EVENT_CHECKED:
+        case NODE_CHECKED:
                 s->findings = *event->findings;
                 s->looked_at = false;
                 send_report(n, event->service);
                 break;
-        case SERVICE_EVENT_ACK:
+        case NODE_HANDS_ACK:
                 if (event->epoch != s->holder.epoch)
                         break;
                 s->holder.hands_asked = INSTANT_NEVER;
                 s->holder.hands_suspend = event->ok;
                 break;
-        case SERVICE_EVENT_DONE:
+        case NODE_HANDS_DONE:
                 got_done(n, event);
                 break;
-        case SERVICE_EVENT_CLOSED:
+        case NODE_HANDS_CLOSED:
                 got_closed(n, event);
                 break;
-        case SERVICE_EVENT_ADDRESSES:
+        case NODE_HANDS_ADDRESSES:
                 got_addresses(n, event);
                 break;
-        case SERVICE_EVENT_GATE:
+        case NODE_HANDS_GATE:
                 s->gate = event->gate; /* the next report has it */
                 break;
         default:
@@ -675,15 +712,13 @@ void service_set_time(struct service_node *n, struct instant now, uint64_t wall)
 }
 
 struct service_node *service_node_new(const struct service_node_config *config,
-                                      const struct node_service_config *services,
-                                      const struct service_backend *backend, void *userdata,
+                                      const struct node_service_config *services, struct node *node,
                                       struct instant now)
 {
         struct service_node *n = must_alloc(1, sizeof(*n) + config->n_services * sizeof(n->services[0]));
 
         n->config = *config;
-        n->backend = backend;
-        n->userdata = userdata;
+        n->node = node;
         n->now = n->started = now;
         for (size_t i = 0; i < n->config.n_services; i++) {
                 struct node_service *s = &n->services[i];

@@ -1,8 +1,7 @@
 /*
  * The services of one node: the leases that it holds, the failover core of each service, and the
- * commands, reports and history that go with them. Pure. It may include election/base and
- * election/failover, and reaches its store only through backend.h. Types that are called node_*
- * pass unchanged through election/node.h to the daemon.
+ * commands, reports and history that go with them. Pure. It reaches its store only through backend.h.
+ * Types that are called node_* pass unchanged through election/node.h to the daemon.
  */
 #pragma once
 
@@ -14,6 +13,7 @@
 #include "election/base/chain.h"
 #include "election/base/names.h"
 #include "election/base/time.h"
+#include "election/events/events.h"
 #include "election/failover/failover.h"
 #include "election/service/history-keys.h"
 
@@ -49,77 +49,6 @@ struct node_adopted {
         struct instant close_by;
 };
 
-/* What the executor or an agent says of a service of this node. */
-struct node_database_status {
-        enum failover_database_state state;
-        enum failover_database_role role;
-        bool healthy;
-        /* not healthy for want of looks: there were too few yet, or its agent does not work */
-        bool unsure;
-        bool writable;
-        bool streaming;
-        uint64_t failover_slots; /* of logical subscribers, that are ready on this standby */
-        usec_t delay; /* by which a standby replays late on purpose */
-        bool frozen;
-        bool clean;
-        bool outdated;
-        enum failover_disk disk;
-        struct failover_position position;
-        node_id upstream;
-        uint64_t replayed; /* the lsn up to which a standby has applied that; 0: unknown */
-        /* on its disk than the position says, perhaps: it has not read all since its start */
-        bool has_more;
-        struct sync_answer sync;
-        struct proof proofs[PROOF_KINDS];
-        char escape[FAILOVER_REASON_SIZE];
-        char pending_restart[FAILOVER_REASON_SIZE];
-        char reason[FAILOVER_REASON_SIZE];
-};
-
-enum node_order {
-        NODE_ORDER_SWITCHOVER, /* to @target, or the best if nobody is named */
-        NODE_ORDER_FAILOVER, /* to @target, whatever may be lost */
-        NODE_ORDER_CANCEL,
-        NODE_ORDER_PAUSE,
-        NODE_ORDER_RESUME,
-        NODE_ORDER_KEEP_MASTER, /* a pause in which the master needs no quorum */
-        NODE_ORDER_MASTER_IS_OFF, /* resume, without waiting for a kept master to confirm it */
-        NODE_ORDER_BOOTSTRAP, /* here; @bootstrap */
-        NODE_ORDER_CLONE, /* here */
-        NODE_ORDER_PROMOTE, /* the standby cluster */
-        NODE_ORDER_RESTART, /* the database of @target, or the one here, whatever it is */
-        /*
-         * This node gives away all that it is master of and the leadership of the log, and takes nothing
-         * over: @drain, for at most @length. Services in @spared are left alone. node_drain_view() tells
-         * how it goes.
-         */
-        NODE_ORDER_DRAIN,
-        NODE_ORDER_SECEDE, /* all other members are lost: this node goes on as the only one */
-};
-
-struct node_hold {
-        uint64_t incarnation;
-        struct instant demote_at;
-        struct instant close_by;
-        struct instant valid_until;
-        usec_t ttl; /* from which these follow */
-        /* suspend the service at @demote_at, and give up then; NEVER: close it */
-        struct instant suspend_until;
-        uint64_t resumes; /* the suspended epoch that this one continues, or 0 */
-};
-
-struct node_run {
-        uint64_t id;
-        enum failover_step step;
-        struct instant deadline;
-        enum failover_mode mode;
-        enum failover_bootstrap bootstrap;
-        bool follows; /* the service is a standby cluster */
-        bool is_stale; /* the data here must be replaced by a clone */
-        bool for_restart;
-        node_id peer;
-};
-
 /* One service as this node sees it. */
 struct node_service_view {
         const char *name;
@@ -131,6 +60,7 @@ struct node_service_view {
         enum failover_lease_state lease;
         node_id holder;
         bool follows; /* the service is a standby cluster */
+        bool deposed; /* by the promotion of a standby cluster */
         node_set stale; /* nodes that must be cloned since it became one */
         bool paused;
         bool is_kept; /* the lease does not expire: see pause.c */
@@ -171,99 +101,12 @@ struct service_members {
         node_set full; /* these may hold services */
 };
 
-/* Each type has the meaning and the fields of its counterpart in enum node_event_type. */
-enum service_event_type {
-        SERVICE_EVENT_ORDER,
-        SERVICE_EVENT_STATUS,
-        SERVICE_EVENT_ACK,
-        SERVICE_EVENT_CHECKED,
-        SERVICE_EVENT_DONE,
-        SERVICE_EVENT_CLOSED,
-        SERVICE_EVENT_ADDRESSES,
-        SERVICE_EVENT_GATE,
-};
-
-struct service_event {
-        enum service_event_type type;
-        size_t service;
-        uint64_t request;
-        enum node_order order; /* any but NODE_ORDER_SECEDE, which is for the built-in store */
-        node_id target;
-        enum failover_bootstrap bootstrap;
-        uint64_t due;
-        enum failover_drain drain;
-        uint64_t spared;
-        usec_t length;
-        uint64_t epoch;
-        uint64_t id;
-        bool ok;
-        const char *text;
-        const struct node_database_status *status;
-        const struct failover_findings *findings;
-        const struct failover_elastic *elastic;
-        enum gate_state gate;
-};
-
-/* Likewise for enum node_effect_type. */
-enum service_effect_type {
-        SERVICE_EFFECT_ANSWER, /* the order @request is accepted, unless there is an @objection */
-        SERVICE_EFFECT_HOLD,
-        SERVICE_EFFECT_LET_GO,
-        SERVICE_EFFECT_RUN,
-        SERVICE_EFFECT_CANCEL,
-        SERVICE_EFFECT_SYNC,
-};
-
-struct service_effect {
-        enum service_effect_type type;
-        size_t service;
-        uint64_t epoch;
-        uint64_t id;
-        uint64_t request;
-        const char *objection; /* valid until the next step */
-        struct node_hold hold;
-        struct node_run run;
-        struct sync_order sync;
-};
-
-/* Likewise for enum node_note_type. */
-enum service_note_type {
-        SERVICE_NOTE_LEASE_GRANTED,
-        SERVICE_NOTE_LEASE_EXPIRED,
-        SERVICE_NOTE_LEASE_RELEASED,
-        SERVICE_NOTE_LEASE_REFUSED,
-        SERVICE_NOTE_LEASE_RAN_OUT,
-        SERVICE_NOTE_EXPIRY_EARLY,
-        SERVICE_NOTE_STEP_STARTED,
-        SERVICE_NOTE_STEP_ENDED,
-        SERVICE_NOTE_MOVED,
-        SERVICE_NOTE_FAILOVER,
-        SERVICE_NOTE_RESTARTED,
-        SERVICE_NOTE_INTRUDER,
-};
-
-struct service_note {
-        enum service_note_type type;
-        size_t service;
-        uint64_t epoch;
-        node_id member;
-        enum failover_step step;
-        enum failover_state state_from;
-        enum failover_state state_to;
-        bool ok;
-        bool is_unrelated;
-        bool is_change;
-        usec_t took;
-        const char *text; /* or NULL */
-};
-
-struct service_backend;
+struct node;
 struct service_node;
 
-/* Copies @config and @services, and keeps @backend. service_members_changed() must follow. */
+/* Copies @config and @services, and keeps @node, their backend. service_members_changed() must follow. */
 struct service_node *service_node_new(const struct service_node_config *config,
-                                      const struct node_service_config *services,
-                                      const struct service_backend *backend, void *userdata,
+                                      const struct node_service_config *services, struct node *node,
                                       struct instant now);
 void service_node_free(struct service_node *n);
 /* Rule L10. Before the first step. */
@@ -284,8 +127,8 @@ void service_history_look(struct service_node *n);
 /* When the next step is due if nothing happens. */
 struct instant service_deadline(const struct service_node *n);
 
-/* What has happened on this node. */
-void service_take(struct service_node *n, const struct service_event *event);
+/* An order other than NODE_ORDER_SECEDE, NODE_CHECKED, or one of NODE_HANDS_*. */
+void service_take(struct service_node *n, const struct node_event *event);
 /* Takes over what may change while a service is held: no times, which leases depend on. */
 void service_configure(struct service_node *n, const struct node_service_config *services);
 void service_set_watchdog(struct service_node *n, bool is_usable, const char *why_unusable);
@@ -311,6 +154,10 @@ void service_report_get(struct reader *r, struct failover_report *ret);
 /* Questions. election/node.h describes those that it passes on. */
 size_t service_find(const struct service_node *n, const char *name); /* n_services: none */
 const struct node_service_config *service_config(const struct service_node *n, size_t service);
+/* This node is no member any more: it gives up what it is master of, and takes nothing over. */
+void service_depose_all(struct service_node *n);
+/* Whether @id runs a version that would promote a standby cluster, so that it must get no quorum. */
+bool service_keeps_out(const struct service_node *n, node_id id);
 /* Whether a database on this node replicates from another member. */
 bool service_any_replicates(const struct service_node *n);
 bool service_history_is_pending(const struct service_node *n);

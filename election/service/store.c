@@ -7,7 +7,7 @@ struct service_value service_key_get(const struct service_node *n, enum service_
         char path[SERVICE_KEY_PATH_SIZE];
 
         service_key_path(key, service, path);
-        return n->backend->get(n->userdata, path);
+        return backend_get(n->node, path);
 }
 
 void service_key_write(struct service_node *n, const struct node_service *s, enum service_key key,
@@ -17,7 +17,7 @@ void service_key_write(struct service_node *n, const struct node_service *s, enu
 
         service_key_path(key, s->config.name, path);
         write.path = path;
-        n->backend->write(n->userdata, &write);
+        backend_write(n->node, &write);
 }
 
 void service_keys_changed(struct service_node *n)

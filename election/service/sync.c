@@ -46,11 +46,14 @@ static void tell_span(struct service_node *n, size_t service, const struct sync_
                 event.kind = "protected";
                 event.text = "acknowledged commits are on a synchronous standby, too";
                 event.took = now->since > before->since ? now->since - before->since : 0;
+        } else if (s->view.reports[n->config.self].conditions & CONDITION_FOREIGN_ACKS) {
+                event.text =
+                        "something other than a standby can acknowledge commits: they are safe on this machine only";
         }
-        service_note(n, &(struct service_note){ .type = SERVICE_NOTE_FAILOVER,
-                                                .service = service,
-                                                .epoch = now->epoch,
-                                                .text = event.text });
+        backend_note(n->node,
+                     &(struct node_note){
+                             .type = NODE_NOTE_FAILOVER, .service = service, .epoch = now->epoch },
+                     event.text);
         service_history_add(n, &event);
 }
 
@@ -84,9 +87,9 @@ void service_sync_order(struct service_node *n, size_t service)
             !instant_reached(s->sync_order_at, n->now))
                 return;
         s->sync_order_at = instant_after(n->now, ORDER_RETRY);
-        service_effect(n, &(struct service_effect){
-                                  .type = SERVICE_EFFECT_SYNC,
-                                  .service = service,
-                                  .epoch = s->view.epoch,
-                                  .sync = sync_order_for(&s->view.sync, n->config.self) });
+        backend_effect(n->node, &(struct node_effect){
+                                        .type = NODE_SYNC,
+                                        .service = service,
+                                        .epoch = s->view.epoch,
+                                        .sync = sync_order_for(&s->view.sync, n->config.self) });
 }

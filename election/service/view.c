@@ -40,6 +40,7 @@ void service_view(const struct service_node *n, size_t service, struct instant n
                 .holder = s->view.holder,
                 .paused = s->view.paused,
                 .follows = s->view.follows,
+                .deposed = s->deposed.is_told || s->deposed.is_stored,
                 .stale = s->view.stale,
                 .is_kept = s->view.lease != FAILOVER_LEASE_FREE &&
                            service_pause_spares(n, s->config.name, s->view.epoch),

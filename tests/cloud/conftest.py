@@ -39,7 +39,7 @@ def folder(packages):
 @pytest.fixture
 def b(build, folder, provider):
     if provider == "openstack" and not os.path.isdir(neutrons.ROOT):
-        pytest.skip('needs keystone and neutron, which "make e2e-openstack" unpacks')
+        pytest.skip('needs keystone and neutron, which "make emulators" unpacks')
     with Bench(build, folder, provider) as made:
         yield made
 

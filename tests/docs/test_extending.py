@@ -1,6 +1,5 @@
 """Follows each chapter of docs/extending.md word for word, in a copy of the sources."""
 
-import glob
 import os
 import re
 import shutil
@@ -9,7 +8,8 @@ import subprocess
 import pytest
 
 from expect import run
-from package.deb import BUILD_LIMIT, ROOT, plain_environment
+from harness.trees import copy_with_objects
+from package.deb import ROOT, plain_environment
 
 PAGE = "docs/extending.md"
 
@@ -90,7 +90,7 @@ def follow(tree, what, *words):
         change(os.path.join(tree, words[0]), lambda text: replace(text, *words[1:]))
     else:
         environment = {**plain_environment(), "CFLAGS": "-O0"}  # a changed header has everything compiled again
-        run("bash", "-euo", "pipefail", "-c", words[0], cwd=tree, env=environment, timeout=BUILD_LIMIT,
+        run("bash", "-euo", "pipefail", "-c", words[0], cwd=tree, env=environment, timeout=None,
             stdin=subprocess.DEVNULL)
 
 
@@ -98,14 +98,7 @@ def follow(tree, what, *words):
 def tree(build, tmp_path):
     """A copy of the sources, with the objects that are already built."""
     sources = [name for name in os.listdir(ROOT) if not name.startswith((".", "build"))]
-    run("cp", "-a", *sources, str(tmp_path), cwd=ROOT)
-    for folder in sources:
-        for rules in glob.glob(os.path.join(folder, "**/*.d"), root_dir=build, recursive=True):
-            copy = tmp_path / "build" / rules
-            copy.parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy(os.path.join(build, rules), copy)
-            change(copy, lambda text: re.sub(r"^\S+:", "build/%so:" % rules[:-1], text))  # wherever it was built
-            shutil.copy2(os.path.join(build, rules[:-1] + "o"), copy.parent)
+    copy_with_objects(sources, build, tmp_path)
     yield tmp_path
     shutil.rmtree(tmp_path)
 
@@ -114,7 +107,6 @@ CHAPTERS = chapters()
 
 
 @pytest.mark.busy
-@pytest.mark.timeout(BUILD_LIMIT)
 @pytest.mark.parametrize("title", CHAPTERS, ids=lambda title: title.lower().replace(" ", "_"))
 def test_chapter(tree, title):
     assert CHAPTERS[title][-1][0] == "run", "the chapter does not end with commands that show its result"

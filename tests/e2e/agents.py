@@ -14,7 +14,8 @@ import tempfile
 import threading
 import time
 
-from expect import LIMIT, wait_for
+from expect import LIMIT, run, wait_for
+from seeds import SEEDS
 
 INSTALLED = [int(path.split("/")[4]) for path in glob.glob("/usr/lib/postgresql/*/bin/postgres")]
 VERSION = int(os.environ.get("PG_VERSION") or max(INSTALLED, default=15))
@@ -270,6 +271,12 @@ def closed_at(node, seconds=LIMIT):
         time.sleep(0.002)
 
 
+def sow(program, data_dir):
+    """Not on a disk of the test's own: a new database gets settings that depend on its size."""
+    is_on_own_disk = os.stat(os.path.dirname(data_dir)).st_dev != os.stat(tempfile.gettempdir()).st_dev
+    return not is_on_own_disk and SEEDS.sow(data_dir, World, program)
+
+
 class World:
     user = USER
     make_node = Node
@@ -278,7 +285,7 @@ class World:
         self.dir = tempfile.mkdtemp(prefix="failoverd-agent-")
         os.chmod(self.dir, 0o755)
         shutil.chown(self.dir, self.user, self.user)
-        self.program = os.path.join(self.dir, os.path.basename(program))
+        self.built, self.program = program, os.path.join(self.dir, os.path.basename(program))
         shutil.copy(program, self.program)
         self.agents = []
         self.disks = contextlib.ExitStack()  # closed when the servers have ended
@@ -316,14 +323,21 @@ class World:
             return not pids
         wait_for("the servers' end", are_gone)
 
+    def make_seed(self):
+        """Returns the data directory of a new database. Its copies must not inherit our authentication method."""
+        self.nodes[0].start_agent().run("bootstrap", 1, method="initdb")
+        run("sed", "-i", "/^# failoverd begins/,/^# failoverd ends/d", self.nodes[0].data + "/pg_hba.conf")
+        return self.nodes[0].data
+
     # Situations that several tests begin with.
 
     def primary(self, epoch=1, **config):
-        """db1 made by initdb, and promoted under a hold."""
+        """db1 with a new database, and promoted under a hold."""
         node = self.nodes[0]
+        is_sown = sow(self.built, node.data)
         agent = node.start_agent(**config)
-        agent.wait_status(state="absent")
-        agent.run("bootstrap", epoch, method="initdb")
+        agent.wait_status(state="down" if is_sown else "absent")
+        agent.run("bootstrap", epoch, method="adopt" if is_sown else "initdb")
         agent.wait_status(state="down", clean=True)
         agent.hold(epoch)
         done = agent.run("promote", epoch)

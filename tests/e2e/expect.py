@@ -8,7 +8,7 @@ import subprocess
 import time
 
 LIMIT = 90  # seconds after which a wait is given up; not a claim about speed
-REST_MAX = 0.25  # seconds between two looks, unless the caller asks for more
+REST_MAX = 0.5  # seconds between two looks, unless the caller asks for more
 
 
 class Failure(AssertionError):
@@ -45,7 +45,7 @@ def wait_for(what, condition, limit=LIMIT, poll=0.01):
         if began > end:
             raise Failure("waited %.1f s in vain: %s%s" % (limit, what, problem))
         # A condition that starts programs would otherwise take a whole core from the labs.
-        time.sleep(max(poll, min(now() - began, REST_MAX)))
+        time.sleep(max(poll, min(3 * (now() - began), REST_MAX)))
 
 
 def run(*command, check=True, timeout=60, **options):
@@ -68,6 +68,16 @@ def pids_in(namespace):
         with contextlib.suppress(OSError):
             if os.path.samestat(os.stat("/proc/%s/ns/net" % name), wanted):
                 found.append(int(name))
+    return found
+
+
+def live_processes():
+    """Those of our PID namespace, without zombies."""
+    found = set()
+    for name in filter(str.isdigit, os.listdir("/proc")):
+        with contextlib.suppress(OSError), open("/proc/%s/stat" % name, "rb") as file:
+            if file.read().rpartition(b") ")[2][:1] != b"Z":
+                found.add(int(name))
     return found
 
 

@@ -7,6 +7,7 @@ import json
 import os
 import pwd
 import re
+import secrets
 import shutil
 import signal
 import subprocess
@@ -14,8 +15,10 @@ import tempfile
 import threading
 import time
 
+import agents
 import environment
 from expect import LIMIT, Failure, check, kill_pids, now, pids_in, run, wait_for
+from seeds import SEEDS
 
 VIP = "10.77.0.100"
 SERVICE = "orders"
@@ -66,18 +69,24 @@ def remove_shared_memory():
 
 
 class Follower:
-    """A program that prints lines; a thread keeps them."""
+    """A program that prints lines. They are read when somebody asks: to wake up for each would cost as much as the
+    writes that they are about."""
 
     def __init__(self, command):
-        self.lines = []
-        self.process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                                        text=True, start_new_session=True)
-        self.thread = threading.Thread(target=self._read, daemon=True)
-        self.thread.start()
+        self._lines, self._n_read, self._lock = [], 0, threading.Lock()
+        self._output = tempfile.TemporaryFile("a+b")
+        self.process = subprocess.Popen(command, stdout=self._output, stderr=subprocess.STDOUT, start_new_session=True)
 
-    def _read(self):
-        for line in self.process.stdout:
-            self.lines.append(line.rstrip("\n"))
+    @property
+    def lines(self):
+        with self._lock:
+            has_ended = self.process.poll() is not None
+            fd = self._output.fileno()
+            new = os.pread(fd, os.fstat(fd).st_size - self._n_read, self._n_read)
+            whole = new if has_ended else new[:new.rfind(b"\n") + 1]
+            self._n_read += len(whole)
+            self._lines += [line.decode(errors="replace") for line in whole.splitlines()]
+        return self._lines
 
     def stop(self):
         self.process.terminate()
@@ -86,7 +95,6 @@ class Follower:
         except subprocess.TimeoutExpired:
             kill_pids([self.process.pid])
             self.process.wait()
-        self.thread.join(timeout=5)
 
 
 class Writer(Follower):
@@ -307,7 +315,6 @@ class Node:
 
 
 class Lab:
-    labs = 0  # that this process has made
     make_node = Node
     max_loss = "64MiB"
 
@@ -322,8 +329,7 @@ class Lab:
         self.on_crash = on_crash
         self.extra = extra
         self.keep = keep
-        Lab.labs += 1
-        self.prefix = "fo%d-%d-" % (os.getpid(), Lab.labs)
+        self.prefix = "fo%s-" % secrets.token_hex(3)  # the workers of a test run all have the same pid
         self.switch = self.prefix + "switch"
         self.client = self.prefix + "client"
         self.dir = tempfile.mkdtemp(prefix="failoverd-lab-")
@@ -469,9 +475,16 @@ service "%s" {
     def databases(self):
         return [self.db1, self.db2]
 
+    def sow(self):
+        """Gives db1 the files of a new database, if a seed is on offer."""
+        return self.bin == agents.BIN and agents.sow(os.path.join(self.build, self.db1.agent), self.db1.data_dir)
+
+    def bootstrap(self):
+        self.db1.ctl("bootstrap", SERVICE, "--adopt" if self.sow() else "--initdb")
+
     def make_pair(self):
         """A primary from nothing on db1, a copy of it on db2, and a table to write to."""
-        self.db1.ctl("bootstrap", SERVICE, "--initdb")
+        self.bootstrap()
         wait_for("a writable primary on db1", self.db1.is_primary, poll=0.1)
         self.db2.ctl("clone", SERVICE)  # first: commits may wait for it
         self.db1.sql("CREATE TABLE IF NOT EXISTS ledger "
@@ -530,14 +543,19 @@ service "%s" {
         return self._follow(Writer, self.client, "writer", "-f", str(first), "-t", str(patience_msec),
                             "host=%s port=%d user=app dbname=postgres connect_timeout=1" % (VIP, PORT))
 
-    def write_to(self, node, first):
+    def write_to(self, node, first, patience_msec=1000):
         """A client somewhere else that names the node's own address, as one with a list of hosts does."""
-        return self._follow(Writer, self.client, "writer", "-f", str(first), "-t", "1000",
+        return self._follow(Writer, self.client, "writer", "-f", str(first), "-t", str(patience_msec),
                             "host=%s port=%d user=app dbname=postgres connect_timeout=1" % (node.address, PORT))
 
     def write_on(self, node, first):
         """A client on the node itself, over the socket, whatever becomes of addresses."""
         return self._follow(Writer, node.namespace, "writer", "-i", "2", "-f", str(first),
+                            "host=%s port=%d user=app dbname=postgres" % (node.socket_dir, PORT))
+
+    def write_past(self, node, first):
+        """The same from the client's machine, so that it outlives the node's."""
+        return self._follow(Writer, self.client, "writer", "-i", "3", "-t", "300", "-f", str(first),
                             "host=%s port=%d user=app dbname=postgres" % (node.socket_dir, PORT))
 
     def ping_address(self, node):

@@ -5,6 +5,7 @@ import os
 import lab
 from expect import run, wait_for
 from lab import SERVICE, VIP, Writer
+from seeds import SEEDS
 
 PORT = 3306
 POLL = 0.3
@@ -35,7 +36,10 @@ class Node(lab.Node):
         super().configure()
         self.socket = os.path.join(self.socket_dir, "s")
         with open(os.path.join(self.dir, "my.cnf"), "w", encoding="ascii") as file:
-            file.write(self.options + "tmpdir = %s\n" % self.socket_dir)
+            file.write(self.option_file())
+
+    def option_file(self):
+        return self.options + "tmpdir = %s\n" % self.socket_dir
 
     def postmaster(self):
         return next(iter(self.database_pids()), 0)
@@ -82,6 +86,7 @@ class Node(lab.Node):
 class Lab(lab.Lab):
     make_node = Node
     server = "/usr/sbin/mariadbd"
+    programs = ""  # the folder of MySQL's
 
     def database(self, node):
         return """  mysql {
@@ -92,9 +97,17 @@ class Lab(lab.Lab):
   }
 """ % (node.data_dir, PORT, node.socket_dir, node.dir)
 
+    def sow(self):
+        """Not if the test has added options: some of them count when a database is created."""
+        with open(os.path.join(self.db1.dir, "my.cnf"), encoding="ascii") as file:
+            if not SEEDS.is_on_offer or file.read() != self.db1.option_file():
+                return False
+        from mysql.servers import World  # needs pytest, which the benchmarks do without
+        return SEEDS.sow(self.db1.data_dir, World, os.path.join(self.build, self.db1.agent), self.programs)
+
     def make_pair(self):
         """A primary from nothing on db1, a copy of it on db2, and a table to write to."""
-        self.db1.ctl("bootstrap", SERVICE, "--initdb")
+        self.bootstrap()
         wait_for("a writable primary on db1", self.db1.is_primary, poll=POLL)
         self.db2.ctl("clone", SERVICE, timeout=240)  # first: commits may wait for it
         wait_for("db2 to stream", self.db2.streams, poll=POLL)
@@ -115,6 +128,9 @@ class Lab(lab.Lab):
 
     def write_on(self, node, first):
         return self._follow(Writer, node.namespace, "writer-mysql", "-i", "2", "-f", str(first), node.socket)
+
+    def write_past(self, node, first):
+        return self._follow(Writer, self.client, "writer-mysql", "-i", "3", "-t", "300", "-f", str(first), node.socket)
 
     def missing(self, acks):
         primary = next(n for n in self.databases() if n.is_primary())

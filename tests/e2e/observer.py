@@ -3,7 +3,6 @@
 import itertools
 
 from expect import LIMIT, now, wait_for
-from lab import PORT, Writer
 
 PATIENT = LIMIT * 1000  # the patience of a client that does not give up on a write because the machine is busy
 NUMBERS = itertools.count(10 ** 9, 10 ** 8)
@@ -77,9 +76,7 @@ class Watch(Observer):
     """Writers that outlive the machines: they reach each database's socket from the client's one."""
 
     def client_of(self, node, first):
-        words = ["-i", "3", "-t", "300", "-f", str(first),
-                 "host=%s port=%d user=app dbname=postgres" % (node.socket_dir, PORT)]
-        return self.lab._follow(Writer, self.lab.client, "writer", *words)
+        return self.lab.write_past(node, first)
 
     def writes(self, node):
         return self.local[node].last_ack()

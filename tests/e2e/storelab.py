@@ -21,7 +21,7 @@ import tempfile
 import time
 import urllib.parse
 
-from expect import LIMIT, check, equal, kill_pids, now, pids_in, run, wait_for
+from expect import LIMIT, check, equal, kill_pids, live_processes, now, pids_in, run, wait_for
 
 API, RAFT = 4001, 7001
 NETWORK = "10.79.0."
@@ -93,12 +93,14 @@ class Machine:
 
     def kill(self, number=signal.SIGKILL):
         """All processes of the machine at once, until none is left."""
-        while self.pids() or any(child.poll() is None for child in self.children):
-            kill_pids(self.pids(), number)
+        killed = set()
+        while (pids := self.pids()) or any(child.poll() is None for child in self.children):
+            kill_pids(pids, number)
+            killed.update(pids)
             time.sleep(0.005)
-        for child in self.children:
-            child.wait()
         self.children = []
+        # A process leaves its namespace before its locks are released.
+        wait_for("their end", lambda: not killed & live_processes())
 
     def freeze(self):
         kill_pids(self.pids(), signal.SIGSTOP)

@@ -17,7 +17,7 @@ class Three(Lab):
 
     def make_pair(self):
         """And a second standby."""
-        self.db1.ctl("bootstrap", SERVICE, "--initdb")
+        self.bootstrap()
         wait_for("a writable primary on db1", self.db1.is_primary, poll=0.1)
         self.db1.sql("CREATE TABLE ledger (n bigint PRIMARY KEY, at timestamptz DEFAULT clock_timestamp())")
         self.db1.sql("CREATE ROLE app LOGIN SUPERUSER")

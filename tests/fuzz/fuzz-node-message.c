@@ -543,9 +543,9 @@ static void client(struct story *s)
 
         change.peer = change.api = (struct endpoint){ .address.family = AF_INET, .port = what };
         event.type = types[reader_get_u8(&s->in) % 4];
-        event.order = what % (NODE_ORDER_RESTART + 1);
-        event.target = what >> 4;
-        event.service = what >> 3 & 1;
+        event.order.type = what % (NODE_ORDER_RESTART + 1);
+        event.order.target = what >> 4;
+        event.order.service = what >> 3 & 1;
         feed(s, event);
 }
 

@@ -15,8 +15,9 @@ import tempfile
 import pytest
 
 import environment
-from expect import kill_pids, run, wait_for
+from expect import kill_pids, live_processes, run, wait_for
 from harness import init
+from seeds import SEEDS
 
 CLONE_NEWNET = 0x40000000
 SIOCSIFFLAGS, IFF_UP = 0x8914, 1
@@ -88,16 +89,6 @@ def temporary_folder(on_disk):
         shutil.rmtree(folder, ignore_errors=True)
 
 
-def live_processes():
-    """Those of our PID namespace, without zombies."""
-    found = set()
-    for name in filter(str.isdigit, os.listdir("/proc")):
-        with contextlib.suppress(OSError), open("/proc/%s/stat" % name, "rb") as file:
-            if file.read().rpartition(b") ")[2][:1] != b"Z":
-                found.add(int(name))
-    return found
-
-
 @contextlib.contextmanager
 def no_leftover_processes():
     before = live_processes()
@@ -130,5 +121,5 @@ def sandbox(on_disk=False):
         pytest.skip("needs root")
     shared_memory = contextlib.nullcontext() if init.needs_shared_memory() else tmpfs("/dev/shm")
     with temporary_folder(on_disk) as folder, tmpfs("/run/netns"), shared_memory, private_network(), \
-            no_proxies(), no_leftover_processes():
+            no_proxies(), no_leftover_processes(), SEEDS.offered():
         yield folder

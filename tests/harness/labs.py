@@ -7,6 +7,7 @@ import os
 import pytest
 
 from harness import isolation
+from seeds import SEEDS
 
 FAILED = pytest.StashKey[bool]()
 
@@ -74,8 +75,14 @@ class Bench:
         self.stack.close()
 
 
+@pytest.fixture(scope="session")
+def seed_folder():
+    with SEEDS.kept():
+        yield
+
+
 @pytest.fixture(scope="module")
-def bench():
+def bench(seed_folder):
     held = Bench()
     yield held
     held.clear()
@@ -91,6 +98,7 @@ def sandbox(bench):
 
 def lend(request, bench, make, arguments, on_disk):
     alone = request.config.option.own_labs or request.node.get_closest_marker("own_lab")
+    is_last = alone or request.node.get_closest_marker("spoils_lab")
     if alone:
         bench.clear()
     lab = bench.get(make, arguments, on_disk)
@@ -99,7 +107,7 @@ def lend(request, bench, make, arguments, on_disk):
     reusable = False
     try:
         if not request.node.stash.get(FAILED, False):
-            if not alone and hasattr(lab, "restore"):
+            if not is_last and hasattr(lab, "restore"):
                 lab.restore()
             reusable = True
     finally:
@@ -107,7 +115,7 @@ def lend(request, bench, make, arguments, on_disk):
             if not reusable and hasattr(lab, "keep_logs"):
                 lab.keep_logs(request.node.name)
         finally:
-            if alone or not reusable:
+            if is_last or not reusable:
                 bench.clear()
 
 

@@ -13,17 +13,18 @@ from xdist.scheduler import LoadScopeScheduling
 GROUPS = ("postgres", "mariadb", "mysql", "redis", "sanitized", "valgrind")
 # These start first, or one worker would still be busy with them when the others have finished.
 SLOWEST = ("tests/machines/", "tests/e2e/mysql/test_debians.py", "tests/package/", "tests/docs/", "tests/lint/",
-           "tests/sim/")
+           "tests/sim/", "tests/e2e/watchdog/", "tests/e2e/failover/test_faults.py", "tests/e2e/etcd/")
+BUSY_LIMIT = 1800  # seconds
 PACKAGES = {"postgres": ["postgresql-common"], "mariadb": ["mariadb-server", "mariadb-backup"], "mysql": [],
             "redis": ["redis-server"]}
 
 
-def databases(*names, quick=(), long=()):
+def databases(*names, quick=(), long=(), timing=()):
     """Decorates a test that runs once for each value of its "database" parameter: a key of PACKAGES. With the
-    databases in @quick and @long, it also has that marker."""
+    databases in @quick, @long and @timing, it also has that marker."""
     def parameter(name):
-        tier = [pytest.mark.quick] if name in quick else [pytest.mark.long] if name in long else []
-        return pytest.param(name, marks=[getattr(pytest.mark, name), pytest.mark.needs(*PACKAGES[name]), *tier])
+        marks = [name] + [mark for mark, some in dict(quick=quick, long=long, timing=timing).items() if name in some]
+        return pytest.param(name, marks=[pytest.mark.needs(*PACKAGES[name]), *(getattr(pytest.mark, m) for m in marks)])
 
     return pytest.mark.parametrize("database", [parameter(name) for name in (*quick, *names, *long)])
 
@@ -61,10 +62,11 @@ def pytest_runtest_setup(item):
 
 
 def skip_if_not_built(program):
-    """Only "make check-rest" builds the sanitized programs. There, a missing one is a failure."""
+    """The quick tier does not build the sanitized programs. In the others, a missing one is a failure."""
     build, sanitized, _ = program.rpartition("/sanitized/")
     if sanitized and not os.path.exists(program) and "FAILOVERD_TEST_ALL_BUILT" not in os.environ:
-        pytest.skip('needs "make BUILD=%s/sanitized SAN=1 everything"' % os.path.relpath(build))
+        goal = "fuzz-programs" if "/fuzz-" in program else "everything"
+        pytest.skip('needs "make BUILD=%s/sanitized CC=clang SAN=1 %s"' % (os.path.relpath(build), goal))
 
 
 def group_of(nodeid):
@@ -73,8 +75,17 @@ def group_of(nodeid):
     return " ".join([path, *(group for group in GROUPS if group in parameters)])
 
 
+def limit_busy_tests(items):
+    """At idle priority they can wait for a core for any length of time. check.sh then limits their CPU time."""
+    seconds = 0 if os.sched_getscheduler(0) == os.SCHED_IDLE else BUSY_LIMIT
+    for item in items:
+        if item.get_closest_marker("busy"):
+            item.add_marker(pytest.mark.timeout(seconds), append=False)
+
+
 def pytest_collection_modifyitems(items):
     """Tests that can share a lab follow each other."""
+    limit_busy_tests(items)
     places = {}
     items.sort(key=lambda item: (not item.nodeid.startswith(SLOWEST),
                                  places.setdefault(group_of(item.nodeid), len(places)),

@@ -44,3 +44,21 @@ def test_interrupted_run_says_that_its_count_is_partial(pytestconfig, tmp_path):
                            PYTHONPATH="tests", PYTEST_DISABLE_PLUGIN_AUTOLOAD="1")
     assert status == pytest.ExitCode.INTERRUPTED
     assert output.endswith("not all tests are counted.\n1 passed, 0 failed\n")
+
+
+@pytest.mark.parametrize("workers", ["0", "2"])
+def test_journal_has_each_result_and_only_what_has_passed_is_left_out(pytestconfig, tmp_path, workers):
+    def results():
+        start(pytestconfig, sys.executable, "-m", "pytest", "-p", "xdist", "-p", "harness.journal", "-n", workers,
+              "--journal=%s/journal" % tmp_path, str(tmp_path), PYTHONPATH="tests", PYTEST_DISABLE_PLUGIN_AUTOLOAD="1")
+        fields = [line.split("\t") for line in (tmp_path / "journal").read_text().splitlines()]
+        return sorted((name.partition("::")[2], outcome, why) for outcome, _, _, name, why in fields)
+
+    def write(first, rest):
+        (tmp_path / "test_x.py").write_text("import pytest\n@pytest.fixture\ndef f(): yield; %s\n" % rest
+                                            + "def test_a(): %s\ndef test_b(f): pass\n" % first)
+
+    write("pass", "raise OSError('at the end')")
+    assert results() == [("test_a", "passed", ""), ("test_b", "failed", "OSError: at the end")]
+    write("assert False", "pytest.skip('for a reason')")
+    assert results() == [("test_a", "passed", ""), ("test_b", "skipped", "for a reason")]

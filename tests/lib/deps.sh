@@ -47,11 +47,12 @@ check python3-pytest-xdist   module  xdist
 
 # Tier, and packages that only some tests need. Those tests are skipped without them.
 OPTIONAL='
-check curl etcd-client mariadb-backup mariadb-server nftables openssl postgresql-client serf xz-utils
-all   clang libclang-rt-dev valgrind patch git
+check ccache curl etcd-client git mariadb-backup mariadb-server nftables openssl patch postgresql-client serf xz-utils
+all   clang libclang-rt-dev valgrind
+all   busybox-static cpio qemu-system-x86 ipmitool openipmi
 all   bash-completion debhelper lintian man-db
 all   debootstrap dbus-daemon e2fsprogs systemd systemd-container
-all   etcd-server haproxy keepalived patroni pgbackrest pgbouncer redis-server
+all   etcd-server fence-agents haproxy keepalived patroni pgbackrest pgbouncer redis-server
 all   libfaketime monitoring-plugins-basic nagios4-core prometheus
 all   chromium chromium-driver python3-selenium tmux
 all   ca-certificates python3-etcd python3-idna python3-jeepney python3-venv

@@ -482,7 +482,7 @@ static void carry_out(struct bench *b, node_id node, const struct node_effect *e
                         m->held[e->service] = false;
                 break;
         case NODE_RUN:
-                if (!m->mute_hands)
+                if (!m->mute_hands && e->run.step != m->endless)
                         obey(b, node, e);
                 break;
         case NODE_SNAPSHOT_TAKE:
@@ -639,14 +639,13 @@ uint64_t bench_write(struct bench *b, node_id node, const struct store_key_comma
         return b->request;
 }
 
-uint64_t bench_order(struct bench *b, node_id node, enum node_order order, node_id target)
+uint64_t bench_order(struct bench *b, node_id node, enum node_order_type order, node_id target)
 {
         b->request++;
         bench_feed(b, node,
                    (struct node_event){ .type = NODE_ORDER,
                                         .request = b->request,
-                                        .order = order,
-                                        .target = target });
+                                        .order = { .type = order, .target = target } });
         return b->request;
 }
 

@@ -46,6 +46,7 @@ struct bench_machine {
         uint64_t incarnation;
         int64_t skew; /* of its clock, against that of the bench */
         bool mute_hands; /* the test plays the hands */
+        enum failover_step endless; /* a step that they never finish */
         bool no_acks; /* the hands obey, but do not confirm their holds */
         bool is_stalled; /* its disk reports no write as done */
         uint64_t generation; /* of its last write */
@@ -130,7 +131,7 @@ void bench_wipe(struct bench *b, node_id node);
 void bench_meet(struct bench *b);
 /* A client's change at @node; the answer is seen with the number that is returned. */
 uint64_t bench_write(struct bench *b, node_id node, const struct store_key_command *key);
-uint64_t bench_order(struct bench *b, node_id node, enum node_order order, node_id target);
+uint64_t bench_order(struct bench *b, node_id node, enum node_order_type order, node_id target);
 /* A change of the member list, asked for at @node. */
 struct endpoint bench_endpoint(unsigned machine);
 uint64_t bench_change(struct bench *b, node_id node, const struct node_change *change);

@@ -12,7 +12,7 @@ make_root()
         [ -e "$script" ] || script=/usr/share/debootstrap/scripts/sid
         mkdir -p "$root.part/etc/dpkg/dpkg.cfg.d"
         printf '%s\n' force-unsafe-io 'path-exclude=/usr/share/doc/*' 'path-exclude=/usr/share/locale/*' \
-                >"$root.part/etc/dpkg/dpkg.cfg.d/failoverd-tests"
+                'path-include=/usr/share/locale/de/*' >"$root.part/etc/dpkg/dpkg.cfg.d/failoverd-tests"
         debootstrap --variant=minbase --keyring="$keys" "$suite" "$root.part" "$mirror" "$script" || return
         cp /etc/resolv.conf "$root.part/etc/"
         for file in /etc/apt/apt.conf.d/99*; do # how this machine reaches its packages

@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import Callable, Iterator, Sequence
 
 ROOT = Path(__file__).resolve().parents[2]
-CACHE = Path("build/lint")
+CACHE = Path("/var/cache/failoverd-tests/passed" if os.geteuid() == 0 else "build/passed")  # root's clones share one
 LLVM = "19"  # Debian 12 and 13 both have it; other versions format and warn differently
 OLDER = frozenset((ROOT / "tests/lint/older-files").read_text(encoding="ascii").split())
 

@@ -19,8 +19,9 @@ ROOMS = {
     "store": ("election/store", ["store.h"], ["base"]),
     "gossip": ("election/gossip", ["gossip.h", "wire/msgpack.h"], ["base"]),
     "failover": ("election/failover", ["failover.h", "readers.h"], ["base"]),
-    "service": ("election/service", ["service.h", "backend.h", "history-keys.h", "keys.h"], ["base", "failover"]),
-    "node": ("election", ["node.h", "describe.h", "members.h", "snapshot.h"], ["base", "raft", "store", "gossip", "failover", "service"]),
+    "events": ("election/events", None, ["base", "raft", "gossip", "failover"]),
+    "service": ("election/service", ["service.h", "backend.h", "history-keys.h", "keys.h"], ["base", "failover", "events"]),
+    "node": ("election", ["node.h", "describe.h", "members.h", "snapshot.h"], ["base", "raft", "store", "gossip", "failover", "events", "service"]),
     "system": ("system", None, ["base"]),
     "netlink": ("netlink", ["netlink.h", "gate.h", "isolation.h"], ["base"]),
     "conf": ("conf", ["conf.h"], ["base", "system"]),
@@ -101,6 +102,13 @@ CLOCKS = re.compile(r"\b(clock_gettime|gettimeofday|time)\(")
 CLOCK_FILES = ["system/clock.c", "daemon/failoverctl/base/clock.c"]
 # Asks the compiler for which processor it builds: an instruction and its substitute in one file.
 PROCESSOR_FILES = ["election/base/crc32c.c"]
+# A sentence may be reworded at any time, so nothing is decided by one. Those that are a format have a name, most of them
+# in election/base/status/conditions.h. This finds a comparison with, or a constant for, a string with a word and a blank.
+SENTENCE = re.compile(r'(\b(strn?(case)?cmp|str(case)?str|memcmp|text_after)\((?:[^();"]|\([^();]*\))*'
+                      r'|\b(prefix|label)\[\] = )"[^"]*[A-Za-z]{2}:? [^"]*"')
+# These read what other programs say, or a file with keywords, or they only choose the wording of a message.
+READS_SENTENCES = ("actions/", "conf/reader.c", "conf/values.c", "daemon/access/secret.c", "daemon/etcd/connection.c",
+                   "daemon/problems/problems.c", "election/node-memo.c")
 JOURNAL = re.compile(r"\b(sd_journal_\w+|syslog)\s*\(")
 
 complaints = []
@@ -144,7 +152,8 @@ def check_library(path, number, room, header):
 def check_source(path):
     room = room_of(path)
     with open(path, encoding="utf-8") as file:
-        lines = file.read().split("\n")
+        text = file.read()
+    lines = text.split("\n")
     if not lines[0].startswith("/*"):
         complain(path, 1, "has no opening comment")
     for number, line in enumerate(lines, 1):
@@ -166,6 +175,8 @@ def check_source(path):
             complain(path, number, "blanks at the end of the line")
         if "\t" in line:
             complain(path, number, "a tab")
+    for found in () if path.startswith(READS_SENTENCES) else SENTENCE.finditer(text):
+        complain(path, text.count("\n", 0, found.end()) + 1, "decides by a sentence; use a flag or a code")
     if path.endswith(".h") and not any(l.startswith("#pragma once") for l in lines):
         complain(path, 1, "has no #pragma once")
 

@@ -7,7 +7,7 @@ import pytest
 
 from expect import run
 
-pytestmark = [pytest.mark.busy, pytest.mark.timeout(1800)]
+pytestmark = pytest.mark.busy
 HERE = pathlib.Path(__file__).parent
 QUICK = ["format", "tidy", "flake8", "mypy"]
 

@@ -205,7 +205,8 @@ class Pair(Network):
         self.wait_for_writes(since)
         primary, standby = self.wait_whole()
         turns = self.writers_in_turn(since)
-        check(0 < len(turns) <= 1 + moves, "writes were accepted in turns by %s" % turns)
+        if not 0 < len(turns) <= 1 + moves:
+            raise Failure("writes were accepted in turns by %s, after %s" % (turns, self.changes()[-3:]))
         equal(turns[-1], primary.name, "who accepts writes")
         print("        outage %.0f ms" % (self.by_service.outage(since) * 1000))
         return primary, standby
@@ -219,10 +220,14 @@ class Pair(Network):
         equal(after.name, primary.name, "the master")
         equal(self.errors(since), [], "what the client complained about")
 
+    def changes(self, service=SERVICE):
+        """The changes of the master, with their causes."""
+        lines = self.witness.run("failoverctl", "history", service).splitlines()
+        return [line for line in lines if line.split()[1:2] == ["epoch"]]
+
     def check_handed_over(self, old: Machine, service=SERVICE):
         """The last change of the master had not to wait for a lease."""
-        lines = self.witness.run("failoverctl", "history", service).splitlines()
-        last = [line for line in lines if line.split()[1:2] == ["epoch"]][-1]
+        last = self.changes(service)[-1]
         check(last.endswith("handed over by " + old.name), "the last change was " + last)
 
     def errors(self, since):

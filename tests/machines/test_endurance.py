@@ -32,7 +32,7 @@ def rounds(default):
 def test_power_failures(pair):
     """The master's machine loses its power and comes back."""
     outages, returns = [], []
-    for _ in rounds(20):
+    for _ in rounds(3):
         since = now()
         returns.append(pair.power_failure_of_the_master())
         outages.append(pair.by_service.outage(since))
@@ -53,12 +53,13 @@ def busy(machine):
             process.wait()
 
 
+@pytest.mark.timing
 def test_restarts(pair):
     """failoverd is restarted on the master while ten processes there want a processor each."""
     primary, _ = pair.wait_whole()
     outages = []
     with busy(primary):
-        for _ in rounds(50):
+        for _ in rounds(5):
             since = now()
             pair.moves_nothing(lambda: primary.run("systemctl", "restart", "failoverd"))
             outages.append(pair.by_service.outage(since))

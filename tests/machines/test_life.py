@@ -4,7 +4,6 @@ Clients write all the time. After each test the cluster is whole without help, n
 databases have never accepted writes at the same time, by one clock."""
 
 import os
-import time
 
 import pytest
 
@@ -15,6 +14,12 @@ pytestmark = MARKS
 
 NEWER = "0.2"
 UNIT = "postgresql@%s-main" % POSTGRESQL
+
+
+@pytest.fixture(scope="module", autouse=True)
+def newer(image):
+    """A package with a higher version. It is built before any machines run."""
+    return image.build_package(NEWER)
 
 
 def test_pair_by_the_readme(pair):
@@ -85,14 +90,6 @@ def test_power_failure_of_the_master(pair):
     pair.power_failure_of_the_master()
 
 
-@pytest.fixture
-def newer(image, bench):
-    """A package with a higher version. It is built while no machines run."""
-    bench.clear()
-    return image.build_package(NEWER)
-
-
-@pytest.mark.own_lab
 def test_upgrade_moves_nothing(newer, pair):
     """The newer package restarts failoverd by itself, within the lease."""
     for machine in pair.machines.values():
@@ -103,13 +100,19 @@ def test_upgrade_moves_nothing(newer, pair):
     pair.check_nothing_lost()
 
 
+def program_of_the_server(machine):
+    """Its path, followed by " (deleted)" if it was replaced. Nothing if no server runs."""
+    script = "readlink /proc/$(head -n 1 /var/lib/postgresql/%s/main/postmaster.pid)/exe" % POSTGRESQL
+    return machine.run("sh", "-c", script, check=False).strip()
+
+
 def test_upgrade_of_postgresql(pair):
-    """Its package replaces the programs. failoverd restarts the server some seconds later, after a switchover."""
+    """Its package replaces the programs. failoverd restarts the server some seconds later, after a switchover. If
+    Debian's unit runs the server, the package stops it first, and it comes back with the old programs for a while."""
     for machine in pair.wait_whole():
         since = now()
-        is_restarted = "SELECT pg_postmaster_start_time() > to_timestamp(%f)" % time.time()
         machine.run("sh", "-c", "apt-get install -y -q --reinstall /srv/postgresql-*.deb", timeout=200)
-        wait_for("the restart", lambda: pair.ask(machine, is_restarted) == "t", poll=0.2)
+        wait_for("the restart", lambda: program_of_the_server(machine).endswith("/postgres"), poll=0.2)
         pair.judge(since, moves=1)
 
 
@@ -142,7 +145,7 @@ def test_removal_does_not_reopen_a_former_master(pair):
     primary.run("apt-get", "remove", "-y", "-q", "failoverd")
 
 
-@pytest.mark.own_lab
+@pytest.mark.spoils_lab
 def test_removal_and_purge(pair):
     """Removed from the master, it hands over first, and keeps what it has promised to the others. Removed from the last
     master, too, it prints the commands with which PostgreSQL goes on without it."""

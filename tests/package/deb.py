@@ -21,10 +21,12 @@ def make(*words, wrapper=()):
 
 
 def build_package(build, version=None, wrapper=()):
-    """Returns the path of the package. The command @wrapper runs make on another system."""
+    """Returns the path of a package that is made of the objects in @build. The command @wrapper runs make on another
+    system, which compiles its own."""
+    folder = Path(build) if wrapper else Path(build, "package")
     if "FAILOVERD_TEST_ALL_BUILT" in os.environ and not version and not wrapper:
-        folder = Path(ROOT, build)
-        (package,) = folder.glob("failoverd_%s_*.deb" % (folder / "version").read_text().strip())
+        (package,) = folder.glob("failoverd_%s_*.deb" % Path(build, "version").read_text().strip())
         return str(package)
-    said = make("deb", "BUILD=" + build, *(["VERSION=" + version] if version else []), wrapper=wrapper)
-    return os.path.join(ROOT, build, os.path.basename(said.split()[-1]))
+    objects = [] if wrapper else ["OBJECTS=" + build]
+    said = make("deb", "BUILD=%s" % folder, *objects, *(["VERSION=" + version] if version else []), wrapper=wrapper)
+    return os.path.join(ROOT, folder, os.path.basename(said.split()[-1]))

@@ -73,11 +73,10 @@ def test_path_that_the_shell_would_split_is_refused(tmp_path, variable, name):
     assert done.returncode != 0 and "Set %s to a path without one" % variable in done.stdout
 
 
-@pytest.mark.parametrize("target", ["deb", "mutants"])
-def test_checkout_with_a_space_is_refused_where_its_path_is_used(tmp_path, target):
+def test_checkout_with_a_space_is_refused_where_its_path_is_used(tmp_path):
     checkout = tmp_path / "a b"
     checkout.mkdir()
     for name in ("Makefile", "packaging", "tests"):
         (checkout / name).symlink_to("%s/%s" % (ROOT, name))
-    done = attempt("make", "-n", "-C", str(checkout), target)
+    done = attempt("make", "-n", "-C", str(checkout), "deb")
     assert done.returncode != 0 and "Set BUILD to an absolute path without one" in done.stdout

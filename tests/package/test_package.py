@@ -13,7 +13,7 @@ import pytest
 from expect import check, equal, run
 from package.deb import BUILD_LIMIT, build_package, make
 
-pytestmark = [pytest.mark.busy, pytest.mark.needs("debhelper"), pytest.mark.timeout(BUILD_LIMIT)]
+pytestmark = [pytest.mark.needs("debhelper"), pytest.mark.timeout(BUILD_LIMIT)]
 
 # By PREFIX; the others are in places that systemd and people know.
 PROGRAMS = ["sbin/failoverd", "bin/failoverctl", "libexec/failoverd/failoverd-postgres",
@@ -70,11 +70,21 @@ def files_below(root):
             for folder, _, names in os.walk(root) for name in names}
 
 
+def lintian(path):
+    return run("lintian", "--allow-root", "--fail-on", "error,warning", path, check=False, timeout=BUILD_LIMIT)
+
+
 @pytest.mark.needs("lintian")
 def test_lintian_is_content(package):
-    said = run("lintian", "--allow-root", "--fail-on", "error,warning", package.path, check=False,
-               timeout=BUILD_LIMIT)
-    equal(said, "", "lintian")
+    equal(lintian(package.path), "", "lintian")
+
+
+@pytest.mark.long
+@pytest.mark.needs("lintian")
+@pytest.mark.timeout(2 * BUILD_LIMIT)
+def test_package_builds_with_debians_own_flags(build):
+    """The other tests take the objects that are there."""
+    equal(lintian(make("deb", "BUILD=" + build).split()[-1]), "", "lintian")
 
 
 def test_package_has_all_files(package):

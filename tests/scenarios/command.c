@@ -195,7 +195,7 @@ static int run_advance(struct line *l)
         return r;
 }
 
-static int order(struct line *l, enum node_order order, struct machine *asked, node_id target)
+static int order(struct line *l, enum node_order_type order, struct machine *asked, node_id target)
 {
         (void)l;
         world_order(l->script->world, asked, order, target);
@@ -213,7 +213,7 @@ static struct machine *anybody(struct line *l)
         return world_machine(w, id);
 }
 
-static int order_here(struct line *l, enum node_order what)
+static int order_here(struct line *l, enum node_order_type what)
 {
         struct machine *m;
         int r = parse_machine(l, l->words[0], &m);
@@ -236,7 +236,7 @@ static int run_restart(struct line *l)
         return order_here(l, NODE_ORDER_RESTART);
 }
 
-static int order_move(struct line *l, enum node_order what)
+static int order_move(struct line *l, enum node_order_type what)
 {
         node_id target = NODE_NOBODY;
         int r = l->n > 0 ? parse_node(l, l->words[0], &target) : 0;

@@ -62,8 +62,8 @@ void database_status(const struct world *w, const struct machine *m,
                 .writable = d->running && d->open && !d->noticed,
                 .streaming = d->running && d->streaming,
                 .frozen = d->frozen,
-                .clean = !d->running && d->clean,
-                .outdated = d->running && d->outdated,
+                .facts.clean = !d->running && d->clean,
+                .facts.outdated = d->running && d->outdated,
                 .upstream = d->streaming ? d->upstream : NODE_NOBODY,
         };
         if (d->exists)

@@ -122,12 +122,14 @@ static bool is_worth_telling(struct world *w, struct machine *m, const struct no
         case NODE_NOTE_STEP_STARTED:
         case NODE_NOTE_CURRENT:
         case NODE_NOTE_MEMBERS:
+        case NODE_NOTE_DEPOSED:
         case NODE_NOTE_SNAPSHOT_TAKEN:
         case NODE_NOTE_SNAPSHOT_SENT:
         case NODE_NOTE_SNAPSHOT_INSTALLED:
         case NODE_NOTE_ETCD:
         case NODE_NOTE_ETCD_REPAIRED:
                 return false;
+        case NODE_NOTE_TWIN:
         case NODE_NOTE_LEASE_REFUSED:
         case NODE_NOTE_LEASE_RAN_OUT:
         case NODE_NOTE_EXPIRY_EARLY:

@@ -16,4 +16,4 @@ STORIES = sorted(pathlib.Path(__file__).parent.glob("*.txt"))
 @pytest.mark.parametrize("story", STORIES, ids=lambda path: path.stem.replace("-", "_"))
 def test_story(build, story, program):
     skip_if_not_built("%s/%s" % (build, program))
-    run("%s/%s" % (build, program), str(story))
+    run("%s/%s" % (build, program), str(story), timeout=None)

@@ -248,6 +248,7 @@ void world_start_engine(struct world *w, struct machine *m)
         config.self = m->id;
         config.incarnation = m->id * 1000u + m->life;
         config.seed = w->seed * 1000000 + config.incarnation;
+        config.incarnation = boot_incarnation((uint32_t)m->boot, config.incarnation);
         m->fed = world_clock(w, m);
         m->node = node_new(&config, &durable, NULL, &adopted, n_adopted, m->fed);
         if (m->id <= world_candidates(w)) {
@@ -320,29 +321,29 @@ void world_clock_rate(struct world *w, struct machine *m, int ppm)
                                        .ppm = ppm };
 }
 
-static void give_order(struct world *w, struct machine *m, struct node_event *event)
+static void give_order(struct world *w, struct machine *m, struct node_order order)
 {
-        event->type = NODE_ORDER;
-        event->request = ++w->request;
+        struct node_event event = { .type = NODE_ORDER, .request = ++w->request, .order = order };
+
         if (m->node)
-                world_feed(w, m, event);
+                world_feed(w, m, &event);
         else
                 tell(w, m, "the operator is answered: nobody is there");
 }
 
-void world_order(struct world *w, struct machine *m, enum node_order order, node_id target)
+void world_order(struct world *w, struct machine *m, enum node_order_type order, node_id target)
 {
         give_order(w, m,
-                   &(struct node_event){ .order = order,
-                                         .target = target,
-                                         .bootstrap = FAILOVER_BOOTSTRAP_INITDB });
+                   (struct node_order){ .type = order,
+                                        .target = target,
+                                        .bootstrap = FAILOVER_BOOTSTRAP_INITDB });
 }
 
 void world_drain(struct world *w, struct machine *m, enum failover_drain drain, usec_t length)
 {
-        give_order(w, m,
-                   &(struct node_event){
-                           .order = NODE_ORDER_DRAIN, .drain = drain, .length = length });
+        give_order(
+                w, m,
+                (struct node_order){ .type = NODE_ORDER_DRAIN, .drain = drain, .length = length });
 }
 
 /* Time. */

@@ -195,7 +195,7 @@ void world_kill_engine(struct world *w, struct machine *m, usec_t down);
 void world_crash(struct machine *m);
 void world_boot(struct world *w, struct machine *m);
 void world_suspend(struct world *w, struct machine *m, usec_t length);
-void world_order(struct world *w, struct machine *m, enum node_order order, node_id target);
+void world_order(struct world *w, struct machine *m, enum node_order_type order, node_id target);
 void world_drain(struct world *w, struct machine *m, enum failover_drain drain, usec_t length);
 /* From now on the clock of @m runs @ppm millionths too fast. */
 void world_clock_rate(struct world *w, struct machine *m, int ppm);

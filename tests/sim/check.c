@@ -327,6 +327,8 @@ void check_engine(struct sim *s, struct machine *m)
         uint64_t committed = raft_index_committed(r);
         bool leads = raft_role(r) == RAFT_LEADER;
 
+        if (m->id == s->disaster.survivor)
+                return;
         s->tally.etcd_forks += s->tally.etcd_forks == 0 && brings_uncommitted(s, m);
         if (s->tally.etcd_forks > 0) {
                 follow_fork(s, m);
@@ -429,11 +431,16 @@ static bool accepts(const struct sim *s, const struct machine *m, size_t service
                (!s->plan.has_address || is_addressed(s, m, service));
 }
 
+bool check_accepts(const struct sim *s, const struct machine *m, size_t service)
+{
+        return accepts(s, m, service);
+}
+
 static void accepting_begins(struct sim *s, struct machine *m, size_t service)
 {
         uint64_t epoch = m->hands[service].epoch;
 
-        if (s->tally.etcd_forks > 0) /* the two branches have counted on their own */
+        if (s->tally.etcd_forks > 0 || s->disaster.survivor != NODE_NOBODY) /* the two branches have counted on their own */
                 s->epoch_accepted[service] = 0;
         if (s->accepted_last[service] != m->id) {
                 s->tally.moves += s->accepted_last[service] != NODE_NOBODY;
@@ -455,10 +462,16 @@ static void accepting_begins(struct sim *s, struct machine *m, size_t service)
 
 static void check_alone(struct sim *s, struct machine *m, size_t service)
 {
-        for (unsigned i = 1; i <= s->plan.n_candidates; i++) {
+        for (unsigned i = 1; i <= MEMBERS_MAX; i++) {
                 struct machine *other = sim_machine(s, (node_id)i);
 
-                if (other == m)
+                if (other == m || !other->up || twin_home(other) > s->plan.n_candidates)
+                        continue;
+                /* Only fencing stops a paused master, and its record may be in the lost branch. */
+                if (s->tally.etcd_forks > 0 && (m->was_paused || other->was_paused))
+                        continue;
+                /* What the survivor of a secession and the others may do is in disaster.c. */
+                if (other->id == s->disaster.survivor || m->id == s->disaster.survivor)
                         continue;
                 if (accepts(s, m, service) && accepts(s, other, service))
                         sim_fail(s, "%s and %s accept writes of %s at the same time",
@@ -480,6 +493,7 @@ void check_resources(struct sim *s, struct machine *m, size_t service)
 {
         bool now = accepts(s, m, service);
 
+        disaster_check(s, m, service);
         if (is_writable(s, m, service) || is_addressed(s, m, service))
                 check_alone(s, m, service);
         if (now && s->accepting[service] != m->id) {

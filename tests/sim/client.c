@@ -161,7 +161,7 @@ static void read_key(struct sim *s, struct machine *m, unsigned key, uint64_t fl
         engine_feed(s, m, &event);
 }
 
-static void give_order(struct sim *s, struct machine *m, struct node_event *event)
+static void give_order(struct sim *s, struct machine *m, struct node_order order)
 {
         struct request *r;
 
@@ -169,27 +169,34 @@ static void give_order(struct sim *s, struct machine *m, struct node_event *even
             !machine_is_awake(s, m))
                 return;
         r = request_new(s, m, REQUEST_ORDER);
-        r->order = event->order;
-        event->type = NODE_ORDER;
-        event->request = s->n_requests;
-        engine_feed(s, m, event);
+        r->order = order.type;
+        engine_feed(s, m,
+                    &(struct node_event){
+                            .type = NODE_ORDER, .request = s->n_requests, .order = order });
 }
 
-void client_order(struct sim *s, struct machine *m, enum node_order order, size_t service,
+void client_order(struct sim *s, struct machine *m, enum node_order_type order, size_t service,
                   node_id target)
 {
         give_order(s, m,
-                   &(struct node_event){ .order = order,
-                                         .service = service,
-                                         .target = target,
-                                         .bootstrap = FAILOVER_BOOTSTRAP_INITDB });
+                   (struct node_order){ .type = order,
+                                        .service = service,
+                                        .target = target,
+                                        .bootstrap = FAILOVER_BOOTSTRAP_INITDB });
+}
+
+void client_bootstrap(struct sim *s, struct machine *m, size_t service, enum failover_bootstrap how)
+{
+        give_order(s, m,
+                   (struct node_order){
+                           .type = NODE_ORDER_BOOTSTRAP, .service = service, .bootstrap = how });
 }
 
 void client_drain(struct sim *s, struct machine *m, enum failover_drain drain, usec_t length)
 {
-        give_order(s, m,
-                   &(struct node_event){
-                           .order = NODE_ORDER_DRAIN, .drain = drain, .length = length });
+        give_order(
+                s, m,
+                (struct node_order){ .type = NODE_ORDER_DRAIN, .drain = drain, .length = length });
 }
 
 void client_change(struct sim *s, struct machine *m, const struct node_change *change)
@@ -265,6 +272,8 @@ void client_answered(struct sim *s, struct machine *m, const struct node_effect 
                 return;
         }
         r->open = false;
+        if (m->id == s->disaster.survivor) /* its log is another one */
+                return;
         if (e->outcome == NODE_NO_QUORUM)
                 check_no_quorum(s, m, r);
         if (e->outcome != NODE_OK) {

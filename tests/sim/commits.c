@@ -12,10 +12,17 @@ static void take_up(struct sim *s, struct machine *m, size_t service)
 
         d->in_force = d->ordered;
         d->answer = (struct sync_answer){ .id = d->ordered.id,
-                                          .number = d->ordered.number,
+                                          .number = d->stranger == STRANGER_NONE ? d->ordered.number
+                                                                                 : 0,
                                           .lsn = d->lsn };
         STORY(s, m, "its commits wait for %u of the set %#x", d->ordered.number,
               d->ordered.standbys);
+}
+
+void commits_answer_again(struct sim *s, struct machine *m, size_t service)
+{
+        take_up(s, m, service);
+        hands_report(s, m, service);
 }
 
 static void order_arrives(struct sim *s, struct occurrence *o)
@@ -46,6 +53,9 @@ void commits_open(struct sim *s, struct machine *m, size_t service)
 
         if (s->plan.sync.mode == SYNC_ASYNC)
                 return;
+        if (d->differs)
+                sim_fail(s, "%s opens with data that were found to differ",
+                         sim_node_name(s, m->id));
         take_up(s, m, service);
         if (acknowledged->lsn == 0)
                 return;
@@ -65,7 +75,7 @@ static unsigned count_copies(const struct sim *s, const struct machine *m, size_
                              uint64_t lsn)
 {
         const struct database *master = &m->hands[service].database;
-        unsigned n = 0;
+        unsigned n = master->stranger == STRANGER_ACKNOWLEDGES;
 
         for (node_id id = 1; id <= (node_id)s->plan.n_candidates; id++) {
                 const struct database *d = &s->machines[id].hands[service].database;

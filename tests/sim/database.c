@@ -70,11 +70,13 @@ void database_status(const struct sim *s, const struct machine *m, size_t servic
                 .healthy = d->running && !d->noticed && !d->recovering,
                 .writable = d->running && d->open && !d->noticed,
                 .streaming = d->running && d->streaming,
+                .facts.deposed = disaster_tells(s, d, service),
                 .frozen = d->frozen,
-                .clean = !d->running && d->clean,
+                .facts.clean = !d->running && d->clean,
                 .position = { .system_id = d->system_id, .timeline = d->timeline, .lsn = d->lsn },
                 .upstream = d->streaming ? d->upstream : NODE_NOBODY,
                 .sync = d->answer,
+                .facts.differs = d->differs,
         };
         name_transactions(s, service, d, &ret->position.gtids);
         if (!s->plan.has_database) {
@@ -113,7 +115,8 @@ static bool can_stream(struct sim *s, struct machine *m, size_t service, node_id
                 return false;
         peer = sim_machine(s, from);
         d = database_of(peer, service);
-        return machine_is_awake(s, peer) && d->running && !d->hung && !d->suspended && d->primary && d->open &&
+        return machine_is_awake(s, peer) && d->running && !d->hung && !d->suspended &&
+               ((d->primary && d->open) || d->leads) &&
                !network_is_cut(s, from, m->id) && !network_is_cut(s, m->id, from);
 }
 
@@ -343,6 +346,7 @@ static void run_as(struct database *d, bool primary)
         d->crashed = false;
         d->primary = primary;
         d->open = primary;
+        d->leads = false;
         d->frozen = false;
         d->streaming = false;
 }
@@ -440,6 +444,17 @@ static const char *bootstrap(struct sim *s, struct machine *m, size_t service,
         return NULL;
 }
 
+/* The upstream is idle. */
+static const char *lead(struct database *d)
+{
+        if (!d->exists || d->hung || d->recovering || (d->running && d->open))
+                return "there is no standby";
+        run_as(d, false);
+        d->upstream = NODE_NOBODY;
+        d->leads = true;
+        return NULL;
+}
+
 static const char *freeze(struct database *d)
 {
         if (!d->running || d->hung || d->recovering)
@@ -447,6 +462,7 @@ static const char *freeze(struct database *d)
         if (d->primary && !d->guarded)
                 return "it is no standby";
         d->frozen = true;
+        d->leads = false;
         d->streaming = false;
         return NULL;
 }
@@ -476,6 +492,8 @@ const char *database_step(struct sim *s, struct machine *m, size_t service,
                 return restart(s, m, service);
         case FAILOVER_STEP_START:
                 return start_standby(s, m, service);
+        case FAILOVER_STEP_LEAD:
+                return lead(d);
         case FAILOVER_STEP_FREEZE:
                 return freeze(d);
         case FAILOVER_STEP_REJOIN:
@@ -487,7 +505,6 @@ const char *database_step(struct sim *s, struct machine *m, size_t service,
         case FAILOVER_STEP_POSITION:
                 return d->running && !d->hung ? NULL : "the database does not run";
         case FAILOVER_STEP_NONE:
-        case FAILOVER_STEP_LEAD:
         case FAILOVER_STEP_ADDRESS_ADD:
         case FAILOVER_STEP_ADDRESS_REMOVE:
         case FAILOVER_STEP_BEFORE_PROMOTE:

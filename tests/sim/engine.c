@@ -66,7 +66,7 @@ static void timer_comes(struct sim *s, struct occurrence *o)
 /* The founders know one another from their configuration; who joins waits to be told. */
 static struct members members_of(const struct sim *s, const struct machine *m)
 {
-        return m->id == m->node && m->joined.index == 0 && m->joined.n == s->plan.n_nodes
+        return twin_home(m) == m->node && m->joined.index == 0 && m->joined.n == s->plan.n_nodes
                        ? m->joined
                        : (struct members){ 0 };
 }
@@ -115,7 +115,7 @@ static struct node *node_of(struct sim *s, struct machine *m, struct snapshot_re
 
         marks_cut(&m->marks, durable.snapshot_index + durable.n_entries);
         /* One after the other: the order within an initializer is the compiler's choice. */
-        config.incarnation = sim_between(s, 1, INT64_MAX);
+        config.incarnation = boot_incarnation(twin_boot(m), sim_between(s, 1, INT64_MAX));
         config.seed = random_next(&s->random);
         configure_services(s, m, services);
         if (snapshot && snapshot_membership(snapshot_reader_head(snapshot), &durable.membership)) {
@@ -216,7 +216,7 @@ static void expiry_noted(struct sim *s, const struct node_note *note)
 {
         uint64_t *seen = &s->epoch_expired[note->service];
 
-        if (note->epoch > *seen) {
+        if (note->epoch > *seen && s->disaster.survivor == NODE_NOBODY) {
                 *seen = note->epoch;
                 s->tally.expiries++;
                 renewals_check_expired(s, note);
@@ -291,6 +291,9 @@ static void note_taken(struct sim *s, struct machine *m, const struct node_note 
                         sim_fail(s, "%s raises a false alarm: %s writes without the lease",
                                  sim_node_name(s, m->id), sim_node_name(s, note->member));
                 return;
+        case NODE_NOTE_TWIN:
+                twin_noted(s, m, note);
+                return;
         case NODE_NOTE_BAD_MESSAGE:
                 sim_fail(s, "%s cannot read a message of %s", sim_node_name(s, m->id),
                          sim_node_name(s, note->member));
@@ -307,6 +310,7 @@ static void note_taken(struct sim *s, struct machine *m, const struct node_note 
                 return;
         case NODE_NOTE_ETCD:
         case NODE_NOTE_MEMBERS:
+        case NODE_NOTE_DEPOSED:
         case NODE_NOTE_SNAPSHOT_TAKEN:
         case NODE_NOTE_SNAPSHOT_SENT:
         case NODE_NOTE_ROLE:

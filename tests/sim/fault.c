@@ -421,7 +421,7 @@ static void cut_off_kept_master(struct sim *s, struct occurrence *o)
 
 static void order_pause(struct sim *s, struct machine *m)
 {
-        enum node_order order = sim_chance(s, 400) ? NODE_ORDER_PAUSE : NODE_ORDER_RESUME;
+        enum node_order_type order = sim_chance(s, 400) ? NODE_ORDER_PAUSE : NODE_ORDER_RESUME;
         size_t service = some_service(s);
 
         if (order == NODE_ORDER_PAUSE && sim_chance(s, 700)) {

@@ -94,7 +94,7 @@ void hands_tell(struct sim *s, struct machine *m, const struct node_event *event
 
 void hands_report(struct sim *s, struct machine *m, size_t service)
 {
-        if (hands_executor_awake(s, m) && m->id <= s->plan.n_candidates)
+        if (hands_executor_awake(s, m) && twin_home(m) <= s->plan.n_candidates)
                 hands_tell(s, m,
                            &(struct node_event){ .type = NODE_HANDS_STATUS, .service = service });
 }
@@ -129,7 +129,7 @@ static bool has_gate(const struct sim *s, const struct machine *m)
 
 void hands_greet(struct sim *s, struct machine *m)
 {
-        for (size_t i = 0; i < s->plan.n_services && m->id <= s->plan.n_candidates; i++) {
+        for (size_t i = 0; i < s->plan.n_services && twin_home(m) <= s->plan.n_candidates; i++) {
                 hands_report(s, m, i);
                 if (s->plan.has_address)
                         tell_addresses(s, m, i);
@@ -451,7 +451,8 @@ static void resume(struct sim *s, struct machine *m, const struct node_effect *e
 {
         struct hands *h = &m->hands[e->service];
 
-        if (s->epoch_accepted[e->service] > h->epoch && s->tally.etcd_forks == 0)
+        if (s->epoch_accepted[e->service] > h->epoch && s->tally.etcd_forks == 0 &&
+            s->disaster.survivor == NODE_NOBODY)
                 sim_fail(s, "%s continues after a suspension, but %s was master meanwhile",
                          sim_node_name(s, m->id), sim_node_name(s, s->accepted_last[e->service]));
         STORY(s, m, "the hands continue under epoch %llu", (unsigned long long)e->epoch);

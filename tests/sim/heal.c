@@ -167,9 +167,13 @@ static void look(struct sim *s, struct occurrence *o)
                       (unsigned long long)(took / USEC_PER_MSEC));
                 s->tally.heal_usec += took;
                 s->tally.heal_max_usec = took;
-                if (s->plan.has_wires)
+                if (s->plan.has_disaster)
+                        disaster_start(s);
+                else if (s->plan.has_wires)
                         progress_start(s);
-                else
+                else if (s->plan.has_twin)
+                        twin_start(s);
+                else if (!doubts_start(s))
                         successor_start(s);
                 return;
         }

@@ -49,8 +49,10 @@ struct arguments {
         bool one;
         bool sync;
         bool fence;
+        bool disaster;
         bool etcd;
         bool network;
+        bool twin;
         bool verbose;
         bool keep_going;
         bool self_test;
@@ -82,7 +84,9 @@ static struct sim_options options_of(const struct arguments *a, uint64_t seed)
                                      .members = a->changes > 0,
                                      .sync = a->sync,
                                      .fence = a->fence,
+                                     .disaster = a->disaster,
                                      .etcd = a->etcd,
+                                     .twin = a->twin,
                                      .network = a->network };
 }
 
@@ -276,6 +280,8 @@ static const struct {
         { "changes told to watchers",             offsetof(struct tally, watched),             true },
         { "watchers who came too late",           offsetof(struct tally, watches_cleared),     false },
         { "writes of the databases",              offsetof(struct tally, database_writes),     true },
+        { "secessions",                           offsetof(struct tally, secessions),          false },
+        { "sites deposed, attached and promoted", offsetof(struct tally, sites_promoted),      false },
         { "outages of etcd",                      offsetof(struct tally, etcd_outages),        false },
         { "keys deleted or restored in etcd",     offsetof(struct tally, etcd_tamperings),     false },
         { "repairs of etcd by a member",          offsetof(struct tally, etcd_repairs),        false },
@@ -288,6 +294,7 @@ static const struct {
         { "failures of a fence device",           offsetof(struct tally, fence_failures),      false },
         { "commits that waited for standbys",     offsetof(struct tally, commits_protected),   false },
         { "commits of a master that was alone",   offsetof(struct tally, commits_alone),       false },
+        { "doubtful standbys that stayed such",   offsetof(struct tally, takeovers_refused),   false },
         { "openings that had to have them all",   offsetof(struct tally, openings_checked),    false },
         { "retransmissions",                       offsetof(struct tally, retransmissions),     false },
         { "connections lost",                      offsetof(struct tally, connections_lost),    false },
@@ -295,6 +302,8 @@ static const struct {
         { "takeovers that were promised",          offsetof(struct tally, takeovers_promised),  false },
         { "takeovers that were foreseen",          offsetof(struct tally, takeovers_foreseen),  false },
         { "seeds with standbys beyond max_loss",   offsetof(struct tally, standbys_held_back),  false },
+        { "copies of a machine kept out",         offsetof(struct tally, twins_kept_out),      false },
+        { "copies that became the node",          offsetof(struct tally, twins_joined),        false },
 };
 /* clang-format on */
 
@@ -310,17 +319,25 @@ static bool must_happen(const struct arguments *a, size_t i)
 {
         size_t offset = counts[i].offset;
 
+        if (offset >= offsetof(struct tally, twins_kept_out))
+                return a->twin;
+        if (offset == offsetof(struct tally, secessions) ||
+            offset == offsetof(struct tally, sites_promoted))
+                return a->disaster && !a->etcd;
         if (offset == offsetof(struct tally, standbys_held_back))
                 return a->network && !a->sync;
         if (offset >= offsetof(struct tally, retransmissions))
                 return a->network;
+        if (offset == offsetof(struct tally, takeovers_refused))
+                return a->sync && !a->network;
         if (offset >= offsetof(struct tally, commits_protected))
                 return a->sync;
         if (offset >= offsetof(struct tally, machine_pauses))
                 return a->fence;
         if (offset >= offsetof(struct tally, etcd_outages))
                 return a->etcd;
-        return !a->sync && !a->fence && !a->etcd && !a->network && counts[i].must_happen;
+        return !a->sync && !a->fence && !a->etcd && !a->network && !a->disaster &&
+               counts[i].must_happen;
 }
 
 /* A simulator that never sees a failover proves nothing. Returns whether all happened. */
@@ -393,11 +410,12 @@ static int run_many(const struct arguments *a)
         for (size_t i = 0; i < n && i < FAILURES_MAX; i++)
                 printf("seed %" PRIu64 ": %s\n", sh->failures[i].seed, sh->failures[i].text);
         if (n > 0)
-                printf("replay: sim --seed %" PRIu64 " --seconds %" PRIu64 "%s%s%s%s%s --verbose\n",
+                printf("replay: sim --seed %" PRIu64 " --seconds %" PRIu64 "%s%s%s%s%s%s%s --verbose\n",
                        sh->failures[0].seed, a->length / USEC_PER_SEC,
                        a->changes > 0 ? " --changes 1" : "", a->sync ? " --sync" : "",
                        a->fence ? " --fence" : "", a->etcd ? " --etcd" : "",
-                       a->network ? " --network" : "");
+                       a->network ? " --network" : "", a->twin ? " --twin" : "",
+                       a->disaster ? " --disaster" : "");
         (void)munmap(sh, sizeof(*sh));
         return n > 0 || !ok;
 }
@@ -453,9 +471,11 @@ static void usage(void)
               "           [--sync]        replication is synchronous in each seed\n"
               "           [--fence]       each seed has fence devices, and many have paused machines\n"
               "           [--etcd]        each seed has an external etcd in the place of Raft\n"
+              "           [--disaster]    each seed ends with a secession, or with a change of sites\n"
               "           [--network]     each seed has a real network, and must make progress on it\n"
+              "           [--twin]        each seed ends with a copy of a machine that is booted beside it\n"
               "       sim --seed N [--seconds N] [--changes 1] [--sync] [--fence] [--etcd] [--network]\n"
-              "           [--verbose]\n"
+              "           [--twin] [--verbose]\n"
               "       sim --self-test [--seeds FIRST-LAST]\n",
               stderr);
 }
@@ -482,7 +502,9 @@ static bool parse(int argc, char **argv, struct arguments *a)
                 { "sync", no_argument, NULL, 'y' },
                 { "fence", no_argument, NULL, 'f' },
                 { "etcd", no_argument, NULL, 'e' },
+                { "disaster", no_argument, NULL, 'D' },
                 { "network", no_argument, NULL, 'n' },
+                { "twin", no_argument, NULL, 'w' },
                 { "keep-going", no_argument, NULL, 'k' },
                 { "self-test", no_argument, NULL, 'x' },
                 { "quiet", no_argument, NULL, 'q' },
@@ -519,8 +541,14 @@ static bool parse(int argc, char **argv, struct arguments *a)
                 case 'e':
                         a->etcd = true;
                         break;
+                case 'D':
+                        a->disaster = true;
+                        break;
                 case 'n':
                         a->network = true;
+                        break;
+                case 'w':
+                        a->twin = true;
                         break;
                 case 'v':
                         a->verbose = true;

@@ -67,7 +67,7 @@ bool member_accepts(const struct machine *m, const struct machine *from)
 {
         const struct member *member = members_by_id(member_list(m), from->node);
 
-        return member && member->peer.port == PORT + from->id &&
+        return member && member->peer.port == PORT + twin_home(from) &&
                (member->incarnation == 0 || member->incarnation == from->disk.incarnation);
 }
 

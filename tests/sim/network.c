@@ -49,13 +49,15 @@ static void introduce(struct sim *s, struct machine *m, const struct machine *fr
                                     .from = from->node,
                                     .incarnation = from->disk.incarnation };
 
-        if (m->engine.met[from->id] == from->engine.life)
+        if (m->engine.met[from->id] == from->engine.life ||
+            !twin_admits(s, m, sim_machine(s, from->id)))
                 return;
         m->engine.met[from->id] = from->engine.life;
         engine_feed(s, m, &event);
         if (!m->engine.running)
                 return;
         event.type = NODE_GREETED;
+        event.boot = twin_boot_told(m, from);
         event.milestone = milestones_last(&from->disk.milestones);
         engine_feed(s, m, &event);
 }
@@ -86,6 +88,10 @@ static void arrive(struct sim *s, struct occurrence *o)
                 return;
         if (m->disk.incarnation != o->epoch || from->disk.incarnation != o->number ||
             !member_accepts(m, from)) {
+                s->tally.messages_foreign++;
+                return;
+        }
+        if (!twin_admits(s, m, from)) {
                 s->tally.messages_foreign++;
                 return;
         }
@@ -129,6 +135,9 @@ static void connect_all(struct sim *s, struct occurrence *o)
                                 introduce(s, m, other);
                         else
                                 m->engine.met[b] = 0;
+                        if (network_is_up(s, m) && network_is_up(s, other) &&
+                            s->disaster.survivor == NODE_NOBODY)
+                                disaster_call(s, m, other);
                 }
         queue_plan_again(&s->queue, o, s->now + CONNECT_EVERY);
 }
@@ -138,6 +147,16 @@ void network_connected(struct sim *s, struct machine *from, const struct machine
         from->engine.met[to->id] = 0;
         if (member_accepts(from, to) && member_accepts(to, from) && !member_outdated(from, to))
                 introduce(s, from, to);
+}
+
+void network_greet(struct sim *s, struct machine *m, struct machine *from)
+{
+        if (!member_accepts(m, from) || !twin_admits(s, m, from))
+                return;
+        if (member_outdated(m, from))
+                disk_found_out(s, from);
+        else
+                introduce(s, m, from);
 }
 
 void network_start(struct sim *s)
@@ -186,7 +205,7 @@ static void deliver(struct sim *s, const struct machine *from, struct machine *t
 
 void network_send(struct sim *s, struct machine *from, node_id id, const uint8_t *bytes, size_t n)
 {
-        struct machine *to = member_machine(s, from, id);
+        struct machine *to = twin_route(s, from, member_machine(s, from, id));
 
         s->tally.messages++;
         if (s->queue.n > UNDER_WAY_MAX) {

@@ -64,7 +64,7 @@ void observe_verdict(struct sim *s)
 {
         const char *failure = history_failure(s->history);
 
-        if (failure && s->tally.etcd_tamperings == 0 && s->tally.etcd_forks == 0)
+        if (failure && s->tally.etcd_tamperings == 0 && s->tally.etcd_forks == 0 && s->disaster.survivor == NODE_NOBODY)
                 sim_fail(s, "%s", failure);
 }
 
@@ -183,7 +183,8 @@ static void check_awake(struct sim *s, const struct watcher *w, const struct mac
 {
         uint64_t next = history_next(s->history, w->key, w->next);
 
-        if (next != 0 && next <= store_index(node_store(m->engine.node)))
+        if (next != 0 && next <= store_index(node_store(m->engine.node)) &&
+            s->disaster.survivor == NODE_NOBODY)
                 sim_fail(s, "%s never told a watcher of change %" PRIu64, sim_node_name(s, m->id),
                          next);
 }

@@ -50,6 +50,25 @@ static void make_copies(struct sim *s, size_t service)
         }
 }
 
+/* Only the operator can know that a kept master has rebooted, and was not copied. */
+static bool has_rebooted(struct sim *s, const struct machine *m, size_t service)
+{
+        const struct store_lease *l = store_lease(node_store(m->engine.node), s->services[service].name);
+
+        return l && l->state == STORE_LEASE_HELD &&
+               boot_of(l->incarnation) != twin_boot(sim_machine(s, l->holder));
+}
+
+static bool awaits_only_the_dead(const struct sim *s, const struct machine *m)
+{
+        node_set awaited = node_etcd_view(m->engine.node).awaited;
+
+        for (node_id id = 1; id <= MEMBERS_MAX; id++)
+                if (node_set_has(awaited, id) && !(s->dead >> id & 1))
+                        return false;
+        return awaited != 0;
+}
+
 static void end_maintenance(struct sim *s, size_t service)
 {
         for (unsigned i = 1; i <= s->plan.n_candidates; i++) {
@@ -61,7 +80,8 @@ static void end_maintenance(struct sim *s, size_t service)
                         continue;
                 v = view_of(s, m, service);
                 is_off = (v.is_kept || v.is_master_unknown) && node_is_current(m->engine.node) &&
-                         (s->dead >> v.holder & 1);
+                         ((s->dead >> v.holder & 1) || (v.is_kept && has_rebooted(s, m, service)));
+                is_off = is_off || awaits_only_the_dead(s, m);
                 if ((v.paused || is_off) && may_order(s, m->id, service)) {
                         client_order(s, m, is_off ? NODE_ORDER_MASTER_IS_OFF : NODE_ORDER_RESUME,
                                      service, NODE_NOBODY);
@@ -87,7 +107,7 @@ static void look(struct sim *s, struct occurrence *o)
         for (size_t k = 0; k < s->plan.n_services; k++) {
                 make_first_master(s, k);
                 make_copies(s, k);
-                if (s->faults_stopped)
+                if (s->faults_stopped && s->disaster.stage != DISASTER_ATTACHING)
                         end_maintenance(s, k);
         }
         if (s->heal_at == 0 && (is_set_up(s) || s->now >= s->plan.setup_max))

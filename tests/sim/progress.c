@@ -4,6 +4,7 @@
  * The bounds are explained in README.md.
  */
 #include <inttypes.h>
+#include <string.h>
 
 #include "tests/sim/sim.h"
 
@@ -195,7 +196,7 @@ static void await_successor(struct sim *s, struct occurrence *o)
 {
         struct trial *t = &s->trial;
         usec_t took = s->now - t->since;
-        bool is_due = t->hub != NODE_NOBODY || t->prophet != NODE_NOBODY;
+        bool is_due = (t->hub != NODE_NOBODY && !t->is_too_slow) || t->prophet != NODE_NOBODY;
 
         if (s->accepting[0] != NODE_NOBODY && s->accepting[0] != t->master) {
                 STORY(s, sim_machine(s, s->accepting[0]), "has taken over after %" PRIu64 " ms",
@@ -210,7 +211,8 @@ static void await_successor(struct sim *s, struct occurrence *o)
                 t->calm = 0;
         if ((t->hub != NODE_NOBODY && is_overdue(s)) || (is_due && took > TAKEOVER_MAX))
                 fail_to_replace(s);
-        else if (!is_due && took > (s->plan.max_loss != UINT64_MAX ? TAKEOVER_MAX : NOTICED))
+        else if (!is_due &&
+                 took > (s->plan.max_loss != UINT64_MAX || t->is_too_slow ? TAKEOVER_MAX : NOTICED))
                 s->over = true;
         else
                 queue_plan_again(&s->queue, o, s->now + LOOK_EVERY);
@@ -263,6 +265,8 @@ static void ask_all(struct sim *s)
                         continue;
                 p = foresee(s, m);
                 STORY(s, m, "foresees: %s", p.reason);
+                if (id == t->hub && strstr(p.reason, "more than a fifth of the TTL"))
+                        t->is_too_slow = true;
                 /* What the master wrote in its last moments, nobody can foresee. */
                 if (p.successor != NODE_NOBODY && is_within_max_loss(s, p.successor))
                         t->prophet = id;

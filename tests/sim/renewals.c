@@ -93,8 +93,8 @@ static void check_keys(struct sim *s, const struct machine *m, const struct raft
 {
         struct store_command c;
 
-        if (s->tally.etcd_forks > 0 || e->type != RAFT_ENTRY_COMMAND ||
-            store_command_peek(e->bytes, e->n) != STORE_EXPIRE ||
+        if (s->tally.etcd_forks > 0 || m->id == s->disaster.survivor ||
+            e->type != RAFT_ENTRY_COMMAND || store_command_peek(e->bytes, e->n) != STORE_EXPIRE ||
             store_command_decode(e->bytes, e->n, &c) < 0)
                 return;
         for (size_t i = 0; i < c.n; i++)

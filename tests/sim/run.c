@@ -70,6 +70,7 @@ static void configure_service(struct sim *s, size_t i)
         c->chain = lease_chain_of(p->ttl, p->demote_soft, p->demote_hard);
         c->failover = (struct failover_config){ .n_members = p->n_candidates,
                                                 .has_database = p->has_database,
+                                                .is_replaceable = p->has_disaster,
                                                 .has_address = p->has_address,
                                                 .automatic = true,
                                                 .crash_restart = p->crash_restart,
@@ -102,6 +103,9 @@ static struct sim *sim_new(const struct sim_options *options)
         blips_plan(&s->plan);
         if (options->fence)
                 fence_plan(&s->plan);
+        s->plan.has_twin = options->twin;
+        if (options->disaster)
+                disaster_plan(&s->plan);
         s->history = history_new();
         s->etcd.life = 1;
         s->random.state = options->seed ^ 0x6a09e667f3bcc908u;

@@ -118,9 +118,11 @@ struct sim_plan {
         usec_t suspend_timeout;
         uint16_t ungated; /* machines that cannot suspend a service; bit by machine */
         bool only_blips; /* no fault gives a reason to shut the master down: see blips.c */
+        bool has_disaster; /* see disaster.c */
         bool has_wires; /* the network is that of wire.c */
         usec_t round_trip_max; /* up to which progress is promised */
         bool has_etcd;
+        bool has_twin; /* the last fault is that of twin.c */
         bool moves; /* operators move members between the two stores, in any order */
         bool relists; /* operators take the third candidate off the others' lists, and put it back */
         bool tampers; /* its operators delete keys, and restore old ones */
@@ -245,6 +247,7 @@ struct database {
         bool crashed; /* it ended without being told to */
         bool noticed; /* the agent knows that it hangs */
         bool recovering; /* the server repairs itself, and serves nobody */
+        bool leads; /* a standby cluster */
         bool guarded; /* a primary by its files that has come back without writes */
         node_id upstream;
         uint64_t system_id;
@@ -253,6 +256,8 @@ struct database {
         usec_t busy_until; /* steps of the agent follow one another */
         struct sync_order ordered, in_force;
         struct sync_answer answer;
+        enum { STRANGER_NONE, STRANGER_CONNECTED, STRANGER_ACKNOWLEDGES } stranger;
+        bool differs; /* from its master, by a comparison of their data */
 };
 
 struct hands_step {
@@ -341,6 +346,8 @@ struct machine {
         node_id id; /* the machine's number; its name and its port say it, too */
         node_id node; /* the member that it is, or was; nobody: it has no log */
         struct members joined; /* whom it was told to join */
+        struct machine *original; /* that it is a copy of, or NULL */
+        bool is_called[MEMBERS_MAX + 1]; /* that machine will try to connect again */
         bool wants_to_join;
         bool is_on_raft; /* although the plan has an etcd */
         bool lists_two; /* its services lack the third candidate */
@@ -414,8 +421,28 @@ struct trial {
         node_id hub; /* reaches all of @group, which is promised a takeover; or nobody */
         node_set group;
         node_id prophet; /* has foreseen a takeover; or nobody */
+        bool is_too_slow; /* the hub has warned of its links: only a calm promises anything */
         bool is_shaken; /* the group may have been without a quorum */
         bool had_grace;
+};
+
+/* How far the story of disaster.c has come. */
+struct disaster {
+        enum disaster_stage {
+                DISASTER_NONE,
+                DISASTER_SECESSION,
+                DISASTER_RETURN,
+                DISASTER_APART,
+                DISASTER_RIVAL, /* a promoted standby cluster tells each primary here to stop */
+                DISASTER_DEPOSED,
+                DISASTER_ATTACHING,
+                DISASTER_FOLLOWING,
+                DISASTER_PROMOTION,
+        } stage;
+        usec_t since;
+        usec_t ordered_at, attached_at;
+        node_id survivor; /* who secedes; from then on there are two logs */
+        usec_t told_at[MEMBERS_MAX + 1]; /* by the survivor; 0: not yet */
 };
 
 enum request_kind {
@@ -434,7 +461,7 @@ struct request {
         usec_t sent;
         unsigned key;
         uint64_t index; /* WRITE: where it was committed, or 0 */
-        enum node_order order;
+        enum node_order_type order;
 };
 
 /* A client that waits for the next change of a key, of whichever member it reaches. */
@@ -532,6 +559,8 @@ struct tally {
         uint64_t watches_cleared;
         uint64_t committed;
         uint64_t database_writes;
+        uint64_t secessions;
+        uint64_t sites_promoted;
         uint64_t etcd_outages;
         uint64_t etcd_tamperings;
         uint64_t etcd_repairs;
@@ -543,6 +572,7 @@ struct tally {
         uint64_t fence_failures;
         uint64_t commits_protected;
         uint64_t commits_alone;
+        uint64_t takeovers_refused;
         uint64_t openings_checked;
         uint64_t retransmissions;
         uint64_t connections_lost;
@@ -550,6 +580,8 @@ struct tally {
         uint64_t takeovers_promised;
         uint64_t takeovers_foreseen;
         uint64_t standbys_held_back;
+        uint64_t twins_kept_out;
+        uint64_t twins_joined; /* when the first machine was gone */
         usec_t heal_usec;
         usec_t heal_max_usec;
 };
@@ -559,6 +591,14 @@ struct story {
         bool printing;
         char (*lines)[SIM_LINE_SIZE];
         size_t n; /* ever written */
+};
+
+/* The second machine of one member. */
+struct sim_twin {
+        struct machine *copy; /* or NULL */
+        bool first_lives; /* and is heard by all */
+        bool reaches_members;
+        uint64_t epochs[SIM_SERVICES_MAX]; /* when the copy was made */
 };
 
 struct sim {
@@ -571,6 +611,8 @@ struct sim {
         struct wire wires[MEMBERS_MAX + 1][MEMBERS_MAX + 1];
         usec_t flap_down, flap_up; /* of all links that flap */
         struct trial trial;
+        struct sim_twin twin;
+        struct disaster disaster;
         struct sim_etcd etcd;
         struct node_service_config services[SIM_SERVICES_MAX];
         bool faults_stopped;
@@ -644,6 +686,8 @@ struct sim_options {
         bool fence; /* each seed has fence devices */
         bool etcd; /* each seed has an external etcd */
         bool network; /* each seed has a real network */
+        bool twin; /* each seed ends with a copy of a machine */
+        bool disaster; /* each seed ends with a secession, or with a change of sites */
         bool record; /* keep the last lines of the story */
         bool print; /* the whole story to standard output */
 };
@@ -715,6 +759,8 @@ void network_clog(struct sim *s, node_id from, node_id to, usec_t length);
 bool network_is_up(const struct sim *s, const struct machine *m);
 /* The connection of @from to @to has been made. */
 void network_connected(struct sim *s, struct machine *from, const struct machine *to);
+/* @from calls @m, and they get a connection if @m admits it. */
+void network_greet(struct sim *s, struct machine *m, struct machine *from);
 
 /* wire.c: the links and connections of a real network. */
 void wire_engine_started(struct sim *s, const struct machine *m);
@@ -738,6 +784,16 @@ void terrain_mend(struct sim *s);
 void progress_start(struct sim *s);
 /* For how long connections must work for a master to resume, or to follow one that has expired. */
 usec_t progress_calm_needed(const struct sim *s);
+
+/* disaster.c: secessions and standby clusters. */
+void disaster_plan(struct sim_plan *p);
+/* At rest. Ends the run. */
+void disaster_start(struct sim *s);
+/* The engine of @from connects to that of @to, whose list may lack it. */
+void disaster_call(struct sim *s, struct machine *from, const struct machine *to);
+/* Whether a promoted standby cluster tells @d to stop. */
+bool disaster_tells(const struct sim *s, const struct database *d, size_t service);
+void disaster_check(struct sim *s, const struct machine *m, size_t service);
 
 /* loss.c: the option max_loss. */
 void loss_start(struct sim *s);
@@ -857,12 +913,19 @@ void commits_open(struct sim *s, struct machine *m, size_t service);
 void commits_acknowledge(struct sim *s, size_t service);
 /* Whether the master, which there is, acknowledges commits as the policy says. */
 bool commits_are_protected(const struct sim *s, size_t service);
+/* The agent of @m has noticed that a stranger has come or gone. */
+void commits_answer_again(struct sim *s, struct machine *m, size_t service);
+
+/* doubts.c: returns whether it ends the seed, instead of successor.c. */
+bool doubts_start(struct sim *s);
 
 /* client.c: requests to the store, and what their answers must be. */
 void client_start(struct sim *s);
 void client_answered(struct sim *s, struct machine *m, const struct node_effect *e);
-void client_order(struct sim *s, struct machine *m, enum node_order order, size_t service,
+void client_order(struct sim *s, struct machine *m, enum node_order_type order, size_t service,
                   node_id target);
+void client_bootstrap(struct sim *s, struct machine *m, size_t service,
+                      enum failover_bootstrap how);
 void client_drain(struct sim *s, struct machine *m, enum failover_drain drain, usec_t length);
 /* For a while @reader is asked for reads, and all others for writes, many times. */
 void client_insist(struct sim *s, node_id reader, usec_t length);
@@ -889,6 +952,7 @@ void check_stored(struct sim *s, const struct raft_entry *e);
 /* What a leader appends while its voters have no room. */
 void check_room(struct sim *s, struct machine *m, const struct raft_persist *persist);
 void check_resources(struct sim *s, struct machine *m, size_t service);
+bool check_accepts(const struct sim *s, const struct machine *m, size_t service);
 uint64_t check_digest(const uint8_t *bytes, size_t n, uint64_t digest);
 /* Whether a clock is off by more than the formulas of the lease assume. */
 bool check_clock_lies(const struct sim *s);
@@ -963,6 +1027,21 @@ void operator_start(struct sim *s);
 void heal_start(struct sim *s);
 /* Whether there will be a majority, and a master for every service, without @m for ever. */
 bool heal_can_spare(const struct sim *s, const struct machine *m);
+
+/* twin.c: two machines with one identity. */
+/* At rest, a copy of a machine is booted. Ends the run. */
+void twin_start(struct sim *s);
+/* The number of @m, or of the machine that it is a copy of. */
+node_id twin_home(const struct machine *m);
+uint32_t twin_boot(const struct machine *m);
+/* As @m reads it in the greeting of @from. */
+uint32_t twin_boot_told(const struct machine *m, const struct machine *from);
+/* Whether @m lets @from in. If not, @from is told so, and calls again. */
+bool twin_admits(struct sim *s, struct machine *m, struct machine *from);
+void twin_call_later(struct sim *s, struct machine *m, const struct machine *from);
+/* @to, or its copy if @from is connected with that. */
+struct machine *twin_route(const struct sim *s, const struct machine *from, struct machine *to);
+void twin_noted(struct sim *s, const struct machine *m, const struct node_note *note);
 
 /* successor.c: at rest, a master is lost, and another must follow. Ends the run. */
 void successor_start(struct sim *s);

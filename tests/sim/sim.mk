@@ -4,7 +4,7 @@ SEEDS ?= 1-2000
 SECONDS ?= 60
 JOBS ?= $(shell nproc)
 
-.PHONY: sim sim-members sim-sync sim-fence sim-etcd sim-network sim-self-test mutants
+.PHONY: sim sim-members sim-sync sim-fence sim-etcd sim-network sim-twin sim-self-test mutants
 
 $(BUILD)/sim: $(BUILD)/$(ROOM_sim)/main.o $(call archives,$(NEEDS_sim))
 	@echo "  LD   $@"
@@ -34,9 +34,13 @@ sim-etcd: $(BUILD)/sim
 sim-network: $(BUILD)/sim
 	$(Q)$< --network $(MODES) --seeds $(SEEDS) --seconds $(SECONDS) --jobs $(JOBS)
 
+# A copy of a machine is booted beside it in each seed. MODES as above.
+sim-twin: $(BUILD)/sim
+	$(Q)$< --twin $(MODES) --seeds $(SEEDS) --seconds $(SECONDS) --jobs $(JOBS)
+
 sim-self-test: $(BUILD)/sim
 	$(Q)$< --self-test --seeds 1-20 --seconds 20
 
 # Deliberate bugs, each in a copy of the tree, that the simulator must find. MUTANT=04 tries one.
-mutants:
-	$(Q)sh tests/mutants/run.sh $(ABSOLUTE_BUILD)/mutants $(MUTANT)
+mutants: $(BUILD)/sim
+	$(Q)$(PYTEST) -v -s tests/mutants -m long -k '$(MUTANT)'

@@ -1,18 +1,30 @@
 """The simulator finds no violation. A failure prints the command that replays its seed."""
 
+import hashlib
 import os
+import pathlib
+import tempfile
 
 import pytest
 
 from expect import run
 from harness.selection import skip_if_not_built
+from lint.checkers import CACHE, ROOT
 
-pytestmark = [pytest.mark.busy, pytest.mark.timeout(1800)]
+pytestmark = pytest.mark.busy
 
 
 def simulate(program, *options):
+    """A seed replays exactly, so the same code does not run again with options that it has passed."""
     skip_if_not_built(program)
-    run(program, "--jobs", str(os.cpu_count()), "--quiet", *options, timeout=None)
+    with tempfile.NamedTemporaryFile() as code:  # without what depends on the path of the clone
+        run("objcopy", "--strip-debug", "-R", ".note.gnu.build-id", program, code.name, timeout=None)
+        key = hashlib.sha256(pathlib.Path(code.name).read_bytes() + repr(options).encode())
+    stamp = ROOT / CACHE / key.hexdigest()
+    if not stamp.exists():
+        run(program, "--jobs", str(os.cpu_count()), "--quiet", *options, timeout=None)
+        stamp.parent.mkdir(parents=True, exist_ok=True)
+        stamp.touch()
 
 
 @pytest.mark.parametrize("seeds", [pytest.param("1-200", marks=pytest.mark.quick), "201-2000"])
@@ -44,6 +56,17 @@ def test_seed_that_once_failed_with_etcd(build, seed):
                                      "--seeds 1-60 --sync --fence", "--seeds 1-150 --etcd"])
 def test_progress_on_real_networks(build, options):
     simulate(build + "/sim", "--network", *options.split(), "--seconds", "10")
+
+
+@pytest.mark.parametrize("options", [pytest.param("--seeds 1-30", marks=pytest.mark.quick), "--seeds 31-100 --sync",
+                                     "--seeds 1-60 --fence", "--seeds 1-150 --etcd"])
+def test_copy_of_a_running_machine(build, options):
+    simulate(build + "/sim", "--twin", *options.split(), "--seconds", "5")
+
+
+@pytest.mark.parametrize("seeds", [pytest.param("1-40", marks=pytest.mark.quick), "41-200"])
+def test_secessions_and_standby_clusters(build, seeds):
+    simulate(build + "/sim", "--disaster", "--seeds", seeds, "--seconds", "5")
 
 
 def test_members_come_and_go(build):

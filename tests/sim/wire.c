@@ -301,6 +301,8 @@ enum wire_flow wire_flow(const struct sim *s, node_id from, node_id to)
         if (w->state != WIRE_OPEN || w->life != s->machines[to].engine.life ||
             !s->machines[from].engine.running || network_is_cut(s, from, to))
                 return WIRE_BROKEN;
+        if (s->machines[to].is_called[from] || s->machines[from].is_called[to]) /* after a reboot */
+                return WIRE_BROKEN;
         if (w->first && w->first->late_from != 0 && s->now >= w->first->late_from)
                 return WIRE_STALLED;
         return WIRE_FLOWING;

@@ -62,6 +62,10 @@ static const char *event_name(enum node_event_type type)
                 [NODE_CHANGE] = "change of the member list",
                 [NODE_SEEN] = "disk seen",
                 [NODE_GREETED] = "greeting",
+                [NODE_CALLED] = "call",
+                [NODE_HUNG_UP] = "hung up",
+                [NODE_JUDGED] = "verdict",
+                [NODE_DISMISSED] = "refused as no member",
                 [NODE_RESIGN] = "this process exits",
                 [NODE_SNAPSHOT_ORDERED] = "snapshot ordered",
                 [NODE_SNAPSHOT_TAKEN] = "snapshot taken",
@@ -124,6 +128,10 @@ void describe_event(const struct node_event *event, const struct describe_names 
                 break;
         case NODE_SEEN:
         case NODE_GREETED:
+        case NODE_CALLED:
+        case NODE_HUNG_UP:
+        case NODE_JUDGED:
+        case NODE_DISMISSED:
                 append(ret, size, " at ");
                 append_member(ret, size, names, event->from);
                 break;

@@ -1,6 +1,6 @@
 """Makes a pytest item of each test in the cmocka programs, such as
-tests/unit/raft/test-raft-vote.c::vote_is_durable. Each runs in a process of its own, once more with sanitizers, and
-with its whole program under valgrind."""
+tests/unit/raft/test-raft-vote.c::vote_is_durable. Each runs in a process of its own, and once more with its whole
+program under the sanitizers. Valgrind adds only uninitialized reads to that, so its runs are among the long tests."""
 
 import contextlib
 import os
@@ -42,11 +42,11 @@ class Program(pytest.File):
         plain, sanitized = (os.path.join(build_folder(self.config), kind, name) for kind in ("unit", "sanitized/unit"))
         timing = TIMING.get(name, [])
         for test in self.list_tests(plain):
-            how = pytest.mark.timing if test in timing else pytest.mark.busy
-            yield self.item(test, [plain], {"UNIT_TEST": test}, how, pytest.mark.quick)
-            yield self.item(test + "[sanitized]", [sanitized], {"UNIT_TEST": test}, how)
-        yield self.item("all[valgrind]", [*VALGRIND, plain], VALGRIND_SIZES,
-                        pytest.mark.timing if timing else pytest.mark.busy, pytest.mark.needs("valgrind"))
+            yield self.item(test, [plain], {"UNIT_TEST": test}, "quick", *["timing"] * (test in timing))
+        whole = ["timing"] if timing else []
+        yield self.item("all[sanitized]", [sanitized], {}, *whole)
+        yield self.item("all[valgrind]", [*VALGRIND, plain], VALGRIND_SIZES, *whole, "long",
+                        pytest.mark.needs("valgrind"))
 
     def list_tests(self, program):
         if not os.path.exists(program):
@@ -60,7 +60,7 @@ class Program(pytest.File):
     def item(self, name, command, variables, *marks):
         item = Test.from_parent(self, name=name)
         item.command, item.variables = command, variables
-        for mark in marks:
+        for mark in ("unit", *marks):
             item.add_marker(mark)
         return item
 

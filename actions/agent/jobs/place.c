@@ -16,6 +16,7 @@
 
 #include "actions/agent/jobs/swap.h"
 #include "election/base/cleanup.h"
+#include "election/base/words.h"
 #include "system/files.h"
 #include "system/io.h"
 
@@ -219,14 +220,25 @@ int place_finish(struct work *w, place_rest *rest)
         return end(w, &p, rest, r, mark);
 }
 
-bool place_keep(struct work *w, const struct place *p, int (*remove)(const char *dir))
+enum place_kept place_keep(struct work *w, struct place *p)
 {
-        if (!w->settings->keep_diverged || !file_exists(p->replaced))
-                return false;
-        if (remove(p->old) == 0 && rename(p->replaced, p->old) == 0) {
-                work_log("info", "the previous content of %s is kept in %s", p->data, p->old);
-                return true;
+        size_t n = strlen(p->old);
+
+        if (!w->settings->keep_diverged || !file_exists(p->replaced) ||
+            dir_is_free(p->replaced) == 1)
+                return PLACE_UNWANTED;
+        for (unsigned i = 1; file_exists(p->old); i++) {
+                if (i == 1)
+                        words_print(p->old + n, sizeof(p->old) - n, "-%" PRIu64, w->order.epoch);
+                else if (w->order.is_repair)
+                        return PLACE_UNWANTED;
+                else
+                        words_print(p->old + n, sizeof(p->old) - n, "-%" PRIu64 "-%u",
+                                    w->order.epoch, i);
         }
-        work_log("info", "the previous content of %s was not kept: %s", p->data, strerror(errno));
-        return false;
+        if (rename(p->replaced, p->old) < 0)
+                return PLACE_NO_WAY;
+        work_log("info", "the previous content of %s is kept in %s until you delete it", p->data,
+                 p->old);
+        return PLACE_KEPT;
 }

@@ -42,8 +42,15 @@ int place_finish(struct work *w, place_rest *rest);
 /* Whether there is such a thing. */
 bool place_is_unfinished(const struct work *w);
 
+enum place_kept {
+        PLACE_KEPT,
+        PLACE_UNWANTED,
+        PLACE_NO_WAY, /* errno says why it cannot be renamed */
+};
+
 /*
- * Keeps what was replaced in @p->old, if that is wanted and possible, in place of what is there, which @remove takes away.
- * Returns whether it is kept; otherwise it is still where it was.
+ * Keeps what was replaced in @p->old; unless it is kept, it is still where it was. Nothing that was kept before is touched:
+ * @p->old gets the epoch as a suffix then. If that name is taken too, the replaced data are a copy of the present master,
+ * and a repair does not keep them, so that one which recurs cannot fill the disk.
  */
-bool place_keep(struct work *w, const struct place *p, int (*remove)(const char *dir));
+enum place_kept place_keep(struct work *w, struct place *p);

@@ -30,7 +30,7 @@ static bool exists(const char *dir, const char *name)
 bool swap_moves(const char *name, const char *prefix)
 {
         return strcmp(name, ".") != 0 && strcmp(name, "..") != 0 &&
-               strcmp(name, "lost+found") != 0 &&
+               strcmp(name, "lost+found") != 0 && strcmp(name, SWAP_KEPT) != 0 &&
                strncmp(name, SWAP_PREFIX, strlen(SWAP_PREFIX)) != 0 &&
                strncmp(name, prefix, strlen(prefix)) == 0;
 }

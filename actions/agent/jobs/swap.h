@@ -11,6 +11,8 @@
 #define SWAP_MADE SWAP_PREFIX "made" /* not whole yet */
 #define SWAP_NEW SWAP_PREFIX "new"
 #define SWAP_REPLACED SWAP_PREFIX "replaced" /* what was there */
+/* For what cannot be kept anywhere else. MySQL does not look into a hidden directory. */
+#define SWAP_KEPT ".failoverd-kept"
 
 enum { SWAP_PATH_SIZE = 1024 + 64 };
 

@@ -43,8 +43,8 @@ static void fill_alive(const struct agent *a, struct status *s)
         s->postmaster_start = a->watch.start;
         s->healthy = a->health.healthy && !a->closing.active && a->disk.state == DISK_WELL;
         s->writable = a->may_write && (a->database->role(a) != ROLE_UNKNOWN || a->health.hung);
-        s->outdated = a->upgrade.is_due;
-        s->unsure = !a->health.healthy && !a->health.ill;
+        s->facts.outdated = a->upgrade.is_due;
+        s->facts.unsure = !a->health.healthy && !a->health.ill;
         if (a->closing.active)
                 snprintf(s->reason, sizeof(s->reason), "%s", a->closing.reason);
 }
@@ -112,46 +112,25 @@ static bool is_news(const struct status *a, const struct status *b)
         return memcmp(&x, &y, sizeof(x)) != 0;
 }
 
-static json_t *status_json(const struct status *s)
+static void put_facts(json_t *status, const struct database_facts *facts)
 {
-        return json_pack("{s:s, s:i, s:s, s:s, s:b, s:b, s:s, s:i, s:I, s:s, s:I, s:I, s:I, s:b, s:s, "
-                         "s:b, s:b, s:i, s:I, s:b, s:b, s:b, s:s, s:s*, s:I}",
-                         "type", "status", "failover_slots", (int)s->failover_slots,
-                         "state", s->state, "role", s->role, "writable",
-                         s->writable, "healthy", s->healthy, "reason", s->reason, "postmaster",
-                         (int)s->postmaster, "postmaster_start", (json_int_t)s->postmaster_start,
-                         "system_id", s->system_id, "timeline", (json_int_t)s->timeline, "lsn",
-                         (json_int_t)s->lsn, "replayed", (json_int_t)s->replayed, "streaming",
-                         s->streaming, "upstream", s->upstream, "frozen", s->frozen, "needs_rewind",
-                         s->needs_rewind, "version", (int)s->version, "epoch", (json_int_t)s->epoch,
-                         "clean", s->clean, "outdated", s->outdated, "unsure", s->unsure, "disk", s->disk, "gtid",
-                         s->gtid[0] ? s->gtid : NULL, "at",
-                         (json_int_t)clock_now().usec);
+        for (const struct fact *f = fact_table; f->key; f++) {
+                json_t *value;
+
+                if (!f->is_always_sent && !fact_is_set(f, facts))
+                        continue;
+                if (f->type == FACT_TEXT)
+                        value = json_string(fact_text(f, facts));
+                else if (f->type == FACT_FLAG)
+                        value = json_boolean(fact_number(f, facts));
+                else
+                        value = json_integer((json_int_t)fact_number(f, facts));
+                (void)json_object_set_new(status, fact_agent_key(f).s,
+                                          value); /* or it is missing */
+        }
 }
 
-/* It changes all the time, and is never the reason for a status. */
-static json_t *with_space(json_t *status, const struct disk_space *space)
-{
-        if (space->size > 0)
-                (void)json_object_update_new(status, json_pack("{s:I, s:I}", "disk_size", (json_int_t)space->size,
-                                                               "disk_free", (json_int_t)space->room));
-        return status;
-}
-
-static json_t *with_sync(json_t *status, struct agent *a)
-{
-        if (a->sent.has_more)
-                (void)json_object_set_new(status, "has_more", json_true());
-        if (a->sent.pending_restart[0] != '\0')
-                (void)json_object_set_new(status, "pending_restart", json_string(a->sent.pending_restart));
-        if (a->sent.delay > 0)
-                (void)json_object_set_new(status, "delay_usec", json_integer((json_int_t)a->sent.delay));
-        (void)json_object_set_new(status, "sync", sync_json(a)); /* takes no NULL */
-        (void)json_object_set_new(status, "proofs", proofs_json(a));
-        return status;
-}
-
-static json_t *with_listeners(json_t *status, const struct status *s)
+static json_t *listeners_json(const struct status *s)
 {
         json_t *list = json_array();
         char text[ADDRESS_SIZE];
@@ -160,7 +139,32 @@ static json_t *with_listeners(json_t *status, const struct status *s)
                 endpoint_print(&s->listeners[i], text, sizeof(text));
                 (void)json_array_append_new(list, json_string(text)); /* the configured port remains */
         }
-        (void)json_object_set_new(status, "listeners", list);
+        return list;
+}
+
+static json_t *status_json(struct agent *a, const struct status *s)
+{
+        const struct disk_space *space = disk_fullest(&a->disk);
+        json_t *status = json_pack(
+                "{s:s, s:s, s:s, s:b, s:b, s:s, s:i, s:I, s:s, s:I, s:I, s:I, s:b, s:s, s:b, s:b, s:i, s:I, s:s, s:s*, s:I}",
+                "type", "status", "state", s->state, "role", s->role, "writable", s->writable,
+                "healthy", s->healthy, "reason", s->reason, "postmaster", (int)s->postmaster,
+                "postmaster_start", (json_int_t)s->postmaster_start, "system_id", s->system_id,
+                "timeline", (json_int_t)s->timeline, "lsn", (json_int_t)s->lsn, "replayed",
+                (json_int_t)s->replayed, "streaming", s->streaming, "upstream", s->upstream,
+                "frozen", s->frozen, "needs_rewind", s->needs_rewind, "version", (int)s->version,
+                "epoch", (json_int_t)s->epoch, "disk", s->disk, "gtid", s->gtid[0] ? s->gtid : NULL,
+                "at", (json_int_t)clock_now().usec);
+
+        put_facts(status, &s->facts);
+        (void)json_object_set_new(status, "listeners", listeners_json(s));
+        (void)json_object_set_new(status, "sync", sync_json(a)); /* takes no NULL */
+        (void)json_object_set_new(status, "proofs", proofs_json(a));
+        /* It changes all the time, and is never the reason for a status. */
+        if (space->size > 0)
+                (void)json_object_update_new(status, json_pack("{s:I, s:I}", "disk_size",
+                                                               (json_int_t)space->size, "disk_free",
+                                                               (json_int_t)space->room));
         return status;
 }
 
@@ -178,9 +182,7 @@ void status_send(struct agent *a, bool always)
         if (!always && is_news(&s, &a->sent) == false)
                 return;
         memcpy(&a->sent, &s, sizeof(s));
-        /* Whoever does not read will miss it. */
-        (void)link_send(a->link, with_space(with_sync(with_listeners(status_json(&s), &s), a),
-                                            disk_fullest(&a->disk)));
+        (void)link_send(a->link, status_json(a, &s)); /* whoever does not read will miss it */
 }
 
 static bool may_leave_out(struct agent *a)

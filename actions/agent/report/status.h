@@ -8,6 +8,7 @@
 #include "actions/agent/settings.h"
 #include "election/base/endpoint.h"
 #include "election/base/gtid.h"
+#include "election/base/status/facts.h"
 
 struct agent;
 
@@ -17,10 +18,10 @@ enum { STATUS_LISTENERS_MAX = 8 };
 struct status {
         const char *state;
         const char *role;
-        bool writable, healthy, streaming, frozen, needs_rewind, clean, outdated, unsure, has_more;
+        bool writable, healthy, streaming, frozen, needs_rewind;
+        struct database_facts facts;
         const char *disk;
         char reason[TEXT_SIZE];
-        char pending_restart[TEXT_SIZE]; /* the settings that wait for one */
         pid_t postmaster;
         uint64_t postmaster_start;
         char system_id[24];
@@ -30,8 +31,6 @@ struct status {
         char gtid[GTID_TEXT_SIZE];
         char upstream[ADDRESS_SIZE];
         unsigned version;
-        unsigned failover_slots;
-        usec_t delay; /* by which a standby replays late on purpose */
         struct endpoint listeners[STATUS_LISTENERS_MAX];
         size_t n_listeners;
 };

@@ -8,6 +8,7 @@
 #include "actions/mysql/acks.h"
 #include "actions/mysql/own-settings.h"
 #include "actions/mysql/session.h"
+#include "actions/mysql/tasks/delayed.h"
 #include "election/base/gtid.h"
 
 #define SERVER_LOG "server.log" /* in the state directory */
@@ -52,9 +53,11 @@ struct findings {
         unsigned long max_connections; /* see jam.h */
         uint32_t good_files; /* the checksum of option files that were found to load, or 0 */
         struct acks_sample acks;
+        struct delayed delayed;
         struct admin_login admin;
         char log_filter[NAME_SIZE]; /* see log-filter.h */
         char copy_warning[TEXT_SIZE]; /* why no clone could be sent or received; or empty */
+        bool knows_difference, differs; /* this standby from its master; see differences.h */
         bool knows_hazards; /* the next two are valid, even if the job has failed */
         unsigned hazards; /* HAZARD_ flags */
         char hazard[TEXT_SIZE]; /* the gravest of them in words; or empty */

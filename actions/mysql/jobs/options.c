@@ -385,17 +385,22 @@ static const char *find_filter(char *arguments)
         return NULL;
 }
 
-int options_find_filter(struct work *w, const char **ret)
+int options_list(struct work *w, char **ret)
 {
         const struct own_settings *own = w->settings->own;
         char file[PATH_SIZE + 20];
         const char *const args[] = { file, "--print-defaults", NULL };
-        _cleanup_(freep) char *output = NULL;
-        int r;
 
         snprintf(file, sizeof(file), "--defaults-file=%s", own->config_file);
-        r = work_run_path(w, own->server, args + (own->config_file[0] != '\0' ? 0 : 1), NULL,
-                          &output);
+        return work_run_path(w, own->server, args + (own->config_file[0] != '\0' ? 0 : 1), NULL,
+                             ret);
+}
+
+int options_find_filter(struct work *w, const char **ret)
+{
+        _cleanup_(freep) char *output = NULL;
+        int r = options_list(w, &output);
+
         if (r < 0)
                 return r;
         *ret = output ? find_filter(output) : NULL;

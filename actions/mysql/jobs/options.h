@@ -42,6 +42,9 @@ int options_read(struct work *w, struct options *ret);
  */
 int options_check(struct work *w);
 
+/* All options of the files as arguments, in their order; @ret is allocated or NULL. Returns 0, or fails the job. */
+int options_list(struct work *w, char **ret);
+
 /*
  * @ret is an option of the files that keeps changes from the standbys, or NULL. Returns 0, or fails
  * the job.

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "actions/mysql/jobs/data/differences.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/jobs/option-files.h"
 #include "actions/mysql/jobs/options.h"
@@ -129,6 +130,12 @@ int work_probe_server(struct work *w)
                            "the option files load, and their plugins exist");
         if (r == 0 && w->settings->may_clone)
                 check_copy_programs(w, sql_dialect(m));
+        if (r == 0) {
+                int differs = differences_find(w, m, w->settings->node);
+
+                w->found->knows_difference = differs >= 0;
+                w->found->differs = differs > 0;
+        }
         if (r == 0 && w->order.details->is_for_promotion)
                 r = check_promotion(w, m);
         work_prove(w, PROOF_PROMOTION, r,

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <mysqld_error.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,8 +17,11 @@
 #include "actions/mysql/jobs/password.h"
 #include "actions/mysql/rows.h"
 #include "actions/mysql/tables.h"
+#include "system/clock.h"
 #include "system/files.h"
 #include "system/io.h"
+
+enum { UNFINISHED_POLL_MSEC = 20 };
 
 static bool runs(const struct dialect *d, MYSQL_RES *result, MYSQL_ROW row)
 {
@@ -77,14 +81,45 @@ int replica_run(struct work *w, MYSQL *m, const char *statement)
                                                     : sql_run(w, m, "%s", sql);
 }
 
+/*
+ * A stop waits a minute for the rest of a transaction, which will not come. So the applier that has
+ * it is ended. That one may not have begun it yet, and is looked for until the stop has returned.
+ */
+static int stop_unfinished(struct work *w, MYSQL *m)
+{
+        const struct dialect *d = sql_dialect(m);
+        _cleanup_(sql_closep) MYSQL *stopper = NULL;
+        struct pollfd answer = { .events = POLLIN };
+        char sql[TEXT_SIZE];
+        int r;
+
+        snprintf(sql, sizeof(sql), "STOP REPLICA%s", d->our_channel);
+        r = sql_connect_here(w, &stopper);
+        if (r == 0)
+                r = sql_run(w, stopper, "SET SESSION lock_wait_timeout = 1");
+        if (r < 0)
+                return r;
+        if (mysql_send_query(stopper, sql, strlen(sql)) != 0)
+                return work_fail(w, "cannot stop the replication: %s", mysql_error(stopper));
+        answer.fd = mysql_get_socket(stopper);
+        do
+                r = clients_end_listed(w, m, d->unfinished_sql);
+        while (r == 0 && poll(&answer, 1, UNFINISHED_POLL_MSEC) == 0 &&
+               !instant_reached(w->order.deadline, clock_now()));
+        return r;
+}
+
 int replica_stop(struct work *w, MYSQL *m)
 {
-        const char *question = sql_dialect(m)->unfinished_sql;
+        bool is_for_promotion = w->order.details && w->order.details->is_for_promotion;
         struct replica here;
         int r = replica_read(w, m, &here);
 
-        if (r == 0 && question && here.is_all_applied && !here.is_connected && !here.others_run)
-                r = clients_end_listed(w, m, question);
+        /* Before a promotion, all that is whole has been applied. */
+        if (r == 0 && sql_dialect(m)->unfinished_sql && here.applies &&
+            (here.is_all_applied || is_for_promotion) && !here.is_connected && !here.others_run)
+                r = stop_unfinished(w, m);
+        /* Again, if a lock was in the way of that. */
         return r < 0 ? r : replica_run(w, m, "STOP REPLICA");
 }
 

@@ -5,13 +5,24 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "actions/mysql/jobs/clients.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"
+#include "system/files.h"
 
 #define FOR_EVER "4294967295" /* milliseconds, 49 days: the most that MySQL takes */
 #define MOMENT (300 * USEC_PER_MSEC)
+
+/* In the state directory. */
+#define WAS_OFF_NOTE "semi-sync-was-off"
+#define EXCUSE_NOTE "semi-sync-released"
+
+enum {
+        WAS_OFF_SECONDS = 600,
+        EXCUSE_SECONDS = 8, /* longer than between two runs of work_synchronize() */
+};
 
 /* Empty if there is no such thing, as without MySQL's plugins. @list is VARIABLES or STATUS. */
 static int show(struct work *w, MYSQL *m, const char *list, const char *name,
@@ -114,6 +125,41 @@ bool semi_sync_is_stuck(struct work *w, MYSQL *m)
         while (!instant_reached(late, clock_now()) && work_wait(w))
                 ;
         return semi_sync_get_status(w, m, SEMI_SYNC_SOURCE, "yes_tx", &now) == 0 && now == before;
+}
+
+static void write_note(const struct work *w, const char *name)
+{
+        char path[PATH_SIZE];
+
+        work_state_path(w, name, path);
+        (void)file_write(path, "", 0600); /* costs a warning, or causes one */
+}
+
+static bool has_note(const struct work *w, const char *name, time_t seconds)
+{
+        char path[PATH_SIZE];
+        struct stat st;
+
+        work_state_path(w, name, path);
+        return stat(path, &st) == 0 &&
+               labs((time_t)(clock_wall() / USEC_PER_SEC) - st.st_mtime) < seconds;
+}
+
+void semi_sync_excuse(const struct work *w)
+{
+        write_note(w, EXCUSE_NOTE);
+}
+
+bool semi_sync_is_excused(const struct work *w)
+{
+        return has_note(w, EXCUSE_NOTE, EXCUSE_SECONDS);
+}
+
+bool semi_sync_was_off(const struct work *w, bool is_off)
+{
+        if (is_off)
+                write_note(w, WAS_OFF_NOTE);
+        return is_off || has_note(w, WAS_OFF_NOTE, WAS_OFF_SECONDS);
 }
 
 /* --- By an order */

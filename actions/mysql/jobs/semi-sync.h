@@ -30,5 +30,12 @@ int semi_sync_get_status(struct work *w, MYSQL *m, enum semi_sync_side side, con
 /* Lets the commits through that wait now; later ones wait again. Only for MySQL's plugins. */
 int semi_sync_release(struct work *w, MYSQL *m);
 
+/* The commits that go through in the next seconds without an acknowledgement have no client any more. */
+void semi_sync_excuse(const struct work *w);
+bool semi_sync_is_excused(const struct work *w);
+
+/* Whether it was off in the last ten minutes, so that no poll misses that. @is_off: it is now. */
+bool semi_sync_was_off(const struct work *w, bool is_off);
+
 /* Whether commits wait, and no acknowledgement comes within a moment. */
 bool semi_sync_is_stuck(struct work *w, MYSQL *m);

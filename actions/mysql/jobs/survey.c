@@ -9,9 +9,12 @@
 #include <unistd.h>
 
 #include "actions/mysql/jobs/replica.h"
+#include "actions/mysql/jobs/semi-sync.h"
 #include "actions/mysql/rows.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"
+
+typedef int survey_question(struct work *w, MYSQL *m, struct survey_answer *ret);
 
 int survey_server(struct work *w, MYSQL *m, struct survey_answer *ret)
 {
@@ -57,19 +60,18 @@ static int await_member(my_socket fd, my_bool is_read, int msec)
 
 /* In a child, which the alarm ends. The member is set last: it says that the answer is whole. */
 static void ask(struct work *w, const struct member *member, usec_t limit,
-                struct survey_answer *ret)
+                survey_question *question, struct survey_answer *ret)
 {
         const struct itimerval alarm = { .it_interval = timeval_of(limit),
                                          .it_value = timeval_of(limit) };
         _cleanup_(sql_closep) MYSQL *m = NULL;
 
         if (setitimer(ITIMER_REAL, &alarm, NULL) == 0 &&
-            sql_connect_member_with(w, member, await_member, &m) == 0 &&
-            survey_server(w, m, ret) == 0)
+            sql_connect_member_with(w, member, await_member, &m) == 0 && question(w, m, ret) == 0)
                 ret->member = member;
 }
 
-size_t survey_members(struct work *w, const char *except, usec_t limit,
+static size_t ask_all(struct work *w, const char *except, usec_t limit, survey_question *question,
                       struct survey_answer ret[static MEMBERS_MAX])
 {
         const struct settings *s = w->settings;
@@ -86,7 +88,7 @@ size_t survey_members(struct work *w, const char *except, usec_t limit,
                         continue;
                 children[i] = fork();
                 if (children[i] == 0) {
-                        ask(w, &s->members[i], limit, &shared[i]);
+                        ask(w, &s->members[i], limit, question, &shared[i]);
                         _exit(0);
                 }
         }
@@ -95,6 +97,37 @@ size_t survey_members(struct work *w, const char *except, usec_t limit,
                         ret[n++] = shared[i];
         (void)munmap(shared, size); /* was mapped */
         return n;
+}
+
+size_t survey_members(struct work *w, const char *except, usec_t limit,
+                      struct survey_answer ret[static MEMBERS_MAX])
+{
+        return ask_all(w, except, limit, survey_server, ret);
+}
+
+static int ask_for_link(struct work *w, MYSQL *m, struct survey_answer *ret)
+{
+        unsigned long is_on = 0;
+        struct replica replica;
+        int r = semi_sync_get_status(w, m, SEMI_SYNC_REPLICA, "status", &is_on);
+
+        /* The status stays on while a receiver tries to connect. Only this takes a right. */
+        ret->receives = replica_read(w, m, &replica) < 0 || replica.is_connected;
+        ret->acknowledges = is_on && ret->receives;
+        return r;
+}
+
+struct survey_links survey_count_links(struct work *w)
+{
+        struct survey_answer answers[MEMBERS_MAX];
+        size_t n = ask_all(w, "", w->settings->health_timeout, ask_for_link, answers);
+        struct survey_links links = { 0 };
+
+        for (size_t i = 0; i < n; i++) {
+                links.n_connected += answers[i].receives;
+                links.n_acknowledging += answers[i].acknowledges;
+        }
+        return links;
 }
 
 bool survey_is_origin(const struct survey_answer *server, const struct gtid_range *range)

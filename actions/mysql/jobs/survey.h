@@ -9,6 +9,7 @@ struct survey_answer {
         bool is_standby;
         /* False, too, where the replication account may not see how the server replicates. */
         bool receives, applies;
+        bool acknowledges; /* only for survey_count_links() */
         char system_id[NAME_SIZE];
         struct gtid_set origin; /* see origin_sql */
         struct gtid_set applied;
@@ -24,6 +25,14 @@ int survey_server(struct work *w, MYSQL *m, struct survey_answer *ret);
  */
 size_t survey_members(struct work *w, const char *except, usec_t limit,
                       struct survey_answer ret[static MEMBERS_MAX]);
+
+struct survey_links {
+        unsigned n_connected; /* to their source */
+        unsigned n_acknowledging; /* of those */
+};
+
+/* What the other members say of their receivers. */
+struct survey_links survey_count_links(struct work *w);
 
 /* Whether @server has written the transactions of @range itself, in whatever domain and under whatever tag. */
 bool survey_is_origin(const struct survey_answer *server, const struct gtid_range *range);

@@ -14,9 +14,10 @@
 #include "actions/mysql/jobs/replica.h"
 #include "actions/mysql/jobs/survey.h"
 #include "election/base/cleanup.h"
+#include "election/base/status/conditions.h"
 #include "system/clock.h"
 
-#define REFUSED "refused: "
+#define REFUSED ERROR_REFUSAL_PREFIX
 #define LAG_SHORT (100 * USEC_PER_MSEC) /* clients may wait for that */
 #define LAG_TOLD USEC_PER_SEC
 /* InnoDB refreshes its list only after 100 ms in which nobody has read it. */
@@ -148,9 +149,11 @@ int work_catch_up(struct work *w)
                         r = await_large_writes(w, here, &has_waited);
         }
         /* Also after a failed wait, which does not stop the switchover. */
-        if (differences_has(w, here, target))
+        if (differences_find(w, here, target->name) > 0)
                 return work_fail(
-                        w, REFUSED "verify found different data on %s: clone it, then verify again",
+                        w,
+                        REFUSED
+                        "verify found different data on %s: repair the copy that is wrong, then verify again",
                         target->name);
         if (!there)
                 return refuse_login(w, r);

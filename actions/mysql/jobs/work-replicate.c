@@ -91,7 +91,8 @@ int work_apply(struct work *w)
                 r = replica_read(w, m, &here);
                 if (r < 0 || !here.has_source)
                         return r;
-                if (here.delay_seconds > 0 && !w->order.details->is_for_promotion)
+                if ((here.delay_seconds > 0 || w->order.details->is_held) &&
+                    !w->order.details->is_for_promotion)
                         return 0;
                 if (here.delay_seconds > 0) {
                         r = replica_end_delay(w, m);

@@ -18,6 +18,7 @@
 #include "actions/mysql/jobs/aside.h"
 #include "actions/mysql/jobs/data/hazards.h"
 #include "actions/mysql/jobs/jobs.h"
+#include "actions/mysql/jobs/log-name.h"
 #include "actions/mysql/jobs/lost.h"
 #include "actions/mysql/jobs/options.h"
 #include "actions/mysql/jobs/persisted.h"
@@ -251,7 +252,10 @@ int work_start(struct work *w)
                 return r;
         if (!has_database(w))
                 return work_fail(w, "there is no database in %s", w->settings->data_dir);
-        r = persisted_close(w);
+        r = log_name_check(w);
+        w->found->is_not_the_data = r < 0;
+        if (r == 0)
+                r = persisted_close(w);
         if (r == 0)
                 r = hazards_note_crash(w);
         if (r < 0)

@@ -2,21 +2,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/jobs/replica.h"
 #include "actions/mysql/jobs/semi-sync.h"
+#include "actions/mysql/jobs/strangers.h"
 #include "election/base/cleanup.h"
-#include "system/clock.h"
-#include "system/files.h"
 
 /* It needs mysql.h before it. */
 #include <mariadb_rpl.h>
-
-enum { NOTE_SECONDS = 600 }; /* for which an event is reported, so that no poll misses it */
-
-#define WAS_OFF_NOTE "semi-sync-was-off" /* in the state directory */
 
 static int check_durability(struct work *w, MYSQL *m)
 {
@@ -34,44 +28,50 @@ static int check_durability(struct work *w, MYSQL *m)
 
 /* --- The master */
 
-static bool was_off_lately(const struct work *w, bool was_off)
+/* FLUSH STATUS sets a counter to 0. */
+static bool has_grown(uint64_t *last, unsigned long now)
 {
-        char path[PATH_SIZE];
-        struct stat st;
+        bool is_new = now != 0 && now != *last;
 
-        work_state_path(w, WAS_OFF_NOTE, path);
-        if (was_off)
-                (void)file_write(path, "", 0600); /* else it is reported only this once */
-        return was_off || (stat(path, &st) == 0 &&
-                           (time_t)(clock_wall() / USEC_PER_SEC) < st.st_mtime + NOTE_SECONDS);
+        *last = now;
+        return is_new;
 }
 
-/* A source takes the acknowledgement of any replica. */
-static int find_escape(struct work *w, MYSQL *m, bool was_off)
+/* The server counts how often it has stopped waiting, and the commits that it has let through. */
+static int find_lapse(struct work *w, MYSQL *m, bool has_waited, bool *was_off)
 {
-        char sql[TEXT_SIZE], n_members[16] = "0", *escape = w->sync_found.escape;
-        bool is_recent = was_off_lately(w, was_off);
-        unsigned long n_before, n_after = 0;
+        struct sync_found *found = &w->sync_found;
+        unsigned long n_times = 0, n_commits = 0;
+        bool counts;
         int r;
 
-        snprintf(sql, sizeof(sql),
-                 "SELECT count(*) FROM information_schema.processlist WHERE user = '%s'",
-                 w->settings->replication_user);
-        r = semi_sync_get_status(w, m, SEMI_SYNC_SOURCE, "clients", &n_before);
+        r = semi_sync_get_status(w, m, SEMI_SYNC_SOURCE, "no_times", &n_times);
         if (r == 0)
-                r = sql_get(w, m, sql, n_members, sizeof(n_members));
-        if (r == 0)
-                r = semi_sync_get_status(w, m, SEMI_SYNC_SOURCE, "clients", &n_after);
-        if (r == 0)
-                r = check_durability(w, m);
+                r = semi_sync_get_status(w, m, SEMI_SYNC_SOURCE, "no_tx", &n_commits);
+        if (r < 0)
+                return r;
+        counts = has_waited && !semi_sync_is_excused(w);
+        if (has_grown(&found->memo.n_times_off, n_times) && counts)
+                *was_off = true;
+        if (has_grown(&found->memo.n_unacknowledged, n_commits) && counts)
+                snprintf(found->stranger, TEXT_SIZE,
+                         "a commit was killed while it waited for a standby");
+        if (*was_off)
+                snprintf(found->stranger, TEXT_SIZE, "commits did not wait for a standby");
+        return 0;
+}
+
+static int find_escape(struct work *w, MYSQL *m, bool was_off)
+{
+        bool is_recent = semi_sync_was_off(w, was_off);
+        char *escape = w->sync_found.escape;
+        int r = check_durability(w, m);
+
         if (r < 0 || escape[0] != '\0')
                 return r;
-        if (n_before == n_after && n_after > strtoul(n_members, NULL, 10))
-                snprintf(escape, TEXT_SIZE, "a replica that is not a member acknowledges commits");
-        else if (is_recent)
-                snprintf(
-                        escape, TEXT_SIZE,
-                        "semi-synchronous replication was off in the last ten minutes, and is on again");
+        if (is_recent)
+                snprintf(escape, TEXT_SIZE,
+                         "semi-synchronous replication was off in the last ten minutes");
         else if (w->sync_found.number < w->sync->number)
                 snprintf(escape, TEXT_SIZE, "%s waits for one standby, not for %u",
                          sql_dialect(m)->name, w->sync->number);
@@ -83,6 +83,7 @@ static int synchronize_master(struct work *w, MYSQL *m, bool has_waited)
         const struct dialect *d = sql_dialect(m);
         struct gtid_set written;
         unsigned long is_on;
+        bool was_off;
         int r;
 
         r = semi_sync_get_status(w, m, SEMI_SYNC_SOURCE, "status", &is_on);
@@ -96,7 +97,11 @@ static int synchronize_master(struct work *w, MYSQL *m, bool has_waited)
         if (w->sync->number == 0)
                 return 0;
         w->sync_found.number = d->counts_standbys ? w->sync->number : 1;
-        return find_escape(w, m, has_waited && !is_on);
+        was_off = has_waited && !is_on;
+        r = find_lapse(w, m, has_waited, &was_off);
+        if (r == 0)
+                r = strangers_find(w, m);
+        return r < 0 ? r : find_escape(w, m, was_off);
 }
 
 /* --- A standby */
@@ -176,7 +181,9 @@ int work_synchronize(struct work *w)
         bool is_standby;
         int r;
 
-        w->sync_found = (struct sync_found){ .id = w->sync_found.id };
+        w->sync_found = (struct sync_found){ .id = w->sync_found.id,
+                                             .knows_strangers = true,
+                                             .memo = w->sync_found.memo };
         r = sql_connect_here(w, &m);
         if (r == 0)
                 r = sql_is_read_only(w, m, &is_standby);

@@ -142,11 +142,13 @@ static int end_waits(struct work *w, MYSQL *m)
         unsigned long n;
         int r;
 
-        while ((r = get_number(w, m, left, &n)) == 0 && n > 0 && work_wait(w))
+        while ((r = get_number(w, m, left, &n)) == 0 && n > 0 && work_wait(w)) {
+                semi_sync_excuse(w);
                 if (sql_dialect(m)->has_semi_sync_plugins)
                         (void)semi_sync_release(w, m); /* or in the next round */
                 else
                         interrupt_wait(w, m);
+        }
         return r;
 }
 
@@ -177,8 +179,10 @@ static int make_way(struct work *w, MYSQL *m)
                 " ORDER BY state LIKE '%%semi-sync ACK%%'",
                 w->settings->replication_user, mysql_thread_id(gate), w->settings->user);
         r = hold_writes_back(w, m, gate);
-        if (r == 0)
+        if (r == 0) {
+                semi_sync_excuse(w);
                 r = clients_end_listed(w, m, sql);
+        }
         if (r == 0)
                 r = end_waits(w, m);
         return r < 0 ? r : sql_run(w, m, "KILL CONNECTION %lu", mysql_thread_id(gate));

@@ -14,7 +14,17 @@ static void on_done(struct agent *a, struct task *t, const struct work_result *r
 {
         a->server->good_files = result->found->good_files;
         agent_warn(a, a->server->copy_warning, result->found->copy_warning);
+        if (result->found->knows_difference) {
+                a->server->differs = result->found->differs;
+                a->server->knows_difference = true;
+        }
         proofs_take(a, t, result);
+        status_send(a, false);
+}
+
+static void forget(struct agent *a)
+{
+        a->server->knows_difference = false;
 }
 
 const struct task_kind server_probe = {
@@ -24,6 +34,7 @@ const struct task_kind server_probe = {
         .is_due = proofs_may_probe,
         .prepare = prepare,
         .on_done = on_done,
+        .forget = forget,
 };
 
 void replay_look(struct agent *a)

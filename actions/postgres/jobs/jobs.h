@@ -48,6 +48,9 @@ struct details {
         bool to_target; /* a restored backup is started, and pauses at its recovery target */
         bool without_archive; /* a standby is started that asks no archive for WAL */
         bool only_looks; /* whether WAL still waits for the archive; the command is not run */
+        usec_t since_renewal; /* of the hold */
+        bool is_paused; /* the replay of a delayed standby is */
+        bool ends_pause; /* if it is not, then not because the server was restarted */
         struct idle_mark idle;
         const struct service_files *on_trial;
 };
@@ -57,6 +60,8 @@ struct findings {
         bool wal_is_gone; /* the primary has not kept what this server needs next */
         bool cloned; /* the data directory is new, and the old one is kept beside it */
         bool from_backup; /* clone_command has made it */
+        bool is_incomplete; /* it lacks a database */
+        bool is_held; /* the pause of a delayed standby will outlast a restart */
         /* the standby cannot replay on, because settings are lower than its primary's */
         bool limits_low;
         bool wal_waits; /* for the archive, or for a later look; nothing is wrong */
@@ -65,6 +70,7 @@ struct findings {
         char doubt[TEXT_SIZE]; /* what speaks against a takeover by this server, or its rejoin */
         char pending_restart
                 [TEXT_SIZE]; /* settings that have changed, and count from the next start */
+        bool has_rival; /* the former upstream is a primary too */
         bool is_unreachable; /* the job could not log in */
         bool is_reloaded; /* the server has read the service's settings */
         struct logical_findings logical;
@@ -106,6 +112,8 @@ work_job work_end_recovery; /* ends it there, without any client, and leaves a s
 work_job work_follow; /* points a running standby to order.primary */
 work_job work_check_source; /* whether it could follow that one; makes its slot there */
 work_job work_lead; /* points it to the upstream of its standby cluster */
+work_job work_count_promotion; /* notes in the new primary that it has left its upstream */
+work_job work_depose; /* tells that upstream to stop, if it is a primary too */
 work_job work_adopt_backup; /* prepares what is here to follow only the archive */
 work_job work_freeze; /* points it to nobody */
 work_job work_synchronize; /* sets whom commits wait for */
@@ -120,6 +128,7 @@ work_job work_lost; /* tells which transactions the running standby has and orde
 work_job work_rejoin; /* makes a stopped server a startable standby of order.primary */
 work_job work_check_clone; /* whether a copy can work; changes nothing */
 work_job work_clone; /* the same by a copy */
+work_job work_compare_copy; /* whether the running copy has the databases of order.primary */
 work_job work_tidy; /* what is left of a clone, once the new server streams */
 work_job work_find_unit; /* Debian's service for a database that is ours */
 work_job work_keep_unarchived; /* takes WAL that the archive lacks away from a standby */

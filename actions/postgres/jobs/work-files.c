@@ -108,8 +108,12 @@ static void put_tls(struct buffer *b, const struct tls_settings *tls)
                         text_conninfo_put(b, options[i][0], options[i][1]);
 }
 
+/*
+ * Whatever streams under a member's name acknowledges commits, so only the WAL receiver has that. The name of a member
+ * has no blank.
+ */
 static char *make_conninfo(const struct work *w, const struct member *primary, const char *dbname,
-                           unsigned connect_seconds)
+                           unsigned connect_seconds, bool is_receiver)
 {
         const struct settings *s = w->settings;
         struct buffer b = { 0 };
@@ -140,18 +144,22 @@ static char *make_conninfo(const struct work *w, const struct member *primary, c
                 buffer_put_text(&b, " "); /* of two equal keywords, libpq takes the later one */
                 buffer_put_text(&b, s->own->upstream);
         }
+        if (!is_receiver) {
+                snprintf(name, sizeof(name), "failoverd on %s", s->node);
+                text_conninfo_put(&b, "application_name", name);
+        }
         buffer_put_u8(&b, '\0');
         return (char *)b.bytes;
 }
 
 char *work_conninfo(const struct work *w, const struct member *primary, const char *dbname)
 {
-        return make_conninfo(w, primary, dbname, SILENCE_SECONDS);
+        return make_conninfo(w, primary, dbname, SILENCE_SECONDS, false);
 }
 
 char *work_conninfo_for_program(const struct work *w, const char *dbname)
 {
-        return make_conninfo(w, &w->order.primary, dbname, LOGIN_SECONDS);
+        return make_conninfo(w, &w->order.primary, dbname, LOGIN_SECONDS, false);
 }
 
 bool work_slot_on(const struct work *w, const struct member *primary, char ret[static SLOT_NAME_SIZE])
@@ -243,7 +251,7 @@ static char *find_dbname(struct work *w, const char *dir)
  */
 static void put_primary_conninfo(struct work *w, struct buffer *b, const struct member *primary, const char *dbname)
 {
-        _cleanup_(freep) char *plain = work_conninfo(w, primary, dbname);
+        _cleanup_(freep) char *plain = make_conninfo(w, primary, dbname, SILENCE_SECONDS, true);
         struct buffer whole = { 0 };
 
         buffer_put_text(&whole, plain);

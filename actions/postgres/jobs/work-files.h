@@ -11,14 +11,19 @@
 #define WORK_RESTORE_NOTE "# A restore is in progress.\n"
 /* Likewise, while the server is to follow the upstream of a standby cluster. */
 #define WORK_LEADER_SETTING "failoverd.standby_leader"
+/* By this slot a promoted standby cluster tells its former upstream to stop. */
+#define WORK_DEPOSED_SLOT "deposed_by_standby_cluster"
 /* How configuration begins that belongs to one node alone. */
 #define WORK_FILE_HEAD "# Written by failoverd"
 /* In the state directory: a rewind of the data directory has begun and has not ended. */
 #define WORK_REWIND_MARK "rewind-unfinished"
 /* Likewise: the data directory is a copy that has not streamed yet. */
 #define WORK_COPY_MARK "copied"
-/* Likewise: where the standby.signal of a running primary leads. */
+/* Likewise: the copy may lack databases, and is no standby until it was compared with the primary. */
+#define WORK_UNCHECKED_MARK "unchecked"
+/* Likewise: where the standby.signal of a running primary leads, unless the second name can be used elsewhere. */
 #define WORK_GUARD "closed"
+#define WORK_GUARD_BESIDE ".failoverd-closed"
 /* Likewise, so that a backup that is restored elsewhere does not wait for standbys. */
 #define WORK_SYNC_CONF "sync.conf"
 
@@ -104,7 +109,7 @@ int work_admit_members_once(struct work *w);
 /* Whom this server followed last. Returns 0, or -ENOENT. */
 int work_read_upstream(struct work *w, struct member *ret);
 
-/* A connection string to @primary as replication_user; @dbname may be NULL. */
+/* A connection string to @primary as replication_user, under a name that no commit waits for; @dbname may be NULL. */
 char *work_conninfo(const struct work *w, const struct member *primary, const char *dbname);
 /* The same to the primary of the order, for pg_rewind and pg_basebackup. */
 char *work_conninfo_for_program(const struct work *w, const char *dbname);

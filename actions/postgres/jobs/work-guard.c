@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -113,14 +114,36 @@ void work_let_servers_in(const struct work *w, const char *dir)
 
 /* --- While a primary runs */
 
+static bool touch_in(const char *dir, char ret[static PATH_SIZE])
+{
+        return dir && snprintf(ret, PATH_SIZE, "%s/" WORK_GUARD_BESIDE, dir) < PATH_SIZE &&
+               file_touch(ret) == 0;
+}
+
+/* The state directory is the last resort: it is moved away in a recovery, and the link then guards nothing. */
+static int make_target(struct work *w, char ret[static PATH_SIZE])
+{
+        _cleanup_(freep) char *parent = NULL;
+        const struct passwd *owner;
+
+        work_path(w, "..", ret);
+        parent = realpath(ret, NULL);
+        if (touch_in(parent, ret))
+                return 0;
+        owner = getpwuid(geteuid());
+        if (owner && touch_in(owner->pw_dir, ret))
+                return 0;
+        work_state_path(w, WORK_GUARD, ret);
+        return file_touch(ret);
+}
+
 int work_guard(struct work *w)
 {
         char path[PATH_SIZE], target[PATH_SIZE];
         int r;
 
         work_path(w, "standby.signal", path);
-        work_state_path(w, WORK_GUARD, target);
-        r = file_touch(target);
+        r = make_target(w, target);
         if (r < 0)
                 return work_fail_errno(w, r, "cannot write %s", target);
         /* A promotion wants to remove the file itself, and ends the server when it cannot. */

@@ -258,7 +258,10 @@ static void put_away(struct work *w, const char *link, char target[static SWAP_P
         if (!strip(target, "/" SWAP_REPLACED))
                 return;
         snprintf(old, sizeof(old), "%s" OLD_SUFFIX, target);
-        if (*keep && !is_wal(link) && dir_remove(old) == 0) {
+        for (unsigned i = 2; file_exists(old);
+             i++) /* it belongs to a directory that was kept before */
+                snprintf(old, sizeof(old), "%s" OLD_SUFFIX "-%u", target, i);
+        if (*keep && !is_wal(link)) {
                 if (rename(from, old) == 0 && lead(link, old) == 0)
                         return;
                 work_log("info", "the previous content of %s was not kept: %s", target,
@@ -285,21 +288,4 @@ void parts_put_away(struct work *w, const char *dir, const char *replaced, bool 
 {
         each_link(w, replaced, put_away, &keep);
         each_link(w, dir, remove_rest, NULL);
-}
-
-static void remove_old(struct work *w, const char *link, char target[static SWAP_PATH_SIZE],
-                       const void *userdata)
-{
-        (void)w;
-        (void)link;
-        (void)userdata;
-        if (strlen(target) > strlen(OLD_SUFFIX) &&
-            strcmp(target + strlen(target) - strlen(OLD_SUFFIX), OLD_SUFFIX) == 0)
-                (void)dir_remove(target); /* what is left of it does no harm */
-}
-
-int parts_remove_old(const char *dir)
-{
-        each_link(NULL, dir, remove_old, NULL);
-        return dir_remove(dir);
 }

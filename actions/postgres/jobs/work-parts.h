@@ -39,6 +39,3 @@ int parts_settle(struct work *w, const struct place *p);
  * beside their directories where that is possible; WAL does not, because its disk needs the room.
  */
 void parts_put_away(struct work *w, const char *dir, const char *replaced, bool keep);
-
-/* Removes the data directory @dir, of before, with its parts. */
-int parts_remove_old(const char *dir);

@@ -50,13 +50,9 @@ static int connect_for_replication(struct work *w, PGconn **ret)
 
 int source_try_replication(struct work *w)
 {
-        _cleanup_(freep) char *conninfo = work_conninfo(w, &w->order.primary, NULL);
         _cleanup_(finishp) PGconn *conn = NULL;
-        char whole[CONNINFO_SIZE];
 
-        /* Under this node's name it would look like the standby in pg_stat_replication. */
-        snprintf(whole, sizeof(whole), "%s replication='true' application_name='failoverd'", conninfo);
-        return work_connect(w, w->order.primary.name, whole, "replication", NULL, &conn);
+        return connect_for_replication(w, &conn);
 }
 
 static int ask(struct work *w, PGconn *conn, const char *sql, int n_fields, PGresult **ret)

@@ -26,6 +26,7 @@ static void on_done(struct agent *a, struct task *t, const struct work_result *r
                 t->again = instant_after(now, LOOK_RARELY);
         l->known_until = instant_after(now, LOGICAL_PATIENCE_SEC * USEC_PER_SEC);
         l->n_ready = found->n_ready;
+        l->n_own = found->n_own;
         agent_warn(a, l->warning, result->found->doubt);
         status_send(a, false);
 }
@@ -58,6 +59,9 @@ static void watch(struct agent *a, struct task *t)
         if (l->streamer != v->streamer) /* the primary may have been restarted between two looks */
                 t->again = instant_earlier(t->again, instant_after(now, LOOK_INTERVAL));
         l->streamer = v->streamer;
+        if (l->demote_at.usec != a->hold.demote_at.usec)
+                l->renewed = now;
+        l->demote_at = a->hold.demote_at;
         if (l->n_ready > 0 && instant_reached(l->known_until, now)) {
                 l->n_ready = 0;
                 agent_warn(a, l->warning,
@@ -74,7 +78,7 @@ static bool is_due(const struct agent *a)
 
 static void prepare(struct agent *a, struct work_order *order, struct details *details)
 {
-        (void)details;
+        details->since_renewal = instant_until(clock_now(), a->server->logical.renewed);
         order->has_primary = fitness_find_upstream(a, &order->primary);
 }
 

@@ -1,6 +1,7 @@
 /*
  * The leader of a standby cluster compares itself with its upstream, and keeps its slot there. It repairs nothing else:
- * after a disaster, what it has beyond the upstream may be the only copy.
+ * after a disaster, what it has beyond the upstream may be the only copy. After the promotion, each master looks out for
+ * the former upstream: see work-depose.c.
  */
 #include "actions/postgres/tasks/upstream.h"
 
@@ -13,10 +14,19 @@ static bool has_server_to_follow(const struct agent *a)
         return a->server->view.leads && a->settings.own->upstream[0] != '\0';
 }
 
+static bool has_former_upstream(const struct agent *a)
+{
+        const struct view *v = &a->server->view;
+
+        return v->known && !v->in_recovery && a->settings.own->upstream[0] != '\0';
+}
+
 const char *upstream_trouble(const struct agent *a)
 {
         const struct view *v = &a->server->view;
 
+        if (has_former_upstream(a))
+                return a->server->upstream.rival;
         if (!has_server_to_follow(a))
                 return v->leads && !v->has_archive
                                ? "it has neither an upstream nor a restore_command"
@@ -77,4 +87,37 @@ const struct task_kind upstream_task = {
         .prepare = prepare,
         .on_done = on_done,
         .forget = forget,
+};
+
+static bool depose_is_due(const struct agent *a)
+{
+        return has_former_upstream(a) && is_free(a);
+}
+
+/* One that was told to stop does not answer any more, and remains a matter for the operator. */
+static void on_deposed(struct agent *a, struct task *t, const struct work_result *result)
+{
+        const struct findings *found = result->found;
+
+        (void)t;
+        if (found->has_rival)
+                agent_warn(a, a->server->upstream.rival, found->doubt);
+        else if (result->ok)
+                a->server->upstream.rival[0] = '\0';
+        status_send(a, false);
+}
+
+static void forget_rival(struct agent *a)
+{
+        a->server->upstream.rival[0] = '\0';
+}
+
+const struct task_kind depose_task = {
+        .job = work_depose,
+        .interval = 2 * USEC_PER_SEC,
+        .limit = 30 * USEC_PER_SEC,
+        .is_due = depose_is_due,
+        .prepare = prepare,
+        .on_done = on_deposed,
+        .forget = forget_rival,
 };

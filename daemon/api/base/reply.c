@@ -59,7 +59,9 @@ void api_reply_outcome(struct http_request *r, const struct node_effect *answer)
                                          "refused", 1));
                 return;
         case NODE_NO_QUORUM:
-                api_reply_error(r, HTTP_SERVUNAVAIL, "unknown: no quorum");
+                api_reply_json(
+                        r, HTTP_SERVUNAVAIL,
+                        json_pack("{s:s, s:b}", "error", "unknown: no quorum", "no_quorum", 1));
                 return;
         case NODE_OVERLOADED:
                 api_reply_error(r, HTTP_SERVUNAVAIL, API_NO_ROOM);

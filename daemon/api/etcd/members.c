@@ -10,6 +10,7 @@
 #include "daemon/api/etcd/members.h"
 #include "daemon/api/handlers.h"
 #include "election/base/memory.h"
+#include "election/base/status/conditions.h"
 
 #define MEMBERS_METHODS "GET,POST,DELETE,PUT"
 #define JSON_TYPE "application/json"
@@ -440,7 +441,7 @@ static bool understand(struct api *a, struct http_request *r, const char *id, st
         if (m)
                 memcpy(c->name, m->member.name, sizeof(c->name));
         if (has_body && is_taken(members, n, c)) {
-                reply_message(a, r, 409, "membership: peerURL exists");
+                reply_message(a, r, 409, ERROR_PEER_URL_EXISTS);
                 return false;
         }
         return true;

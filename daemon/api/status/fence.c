@@ -38,7 +38,9 @@ void api_put_fence_device(const struct api *a, const struct conf_member *m, json
                         &node_faults_of(engine_node(a->engine), by->id)->devices[m->id];
                 enum node_device_state state = d->state;
 
-                if (state == NODE_DEVICE_NONE || !engine_is_up(a->engine, by->id))
+                if (engine_fence_has_misled(a->engine, m, by))
+                        state = NODE_DEVICE_WRONG;
+                else if (state == NODE_DEVICE_NONE || !engine_is_up(a->engine, by->id))
                         continue;
                 /* It has been started since, or the device is about to be found wrong. */
                 if (state == NODE_DEVICE_OFF && engine_is_up(a->engine, m->id))

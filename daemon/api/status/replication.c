@@ -113,14 +113,16 @@ static json_t *replication_json(const struct api *a, const struct api_target *t,
         };
         const struct sync_record *r = &v->sync;
         bool is_outdated = is_cut_off(a, t, v);
+        bool has_foreign_acks = v->reports[r->master].conditions & CONDITION_FOREIGN_ACKS;
+        unsigned copies = has_foreign_acks ? 0 : r->copies;
 
         return json_pack(
-                "{s:s, s:o*, s:b, s:o, s:b, s:b, s:i, s:i, s:i, s:o, s:o, s:o, s:o}", "mode",
-                modes[t->conf->replication], "outdated", is_outdated ? json_true() : NULL,
-                "differs", differs_from_master(t, v), "protected",
-                is_outdated && r->copies > 0 ? json_null() : json_boolean(r->copies > 0), "waits",
-                !is_outdated && lacks_standbys(t, v), "one_site", misses_other_site(t, v), "copies",
-                (int)r->copies, "awaited", (int)r->order.number, "wanted",
+                "{s:s, s:o*, s:o*, s:b, s:o, s:b, s:b, s:i, s:i, s:i, s:o, s:o, s:o, s:o}", "mode",
+                modes[t->conf->replication], "foreign_acks", has_foreign_acks ? json_true() : NULL,
+                "outdated", is_outdated ? json_true() : NULL, "differs", differs_from_master(t, v),
+                "protected", is_outdated && copies > 0 ? json_null() : json_boolean(copies > 0),
+                "waits", !is_outdated && lacks_standbys(t, v), "one_site", misses_other_site(t, v),
+                "copies", (int)copies, "awaited", (int)r->order.number, "wanted",
                 t->conf->replication == CONF_ASYNC || v->follows
                         ? 0
                         : (int)t->conf->sync_standbys.number,

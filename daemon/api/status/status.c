@@ -59,6 +59,25 @@ static json_t *lag_of(const struct node_service_view *v, node_id node)
         return api_lag(v, node, &lag) ? api_json_u64(lag) : json_null();
 }
 
+/* Those that all members know of each other, while they are set. */
+static void put_facts(json_t *node, const struct database_facts *facts)
+{
+        for (const struct fact *f = fact_table; f->key; f++) {
+                json_t *value;
+
+                if (f->tag == 0 || !fact_is_set(f, facts))
+                        continue;
+                if (f->type == FACT_TEXT)
+                        value = api_json_string(fact_text(f, facts));
+                else if (f->type == FACT_DURATION)
+                        value = api_json_msec(fact_number(f, facts));
+                else
+                        value = f->type == FACT_FLAG ? json_true()
+                                                     : api_json_u64(fact_number(f, facts));
+                (void)json_object_set_new(node, fact_api_key(f).s, value);
+        }
+}
+
 static json_t *node_json(const struct api *a, const struct api_target *t,
                          const struct node_service_view *v, node_id id, struct instant now)
 {
@@ -87,17 +106,13 @@ static json_t *node_json(const struct api *a, const struct api_target *t,
                                      "database", failover_database_state_name(r->database), "role",
                                      failover_database_role_name(r->role), "healthy", r->healthy,
                                      "writable", r->writable, "streaming", r->streaming, "frozen",
-                                     r->frozen, "outdated", r->outdated, "timeline", api_json_timeline(&r->position),
-                                     "lsn", api_json_lsn(&r->position), "lag", lag_of(v, id),
-                                     "upstream", api_json_string(api_member_name(a, r->upstream))));
-        if (r->failover_slots > 0)
-                (void)json_object_set_new(o, "failover_slots", api_json_u64(r->failover_slots));
+                                     r->frozen, "outdated", r->facts.outdated, "timeline",
+                                     api_json_timeline(&r->position), "lsn",
+                                     api_json_lsn(&r->position), "lag", lag_of(v, id), "upstream",
+                                     api_json_string(api_member_name(a, r->upstream))));
+        put_facts(o, &r->facts);
         if (t->conf->database)
                 (void)json_object_set_new(o, "synchronous", json_boolean(sync_relies_on(&v->sync, id)));
-        if (r->pending_restart[0] != '\0')
-                (void)json_object_set_new(o, "pending_restart", api_json_string(r->pending_restart));
-        if (r->delay > 0)
-                (void)json_object_set_new(o, "delay_ms", api_json_msec(r->delay));
         if (r->gate != GATE_UNKNOWN)
                 (void)json_object_set_new(o, "gate", json_string(gate_state_name(r->gate)));
         if (r->site[0] != '\0')
@@ -206,6 +221,8 @@ static json_t *service_json(struct api *a, const struct api_target *t, struct in
                 (void)json_object_set_new(o, "custom_agent", json_true());
         if (v.follows)
                 (void)json_object_set_new(o, "standby_cluster", json_true());
+        if (v.deposed)
+                (void)json_object_set_new(o, "deposed", json_true());
         if (v.is_master_unknown)
                 (void)json_object_set_new(o, "master_unknown", json_true());
         if (api_is_lease_stuck(a, &v, now))

@@ -22,7 +22,7 @@ static bool is_on_other_timeline(const struct failover_report *r,
         return master->state == FAILOVER_MASTER && position_is_known(&r->position) &&
                position_is_known(&master->position) &&
                position_compare(&r->position, &master->position, NULL) == POSITION_DIVERGED &&
-               r->n_errant == 0 && r->delay == 0 && !r->streaming &&
+               r->n_errant == 0 && r->facts.delay == 0 && !r->streaming &&
                !(r->conditions & (CONDITION_REJOINING | CONDITION_AHEAD));
 }
 
@@ -223,6 +223,26 @@ static void add_to_service(struct api *a, size_t index, json_t *status, struct i
         }
 }
 
+static void add_former_members(const struct api *a, json_t *o)
+{
+        const struct node *node = engine_node(a->engine);
+        const struct member *by = members_by_id(node_members(node), node_deposed_by(node));
+        json_t *list = json_array();
+
+        if (by)
+                set(o, "deposed_by", json_string(by->name));
+        for (node_id id = 1; id <= (node_id)MEMBERS_MAX; id++) {
+                const struct address *at = engine_former_member(a->engine, id);
+                char text[ADDRESS_SIZE];
+
+                if (!at)
+                        continue;
+                address_print(at, text, sizeof(text));
+                (void)json_array_append_new(list, json_string(text));
+        }
+        set(o, "former_members", list);
+}
+
 static void add_to_raft(const struct api *a, json_t *o)
 {
         const struct raft *raft = node_raft(engine_node(a->engine));
@@ -234,6 +254,7 @@ static void add_to_raft(const struct api *a, json_t *o)
         if (conf_uses_etcd(a->conf) && !node_is_connected(engine_node(a->engine)))
                 margin = -1;
         set(o, "removed", json_boolean(engine_is_removed(a->engine)));
+        add_former_members(a, o);
         if (!node_is_connected(engine_node(a->engine)))
                 set(o, "leaderless_since_ms",
                     api_json_msec(a->stats.leader_since ? a->stats.leader_since
@@ -311,6 +332,8 @@ void api_add_vitals(struct api *a, json_t *status, struct instant now)
         set(status, "files", json_deep_copy(engine_files(a->engine)));
         if (engine_has_lost_gossip(a->engine))
                 set(status, "gossip_lost", json_true());
+        if (node_is_kept_out(engine_node(a->engine)))
+                set(status, "kept_out", json_true());
         set(status, "links", api_links_json(a));
         set(status, "etcd", engine_etcd_json(a->engine));
         add_to_raft(a, json_object_get(status, "raft"));
@@ -324,6 +347,8 @@ void api_add_vitals(struct api *a, json_t *status, struct instant now)
                 else if (is_up && conf_uses_etcd(a->conf))
                         set(o, "etcd_writable",
                             json_boolean(node_writes_to_etcd(engine_node(a->engine), id)));
+                if (node_has_twin(engine_node(a->engine), id))
+                        set(o, "duplicated", json_true());
                 api_put_fence_device(a, a->conf->cluster.members[i], o);
                 if (is_up && node_disk_hangs(engine_node(a->engine), id))
                         set(o, "disk", json_string("hangs"));

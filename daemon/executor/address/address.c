@@ -352,6 +352,18 @@ static void on_monitor_readable(evutil_socket_t fd, short what, void *userdata)
         addresses_tell_strays(x);
 }
 
+void addresses_announce_own(struct executor *x)
+{
+        const struct conf_member *self = conf_member_by_name(x->conf, x->conf->node.name);
+        struct vip own = { 0 };
+
+        if (!self)
+                return;
+        own.address = self->address;
+        if (netlink_interface_of(x->netlink, &own.address, own.interface) == 0)
+                (void)announcer_send(x->announcer, &own); /* the engine asks again */
+}
+
 /* Beginning and end. */
 
 int addresses_open(struct executor *x)

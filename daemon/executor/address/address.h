@@ -58,6 +58,9 @@ void addresses_lend(struct service *s, const struct gate_addresses *which);
 /* Undoes that, and must follow in the same turn of the loop. After an error the gate must stay. */
 int addresses_end_loan(struct service *s);
 
+/* Tells the neighbours that the member's own address is here, and not on a copy of this machine. */
+void addresses_announce_own(struct executor *x);
+
 /* After a suspension: they are put in place and announced again. */
 void addresses_resume(struct service *s);
 

@@ -102,16 +102,22 @@ static void tell_hold(struct agent *a)
                        suspends ? json_integer((json_int_t)hold->suspend_until.usec) : NULL));
 }
 
+/* It is starting or ending: steps wait, and it has HELLO_LIMIT from now. */
+static void await_change(struct agent *a)
+{
+        a->is_ready = false;
+        a->hold_unanswered = INSTANT_NEVER;
+        a->started = clock_now();
+        a->last_status = a->started;
+}
+
 void agent_kill(struct agent *a, const char *why)
 {
         if (!child_is_running(&a->supervisor.child))
                 return;
         complain(a, 0, "replacing the agent of %s: %s", service_name(a), why);
         (void)snprintf(a->killed_for, sizeof(a->killed_for), "%s", why);
-        a->is_ready = false;
-        a->hold_unanswered = INSTANT_NEVER;
-        a->started = clock_now(); /* its limits count anew until its end is seen */
-        a->last_status = a->started;
+        await_change(a);
         child_signal(&a->supervisor.child, SIGKILL);
 }
 
@@ -366,7 +372,7 @@ static void on_closed(void *userdata, int r)
 {
         struct agent *a = userdata;
 
-        a->is_ready = false; /* steps wait for the next one */
+        await_change(a);
         if (r < 0 && !a->killed_for[0]) /* otherwise its own end may be behind this */
                 agent_kill(a, "it sent an invalid message");
 }
@@ -455,10 +461,7 @@ void agent_start(struct agent *a)
 
         if (s->executor->is_stopping || child_is_running(&a->supervisor.child))
                 return;
-        a->is_ready = false;
-        a->hold_unanswered = INSTANT_NEVER;
-        a->started = clock_now();
-        a->last_status = a->started;
+        await_change(a);
         r = start_child(a);
         if (r < 0) {
                 complain(a, r, "cannot start the agent of %s", service_name(a));

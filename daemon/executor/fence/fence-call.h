@@ -6,7 +6,7 @@
 
 enum {
         FENCE_TEXT_SIZE = 320,
-        FENCE_STATUS_OFF = 2, /* its exit status if the action "status" finds the machine off */
+        FENCE_STATUS_OFF = 2, /* the machine was found off; with output: or suspended */
 };
 
 /* Whether this node would use @f: it can be a master, and never powers itself off. */

@@ -36,6 +36,7 @@ struct fence_device {
         enum task task;
         struct event *next;
         struct instant test_at; /* the next test begins no earlier */
+        bool is_switched_off; /* by us, and each test since has found it off */
         /* The last test. */
         const char *state;
         char text[FENCE_TEXT_SIZE];
@@ -89,14 +90,14 @@ static void answer_all(const struct fence_device *d, const char *error)
                         answer(&d->executor->services[i], error);
 }
 
-static void note_test(struct fence_device *d, int status, const char *error)
+static void note_test(struct fence_device *d, int status, const char *text)
 {
         const char *state = status == 0 ? "on" : status == FENCE_STATUS_OFF ? "off" : "failed";
         bool has_failed = strcmp(state, "failed") == 0;
         usec_t pause = status == 0 ? d->conf->interval : has_failed ? RETEST_FAILED : RETEST_OFF;
 
         if (has_failed && strcmp(state, d->state) != 0)
-                (void)log_warning(0, "the fence device of %s fails its test: %s", d->member, error);
+                (void)log_warning(0, "the fence device of %s fails its test: %s", d->member, text);
         else if (strcmp(state, d->state) != 0)
                 log_info("the fence device of %s reports that the power is %s", d->member, state);
         d->state = state;
@@ -104,20 +105,20 @@ static void note_test(struct fence_device *d, int status, const char *error)
         d->tested = clock_now();
         d->test_at = instant_after(d->tested,
                                    pause < d->conf->interval ? pause : d->conf->interval);
-        words_print(d->text, sizeof(d->text), "%s", has_failed ? error : "");
+        words_print(d->text, sizeof(d->text), "%s", text);
         fences_tell(d->executor);
 }
 
-/* failoverd-fence explains a failure in one line of ASCII, without secrets. */
+/* failoverd-fence explains a failure or a doubt in one line of ASCII, without secrets. */
 static void describe(const struct run_end *end, char ret[static FENCE_TEXT_SIZE])
 {
         size_t n = 0;
 
-        while (end->status > 0 && n < end->n_output && end->output[n] >= ' ' &&
+        while (end->status >= 0 && n < end->n_output && end->output[n] >= ' ' &&
                end->output[n] <= '~')
                 n++;
-        if (n > 0)
-                words_print(ret, FENCE_TEXT_SIZE, "%.*s", (int)n, end->output);
+        if (n > 0 || end->status == FENCE_STATUS_OFF)
+                words_print(ret, FENCE_TEXT_SIZE, "%.*s", (int)n, n > 0 ? end->output : "");
         else
                 words_print(ret, FENCE_TEXT_SIZE, "%s%s", end->reason[0] ? "fence agent: " : "",
                             end->reason);
@@ -126,14 +127,19 @@ static void describe(const struct run_end *end, char ret[static FENCE_TEXT_SIZE]
 static void on_ended(const struct run_end *end, void *userdata)
 {
         struct fence_device *d = userdata;
-        char error[FENCE_TEXT_SIZE];
+        /* A machine that has not run since we switched it off cannot have been suspended. */
+        bool is_still_off = d->is_switched_off && end->status == FENCE_STATUS_OFF;
+        char text[FENCE_TEXT_SIZE] = "";
 
-        describe(end, error);
+        if (!is_still_off)
+                describe(end, text);
         if (d->task == TASK_OFF) {
-                answer_all(d, error);
+                d->is_switched_off = end->status == 0 || is_still_off;
+                answer_all(d, d->is_switched_off ? "" : text[0] ? text : end->reason);
                 d->test_at = clock_now();
         } else if (d->task == TASK_TEST) {
-                note_test(d, end->status, error);
+                d->is_switched_off = is_still_off;
+                note_test(d, end->status, text);
         }
         d->task = TASK_NONE;
         handler_arm(d->next, 0);
@@ -258,6 +264,7 @@ static void configure(struct executor *x, const struct conf_fence *f)
         buffer_clear(&d->input);
         d->input_error[0] = '\0';
         (void)fence_call_input(f, &d->input, d->input_error); /* the test reports it */
+        d->is_switched_off = false;
         d->state = "pending";
         d->text[0] = '\0';
         d->tested = d->test_at = clock_now();

@@ -105,7 +105,7 @@ enum ctl_exit ctl_complain(struct ctl *c, const struct ctl_answer *a)
         else
                 fprintf(stderr, "failoverctl: %s answers with HTTP status %d\n",
                         c->endpoints[a->endpoint].host_port, a->status);
-        if (strstr(error, "no quorum") && c->conf && conf_uses_etcd(c->conf))
+        if (ctl_bool(a->body, "no_quorum") && c->conf && conf_uses_etcd(c->conf))
                 fputs("failoverctl: etcd has not confirmed the request in time; \"failoverctl status\" says why\n",
                       stderr);
         if (a->is_open)

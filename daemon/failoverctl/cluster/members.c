@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "daemon/failoverctl/ctl.h"
+#include "election/base/status/conditions.h"
 
 static enum ctl_exit complain_about(const char *what)
 {
@@ -113,7 +114,7 @@ static enum ctl_exit change(struct ctl *c, const struct ctl_question *q, const c
         ctl_ask(c, q, &a);
         if (a.status / 100 != 2) {
                 exit_status = ctl_complain(c, &a);
-                if (!c->options.json && strstr(ctl_string(a.body, "message"), "peerURL exists"))
+                if (!c->options.json && strcmp(ctl_string(a.body, "message"), ERROR_PEER_URL_EXISTS) == 0)
                         fputs("failoverctl: another member has that address and port; \"failoverctl member list\" shows which\n",
                               stderr);
         } else if (c->options.json) {

@@ -406,6 +406,24 @@ enum ctl_exit ctl_preflight(struct ctl *c)
 
 /* --- verify */
 
+static void advise_on_differences(const struct question *q)
+{
+        const char *name = q->service->name;
+        const json_t *line;
+        size_t i;
+
+        json_array_foreach(q->lines, i, line) {
+                if (strcmp(ctl_string(line, "verdict"), "differs") != 0)
+                        continue;
+                printf("\nEither copy can be the wrong one, so compare them before you replace one.\n"
+                       "If the master is right, run on the standby that differs: failoverctl clone %s\n"
+                       "If that standby is right: failoverctl failover %s --to STANDBY, then clone the others.\n"
+                       "The standby does not take over by itself until verify finds no difference.\n",
+                       name, name);
+                return;
+        }
+}
+
 enum ctl_exit ctl_verify(struct ctl *c)
 {
         enum ctl_exit exit_status;
@@ -427,6 +445,8 @@ enum ctl_exit ctl_verify(struct ctl *c)
                 exit_status = ask(&q);
         if (exit_status == CTL_YES)
                 exit_status = print_findings(&q, false);
+        if (exit_status == CTL_NO && !c->options.json)
+                advise_on_differences(&q);
         json_decref(q.lines);
         return exit_status;
 }

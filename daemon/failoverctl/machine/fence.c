@@ -107,8 +107,9 @@ const char *ctl_check_fence(const struct conf *conf, const struct conf_fence *f,
 
         switch (ask(conf, f, why)) {
         case 0:
-                words_print(ret_text, size, "the fence device of %s reports that the power is on",
-                            f->name);
+                words_print(ret_text, size,
+                            "the fence device of %s reports that the power is on%s%s", f->name,
+                            why[0] ? "; " : "", why);
                 return "ok";
         case FENCE_STATUS_OFF:
                 words_print(ret_text, size,

@@ -70,14 +70,17 @@ bool ctl_may_be_first(const struct ctl *c, const json_t *service, const char *he
                         "failoverctl: the database on %s has seen more writes than the one here, and would be shut down. To keep "
                         "it, run\nthis command there instead.\n",
                         ctl_string(other, "node"));
+        else if (c->options.standby)
+                fputs("failoverctl: this cluster would follow its upstream, and lose all transactions that the upstream lacks.\n",
+                      stderr);
         else
                 fputs("failoverctl: this node's database would replace the service's database. Any data that it lacks\n"
                       "would be lost.\n",
                       stderr);
         if (!isatty(STDIN_FILENO)) {
-                fputs("failoverctl: to use the database here anyway, repeat with --yes\n", stderr);
+                fputs("failoverctl: to do that anyway, repeat with --yes\n", stderr);
                 return false;
         }
-        fputs("Use the database here anyway? Type \"yes\": ", stderr);
+        fputs("Do that anyway? Type \"yes\": ", stderr);
         return fgets(line, sizeof(line), stdin) && strcmp(line, "yes\n") == 0;
 }

@@ -40,6 +40,7 @@ enum fact {
         PROMISED = 1 << 17, /* the best standby has every acknowledged commit */
         STRICT_WAITS = 1 << 18, /* a new master would lack standbys to commit */
         IN_FORCE = 1 << 19, /* each commit waits for a standby, which may be unable to take over */
+        FENCE_VAGUE = 1 << 20, /* the fence agent reports a suspended machine as off */
 };
 
 enum topic { STOP, WAIT, WAIT_FENCE, WAIT_CLOUD, WAIT_STANDBY, LOSS, TOPICS };
@@ -113,6 +114,8 @@ static const struct rule rules[] = {
           "until {master} is back or you step in: {obstacle}" },
         { SILENT, WAIT, 0, "lease", NULL, NULL,
           "up to {ttl} for the lease to end, then for a takeover by {successor}" },
+        { DEAD | PAUSED, WAIT_FENCE, FENCE_VAGUE | FENCE_WAITS, "fence_confirms", NULL, "fencing.md#suspended-machines",
+          "and until the fence device confirms; if it fails, or {master} may be suspended, until you step in" },
         { SILENT, WAIT_FENCE, FENCE | FENCE_WAITS, "fence_confirms", NULL, "fencing.md#if-the-device-fails",
           "and until the fence device confirms; if it fails, until you step in" },
         { SILENT, WAIT_FENCE, FENCE, "fence_agent", NULL, NULL,
@@ -178,6 +181,7 @@ static unsigned fence_facts(const json_t *service, const json_t *member)
 {
         const json_t *fencing = json_object_get(service, "fencing"), *node;
         const json_t *device = json_object_get(member, "fence");
+        const json_t *tests = json_object_get(device, "tests");
         bool is_tested = fencing && is(device, "state", "passed");
         size_t i;
 
@@ -186,10 +190,10 @@ static unsigned fence_facts(const json_t *service, const json_t *member)
         /* A node without a test lacks the fence block, or runs a version that does not fence. */
         json_array_foreach(json_object_get(service, "nodes"), i, node)
                 if (node != master_node(service) &&
-                    !is(ctl_find(json_object_get(device, "tests"), "by", ctl_string(node, "node")),
-                        "result", "on"))
+                    !is(ctl_find(tests, "by", ctl_string(node, "node")), "result", "on"))
                         is_tested = false;
         return FENCE | when(is_tested, FENCE_TESTED) |
+               when(ctl_string(ctl_find(tests, "result", "on"), "text")[0] != '\0', FENCE_VAGUE) |
                when(is(fencing, "on_failure", "wait"), FENCE_WAITS) |
                when(is(fencing, "policy", "always"), FENCE_ALWAYS);
 }

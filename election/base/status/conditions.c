@@ -1,12 +1,11 @@
 /* The names of conditions, and the only place that reads them from a message. */
 #include "election/base/status/conditions.h"
 
-#include <stdbool.h>
 #include <string.h>
 
-static bool starts_with(const char *text, const char *prefix)
+const char *text_after(const char *text, const char *prefix)
 {
-        return strncmp(text, prefix, strlen(prefix)) == 0;
+        return text && strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
 }
 
 unsigned conditions_from_texts(const char *reason, const char *checks_problem)
@@ -17,11 +16,11 @@ unsigned conditions_from_texts(const char *reason, const char *checks_problem)
                 conditions |= CONDITION_REJOINING;
         if (strcmp(reason, REASON_AHEAD) == 0)
                 conditions |= CONDITION_AHEAD;
-        if (starts_with(reason, REASON_BARRED_PREFIX))
+        if (text_after(reason, REASON_BARRED_PREFIX))
                 conditions |= CONDITION_BARRED;
-        if (starts_with(reason, REASON_ADDRESS_PREFIX))
+        if (text_after(reason, REASON_ADDRESS_PREFIX))
                 conditions |= CONDITION_ADDRESS;
-        if (starts_with(checks_problem, "hook "))
+        if (text_after(checks_problem, PROBLEM_HOOK_PREFIX))
                 conditions |= CONDITION_HOOK_FAILED;
         return conditions;
 }
@@ -31,6 +30,8 @@ const char *condition_name(enum condition condition)
         switch (condition) {
         case CONDITION_REJOINING:
                 return "rejoining";
+        case CONDITION_REJOIN_FAILS:
+                return "rejoin_fails";
         case CONDITION_AHEAD:
                 return "ahead";
         case CONDITION_BARRED:
@@ -57,6 +58,14 @@ const char *condition_name(enum condition condition)
                 return "leaving";
         case CONDITION_NO_WATCHDOG:
                 return "no_watchdog";
+        case CONDITION_DIFFERS:
+                return "differs";
+        case CONDITION_UNCONFIRMED:
+                return "unconfirmed";
+        case CONDITION_FOREIGN_ACKS:
+                return "foreign_acks";
+        case CONDITION_RESTORING:
+                return "restoring";
         }
         return "unknown";
 }

@@ -19,7 +19,12 @@ enum condition {
         CONDITION_NEVER_SYNCHRONOUS = 1 << 11, /* likewise */
         CONDITION_LEAVING = 1 << 12, /* failoverd is about to stop there, or the standby restarts */
         CONDITION_NO_WATCHDOG = 1 << 13, /* it is barred because it lacks a required watchdog */
-        CONDITION_LAST = CONDITION_NO_WATCHDOG,
+        CONDITION_DIFFERS = 1 << 14, /* "verify" has found that its data are not the master's */
+        CONDITION_UNCONFIRMED = 1 << 15, /* its database may have come back with less than it had */
+        CONDITION_FOREIGN_ACKS = 1 << 16, /* something that is no standby can acknowledge commits */
+        CONDITION_RESTORING = 1 << 17, /* in a pause, a backup takes the place of its database */
+        CONDITION_REJOIN_FAILS = 1 << 18, /* again and again */
+        CONDITION_LAST = CONDITION_REJOIN_FAILS,
 };
 
 /*
@@ -31,12 +36,23 @@ enum condition {
 #define REASON_STALE "its data predates the standby cluster, and must be cloned again"
 #define REASON_BARRED_PREFIX "before_promote failed: "
 #define REASON_ADDRESS_PREFIX "address "
+#define PROBLEM_HOOK_PREFIX "hook "
 
 /* Likewise, they find the cause of a change of master by these words in the history. */
 #define CHANGE_HANDED_OVER_BY "handed over by "
 #define CHANGE_RELEASED " released the lease"
 #define CHANGE_LEASE_OF "the lease of "
 #define CHANGE_AFTER_RESTART "completed after a restart"
+
+/* Labels of the agent protocol. */
+#define REASON_NOTE_PREFIX "note: " /* the reason explains no fault */
+#define ERROR_REFUSAL_PREFIX "refused: " /* the checkpoint calls a switchover off */
+
+/* etcd's API has no code for this error. */
+#define ERROR_PEER_URL_EXISTS "membership: peerURL exists"
+
+/* The rest of @text if it begins with @prefix, which is one of those above; or NULL. */
+const char *text_after(const char *text, const char *prefix);
 
 /* The conditions of a member that sends only texts: its reason, and the problem of its checks. */
 unsigned conditions_from_texts(const char *reason, const char *checks_problem);

@@ -1,6 +1,7 @@
 /*
  * What an agent has lately shown about its database by trying it. Proofs are for operators and
- * their monitoring: no failover decision reads them.
+ * their monitoring, and rank standbys that have the same data. They never start or prevent a
+ * failover.
  */
 #pragma once
 

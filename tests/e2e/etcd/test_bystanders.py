@@ -18,7 +18,7 @@ class LabOfThree(PostgresLab):
 
 
 @pytest.fixture
-def lab(build):
+def lab(build, sandbox):
     with LabOfThree(build=build, extra='  members = { "db1", "db2" }\n', keeps_witness=True,
                     etcd_options=["timeout = 3s"]) as lab:
         lab.users_of_etcd = set(lab.nodes.values())

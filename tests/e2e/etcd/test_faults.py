@@ -30,7 +30,7 @@ def test_switchover_loses_nothing(lab):
 
 
 @pytest.mark.long_lease
-@databases("postgres", "mariadb")
+@databases("postgres", long=["mariadb"])
 @faults(suite.test_killed_engine_moves_nothing, suite.test_killed_executor_moves_nothing,
         suite.test_killed_agent_moves_nothing, suite.test_restart_within_the_ttl_moves_nothing,
         suite.test_server_that_hangs_across_a_restart_is_replaced,

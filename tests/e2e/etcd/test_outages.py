@@ -17,6 +17,12 @@ from synclab import configure, get, service, wait_for_writes, wait_protected, wa
 PREFIX = "/failoverd/lab/"
 
 
+def go_down_for_a_reboot(node):
+    """The members refuse a new boot for 3 s after they have heard the old one, which outlasts a short lease."""
+    node.die()
+    hold_fault(3)
+
+
 def outlast_ttl(lab, observer):
     """The fault lasts for two TTLs."""
     hold_fault(2 * service(lab.db1)["ttl_ms"] / 1000)
@@ -179,7 +185,7 @@ def test_old_master_without_etcd_hears_of_a_takeover_after_a_reboot(lab):
     standby.die()
     run(*primary.inside("nft", "delete", "table", "inet", "adverse"))
     standby.boot()
-    assert "master unknown" in wait_until_told(primary, standby.name + " knows of a later change of master", "status")
+    wait_until_told(primary, "master %s, lease held" % standby.name, "status")
     lab.etcd.start()
     assert lab.wait_whole()[0] is standby
 
@@ -258,30 +264,40 @@ def test_crashed_server_is_restarted_in_place_without_etcd(lab):
 
 
 @databases(long=["postgres"])
-def test_crashed_server_is_restarted_in_place_if_the_standby_may_not_write(lab):
-    """The standby reaches etcd, but must leave it to the master, which alone has the last entries (rule E6)."""
+def test_crashed_server_is_restarted_in_place_if_the_standbys_test_write_hangs(build, database, sandbox):
+    """It takes the standby longer to give up on etcd than the master waits for it."""
+    with LABS[database](build=build, etcd_options=["timeout = 1min"]) as lab:
+        test_crashed_server_is_restarted_in_place_without_etcd(lab.start_pair())
+
+
+@databases(long=["postgres"])
+def test_standby_that_alone_reaches_a_restored_etcd_takes_over_with_the_masters_last_entries(lab):
+    """It has got them from the master, or it would have to leave etcd alone (rule E6)."""
     primary, standby = fit_pair(lab)
     observer = Observer(lab)
-    since, server = now(), primary.postmaster()
+    since = now()
     cut(standby, lab.etcd)
     snapshot = lab.etcd.save()
-    lab.outlast_lease(primary)
+    primary.ctl("pause", SERVICE)
+    primary.ctl("resume", SERVICE)
+    last_event = primary.ctl_json("history", SERVICE)["events"][-1]
+    lab.outlast_lease(primary, terms=2)
     cut(primary, lab.etcd)
     lab.etcd.restore(snapshot)
     run(*standby.inside("nft", "delete", "table", "inet", "adverse"))
     wait_for("the standby to read etcd", lambda: etcd_of(standby).get("state") == "ready", poll=0.1)
-    kill_pids([server])
-    wait_for("a new server", lambda: primary.postmaster() not in (0, server))
-    observer.wait_for_write()
+    kill_pids([primary.postmaster()])
+    wait_for("a write on the standby", observer.local[standby].last_ack)
+    assert last_event in standby.ctl_json("history", SERVICE)["events"]
     run(*primary.inside("nft", "delete", "table", "inet", "adverse"))
-    assert whole_again(lab, observer, since, moves_max=0)[0] is primary
+    assert whole_again(lab, observer, since, moves_max=1)[0] is standby
 
 
 @databases("postgres", long=["mariadb"])
 def test_standby_comes_back_from_a_reboot_without_etcd(lab):
     """Synchronous commits would wait for it. It has missed entries, which it gets from the master."""
     primary, standby = fit_pair(lab)
-    standby.die()
+    go_down_for_a_reboot(standby)
     primary.ctl("pause", SERVICE)
     primary.ctl("resume", SERVICE)
     lab.etcd.kill()
@@ -295,7 +311,7 @@ def test_standby_comes_back_from_a_reboot_without_etcd(lab):
 def test_standby_gets_a_missed_change_from_the_master_after_a_reboot(lab):
     """The change is a pause, so the standby must not start its database. It confirms the master's lease meanwhile."""
     primary, standby = fit_pair(lab)
-    standby.die()
+    go_down_for_a_reboot(standby)
     primary.ctl("pause", SERVICE)
     lab.etcd.kill()
     standby.boot()
@@ -341,6 +357,8 @@ def test_survivor_fills_a_new_etcd(lab):
     lab.etcd.options = ["--initial-cluster-token", "another"]
     lab.etcd.start()
     client = lab.write_by_address(unused_numbers())
+    wait_until_told(primary, "--master-is-off", "status")
+    wait_until_told(primary, "is resumed", "resume", SERVICE, "--master-is-off")
     wait_for("the master to be in step", lambda: etcd_of(primary).get("writable"), poll=0.1)
     wait_for_writes(client)
 
@@ -381,7 +399,7 @@ def test_synchronous_standby_is_known_without_etcd_only_while_the_master_serves(
 
 
 @databases(long=["postgres"])
-def test_sync_check_without_etcd_expires_with_a_short_lease(build, database):
+def test_sync_check_without_etcd_expires_with_a_short_lease(build, database, sandbox):
     with LABS[database](build=build, extra="  ttl = 2s\n  replication = sync\n") as lab:
         primary, standby = fit_pair(lab.start_pair())
         wait_protected(primary, [standby])

@@ -44,7 +44,7 @@ class LabWithRelay(PostgresLab):
 
 
 @pytest.fixture
-def lab(build):
+def lab(build, sandbox):
     with LabWithRelay(build=build, etcd_options=["timeout = 3s"]) as lab, \
             concurrent.futures.ThreadPoolExecutor(1, initializer=enter, initargs=[lab.prefix + "etcd"]) as inside, \
             inside.submit(http.server.ThreadingHTTPServer, (lab.etcd.address, RELAY_PORT), Relay).result() as lab.relay:

@@ -14,7 +14,7 @@ from upgrade.test_mixed import replace
 pytestmark = pytest.mark.long
 
 
-def test_old_and_new_members_are_one_cluster(build):
+def test_old_and_new_members_are_one_cluster(build, sandbox):
     """That commit knows neither test writes nor bystanders."""
     with PostgresLab(build=build_of("3637c975"), extra="  ttl = 8s\n", etcd_options=["timeout = 3s"]) as lab:
         lab.build = build  # whose clients are used

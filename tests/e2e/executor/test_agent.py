@@ -1,4 +1,5 @@
 """The executor passes steps to an agent, and replaces one that fails."""
+import ctypes
 import os
 import pathlib
 import pwd
@@ -12,6 +13,10 @@ from agents import clock
 from executor.host import catch_up, hold, pass_instant, paused, ready_agent, run, status
 from executor.machine import process_start, process_state, status_field
 from expect import check, now, wait_for
+
+HELLO_LIMIT_USEC = 3000000
+PATROLS_USEC = 1000000  # the executor has looked at its agents twice by then
+PTRACE_CONT, PTRACE_DETACH, PTRACE_SEIZE, PTRACE_O_TRACEEXIT, PTRACE_EVENT_EXIT = 7, 17, 0x4206, 0x40, 6
 
 
 @pytest.fixture
@@ -74,6 +79,25 @@ def test_a_stopped_agent_is_replaced_and_told_the_hold(host):
     second = host.accept("agent")
     second.hear("hello")
     check(second.hear("hold")["epoch"] == 5, "it is told the hold before it is ready")
+
+
+def test_an_agent_whose_end_is_reported_late_is_not_blamed_for_its_start(host):
+    """Its socket closes a moment before it has ended. A tracer widens that gap."""
+    host.agent.write_text(host.agent.read_text().replace("exec ", "") + "exec sleep 1000 <&- >&-\n")
+    engine = host.start().accept("engine")
+    agent = ready_agent(host)
+    status(agent)
+    engine.hear("status")
+    pass_instant(clock() + HELLO_LIMIT_USEC)
+    ptrace, shell = ctypes.CDLL(None).ptrace, int(status_field(agent.pid, "PPid"))
+    check(ptrace(PTRACE_SEIZE, shell, None, ctypes.c_long(PTRACE_O_TRACEEXIT)) == 0, "it cannot be traced")
+    os.kill(agent.pid, signal.SIGKILL)
+    while os.waitpid(shell, 0)[1] >> 16 != PTRACE_EVENT_EXIT:
+        ptrace(PTRACE_CONT, shell, None, None)
+    pass_instant(clock() + PATROLS_USEC)
+    ptrace(PTRACE_DETACH, shell, None, None)
+    check(not host.logged("it did not become ready"), "it had been ready")
+    host.wait_logged("the agent of orders has ended")
 
 
 def test_a_starting_agent_has_all_of_its_time_under_a_short_lease(host):

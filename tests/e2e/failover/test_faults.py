@@ -198,7 +198,7 @@ def test_isolated_primary_lets_go_first(lab):
           "new side %.0f ms" % tuple((t - since) * 1000 for t in (last, answered, first)))
 
 
-@databases("redis", quick=["postgres", "mariadb"], long=["mysql"])
+@databases("mysql", "redis", quick=["postgres", "mariadb"])
 def test_switchover_loses_nothing(lab):
     primary, standby = fit_pair(lab)
     observer = Observer(lab)

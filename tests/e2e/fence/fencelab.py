@@ -14,7 +14,7 @@ from scripts.scriptlab import AddressLab, verdict, write
 
 PASSWORD = "s3cret-0f-a-bmc"
 DEVICES = "10.77.0.50"
-SUSHY = "/var/cache/failoverd-tests/sushy/bin/"  # "make e2e-fence" installs it
+SUSHY = "/var/cache/failoverd-tests/sushy/bin/"  # "make emulators" installs it
 
 
 class Supply:
@@ -66,10 +66,11 @@ if [ "$action" = metadata ]; then
     exit
 fi
 [ "$password" = %s ] || { echo "now ERROR: $password is wrong" >&2; exit 1; }
-[ "$action" = status ] || { %s; until grep -q off "$power/state"; do sleep 0.05; done; exit; }
 %s
+[ "$action" = status ] || [ "$state" = on ] || { echo "Success: Already OFF"; exit; }
+[ "$action" = status ] || { %s; until grep -q off "$power/state"; do sleep 0.05; done; exit; }
 [ "$state" = on ] || exit 2
-''' % (PASSWORD, CUT, READ_STATE))
+''' % (PASSWORD, READ_STATE, CUT))
 
 
 class Ipmi:

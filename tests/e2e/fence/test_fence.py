@@ -12,10 +12,11 @@ from lab import SERVICE, VIP
 from safety import predicts
 from scripts.scriptlab import write
 
-REAL = [pytest.mark.long, pytest.mark.needs("fence-agents")]
-IPMI = pytest.param(Ipmi, marks=[*REAL, pytest.mark.needs("ipmitool", "openipmi")])
+NEEDS_IPMI = pytest.mark.needs("fence-agents", "ipmitool", "openipmi")
+IPMI = pytest.param(Ipmi, marks=[pytest.mark.long, NEEDS_IPMI])
 REDFISH = pytest.param(Redfish, marks=[
-    *REAL, pytest.mark.skipif(not os.path.isdir(SUSHY), reason='needs sushy-tools, which "make e2e-fence" installs')])
+    pytest.mark.long, pytest.mark.needs("fence-agents"),
+    pytest.mark.skipif(not os.path.isdir(SUSHY), reason='needs sushy-tools, which "make emulators" installs')])
 
 
 @pytest.fixture
@@ -40,7 +41,7 @@ def check_no_secret_shows(lab, *secrets):
         check(not any(secret in text for text in shown), "a password shows")
 
 
-@pytest.mark.parametrize("kind", [Script, IPMI, REDFISH])
+@pytest.mark.parametrize("kind", [Script, pytest.param(Ipmi, marks=NEEDS_IPMI), REDFISH])
 def test_only_an_unverified_master_is_powered_off(lab):
     check("the fence device of db1 reports that the power is on" in lab.db2.ctl("preflight", SERVICE), "preflight")
     wait_for("a drill to be refused", lambda: "would power off db1" in lab.db1.ctl(
@@ -109,19 +110,47 @@ def test_a_device_that_does_not_switch_has_failed_and_the_old_master_can_end_the
 
 
 @pytest.mark.parametrize("kind", [IPMI, REDFISH])
-def test_a_device_that_calls_a_running_machine_off_is_reported_and_believed(lab):
+def test_a_device_that_calls_a_running_machine_off_is_reported_and_has_failed(lab):
     lab.supply.lie("off")
     lab.run_agent("off")
     lab.db2.ctl("reload")
-    lab.wait_problem("fence_device", "is off, but it is running")
+    lab.wait_problem("fence_device", "is off while it was running")
     predicts(lab.db2, "kernel_hung", "fence_unproved")
     lab.freeze_db1()
-    equal([e["details"]["ok"] for e in wait_for_takeover(lab)], [True], "the history")
+    equal([e["details"]["ok"] for e in wait_for_takeover(lab)], [False], "the history")
     check(lab.db1.pids(), "db1 is off after all")
     since = time.monotonic()
     wait_for("another test of the device", poll=0.5, condition=lambda: lab.wait_device("wrong")["age_ms"] < (
         time.monotonic() - since - 5) * 1000)
     lab.wait_problem("node_silent", "db1 has not reported")
+
+
+@pytest.mark.parametrize("kind", [Script])
+def test_a_device_that_has_lied_is_not_believed_until_it_is_right_again(lab):
+    def results(node):
+        return [test["result"] for test in lab.status(node)["members"][0]["fence"]["tests"]]
+
+    lab.supply.lie("off")
+    lab.use("  on_fence_failure = wait")
+    lab.wait_problem("cannot_fail_over", "would wait for the fence device")
+    check("would wait for the fence device" in lab.db2.ctl("can-failover", SERVICE, check=False), "can-failover")
+    predicts(lab.db2, "kernel_hung", "fence_unproved", "no_takeover")
+    lab.outlast_lease(lab.witness)
+    lab.db2.crash()
+    wait_for("db2 to be missed", lambda: not lab.status(lab.witness)["members"][1]["up"], poll=0.2)
+    equal(results(lab.witness), ["wrong"], "what the witness knows without db2")
+
+    lab.freeze_db1()
+    lab.db2.boot()
+    lab.wait_problem("fence_failed")
+    check(not lab.db2.has_address() and lab.supply.is_on(), "db2 did not wait")
+    check("is not believed" in wait_for("the attempt in the history", lab.power_offs)[0]["text"], "the history")
+
+    kill_pids(lab.db1.pids(), signal.SIGCONT)
+    lab.wait_master(lab.db2)
+    lab.supply.lie("")
+    lab.db2.ctl("reload")
+    wait_for("the device to be believed again", lambda: results(lab.witness) == ["on"], poll=0.2)
 
 
 @pytest.mark.parametrize("kind", [IPMI])

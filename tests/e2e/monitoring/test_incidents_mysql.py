@@ -169,7 +169,8 @@ def standby_filters_a_database(lab, master, standby):
     equal(found["conditions"], [], "it is not just rejoining")
     yield
     standby.sql("STOP REPLICA; %s; START REPLICA" % (change % ""))
-    said = standby.ctl("restart", SERVICE, check=False)
+    said = wait_for("the end of the rejoin that STOP REPLICA may have caused", poll=POLL, condition=lambda: (
+        "is being repaired" not in (answer := standby.ctl("restart", SERVICE, check=False)) and answer))
     check("has restarted, but is unhealthy: it has replicated through a filter" in said, said)
     standby.ctl("clone", SERVICE)
 

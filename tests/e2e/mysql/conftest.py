@@ -1,8 +1,6 @@
 """Fixtures for the tests of MariaDB and MySQL."""
 
 import contextlib
-import os
-import tempfile
 
 import pytest
 
@@ -10,6 +8,7 @@ from databases import lab_class, need_mysql  # noqa: F401
 from harness.labs import shared_lab
 from mysql.pairs import whole_and_equal
 from mysql.servers import World
+from seeds import SEEDS
 
 
 @pytest.fixture
@@ -18,23 +17,13 @@ def mysql_bin(database, bench):
     return need_mysql(bench) if database == "mysql" else ""
 
 
-@pytest.fixture(scope="session")
-def seeds():
-    with tempfile.TemporaryDirectory(prefix="failoverd-seeds-") as folder:
-        yield folder
-
-
 @pytest.fixture
-def w(build, database, mysql_bin, seeds, sandbox):
+def w(build, mysql_bin, sandbox):
     """Two nodes whose agents have not been started yet."""
-    def world():
-        return contextlib.closing(World(build + "/failoverd-mysql", mysql_bin, os.path.join(seeds, database)))
-
-    if database not in os.listdir(seeds):
-        with world() as first:
-            first.make_seed()
-    with world() as fresh:
-        yield fresh
+    seed = SEEDS.path(World, build + "/failoverd-mysql", mysql_bin)
+    with contextlib.closing(World(build + "/failoverd-mysql", mysql_bin)) as world:
+        world.seed = seed
+        yield world
 
 
 @shared_lab

@@ -12,6 +12,7 @@ import mysqls
 from agents import processes_in
 from expect import LIMIT, kill_pids, wait_for
 from harness.selection import databases
+from seeds import copy
 
 on_both = databases("mariadb", long=["mysql"])
 on_mariadb = databases("mariadb")
@@ -90,7 +91,7 @@ class Node(agents.Node):
 
     def sow(self):
         """Gives it the data of a bootstrap, which takes longer than most tests."""
-        subprocess.run(["cp", "-a", "--sparse=always", self.world.seed, self.data], check=True)
+        copy(self.world.seed, self.data)
         if self.world.is_mysql:
             os.remove(self.data + "/auto.cnf")
 
@@ -115,9 +116,10 @@ class World(agents.World):
     user = USER
     make_node = Node
 
-    def __init__(self, program, mysql_bin, seed):
-        """@mysql_bin is the folder of MySQL's programs, or empty for MariaDB. @seed is a data directory to copy."""
-        self.bin, self.seed, self.is_mysql = mysql_bin, seed, bool(mysql_bin)
+    def __init__(self, program, mysql_bin):
+        """@mysql_bin is the folder of MySQL's programs, or empty for MariaDB."""
+        self.bin, self.is_mysql = mysql_bin, bool(mysql_bin)
+        self.seed = None  # a data directory to copy
         self.server_program = mysql_bin + "/mysqld" if self.is_mysql else "mariadbd"
         self.read_only = "super_read_only = ON" if self.is_mysql else "read_only = ON"
         self.duplicate_error = "failed executing transaction" if self.is_mysql else "Duplicate entry"
@@ -148,7 +150,7 @@ class World(agents.World):
         agent = self.nodes[0].start_agent()
         agent.run("bootstrap", 1, seconds=300, method="initdb")
         agent.run("demote", 1, mode="fast")
-        subprocess.run(["cp", "-a", "--sparse=always", self.nodes[0].data, self.seed], check=True)
+        return self.nodes[0].data
 
     # Situations that several tests begin with.
 

@@ -64,6 +64,8 @@ def test_preflight_names_the_policy_when_a_password_is_refused(w):
 @on_both_long
 def test_switchover_does_not_wait_for_a_rollback(w):
     one, a1, two, _ = w.pair()
+    if w.is_mysql:
+        one.configure("log_error_verbosity = 3")  # or its recovery does not mention the rollback
     one.sql(CREATE)
     one.client("BEGIN; %s; DO sleep(600)" % "; ".join([LARGE] * 4), "mysql")
     wait_for("the rows", lambda: "DO sleep" in one.sql("SHOW PROCESSLIST"), 300, POLL)

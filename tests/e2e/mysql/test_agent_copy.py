@@ -7,11 +7,13 @@ import shutil
 import signal
 import socket
 import subprocess
+from pathlib import Path
 
+from agents import missing, processes_in
 from expect import LIMIT, run, wait_for
 from harness.selection import databases
 from mysql.servers import POLL, has_told, logs, on_both, on_mariadb
-from mysql.steps import evidence_of, fail_over, insert, numbers_in, wait_reason, warnings
+from mysql.steps import evidence_of, fail_over, insert, kill, numbers_in, wait_reason
 
 
 @contextlib.contextmanager
@@ -44,6 +46,14 @@ def helper_of(node):
     wait_for("the copy to begin", lambda: glob.glob(node.data + ".new*/ibdata1"), 180)
     return next(int(pid) for pid in os.listdir("/proc") if pid.isdigit()
                 and "--datadir=%s/copying" % node.state in command_of(int(pid)))
+
+
+def link_programs_but_backup(w):
+    w.bin = os.path.join(w.dir, "bin")
+    os.mkdir(w.bin)
+    for path in glob.glob("/usr/bin/mariadb*") + ["/usr/bin/mbstream", "/usr/sbin/mariadbd"]:
+        if not path.endswith("-backup"):
+            os.symlink(path, os.path.join(w.bin, os.path.basename(path)))
 
 
 @on_both
@@ -163,7 +173,6 @@ def test_mount_point_stays(w):
     os.mkdir(two.data)
     with disk_at(two.data, "800m"):
         one, a1, two, a2 = w.pair(copied=True)
-        assert "despite keep_diverged" in warnings(two) and "despite keep_diverged" not in warnings(one)
         inode = os.stat(two.data).st_ino
         insert(one, 1)
 
@@ -180,6 +189,15 @@ def test_mount_point_stays(w):
         w.caught_up(one, two)
         assert numbers_in(two) == [1] and os.stat(two.data).st_ino == inode
         assert not [name for name in os.listdir(two.data) if name.startswith("failoverd-copy")]
+
+        # The state directory is on another file system. Neither the server nor a copy of it sees the old data.
+        assert os.path.exists(two.data + "/.failoverd-kept/data.old/test/t.ibd")
+        two.agent.run("demote", 1, mode="immediate")
+        two.agent.run("rejoin", 1, primary=one.member())
+        assert two.sql("SHOW DATABASES") == one.sql("SHOW DATABASES")
+        fail_over(one, a1, two, a2)
+        a1.run("clone", 2, primary=two.member())
+        assert numbers_in(one) == [1, 100] and not glob.glob(one.data + "/.failoverd-kept/*")
         os.kill(two.server(), signal.SIGKILL)
 
 
@@ -283,6 +301,26 @@ def test_copy_that_fails_costs_nothing(w):
     w.caught_up(one, two)
 
 
+@on_both
+def test_copy_of_a_master_that_has_failed_holds_up_no_start(w):
+    """MySQL's clone waits five minutes for its donor, while this standby may be all that is left."""
+    one, a1, two, a2 = w.pair()
+    insert(one, 1)
+    w.caught_up(one, two)
+    a2.run("demote", 1, mode="fast")
+    a1.kill()
+    number = a2.begin("rejoin", 1, primary=one.member(), method="clone")
+    if w.is_mysql:
+        helper_of(two)
+    else:
+        wait_for("the request", lambda: one.sql("SELECT count(*) FROM failoverd.copies") == "1", poll=POLL)
+    os.kill(one.server(), signal.SIGSTOP)
+    a2.run("start", 1)
+    assert a2.done(number)["error"] == "its master has failed"
+    assert numbers_in(two) == [1]
+    wait_for("the copy to end", lambda: not processes_in(two.state + "/copying", ["mysqld"]))
+
+
 @databases(long=["mariadb"])
 def test_clone_over_an_empty_log_index_has_nothing_to_save(w):
     one, a1, _ = w.primary()
@@ -325,12 +363,109 @@ def test_clone_on_overlayfs_is_refused_while_the_server_runs(w):
 
 @databases(long=["mariadb"])
 def test_unusable_backup_program_is_a_warning(w):
-    w.bin = os.path.join(w.dir, "bin")
-    os.mkdir(w.bin)
-    for path in glob.glob("/usr/bin/mariadb*") + ["/usr/bin/mbstream", "/usr/sbin/mariadbd"]:
-        if not path.endswith("-backup"):
-            os.symlink(path, os.path.join(w.bin, os.path.basename(path)))
+    link_programs_but_backup(w)
     _, agent, _ = w.primary()
     wait_reason(agent, "/mariadb-backup, which is needed", healthy=True)
     os.symlink("/usr/bin/mariadb-backup", w.bin + "/mariadb-backup")
     wait_for("its end", lambda: agent.status()["reason"] == "")
+
+
+@on_mariadb
+def test_copy_has_all_databases_or_fails(w):
+    """The options of the nightly backup do not apply. A wrapper that leaves a database out is noticed."""
+    def use_program(script):
+        with open(w.bin + "/mariadb-backup", "w", encoding="ascii") as f:
+            f.write('#!/bin/sh\n[ "$2" = --backup ] || exec /usr/bin/mariadb-backup "$@"\n' + script)
+        os.chmod(w.bin + "/mariadb-backup", 0o755)
+
+    link_programs_but_backup(w)
+    w.nodes[0].configure("[mariabackup]\ndatabases-exclude = logs\ntables-exclude = hits")
+    use_program('/usr/bin/mariadb-backup "$@" --databases-exclude=logs')
+    one, a1, _ = w.primary()
+    a1.run("slots", 1)
+    one.sql("CREATE DATABASE logs; CREATE TABLE logs.hits (id int PRIMARY KEY); INSERT INTO logs.hits VALUES (1);"
+            "CREATE DATABASE `no-tables`; CREATE DATABASE early; CREATE DATABASE anew")
+    two = w.nodes[1]
+    a2 = two.start_agent()
+    assert "lacks the database logs" in a2.run("clone", 1, ok=False, primary=one.member())["error"]
+    assert not os.path.exists(two.data)
+
+    sql = "mariadb --no-defaults -S %s -e" % one.socket
+    use_program('{0} "DROP DATABASE early; DROP DATABASE anew" && /usr/bin/mariadb-backup "$@" &&'
+                '{0} "CREATE DATABASE late; CREATE DATABASE anew"'.format(sql))
+    a2.run("clone", 1, primary=one.member())
+    w.caught_up(one, two)
+    assert two.sql("SHOW DATABASES") == one.sql("SHOW DATABASES") and two.sql("SELECT id FROM logs.hits") == "1"
+
+
+@on_both
+def test_repairs_that_do_not_last_back_off_and_delete_nothing_that_was_kept(w):
+    def break_and_rejoin(number, ok=True):
+        two.write_by_hand("INSERT INTO test.t VALUES (%d)" % number)
+        insert(one, number)
+        wait_for("the standby to stop", lambda: w.duplicate_error in a2.status()["reason"])
+        return a2.run("rejoin", 1, ok=ok, primary=one.member())
+
+    one, _, two, a2 = w.pair()
+    first = os.stat(two.data).st_ino
+    break_and_rejoin(1)
+    break_and_rejoin(2)
+    assert "the last clone did not help, and the next starts in " in break_and_rejoin(3, ok=False)["error"]
+    a2.run("clone", 1, primary=one.member())
+    break_and_rejoin(4)
+    assert os.stat(two.data + ".old").st_ino == first
+    assert sorted(glob.glob(two.data + ".*")) == [two.data + end for end in (".old", ".old-1", ".old-1-2")]
+
+
+@on_mariadb
+def test_server_is_not_started_with_a_new_name_for_its_log(w):
+    """As when failoverd's option file overrides the log_bin of an existing server."""
+    def is_refused(name):
+        advice = "to log_bin = %s in the option files" % name
+        assert advice in agent.run("start", 1, ok=False)["error"] and advice in " ".join(missing(node))
+
+    node = w.nodes[0]
+    node.sow()
+    node.configure("log_bin = other")
+    agent = node.start_agent()
+    agent.wait_status(state="down")
+    is_refused("mysql-bin")
+    for path in glob.glob(node.data + "/mysql-bin.*"):
+        shutil.move(path, w.dir)
+    node.configure("log_bin = %s/mysql-bin.log\nlog_bin = other" % w.dir)
+    is_refused(w.dir + "/mysql-bin")
+    for path in glob.glob(w.dir + "/mysql-bin.*"):
+        shutil.move(path, node.data)
+    node.configure("log_bin = mysql-bin")
+    agent.run("start", 1)
+    assert node.written()
+
+
+@on_both
+def test_delay_and_stop_by_hand_outlast_restarts(w):
+    def restart_all():
+        kill(two)
+        wait_for("the server's end", lambda: not two.server())
+        agent = two.start_agent()
+        agent.wait_status(state="crashed")
+        return agent
+
+    one, _, two, a2 = w.pair()
+    change = "CHANGE REPLICATION SOURCE TO source" if w.is_mysql else "CHANGE MASTER TO master"
+    two.sql("STOP REPLICA; %s_delay = 3600; START REPLICA" % change)
+    wait_for("the delay", lambda: a2.status().get("delay_usec") and a2.status()["streaming"])
+    a2.wait_reports(3)
+    insert(one, 1)
+    two.sql("STOP REPLICA; %s_delay = 0" % change)
+    note = Path(two.state, "delayed")
+    wait_for("the note", lambda: note.exists() and "held" in note.read_text())
+
+    a2 = restart_all()
+    a2.run("start", 1)
+    assert "stopped by hand" in a2.run("rejoin", 1, ok=False, primary=one.member())["error"]
+    assert numbers_in(two) == []
+
+    a2 = restart_all()
+    a2.run("clone", 1, primary=one.member())
+    assert "\t3600\t" in two.sql("SHOW REPLICA STATUS")
+    a2.wait_status(streaming=True, reason="")

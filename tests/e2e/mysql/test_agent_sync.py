@@ -11,7 +11,8 @@ from agents import FOR_EVER, closed_at
 from expect import LIMIT, kill_pids, wait_for
 from harness.selection import databases
 from mysql.servers import POLL, has_told, on_both, on_mariadb, on_mysql
-from mysql.steps import kill, numbers_in, wait_reason
+from mysql.steps import insert, kill, numbers_in, wait_reason
+from mysql.strangers import Reader
 
 STRICT = {"id": 1, "number": 1, "standbys": ["db-2"]}
 UNKNOWN = 2**53 - 1  # the id that an agent reports until it knows the order
@@ -60,6 +61,7 @@ def test_commits_wait_as_the_order_says(w):
     assert len(acknowledged(clients)) == 5
     one.sql("SET GLOBAL rpl_semi_sync_%s_enabled = OFF" % ("source" if w.is_mysql else "master"))
     wait_for("the escape", lambda: "was off" in a1.status()["sync"]["escape"])
+    assert a1.status()["sync"]["number"] == 0
     a2.run("freeze", 1, sync=STRICT)
     clients = jam(one, [5])
     order(a1, {"id": 2, "number": 0})
@@ -277,6 +279,7 @@ def test_copy_is_made_while_commits_take_all_connections(w):
 
     wait_for("the copy", is_copied, 240)
     assert has_told(a1, "block its clone")
+    assert not has_told(a1, "was killed"), "no client has heard of those commits"
     one.sql("INSERT INTO test.t VALUES (100)")
     w.caught_up(one, two)
     assert one.sql("CHECKSUM TABLE test.t") == two.sql("CHECKSUM TABLE test.t")
@@ -305,3 +308,57 @@ def test_escapes_of_a_standby_and_of_the_past_are_reported(w):
     wait_for("the master's escape", lambda: "was off" in a1.status()["sync"]["escape"])
     order(a1, {**STRICT, "id": STRICT["id"] + 1})  # makes it look again
     assert "was off" in a1.status()["sync"]["escape"]
+
+
+def answer_after_a_look(agent, sync):
+    """A new version of the order makes it look."""
+    sync["id"] += 1
+    order(agent, sync)
+    return agent.status()["sync"]
+
+
+@on_both
+def test_only_a_stranger_that_acknowledges_ends_the_promise(w):
+    """db3 does not acknowledge, so there are as many semi-synchronous replicas as members."""
+    def is_acknowledging():
+        return "ON" in two.sql("SHOW STATUS WHERE variable_name RLIKE 'semi_sync_(slave|replica)_status'")
+
+    one, two, _ = w.trio()
+    a1, sync = one.agent, dict(STRICT)
+    one.sql(Reader.ACCOUNT)
+    order(two.agent, STRICT)
+    order(a1, STRICT)
+    wait_for("the standby to acknowledge", is_acknowledging, poll=POLL)
+    insert(one, 1)
+    with Reader(one, acknowledges=False):
+        assert answer_after_a_look(a1, sync)["number"] == 1
+        os.kill(two.server(), signal.SIGSTOP)  # it cannot be asked, and its connection stays
+        assert answer_after_a_look(a1, sync)["number"] == 1
+        os.kill(two.server(), signal.SIGCONT)
+        two.sql("STOP REPLICA IO_THREAD; START REPLICA IO_THREAD")
+        insert(one, 2)
+        before = answer_after_a_look(a1, sync)
+        assert before["number"] == 1 and not has_told(a1, "not a member"), before
+
+        with Reader(one, acknowledges=True):
+            wait_for("the end of the promise", lambda: a1.status()["sync"]["number"] == 0)
+            assert "reports@localhost is not a member" in a1.status()["sync"]["escape"]
+            insert(one, 3)
+        assert a1.status()["sync"]["number"] == 0
+        wait_for("the promise", lambda: a1.status()["sync"]["number"] == 1)
+        assert a1.status()["sync"] == {**before, "lsn": before["lsn"] + 1}
+
+
+@on_mariadb
+def test_commit_that_is_killed_while_it_waits_ends_the_promise(w):
+    """MariaDB tells its client that it has committed."""
+    node, agent, _ = w.primary()
+    agent.run("slots", 1)
+    order(agent, STRICT)
+    clients = jam(node, [1])
+    assert agent.status()["sync"]["number"] == 1
+    node.sql("KILL QUERY " + node.sql(
+        "SELECT id FROM information_schema.processlist WHERE state LIKE '%semi-sync ACK%'"))
+    assert acknowledged(clients)
+    wait_for("the end of the promise", lambda: agent.status()["sync"]["number"] == 0)
+    assert "was killed" in agent.status()["sync"]["escape"]

@@ -17,7 +17,7 @@ from observer import Observer
 SWITCHOVERS = int(os.environ.get("SWITCHOVERS", "5"))
 
 
-@databases(quick=["mariadb"], long=["mysql"])
+@databases(quick=["mariadb"], long=["mysql"], timing=["mysql"])  # on a busy machine its applier never catches up
 def test_tables_are_equal_behind_switchovers_under_load(lab):
     """Also transactions of several statements are there as a whole, or not at all."""
     observer = Observer(lab)

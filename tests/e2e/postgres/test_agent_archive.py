@@ -1,5 +1,6 @@
 """WAL that a primary had not archived when it ended, and that its successor takes for archived: the archive gets it."""
 import os
+import pwd
 import re
 import shutil
 import signal
@@ -8,8 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from agents import BIN, USER, free_port
-from expect import wait_for
+from agents import BIN, USER, VERSION, free_port
+from expect import run, wait_for
+from postgres.situations import own_folder
 
 SEGMENT = re.compile(r"[0-9A-F]{24}$")
 # One that refuses what it has, as PostgreSQL wants it; whatever is archived twice blocks it.
@@ -155,6 +157,58 @@ def test_crash_and_rewind_leave_no_hole_in_the_archive(w):
 
 def test_crash_and_copy_leave_no_hole_in_the_archive(w):
     crash(w, copies=True)
+
+
+def fill_disk_of_kept_wal(w, node):
+    path = own_folder(node.state + "/unarchived")
+    run("mount", "-t", "tmpfs", "-o", "mode=700,uid=%s,size=1m" % pwd.getpwnam(USER).pw_uid, "full", path)
+    w.disks.callback(run, "umount", "-l", path)
+
+
+@pytest.mark.parametrize("method", ["rewind", pytest.param("clone", marks=pytest.mark.long)])
+def test_no_rejoin_destroys_wal_that_can_be_neither_kept_nor_archived(w, method):
+    one, a1, two, a2, archive = archiving_pair(w)
+    fill_disk_of_kept_wal(w, one)
+    open(archive + "/closed", "w").close()
+    write_segments(one, 1, 2)
+    w.caught_up(one, two)
+    a2.run("freeze", 1)
+    one.sql("INSERT INTO t VALUES (1000)")
+    a1.run("demote", 1, mode="fast")
+    left = waiting(one)
+    a2.hold(2)
+    a2.run("promote", 2)
+    a2.run("checkpoint", 2)
+    a1.send(one.hello(rejoin=method))
+    error = a1.run("rejoin", 2, ok=False, primary=two.member())["error"]
+    assert "would be lost: repair the archive, or make room" in error, error
+    assert left <= waiting(one) and not a1.logged("rewinding to") and not a1.logged("copying ")
+    os.unlink(archive + "/closed")
+    a1.run("rejoin", 2, primary=two.member())
+    archive_is_complete(w, archive, two)
+
+
+@pytest.mark.skipif(VERSION < 15, reason="archive_library came with PostgreSQL 15")
+def test_an_archive_library_gets_the_wal_of_a_former_primary(w):
+    one, a1, two, a2, archive = archiving_pair(w)
+    for node in (one, two):
+        node.sql("ALTER SYSTEM SET archive_command = ''")
+        node.sql("ALTER SYSTEM SET archive_library = basic_archive")
+        with open(node.data + "/postgresql.conf", "a", encoding="ascii") as file:
+            file.write("basic_archive.archive_directory = '%s'\n" % archive)
+    os.chmod(archive, 0o500)
+    for node in (one, two):
+        node.sql("SELECT pg_reload_conf()")
+    write_segments(one, 1, 2)
+    left = switch_over(w, one, two, 2)
+    wait_for("a warning", lambda: "archive_library failed: could not" in a1.status()["reason"])
+    os.chmod(archive, 0o700)
+    a1.kill()
+    one.start_agent()
+    wait_for("all of it in the archive", lambda: left <= set(os.listdir(archive)) and not unarchived(one))
+    assert all(name.startswith("0000000") for name in os.listdir(archive)), os.listdir(archive)
+    two.sql("SELECT pg_reload_conf()")  # wakes its archiver, which has failed too
+    archive_is_complete(w, archive, two)
 
 
 def test_archive_that_refuses_wal_of_a_former_primary_is_named(w):

@@ -47,8 +47,9 @@ def test_tablespaces_are_copied_again_and_again(w):
         assert two.sql("SELECT pg_tablespace_location(oid) FROM pg_tablespace WHERE spcname = 'fast'") == disk + "/a=b"
         assert not leftovers(*own, two.data)
     # What was replaced is whole, and apart from what is there now.
-    link = glob.glob(two.data + ".old/pg_tblspc/*")[0]
-    assert os.readlink(link) == disk + "/a=b.failoverd-old" and os.listdir(own[1] + ".failoverd-old")
+    for kept, suffix in ((".old", ".failoverd-old"), (".old-1", ".failoverd-old-2")):
+        link, = glob.glob(two.data + kept + "/pg_tblspc/*")
+        assert os.readlink(link) == disk + "/a=b" + suffix and os.listdir(own[1] + suffix)
     a2.end()
     a2 = two.start_agent(keep_diverged=False)
     a2.run("clone", 1, primary=one.member())

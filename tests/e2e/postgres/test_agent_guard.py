@@ -47,6 +47,16 @@ def test_whoever_starts_a_crashed_primary_gets_a_standby(w):
     assert node.sql("SELECT count(*) FROM t") == "1"
 
 
+def test_guard_outlasts_the_loss_of_the_state_directory(w):
+    node, agent, _ = w.primary()
+    power_fails(w, node, agent)
+    os.rename(node.state, node.state + "-moved")
+    os.mkdir(node.state)
+    shutil.chown(node.state, USER)
+    pg_ctl(node, "start")
+    assert node.sql("SELECT pg_is_in_recovery()") == "t"
+
+
 def test_guard_stands_again_as_soon_as_a_restarted_server_has_read_it(w):
     node, agent, done = w.primary()
     for _ in range(3):
@@ -196,9 +206,7 @@ def test_copies_of_a_guarded_primary_are_primaries_elsewhere(w):
     agent.kill()
     pg_ctl(node, "-m", "fast", "stop")
     subprocess.run(["cp", "-a", node.data, copied], **run)
-    os.rename(node.state, node.state + "-of-another-machine")
-    os.mkdir(node.state)
-    shutil.chown(node.state, USER, USER)
+    os.unlink(os.path.realpath(node.data + "/standby.signal"))  # another machine lacks it
     for copy in (made, copied):
         pg_ctl(node, "start", data=copy)
         node.sql("INSERT INTO t VALUES (2)")

@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from agents import BIN
+from agents import BIN, VERSION
 from expect import wait_for
 
 SLOW_READER_SECONDS = 0.1  # that a session needs to end; the agent gives it a second
@@ -152,7 +152,8 @@ def test_what_was_received_counts_though_it_is_not_replayed(w):
     one, a1, two, a2 = w.pair()
     w.caught_up(one, two)
     two.sql("SELECT pg_wal_replay_pause()")
-    wait_for("the pause", lambda: two.sql("SELECT pg_get_wal_replay_pause_state()") == "paused")
+    is_paused = "pg_get_wal_replay_pause_state() = 'paused'" if VERSION >= 14 else "pg_is_wal_replay_paused()"
+    wait_for("the pause", lambda: two.sql("SELECT " + is_paused) == "t")
     one.sql("INSERT INTO t SELECT generate_series(1, 1000)")
     end = bytes_of(one.sql("SELECT pg_current_wal_flush_lsn()"))
     wait_for("it to be received", lambda: bytes_of(two.sql("SELECT pg_last_wal_receive_lsn()")) >= end)

@@ -110,6 +110,8 @@ def test_daemon_ends_what_the_agent_has_begun(w):
         began = wait_for("its restart", lambda: a2.logged("limits as high as its primary's"))[0]["received"]
         wait_for("its shutdown", lambda: [m for m in a2.all("status") if m["received"] > began
                                           and m["state"] == "stopping"])
+    else:
+        a2.wait_status(state="down")  # it ends by itself
     a2.run("rejoin", 1, primary=one.member(), method="auto")
     assert limit(two) == "150"
     assert not a2.logged("was cancelled"), a2.all("log")

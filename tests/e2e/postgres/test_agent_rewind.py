@@ -170,6 +170,23 @@ def test_half_rewound_directory_is_never_started(w):
     assert os.path.exists(two.data + ".old/PG_VERSION")
 
 
+def test_repairs_that_do_not_last_back_off_and_delete_nothing_that_was_kept(w):
+    def break_and_rejoin(ok=True):
+        a2.run("demote", 1, mode="fast")
+        open(two.state + "/rewind-unfinished", "w").close()
+        shutil.chown(two.state + "/rewind-unfinished", USER, USER)
+        return a2.run("rejoin", 1, ok=ok, primary=one.member())
+
+    one, _, two, a2 = w.pair()
+    first = os.stat(two.data).st_ino
+    break_and_rejoin()
+    break_and_rejoin()
+    assert "the last clone did not help, and the next starts in " in break_and_rejoin(ok=False)["error"]
+    a2.run("clone", 1, primary=one.member())
+    assert os.stat(two.data + ".old").st_ino == first
+    assert sorted(glob.glob(two.data + ".*")) == [two.data + end for end in (".old", ".old-1", ".old-1-2")]
+
+
 def test_copy_replaces_what_cannot_be_rewound(w):
     one, a1, two, a2 = w.pair()
     w.caught_up(one, two)

@@ -8,6 +8,7 @@ import shutil
 
 import pytest
 
+from agents import VERSION
 from expect import equal, run, wait_for
 from harness.labs import shared_lab
 from lab import PORT, SERVICE, VIP
@@ -120,8 +121,12 @@ def test_slot_gets_ready_and_breaks_a_tie(lab_without_subscriber):
     equal(lab.db3.sql("SHOW hot_standby_feedback"), "off")
     lab.subscribe()
     wait_verdict(lab.db3, "the best candidate; " + READY)
-    wait_verdict(lab.db2, "fewer failover slots than the best, but failover slot report is not ready: wal_level")
+    wait_verdict(lab.db2, "failover slot report is not ready: wal_level")
     allow_logical(lab.db2)
+    lab.db2.sql("ALTER SYSTEM SET sync_replication_slots = off")
+    lab.db2.sql("SELECT pg_reload_conf()")
+    wait_verdict(lab.db2, "fewer failover slots than the best, but failover slot report is not ready: sync_repl")
+    assert "db2 has 0 of 1 failover slots ready" in lab.db1.ctl("switchover", SERVICE, "--to", "db2", check=False)
     check_subscriber(lab, lab.db1)
 
 
@@ -173,3 +178,21 @@ def test_nothing_stays_without_a_subscriber(lab):
     left = ("SELECT count(*), current_setting('hot_standby_feedback'), current_setting('synchronized_standby_slots')"
             " FROM pg_replication_slots WHERE failover")
     wait_for("the defaults", lambda: all(n.sql(left) == "0|off|" for n in lab.databases()), 120, 1)
+
+
+def test_subscribers_wait_for_a_lost_standby_while_the_lease_is_not_renewed(w):
+    """With a long ttl, a primary that is cut off goes on for longer than it waits for a dead standby."""
+    if VERSION < 17:
+        pytest.skip("needs PG_VERSION and PG_BIN of PostgreSQL 17 or later")
+    one, a1, _, a2 = w.pair()
+    one.sql("ALTER SYSTEM SET wal_level = logical")
+    a1.run("demote", 1, mode="fast")
+    a1.run("restart", 1)
+    one.sql("SELECT pg_create_logical_replication_slot('report', 'pgoutput', failover => true)")
+    wait_for("subscribers to wait", lambda: one.sql("SHOW synchronized_standby_slots"))
+    a1.wait_status(failover_slots=1)
+    a2.run("demote", 1, mode="fast")
+    wait_for("a long absence", lambda: one.sql(
+        "SELECT now() - inactive_since > '40 s' FROM pg_replication_slots WHERE NOT failover") == "t", 90, 1)
+    assert one.sql("SHOW synchronized_standby_slots"), "subscribers get what a failover would lose"
+    wait_for("subscribers to go on", lambda: a1.hold(1) or not one.sql("SHOW synchronized_standby_slots"), poll=1)

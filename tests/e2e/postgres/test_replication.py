@@ -131,15 +131,17 @@ def test_a_quorum_waits_for_the_standby_that_may_have_more(lab):
 
 
 def test_commits_that_wait_for_replay_are_told(lab):
-    primary = lab.wait_whole()[0]
+    primary, *standbys = lab.wait_whole()
+    for node in standbys:  # one that replays would be chosen instead
+        node.sql("SELECT pg_wal_replay_pause()")
     configure(lab, ["replication = sync"])
-    chosen, = [lab.nodes[name] for name in wait_protected(primary)["standbys"]]
-    chosen.sql("SELECT pg_wal_replay_pause()")
+    wait_protected(primary)
     client = lab.follow_program(lab.client, "psql", "-h", VIP, "-U", "app", "postgres", "-c",
                                 "SET synchronous_commit = remote_apply; INSERT INTO ledger VALUES (%d)" %
                                 unused_numbers())
-    wait_until_told(primary, "wait for replay on " + chosen.name, "status")
-    chosen.sql("SELECT pg_wal_replay_resume()")
+    wait_until_told(primary, "wait for replay on db", "status")
+    for node in standbys:
+        node.sql("SELECT pg_wal_replay_resume()")
     equal(client.process.wait(LIMIT), 0, "the client's exit status")
     wait_for("the end of the warning", lambda: "wait for replay" not in primary.ctl("status", check=False), poll=POLL)
 

@@ -9,6 +9,7 @@ import pytest
 from expect import now, run, wait_for
 from harness.labs import shared_lab
 from lab import SERVICE, Lab
+from pairlab import reported
 from postgres.situations import own_folder
 from synclab import configure, wait_until_told
 
@@ -61,6 +62,11 @@ def archive_with(lab, command):
     return lab.wait_whole()
 
 
+def resume_is_refused(node, restored):
+    wait_for("the restore to be seen", lambda: "restoring" in reported(node, restored).get("conditions", []), poll=0.1)
+    assert "a backup is being restored on " + restored.name in node.ctl("resume", SERVICE, check=False)
+
+
 @pytest.mark.own_lab
 def test_a_restore_waits_at_its_target_and_then_takes_the_standby_along(lab):
     archive = own_folder(lab.dir + "/archive")
@@ -74,15 +80,19 @@ def test_a_restore_waits_at_its_target_and_then_takes_the_standby_along(lab):
     assert "pause it first" in master.ctl("restore", SERVICE, check=False)
 
     stop_in_a_pause(master)
+    wait_for("the stop to be seen", lambda: reported(standby, master).get("database") == "down", poll=0.1)
     shutil.rmtree(master.data_dir)
+    resume_is_refused(standby, master)
     os.rename(os.path.dirname(master.data_dir) + "/backup", master.data_dir)
     settings = master.data_dir + "/postgresql.auto.conf"
     with open(settings, "a", encoding="ascii") as file:
         file.write("restore_command = 'cp %s/%%f %%p'\nrecovery_target_name = 'after 1'\n"
                    "recovery_target_action = promote\n" % archive)
     as_postgres(master, "touch", master.data_dir + "/recovery.signal")
+    resume_is_refused(standby, master)
 
     assert "recovery has paused at" in master.ctl("restore", SERVICE)
+    resume_is_refused(standby, master)
     assert (rows(master), master.is_primary(), master.has_address()) == ("1", False, False)
     assert "nothing to clone" in standby.ctl("clone", SERVICE, check=False)
     wait_until_told(standby, "has reached its recovery target", "status")

@@ -9,7 +9,7 @@ from synclab import wait_until_told
 pytestmark = pytest.mark.needs("postgresql-common")
 
 
-def test_crashed_standby_has_not_diverged_because_of_an_old_restartpoint(build):
+def test_crashed_standby_has_not_diverged_because_of_an_old_restartpoint(build, sandbox):
     with Lab(build=build) as lab:
         old, new = fit_pair(lab.start_pair())
         switch_to(lab, new)

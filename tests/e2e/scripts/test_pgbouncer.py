@@ -89,7 +89,6 @@ def test_switchovers_are_pauses(lab):
         switchovers.append((since, time.time()))
     kill_pids([bench.process.pid], signal.SIGALRM)  # its time is over
     status = bench.process.wait(timeout=LIMIT)
-    bench.thread.join()
     said = "\n".join(bench.lines)
     check(status == 0 and "error" not in said and not re.search("failed transactions: [^0]", said), said)
     done = int(re.search(r"actually processed: (\d+)", said)[1])

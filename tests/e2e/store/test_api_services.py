@@ -37,7 +37,8 @@ def d(build):
 
 @shared_lab
 def short_lease(build):
-    with running(build, MEMBER.replace("ttl = 10s", "ttl = %ds" % SHORT_TTL)) as daemon:
+    """A suspended master could continue under its old epoch, at any moment after the stall."""
+    with running(build, MEMBER.replace("ttl = 10s", "ttl = %ds suspend_timeout = 0s" % SHORT_TTL)) as daemon:
         yield daemon
 
 
@@ -126,7 +127,7 @@ def test_without_a_majority_nothing_is_claimed(cut_off):
     equal(key("GET", "/a")[0], 404, "a plain read works")
     equal(key("PUT", "/a", {"ttl": "x"})[2]["errorCode"], 202, "parameters first")
     status, _, body = ask("GET", "/v1/who-is-master?service=x")
-    equal((status, body["error"]), (503, "unknown: no quorum"))
+    equal((status, body), (503, {"error": "unknown: no quorum", "no_quorum": True}))
     equal(ask("GET", "/primary")[0], 503)
     equal(ask("GET", "/health")[2]["health"], "false")
     equal(ask("GET", "/liveness")[0], 200)

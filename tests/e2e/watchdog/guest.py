@@ -18,8 +18,9 @@ from lab import PORT, SERVICE, VIP, Lab, Node
 
 TOP = pathlib.Path(__file__).resolve().parents[3]
 PATIENCE = 600  # seconds; emulation is slow
-MARKS = [pytest.mark.long, pytest.mark.needs("busybox-static", "cpio", "qemu-system-x86", "systemd"),
+NEEDS = [pytest.mark.needs("busybox-static", "cpio", "qemu-system-x86", "systemd"), pytest.mark.timeout(3 * PATIENCE),
          pytest.mark.skipif(platform.machine() != "x86_64", reason="the guest runs this machine's programs")]
+MARKS = [pytest.mark.long, *NEEDS]
 
 INIT = """#!/bin/busybox sh
 /bin/busybox --install -s /bin

@@ -8,11 +8,11 @@ from expect import check, equal, now, wait_for
 from lab import SERVICE
 from observer import unused_numbers
 from safety import predicts
-from watchdog.guest import MARKS, PATIENCE, AddressGuestLab, GuestLab, HangingGuestLab
+from watchdog.guest import NEEDS, PATIENCE, AddressGuestLab, GuestLab, HangingGuestLab
 
-pytestmark = MARKS
+pytestmark = [*NEEDS, pytest.mark.timing]
 
-ROUNDS = int(os.environ.get("ROUNDS", "20"))
+ROUNDS = int(os.environ.get("ROUNDS", "4"))  # the kinds of round repeat after four
 DEVICES = {
     "softdog": {"modules": "softdog", "hardware": [], "device": "/dev/watchdog0"},
     # The second of two devices, so only its identity finds it.
@@ -20,9 +20,9 @@ DEVICES = {
 }
 
 
-@pytest.fixture(params=DEVICES)
-def lab(request, build, kernel, sandbox, kind):
-    with kind(build, kernel, **DEVICES[request.param]) as made:
+@pytest.fixture
+def lab(build, kernel, sandbox, kind, device):
+    with kind(build, kernel, **DEVICES[device]) as made:
         made.start()
         made.make_pair()
         made.make_master(made.db2)
@@ -83,7 +83,9 @@ def survive(lab, rounds):
         print("round %d has reset nothing" % (number + 1), flush=True)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", [AddressGuestLab, GuestLab], ids=["address", "database"])
+@pytest.mark.parametrize("device", DEVICES)
 def test_restarts_switchovers_and_losses_of_quorum_reset_nothing_but_a_failing_start_does(lab):
     check("is available" in lab.db2.ctl("preflight", SERVICE), "preflight does not know our own device")
     keep_master(lab)
@@ -94,6 +96,7 @@ def test_restarts_switchovers_and_losses_of_quorum_reset_nothing_but_a_failing_s
 
 
 @pytest.mark.parametrize("kind", [HangingGuestLab], ids=["database"])
+@pytest.mark.parametrize("device", ["softdog", pytest.param("i6300esb", marks=pytest.mark.long)])
 def test_a_master_that_hangs_is_reset_before_the_standby_accepts_a_write(lab):
     """Both times are on this machine's clock. The reset is noted only after the emulator has ended."""
     guest = lab.db2

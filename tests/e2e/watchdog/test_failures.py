@@ -9,7 +9,7 @@ import pytest
 from expect import check, equal, kill_pids, now, wait_for
 from fence.fencelab import FenceLab, Script
 from lab import SERVICE, Lab
-from observer import unused_numbers
+from observer import PATIENT, unused_numbers
 from pairlab import cut, firewall, fit_pair
 from safety import predicts
 from scripts.scriptlab import service_at
@@ -42,6 +42,11 @@ CAUSES = {
 EMULATED = ["kernel_hung", "machine_paused"]
 STILL_ON = ["processes_hung", *EMULATED]
 SILENT = ["machine_dead", "cut_off", *STILL_ON]
+
+
+def failures(names):
+    return pytest.mark.parametrize("failure", [pytest.param(name, marks=[pytest.mark.timing] * (name in EMULATED))
+                                               for name in names])
 
 
 @pytest.fixture
@@ -83,7 +88,7 @@ def fenced(build, kernel, sandbox, failure):
         yield make
 
 
-@pytest.mark.parametrize("failure", SILENT)
+@failures(SILENT)
 def test_the_standby_takes_over_after_the_lease_and_loses_what_it_lacks(pair, failure):
     lab = pair()
     predicts(lab.witness, failure, "lease", "unreplicated")
@@ -97,12 +102,13 @@ def test_the_standby_takes_over_after_the_lease_and_loses_what_it_lacks(pair, fa
     equal(lab.db1.sql("SELECT count(*) FROM ledger WHERE n = 5"), "0", "copies of the lost commit")
 
 
-@pytest.mark.parametrize("failure", CAUSES)
+@failures(CAUSES)
 def test_strict_replication_loses_no_commit_and_makes_the_new_master_wait(pair, failure):
     lab = pair("replication = strict")
     wait_protected(lab.witness, [lab.db1])
     predicts(lab.witness, failure, "no_commit", "strict")
-    old, new = lab.write_to(lab.db2, unused_numbers()), lab.write_on(lab.db1, unused_numbers())
+    # An emulated server that is slow once never gets ahead of a client that gives up and connects again.
+    old, new = lab.write_to(lab.db2, unused_numbers(), PATIENT), lab.write_on(lab.db1, unused_numbers())
     wait_for("writes on the master", lambda: len(old.acks()) > 20)
     CAUSES[failure](lab.db2)
     wait_for("a commit that waits on the new master", poll=0.1, condition=lambda: lab.db1.sql(
@@ -112,7 +118,7 @@ def test_strict_replication_loses_no_commit_and_makes_the_new_master_wait(pair, 
     equal(lab.missing(old.acks()), [], "lost commits")
 
 
-@pytest.mark.parametrize("failure", SILENT)
+@failures(SILENT)
 def test_in_manual_mode_no_node_takes_over_until_the_operator_says_so(pair, failure):
     lab = pair("mode = manual")
     predicts(lab.witness, failure, "no_takeover")
@@ -143,7 +149,7 @@ def write_after_takeover(lab, stop, go_on):
     return late
 
 
-@pytest.mark.parametrize("failure", ["machine_paused"])
+@failures(["machine_paused"])
 def test_a_paused_master_serves_for_up_to_a_ttl_when_it_resumes(pair, failure):
     lab = pair()
     predicts(lab.witness, failure, "nothing")
@@ -151,7 +157,7 @@ def test_a_paused_master_serves_for_up_to_a_ttl_when_it_resumes(pair, failure):
     check(late and max(late) < lab.ttl, "the old master did not serve, or for too long")
 
 
-@pytest.mark.parametrize("failure", ["kernel_hung"])
+@failures(["kernel_hung"])
 def test_a_master_whose_kernel_recovers_serves_briefly_at_most(pair, failure):
     """A stopped emulator handles no interrupt, while the guest's clock goes on. Whether a write then comes before the
     overdue timers is a race."""
@@ -167,7 +173,7 @@ def predicts_fencing(lab, failure, stop, wait):
     predicts(lab.db2, failure, wait, *[stop] * (failure in STILL_ON))
 
 
-@pytest.mark.parametrize("failure", SILENT)
+@failures(SILENT)
 def test_a_successor_that_waits_is_promoted_only_after_the_power_off(fenced, failure):
     lab = fenced("on_fence_failure = wait")
     predicts_fencing(lab, failure, "power_off", "fence_confirms")
@@ -180,7 +186,7 @@ def test_a_successor_that_waits_is_promoted_only_after_the_power_off(fenced, fai
     equal((lab.db1.pids(), lab.supply.other_had_address), ([], False), "db1's processes, and db2's address before")
 
 
-@pytest.mark.parametrize("failure", SILENT)
+@failures(SILENT)
 def test_by_default_a_device_that_fails_only_delays_the_successor(fenced, failure):
     lab = fenced()
     predicts_fencing(lab, failure, "power_off_tried", "fence_agent")
@@ -191,7 +197,7 @@ def test_by_default_a_device_that_fails_only_delays_the_successor(fenced, failur
     check("it ran longer than 5 s" in event["text"] and lab.supply.is_on(), event["text"])
 
 
-@pytest.mark.parametrize("failure", EMULATED)
+@failures(EMULATED)
 def test_a_device_that_has_failed_its_test_may_leave_the_master_on(fenced, failure):
     lab = fenced()
     lab.set_password("mistyped")

@@ -6,7 +6,7 @@ from expect import equal, wait_for
 from safety import predicts
 from watchdog.guest import MARKS, PATIENCE, AddressGuestLab
 
-pytestmark = MARKS
+pytestmark = [*MARKS, pytest.mark.timing]
 
 
 @pytest.mark.parametrize("driver, hardware, claim", [("i6300esb", ["-device", "i6300esb"], "watchdog"),

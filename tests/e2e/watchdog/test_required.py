@@ -2,7 +2,7 @@
 import os
 from unittest import mock
 
-from expect import check, equal, wait_for
+from expect import check, equal, run, wait_for
 from lab import SERVICE, Lab
 from watchdog.fake import FakeWatchdog
 
@@ -41,6 +41,22 @@ def test_a_node_without_its_required_watchdog_is_no_candidate(build, sandbox):
         check("watchdog" in said and lab.master() == "db2", said)
         said = lab.witness.ctl("status", check=False)
         check("the watchdog of db1 is unusable, so it cannot become master" in said, said)
+
+
+def test_a_softdog_that_only_logs_is_unusable(build, sandbox):
+    """Only preflight sees the file of options, on a file system of its own."""
+    with AddressLab(build=build, extra="  ttl = 60s\n") as lab:
+        device = FakeWatchdog(build, lab.db1.dir)
+        device.describe(identity="Software Watchdog")
+        with open(lab.db1.conf, "a", encoding="ascii") as file:
+            file.write(device.block("mode = required"))
+        script = 'mount -t tmpfs none /run && mkdir /run/modprobe.d && echo "$0" >/run/modprobe.d/dog.conf && exec "$@"'
+        for line, words in (("options softdog soft_margin=9 soft_noboot=1", "dog.conf sets soft_noboot"),
+                            ("options softdog soft_noboot=0 # soft_noboot=1", "is available")):
+            said = run(*lab.db1.inside("unshare", "--mount", "sh", "-c", script, line, "env",
+                                       *map("=".join, device.environment.items()), build + "/failoverctl",
+                                       "-c", lab.db1.conf, "preflight", SERVICE), check=False)
+            check(words in said, said)
 
 
 def test_nor_does_it_become_the_first_master(build, sandbox):

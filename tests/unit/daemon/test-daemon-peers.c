@@ -46,7 +46,11 @@ struct member {
         uint64_t n_received[N + 1];
         size_t bytes_received;
         bool is_out_of_order;
+        struct peers_standing dismissal; /* the last one that it was told */
         bool doubts[N + 1]; /* takes the log of that member for an older copy */
+        uint32_t refused_boot; /* as that of a second machine, unless 0 */
+        unsigned n_verdicts[TWIN_CERTAIN + 1];
+        bool is_kept_out;
         struct milestone heard[N + 1];
         struct milestones *overtaking; /* gets one more while its greeting is judged, once */
 };
@@ -179,10 +183,11 @@ static void on_event(void *userdata, const struct peers_event *event)
 }
 
 static bool recognise(void *userdata, node_id node, uint64_t incarnation,
-                      const struct milestones *milestones)
+                      const struct milestones *milestones, uint32_t boot)
 {
         struct member *m = userdata;
 
+        (void)boot;
         assert_true(incarnation > 0);
         m->heard[node] = milestones_last(milestones);
         if (m->overtaking) {
@@ -193,9 +198,44 @@ static bool recognise(void *userdata, node_id node, uint64_t incarnation,
         return !m->doubts[node];
 }
 
+static enum twin judge(void *userdata, node_id node, uint32_t boot)
+{
+        const struct member *m = userdata;
+
+        (void)node;
+        return boot != BOOT_UNKNOWN && boot == m->refused_boot ? TWIN_CERTAIN : TWIN_NONE;
+}
+
+static void on_judged(void *userdata, node_id node, enum twin twin)
+{
+        (void)node;
+        ((struct member *)userdata)->n_verdicts[twin]++;
+}
+
+static bool is_kept_out(void *userdata)
+{
+        return ((struct member *)userdata)->is_kept_out;
+}
+
 static bool is_for_all(const uint8_t *bytes, size_t n)
 {
         return n == 8 && bytes[7] == 1;
+}
+
+static bool dismisses(void *userdata, node_id node, const struct address *from,
+                      struct peers_standing *ret)
+{
+        (void)userdata;
+        (void)from;
+        if (node == 1)
+                *ret = (struct peers_standing){ .term = 5, .index = 7 };
+        return node == 1;
+}
+
+static void on_dismissed(void *userdata, node_id by, struct peers_standing standing)
+{
+        (void)by;
+        ((struct member *)userdata)->dismissal = standing;
 }
 
 static int start_with(struct fixture *f, node_id node, const struct peers_config *config)
@@ -204,6 +244,11 @@ static int start_with(struct fixture *f, node_id node, const struct peers_config
                                              .event = on_event,
                                              .userdata = &f->members[node],
                                              .recognise = recognise,
+                                             .judge = judge,
+                                             .judged = on_judged,
+                                             .is_kept_out = is_kept_out,
+                                             .dismisses = dismisses,
+                                             .dismissed = on_dismissed,
                                              .is_for_all = is_for_all };
 
         f->members[node].f = f;
@@ -603,6 +648,35 @@ static void older_copy_is_refused_and_told(void **state)
         assert_int_equal(peers_send(f->members[2].p, 1, "x", 1), -ENOTCONN);
 }
 
+static bool was_judged(struct fixture *f, const struct wait *w)
+{
+        return f->members[w->a].n_verdicts[w->b] > 0;
+}
+
+static void second_machine_gets_only_verdicts_and_its_log_is_not_looked_at(void **state)
+{
+        struct milestones milestones = { .list = { { 1, 7 } }, .n = 1 };
+        struct fixture *f = *state;
+        struct peers_config config = f->config;
+
+        config.self = 2;
+        config.incarnation = 2;
+        config.milestones = &milestones;
+        config.boot = f->members[1].refused_boot = BOOT_MAX;
+        start(f, 1);
+        assert_int_equal(start_with(f, 2, &config), 0);
+        assert_true(wait_until(f, was_judged, 2, TWIN_CERTAIN));
+        f->members[2].is_kept_out = true;
+        f->members[1].refused_boot = 0;
+        assert_true(wait_until(f, was_judged, 2, TWIN_NONE));
+        assert_int_equal(f->members[1].heard[2].number, 0);
+        assert_int_equal(f->members[1].n_events[PEERS_HEARD][2], 0);
+        assert_int_equal(f->members[2].n_events[PEERS_UP][1], 0);
+        f->members[2].is_kept_out = false;
+        assert_true(wait_until(f, is_up, 2, 1));
+        assert_true(wait_until(f, is_up, 1, 2));
+}
+
 static void greeting_that_was_overtaken_is_no_older_copy(void **state)
 {
         struct milestones milestones = { .list = { { 1, 7 } }, .n = 1 };
@@ -765,6 +839,35 @@ static void removed_member_is_told_so_and_nothing_else(void **state)
         silence.fd = raw_visit(f, STRANGER);
         raw_greet(silence.fd, &greeting);
         assert_true(deadline_wait(turn, &silence, WAIT_MSEC));
+}
+
+/* What member 1, which knows member 2 on the disk 2, makes of one on @disk whose list lacks it. */
+static struct peers_standing dismissal_from_disk(struct fixture *f, uint64_t disk)
+{
+        struct peers_config alone = f->config;
+
+        alone.self = 2;
+        alone.incarnation = disk;
+        alone.members[0] = f->config.members[1];
+        alone.n_members = 1;
+        f->config.members[1].incarnation = 2;
+        assert_int_equal(start_with(f, 2, &alone), 0);
+        start(f, 1);
+        assert_true(wait_until(f, was_told, PEERS_REFUSED, 2));
+        return f->members[1].dismissal;
+}
+
+static void dismissal_says_how_far_the_log_is(void **state)
+{
+        struct peers_standing standing = dismissal_from_disk(*state, 2);
+
+        assert_int_equal(standing.term, 5);
+        assert_int_equal(standing.index, 7);
+}
+
+static void dismissal_by_another_disk_does_not_count(void **state)
+{
+        assert_int_equal(dismissal_from_disk(*state, 77).index, 0);
 }
 
 /* It may be the member, or a copy of its machine: only one of them can be where the list has it. */
@@ -1047,6 +1150,7 @@ int main(void)
                 TEST(other_member_at_the_address_is_refused),
                 TEST(member_with_another_disk_is_refused),
                 TEST(older_copy_is_refused_and_told),
+                TEST(second_machine_gets_only_verdicts_and_its_log_is_not_looked_at),
                 TEST(greeting_that_was_overtaken_is_no_older_copy),
                 TEST(members_come_and_go),
                 TEST(another_disk_is_welcome_once_the_list_names_it),
@@ -1054,6 +1158,8 @@ int main(void)
                 TEST(other_version_is_answered_with_the_reason),
                 TEST(stranger_is_turned_away_and_told_once),
                 TEST(removed_member_is_told_so_and_nothing_else),
+                TEST(dismissal_says_how_far_the_log_is),
+                TEST(dismissal_by_another_disk_does_not_count),
                 TEST(member_from_elsewhere_promises_nothing),
                 TEST(garbage_harms_nobody),
                 TEST(frame_that_is_too_large_ends_the_connection),

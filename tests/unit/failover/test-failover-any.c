@@ -60,7 +60,7 @@ static void draw_report(struct world *w, struct failover_report *r)
                                        .streaming = toss(w),
                                        .frozen = toss(w),
                                        .closed = toss(w),
-                                       .outdated = toss(w),
+                                       .facts.outdated = toss(w),
                                        .round = draw(w, 4),
                                        .epoch = draw(w, 4),
                                        .position = draw_position(w),

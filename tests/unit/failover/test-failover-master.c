@@ -1686,6 +1686,15 @@ static void rejoin_is_no_matter_for_complaint_at_first(void **state)
         w.view.reports[2].known = true;
         end_step(&w, FAILOVER_STEP_REJOIN, false, 0);
         assert_false(failover_is_rejoining(w.f, &w.view));
+
+        w.view.now = w.view.reports[2].heard = instant_after(w.view.now, 10 * USEC_PER_SEC);
+        look(&w);
+        assert_false(failover_rejoin_fails(w.f, &w.view));
+        end_step(&w, FAILOVER_STEP_REJOIN, false, 0);
+        assert_true(failover_rejoin_fails(w.f, &w.view));
+        w.view.reports[1].streaming = true;
+        look(&w);
+        assert_false(failover_rejoin_fails(w.f, &w.view));
         failover_free(w.f);
 }
 

@@ -119,6 +119,73 @@ static void data_from_a_backup_need_an_operator(void **state)
         assert_int_equal(best(&v).node, 2);
 }
 
+static void a_restarted_standby_with_less_than_the_master_needs_an_operator(void **state)
+{
+        struct failover_view v = after_the_master();
+
+        (void)state;
+        v.reports[2].conditions = CONDITION_UNCONFIRMED; /* it may have had the only other copy */
+        assert_false(best(&v).eligible);
+        v.recorded = v.reports[1].position;
+        assert_true(best(&v).eligible);
+
+        /* A crash can cost the master what it had reported. */
+        v = after_the_master();
+        v.reports[1].conditions = CONDITION_UNCONFIRMED;
+        v.reports[2] = v.reports[3] = v.reports[1];
+        assert_true(best(&v).eligible);
+}
+
+static void a_database_is_confirmed_when_it_has_reached_its_master(void **state)
+{
+        struct world w = { .view = after_the_master() };
+        struct failover_report *own = &w.view.reports[1], *master = &w.view.reports[3];
+
+        (void)state;
+        w.f = failover_new(&config, w.view.now);
+        w.view.lease = FAILOVER_LEASE_THEIRS;
+        *own = standby(3, 500);
+        *master = primary(5, 9000);
+        master->state = FAILOVER_MASTER;
+        master->heard = w.view.now;
+        look(&w);
+        assert_int_equal(failover_sync_conditions(w.f), CONDITION_UNCONFIRMED);
+        master->position.lsn = 20000;
+        own->position.lsn = 9000;
+        look(&w);
+        assert_int_equal(failover_sync_conditions(w.f), 0);
+        own->database = FAILOVER_DATABASE_DOWN;
+        look(&w);
+        assert_int_equal(failover_sync_conditions(w.f), CONDITION_UNCONFIRMED);
+        failover_free(w.f);
+}
+
+static void foreign_acknowledgements_count_before_they_are_recorded(void **state)
+{
+        struct failover_view v = after_the_master();
+
+        (void)state;
+        v.reports[3].conditions = CONDITION_FOREIGN_ACKS;
+        assert_false(best(&v).eligible);
+}
+
+static void a_flaw_counts_after_the_data_and_before_the_priority(void **state)
+{
+        struct failover_view v = after_the_master();
+        struct failover_verdict verdicts[MEMBERS_MAX];
+
+        (void)state;
+        v.reports[1].priority++;
+        v.reports[1].proofs[PROOF_REPLAY].state = PROOF_DELAYED;
+        assert_int_equal(failover_why_not(&config, &v, verdicts), 3);
+        assert_int_equal(verdicts[0].node, 2);
+        assert_string_equal(verdicts[1].reason, "fit, but it has much left to apply");
+        v.reports[1].position.lsn++;
+        assert_int_equal(best(&v).node, 1);
+        v.reports[1].conditions = CONDITION_DIFFERS;
+        assert_false(best(&v).eligible);
+}
+
 static void the_site_of_the_master_wins_among_equals(void **state)
 {
         struct failover_view v = after_the_master();
@@ -500,6 +567,10 @@ int main(void)
                 cmocka_unit_test(
                         commits_wait_for_no_excluded_standby_and_last_for_a_never_promoted_one),
                 cmocka_unit_test(data_from_a_backup_need_an_operator),
+                cmocka_unit_test(a_restarted_standby_with_less_than_the_master_needs_an_operator),
+                cmocka_unit_test(a_database_is_confirmed_when_it_has_reached_its_master),
+                cmocka_unit_test(foreign_acknowledgements_count_before_they_are_recorded),
+                cmocka_unit_test(a_flaw_counts_after_the_data_and_before_the_priority),
                 cmocka_unit_test(the_site_of_the_master_wins_among_equals),
                 cmocka_unit_test(the_last_master_wins_among_equals_unless_it_failed),
                 cmocka_unit_test(a_lease_out_of_turn_is_given_back),

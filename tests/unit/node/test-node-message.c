@@ -168,6 +168,51 @@ static void report_survives_the_wire(void **state)
         expect_to_survive(&report);
 }
 
+static void each_fact_with_a_tag_survives_the_wire_and_no_other_changes(void **state)
+{
+        (void)state;
+        for (const struct fact *f = fact_table; f->key; f++) {
+                struct failover_report sent = { 0 }, back;
+                struct buffer b = { 0 };
+                struct reader r;
+
+                if (f->tag == 0)
+                        continue;
+                if (f->type == FACT_TEXT)
+                        fact_set_text(f, &sent.facts, "shared_buffers");
+                else
+                        fact_set_number(f, &sent.facts, UINT64_MAX);
+                service_report_put(&b, &sent);
+                r = reader_of(b.bytes, b.n);
+                service_report_get(&r, &back);
+                assert_false(r.failed);
+                for (const struct fact *other = fact_table; other->key; other++)
+                        assert_int_equal(fact_is_set(other, &back.facts), other == f);
+                if (f->type == FACT_TEXT)
+                        assert_string_equal(fact_text(f, &back.facts), fact_text(f, &sent.facts));
+                else
+                        assert_true(fact_number(f, &back.facts) == fact_number(f, &sent.facts));
+                buffer_done(&b);
+        }
+}
+
+static void facts_have_the_tags_that_earlier_members_know(void **state)
+{
+        static const uint8_t tail[] = {
+                6, 8, 0, 0, 0, 2, 0, 0, 0, 0, 0,  0, 0, 12, 8, 0,
+                0, 0, 5, 0, 0, 0, 0, 0, 0, 0, 15, 1, 0, 0,  0, 'x',
+        };
+        const struct failover_report report = {
+                .facts = { .failover_slots = 2, .delay = 5, .pending_restart = "x" }
+        };
+        struct buffer b = { 0 };
+
+        (void)state;
+        service_report_put(&b, &report);
+        assert_memory_equal(b.bytes + b.n - sizeof(tail), tail, sizeof(tail));
+        buffer_done(&b);
+}
+
 static void proofs_survive_the_wire(void **state)
 {
         const struct proof sent = { PROOF_FAILED, COMMIT_WAIT_LOCK, 3, 15, "a backup", true };
@@ -320,6 +365,8 @@ int main(void)
                 cmocka_unit_test(messages_of_strangers_are_not_read),
                 cmocka_unit_test(report_survives_the_wire),
                 cmocka_unit_test(state_of_the_gate_is_sent_and_a_later_one_is_unknown),
+                cmocka_unit_test(each_fact_with_a_tag_survives_the_wire_and_no_other_changes),
+                cmocka_unit_test(facts_have_the_tags_that_earlier_members_know),
                 cmocka_unit_test(proofs_survive_the_wire),
                 cmocka_unit_test(conditions_do_not_depend_on_the_wording),
                 cmocka_unit_test(earlier_members_are_understood_by_their_texts),

@@ -1,8 +1,10 @@
 /* A service from its first master to a hand-over, and what an operator may and may not order. */
+#include <inttypes.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -37,7 +39,8 @@ static void start_databases(struct bench *b)
         assert_true(b->machines[2].status.streaming);
 }
 
-static const char *refusal(struct bench *b, node_id node, enum node_order order, node_id target)
+static const char *refusal(struct bench *b, node_id node, enum node_order_type order,
+                           node_id target)
 {
         const struct bench_seen *answer = bench_answer(b, bench_order(b, node, order, target));
 
@@ -82,7 +85,7 @@ static void unhealthy_master_gives_way_only_if_its_agent_works(void **state)
 
                 start_databases(&b);
                 b.machines[1].status.healthy = false;
-                b.machines[1].status.unsure = i == 0;
+                b.machines[1].status.facts.unsure = i == 0;
                 say_status(&b, 1);
                 bench_wait(&b, 20 * USEC_PER_SEC);
                 assert_int_equal(bench_lease(&b, 3)->holder, i == 0 ? 1 : 2);
@@ -253,6 +256,25 @@ static void order_that_the_master_refuses_does_not_stand_in_the_way_of_the_next(
         bench_done(&b);
 }
 
+static void switchover_outlives_a_checkpoint_that_takes_too_long(void **state)
+{
+        char expected[80];
+        struct bench b;
+
+        (void)state;
+        start_databases(&b);
+        b.machines[1].endless = FAILOVER_STEP_CHECKPOINT;
+        (void)snprintf(expected, sizeof(expected), "%" PRIu64 " failed undone: the checkpoint took too long",
+                       bench_lease(&b, 3)->epoch);
+        b.cut[3][1] = true; /* the master learns of it a little later */
+        (void)bench_order(&b, 3, NODE_ORDER_SWITCHOVER, 2);
+        bench_wait(&b, 100 * USEC_PER_MSEC);
+        b.cut[3][1] = false;
+        bench_wait(&b, 65 * USEC_PER_SEC);
+        assert_memory_equal(system_value(&b, "/_failoverd/result/service0"), expected, strlen(expected));
+        bench_done(&b);
+}
+
 static void end_of_an_order_is_written_again_after_an_outage(void **state)
 {
         struct bench b;
@@ -384,6 +406,50 @@ static void paused_service_is_not_taken_over(void **state)
         (void)bench_order(&b, 3, NODE_ORDER_RESUME, NODE_NOBODY);
         bench_wait(&b, BENCH_TTL);
         assert_int_equal(bench_lease(&b, 3)->holder, 2);
+        bench_done(&b);
+}
+
+static void resume_is_refused_while_the_master_is_restored(void **state)
+{
+        struct bench b;
+
+        (void)state;
+        start_databases(&b);
+        (void)bench_order(&b, 3, NODE_ORDER_PAUSE, NODE_NOBODY);
+        b.machines[2].status.facts.restoring = true;
+        say_status(&b, 2);
+        bench_wait(&b, BENCH_TTL);
+        assert_int_equal(bench_answer(&b, bench_order(&b, 3, NODE_ORDER_RESUME, NODE_NOBODY))->effect.outcome,
+                         NODE_OK);
+        (void)bench_order(&b, 3, NODE_ORDER_PAUSE, NODE_NOBODY);
+        b.machines[2].status.facts.restoring = false;
+        say_status(&b, 2);
+        bench_wait(&b, BENCH_TTL);
+        b.machines[1].status = (struct node_database_status){ .state = FAILOVER_DATABASE_DOWN,
+                                                              .facts.restoring = true };
+        say_status(&b, 1);
+        bench_wait(&b, BENCH_TTL);
+        for (node_id id = 1; id <= 3; id++)
+                assert_non_null(strstr(refusal(&b, id, NODE_ORDER_RESUME, NODE_NOBODY), "is being restored"));
+        assert_non_null(strstr(refusal(&b, 2, NODE_ORDER_MASTER_IS_OFF, NODE_NOBODY), "is being restored"));
+        bench_done(&b);
+}
+
+static void switchover_needs_all_failover_slots_on_its_target(void **state)
+{
+        struct bench b;
+
+        (void)state;
+        start_databases(&b);
+        b.machines[1].status.facts.failover_slots = 2;
+        say_status(&b, 1);
+        for (node_id n_ready = 1; n_ready <= 2; n_ready++) {
+                b.machines[2].status.facts.failover_slots = n_ready;
+                say_status(&b, 2);
+                (void)bench_order(&b, 1, NODE_ORDER_SWITCHOVER, 2);
+                bench_wait(&b, USEC_PER_SEC);
+                assert_int_equal(bench_lease(&b, 3)->holder, n_ready == 2 ? 2 : 1);
+        }
         bench_done(&b);
 }
 
@@ -555,8 +621,11 @@ static void recorded_position_fits_into_what_all_members_read(void **state)
 
 static void schedule_switchover(struct bench *b)
 {
-        bench_feed(b, 3, (struct node_event){ .type = NODE_ORDER, .request = ++b->request, .order = NODE_ORDER_SWITCHOVER,
-                                              .due = b->now.usec + 5 * USEC_PER_SEC });
+        bench_feed(b, 3,
+                   (struct node_event){ .type = NODE_ORDER,
+                                        .request = ++b->request,
+                                        .order = { .type = NODE_ORDER_SWITCHOVER,
+                                                   .due = b->now.usec + 5 * USEC_PER_SEC } });
         bench_wait(b, USEC_PER_SEC);
         assert_string_not_equal(system_value(b, STORE_SYSTEM_DIRECTORY "/schedule/service0"), "");
 }
@@ -588,11 +657,14 @@ int main(void)
                 cmocka_unit_test(unhealthy_master_gives_way_only_if_its_agent_works),
                 cmocka_unit_test(switchover_hands_the_lease_over_and_back),
                 cmocka_unit_test(calls_to_the_old_master_are_no_trouble_of_a_promotion),
+                cmocka_unit_test(resume_is_refused_while_the_master_is_restored),
+                cmocka_unit_test(switchover_needs_all_failover_slots_on_its_target),
                 cmocka_unit_test(mode_that_is_changed_counts_at_once),
                 cmocka_unit_test(old_master_has_closed_before_the_new_one_is_promoted),
                 cmocka_unit_test(orders_that_cannot_be_are_refused_with_their_reason),
                 cmocka_unit_test(
                         order_that_the_master_refuses_does_not_stand_in_the_way_of_the_next),
+                cmocka_unit_test(switchover_outlives_a_checkpoint_that_takes_too_long),
                 cmocka_unit_test(end_of_an_order_is_written_again_after_an_outage),
                 cmocka_unit_test(dead_master_is_replaced_and_rejoins),
                 cmocka_unit_test(hint_has_the_standby_ready_when_the_lease_is_free),

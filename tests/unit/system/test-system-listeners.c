@@ -83,6 +83,18 @@ static void only_own_listeners_count_and_only_so_many(void **state)
         assert_int_equal(listeners_of(child, found, 4), 0);
 }
 
+static void full_list_has_each_port(void **state)
+{
+        int fds[] = { listen_at("127.0.0.1:1"), listen_at("127.0.0.2:1"), listen_at("[::1]:2") };
+        struct endpoint found[2];
+
+        (void)state;
+        assert_int_equal(listeners_of(getpid(), found, 2), 2);
+        assert_int_not_equal(found[0].port, found[1].port);
+        for (size_t i = 0; i < 3; i++)
+                assert_int_equal(close(fds[i]), 0);
+}
+
 static void list_may_come_in_several_parts(void **state)
 {
         enum { MANY = 300 };
@@ -120,6 +132,7 @@ int main(void)
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(each_kind_of_address_is_read),
                 cmocka_unit_test(only_own_listeners_count_and_only_so_many),
+                cmocka_unit_test(full_list_has_each_port),
                 cmocka_unit_test(list_may_come_in_several_parts),
                 cmocka_unit_test(failure_is_not_an_empty_list),
         };

@@ -45,23 +45,31 @@ int differences_note(struct work *w, const struct member *standby, bool differs)
                                standby->name, master);
 }
 
-bool differences_has(struct work *w, MYSQL *m, const struct member *standby)
-{
-        _cleanup_(freep) char *found = NULL;
-        struct work own = *w; /* keeps the error to itself */
-
-        return sql_get_whole(&own, m, &found,
-                             "SELECT 1 FROM " TABLE_DIFFERENCES " WHERE standby = '%s'",
-                             standby->name) == 0 &&
-               found[0] != '\0';
-}
-
 static bool is_member(const struct settings *s, const char *name)
 {
         for (size_t i = 0; i < s->n_members; i++)
                 if (strcmp(s->members[i].name, name) == 0)
                         return true;
         return false;
+}
+
+int differences_find(struct work *w, MYSQL *m, const char *standby)
+{
+        _cleanup_(sql_freep) MYSQL_RES *result = NULL;
+        struct work own = *w; /* keeps the error to itself */
+        int r = sql_query(&own, m,
+                          "SELECT standby, master, standby = (SELECT node FROM " TABLE_MASTERSHIPS
+                          " ORDER BY epoch DESC LIMIT 1) FROM " TABLE_DIFFERENCES,
+                          &result);
+
+        for (MYSQL_ROW row; result && (row = mysql_fetch_row(result));) {
+                bool is_master_now = row[2] && strcmp(row[2], "1") == 0;
+
+                if (strcmp(row[0], standby) == 0 ||
+                    (is_master_now && is_member(w->settings, row[1])))
+                        return 1;
+        }
+        return unless_table_is_missing(&own, m, r);
 }
 
 /* A row counts as long as a verify on this master can remove it. */

@@ -10,10 +10,10 @@
 int differences_note(struct work *w, const struct member *standby, bool differs);
 
 /*
- * On the master: whether @standby was found to differ from it or from an earlier master. False if the
- * record cannot be read. If a failover has chosen such a standby, the way back to its old master is open.
+ * 1 if @standby was found to differ from the master or from an earlier one, 0 if not, below 0 if the
+ * record cannot be read. Once an operator has made such a standby the master, it is the others that differ.
  */
-bool differences_has(struct work *w, MYSQL *m, const struct member *standby);
+int differences_find(struct work *w, MYSQL *m, const char *standby);
 
 /* For the operator: who differs and what to do, or an empty text. */
 int differences_describe(struct work *w, MYSQL *m, char ret[static TEXT_SIZE]);

@@ -128,7 +128,6 @@ static int verify_table(const struct pair *p, MYSQL_ROW row, struct tally *t)
         const struct table table = { row[0], row[1], row[2] && strcmp(row[2], "1") == 0, row[3] };
         struct work *w = p->work;
         enum difference difference = DIFFERENCE_NONE;
-        char command[TEXT_SIZE];
 
         t->n_tables++;
         if (compare_table(p, &table, &difference) < 0) {
@@ -138,13 +137,11 @@ static int verify_table(const struct pair *p, MYSQL_ROW row, struct tally *t)
                                ? work_fail(w, "a connection was lost")
                                : compare_await(p, LAG_SECONDS);
         }
-        snprintf(command, sizeof(command), "failoverctl clone %s # on %s", w->settings->service,
-                 t->standby->name);
         if (difference == DIFFERENCE_NONE) {
                 t->n_same++;
                 return 0;
         }
-        advice_find(VERDICT_DIFFERENT, command, "%s %s on %s %s on %s", table.name,
+        advice_find(VERDICT_DIFFERENT, NULL, "%s %s on %s %s on %s", table.name,
                     words[difference][0], t->standby->name, words[difference][1],
                     w->order.primary.name);
         t->n_different++;

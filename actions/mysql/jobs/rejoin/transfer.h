@@ -14,7 +14,8 @@ enum transfer_type {
         /* how large the database is, and the transactions that it has already */
         TRANSFER_BEGIN = 'b',
         TRANSFER_DATA = 'd',
-        TRANSFER_END = 'e', /* all of it was sent */
+        /* all of it was sent; with databases_list(), which earlier versions leave out */
+        TRANSFER_END = 'e',
         TRANSFER_FAILED = 'f', /* it will not be; and why */
 };
 

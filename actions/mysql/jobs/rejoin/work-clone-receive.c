@@ -15,6 +15,7 @@
 
 #include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/jobs/rejoin/backup.h"
+#include "actions/mysql/jobs/rejoin/databases.h"
 #include "actions/mysql/jobs/rejoin/transfer.h"
 #include "actions/mysql/own-settings.h"
 #include "actions/mysql/rows.h"
@@ -202,9 +203,9 @@ static int unpack(struct work *w, struct copy *c, const char *dir)
                 return r;
         }
         r = backup_end(w, &unpacker);
-        return r < 0 || c->part.type == TRANSFER_END
-                       ? r
-                       : work_fail(w, "the base backup is incomplete");
+        if (r == 0 && c->part.type != TRANSFER_END)
+                r = work_fail(w, "the base backup is incomplete");
+        return r < 0 ? r : databases_check(w, dir, c->part.bytes);
 }
 
 /* "SIZE GTIDS" */

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "actions/agent/jobs/place.h"
+#include "actions/agent/jobs/swap.h"
 #include "actions/mysql/jobs/aside.h"
 #include "actions/mysql/jobs/identity.h"
 #include "actions/mysql/jobs/jobs.h"
@@ -188,8 +189,27 @@ int work_take(struct work *w)
         return r < 0 ? work_fail_errno(w, r, "cannot remove %s", mark) : 0;
 }
 
+/* Nothing can be put beside /var/lib/mysql, and the agent's own directory may be on another disk. */
+static enum place_kept keep(struct work *w, struct place *p)
+{
+        char inside[SWAP_PATH_SIZE];
+        enum place_kept kept;
+
+        if (!p->stays)
+                return place_keep(w, p);
+        work_state_path(w, "data.old", p->old);
+        kept = place_keep(w, p);
+        if (kept != PLACE_NO_WAY)
+                return kept;
+        swap_path(p->data, SWAP_KEPT, inside);
+        (void)mkdir(inside, 0700); /* else the rename fails */
+        swap_path(inside, "data.old", p->old);
+        return place_keep(w, p);
+}
+
 int work_tidy(struct work *w)
 {
+        enum place_kept kept;
         struct place p;
         int r;
 
@@ -197,12 +217,11 @@ int work_tidy(struct work *w)
         r = place_find(w, &p);
         if (r == 0)
                 r = place_clear(w, &p); /* a copy that was given up needs room */
-        /* Nothing can be put beside /var/lib/mysql; the agent's own directory is mostly on the same disk. */
-        if (r == 0 && p.stays)
-                work_state_path(w, "data.old", p.old);
-        if (r < 0 || place_keep(w, &p, dir_remove))
+        if (r < 0)
                 return r;
-        r = dir_remove(p.replaced);
+        kept = keep(w, &p);
+        if (kept != PLACE_KEPT)
+                r = kept == PLACE_NO_WAY ? -errno : dir_remove(p.replaced);
         if (r < 0)
                 work_log("warning", "cannot clean up %s: %s", p.replaced, strerror(-r));
         return 0; /* the server replicates, and that is what was asked for */

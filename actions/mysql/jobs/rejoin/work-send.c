@@ -4,16 +4,20 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/jobs/rejoin/backup.h"
+#include "actions/mysql/jobs/rejoin/databases.h"
 #include "actions/mysql/jobs/rejoin/transfer.h"
 #include "actions/mysql/jobs/sql.h"
 #include "actions/mysql/rows.h"
 #include "actions/mysql/tables.h"
 #include "election/base/cleanup.h"
+#include "election/base/memory.h"
+#include "system/clock.h"
 #include "system/io.h"
 
 struct request {
@@ -100,25 +104,35 @@ static int send_beginning(struct work *w, MYSQL *m, int fd)
         return r < 0 ? work_fail_errno(w, r, "the receiver did not accept it") : 0;
 }
 
+/* The program keeps each table open. */
+static void allow_many_files(void)
+{
+        struct rlimit limit;
+
+        if (getrlimit(RLIMIT_NOFILE, &limit) < 0)
+                return;
+        limit.rlim_cur = limit.rlim_max;
+        (void)setrlimit(RLIMIT_NOFILE, &limit); /* else it complains, if it has too few */
+}
+
+/* The option files are for the administrator's own backups. The program asks the server for its settings. */
 static int begin_backup(struct work *w, int fd_out, struct backup *ret)
 {
         const struct settings *s = w->settings;
-        char file[PATH_SIZE + 20], dir[PATH_SIZE + 20], socket[PATH_SIZE + 20],
-                user[NAME_SIZE + 20];
+        char dir[PATH_SIZE + 20], socket[PATH_SIZE + 20], user[NAME_SIZE + 20];
         char scratch[PATH_SIZE], target[PATH_SIZE + 20];
-        const char *args[] = { file,   "--backup", "--stream=mbstream", dir, socket, user,
-                               target, NULL };
+        const char *args[] = { "--no-defaults", "--backup", "--stream=mbstream", dir, socket, user,
+                               target,          NULL };
 
         work_state_path(w, "sending", scratch); /* stays empty */
         if (mkdir(scratch, 0700) < 0 && errno != EEXIST)
                 return work_fail_errno(w, -errno, "cannot create %s", scratch);
-        snprintf(file, sizeof(file), "--defaults-file=%s", s->own->config_file);
         snprintf(dir, sizeof(dir), "--datadir=%s", s->data_dir);
         snprintf(socket, sizeof(socket), "--socket=%s", s->own->socket);
         snprintf(user, sizeof(user), "--user=%s", s->user);
         snprintf(target, sizeof(target), "--target-dir=%s", scratch);
-        return backup_begin(w, "mariadb-backup", args + (s->own->config_file[0] != '\0' ? 0 : 1),
-                            -1, fd_out, ret);
+        allow_many_files();
+        return backup_begin(w, "mariadb-backup", args, -1, fd_out, ret);
 }
 
 /* Until the program has said all. */
@@ -168,8 +182,17 @@ static void begin_new_log(struct work *w, MYSQL *m)
                 (void)sql_run(w, m, "FLUSH LOCAL BINARY LOGS"); /* else it only takes longer */
 }
 
+static int send_end(const struct work *w, int fd, usec_t begun)
+{
+        _cleanup_(freep) char *list = must_alloc(1, TRANSFER_BYTES_MAX);
+
+        databases_list(w->settings->data_dir, begun, list, TRANSFER_BYTES_MAX);
+        return transfer_send(fd, TRANSFER_END, list, strlen(list));
+}
+
 static int serve(struct work *w, MYSQL *m, const struct request *q, int fd)
 {
+        const usec_t begun = clock_wall();
         char error[TEXT_SIZE];
         int r;
 
@@ -183,7 +206,7 @@ static int serve(struct work *w, MYSQL *m, const struct request *q, int fd)
         if (r < 0)
                 (void)transfer_send(fd, TRANSFER_FAILED, error, strlen(error)); /* it may be gone */
         else
-                r = transfer_send(fd, TRANSFER_END, "", 0);
+                r = send_end(w, fd, begun);
         (void)sql_run(w, m, "DELETE FROM " TABLE_COPIES " WHERE secret = '%s'", q->secret);
         return r < 0 ? work_fail(w, "the base backup for %s failed: %.180s", q->name, error) : 0;
 }

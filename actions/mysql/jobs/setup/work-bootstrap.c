@@ -7,12 +7,14 @@
 #include "actions/mysql/jobs/data/hazards.h"
 #include "actions/mysql/jobs/events.h"
 #include "actions/mysql/jobs/jobs.h"
+#include "actions/mysql/jobs/log-name.h"
 #include "actions/mysql/jobs/options.h"
 #include "actions/mysql/jobs/semi-sync.h"
 #include "actions/mysql/jobs/server-id.h"
 #include "actions/mysql/jobs/setup/accounts.h"
 #include "actions/mysql/tables.h"
 #include "election/base/cleanup.h"
+#include "election/base/status/conditions.h"
 #include "system/files.h"
 
 /* --- A new master */
@@ -42,7 +44,7 @@ static int look_for_global_lock(struct work *w, MYSQL *m)
 static void add_hazard(struct findings *found, unsigned flag, const char *text)
 {
         /* Accounts are only a note: what they write to a standby is found and saved, so no data are at risk. */
-        const char *label = flag == HAZARD_ACCOUNTS ? "note: " : "";
+        const char *label = flag == HAZARD_ACCOUNTS ? REASON_NOTE_PREFIX : "";
 
         if (text[0] == '\0')
                 return;
@@ -171,6 +173,8 @@ int work_bootstrap(struct work *w)
         int r;
 
         r = options_check(w);
+        if (r == 0)
+                r = log_name_check(w);
         if (r == 0)
                 r = sql_connect_here(w, &m);
         if (r == 0)

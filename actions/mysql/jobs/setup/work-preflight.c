@@ -2,7 +2,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "actions/agent/cluster.h"
@@ -10,6 +9,7 @@
 #include "actions/agent/jobs/place.h"
 #include "actions/mysql/jobs/data/hazards.h"
 #include "actions/mysql/jobs/jobs.h"
+#include "actions/mysql/jobs/log-name.h"
 #include "actions/mysql/jobs/options.h"
 #include "actions/mysql/jobs/password.h"
 #include "actions/mysql/jobs/rejoin/transfer.h"
@@ -86,26 +86,6 @@ static void look_at_password(struct work *w, const struct dialect *d)
         else
                 advice_find(VERDICT_OK, NULL, "%s has the password of %s", path,
                             w->settings->replication_user);
-}
-
-/* Where nothing fits beside the data directory, work_tidy() renames the old data into the state directory. */
-static void look_at_old_data(struct work *w)
-{
-        char state_dir[PATH_SIZE];
-        struct stat data, state;
-        struct place p;
-
-        if (!w->settings->keep_diverged || place_find(w, &p) < 0 || !p.stays) {
-                w->error[0] = '\0'; /* what is wrong with the directory was told */
-                return;
-        }
-        dir_find_existing(w->settings->state_dir, state_dir);
-        if (stat(p.data, &data) == 0 && stat(state_dir, &state) == 0 && data.st_dev != state.st_dev)
-                advice_find(
-                        VERDICT_WARNING, NULL,
-                        "a clone deletes the old data despite keep_diverged, because %s is on another file system "
-                        "than %s: to keep them, put the data directory in a directory that %s can write to",
-                        p.data, w->settings->state_dir, w->settings->user);
 }
 
 /* --- Settings */
@@ -297,9 +277,10 @@ int work_preflight(struct work *w)
         look_at_copy_programs(w, d);
         look_at_units();
         look_at_options(w, d, &o);
+        if (log_name_check(w) < 0)
+                advice_find_failure(w, VERDICT_MISSING, NULL);
         advice_look_at_data_dir(w);
         advice_look_at_room(w);
-        look_at_old_data(w);
         look_at_tables(w, d);
         look_at_password(w, d);
         if (d->copy_programs[0])

@@ -35,11 +35,7 @@ static const char settings_sql[] =
         "  coalesce(nullif(concat_ws(' in ', 'role ' || rolname, 'database ' || datname), ''), 'all roles')"
         "  FROM pg_db_role_setting LEFT JOIN pg_roles r ON r.oid = setrole"
         "  LEFT JOIN pg_database d ON d.oid = setdatabase, unnest(setconfig) line"
-        "  WHERE line ~* '^synchronous_commit=" BELOW_ON "$' AND NOT pg_is_in_recovery()"
-        " UNION ALL SELECT format('another program at %s acknowledges commits as %s',"
-        "  coalesce(host(client_addr), 'this machine'), application_name) FROM pg_stat_replication"
-        "  WHERE sync_priority > 0 AND state = 'streaming' AND NOT EXISTS"
-        "  (SELECT FROM pg_replication_slots WHERE active_pid = pid AND slot_name ~ '^failoverd_')) escapes";
+        "  WHERE line ~* '^synchronous_commit=" BELOW_ON "$' AND NOT pg_is_in_recovery()) escapes";
 
 /* The server does not show the settings of other sessions, only what they have said last. */
 static const char sessions_sql[] =

@@ -13,6 +13,7 @@
 #include "actions/postgres/jobs/work-local.h"
 #include "actions/postgres/jobs/work-source.h"
 #include "election/base/cleanup.h"
+#include "election/base/words.h"
 
 enum {
         DATABASES_MAX = 100, /* that are looked at */
@@ -75,7 +76,8 @@ static void add_doubt(struct work *w, const char *text)
 {
         size_t n = strlen(w->found->doubt);
 
-        snprintf(w->found->doubt + n, sizeof(w->found->doubt) - n, "%s%s", n > 0 ? "; " : "", text);
+        words_print(w->found->doubt + n, sizeof(w->found->doubt) - n, "%s%s", n > 0 ? "; " : "",
+                    text);
 }
 
 static int ask(struct work *w, PGconn *conn, const char *sql, PGresult **ret)

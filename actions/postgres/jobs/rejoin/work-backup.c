@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "actions/agent/jobs/swap.h"
+#include "actions/postgres/jobs/rejoin/carried.h"
 #include "actions/postgres/jobs/work-files.h"
 #include "system/files.h"
 
@@ -96,6 +97,8 @@ static int restore(struct work *w, const struct source *source, const struct pla
                 r = work_fail(w, "clone_command must create pg_wal as a directory");
         if (r == 0)
                 r = clear_signals(w, p->made);
+        if (r == 0)
+                r = carried_take_from_primary(w, p->made);
         if (r == 0 && parts->n > 0)
                 r = move_wal(w, p->made, &parts->list[0]);
         return r < 0 ? r : work_run(w, "initdb", sync, NULL, NULL);

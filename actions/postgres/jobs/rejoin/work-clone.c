@@ -8,7 +8,7 @@
 
 #include "actions/agent/jobs/place.h"
 #include "actions/agent/jobs/swap.h"
-#include "actions/postgres/jobs/rejoin/delay.h"
+#include "actions/postgres/jobs/rejoin/carried.h"
 #include "actions/postgres/jobs/rejoin/work-backup.h"
 #include "actions/postgres/jobs/rejoin/work-lost.h"
 #include "actions/postgres/jobs/rejoin/work-ready.h"
@@ -106,7 +106,7 @@ static int make_standby(struct work *w, const struct place *p, const struct outs
         if (r == 0)
                 r = work_include_conf(w, p->made);
         if (r == 0)
-                r = delay_restore(w, p->made);
+                r = carried_restore(w, p->made);
         if (r == 0)
                 r = work_write_replication_conf(w, p->made, &w->order.primary, ARCHIVE_ON);
         return r;
@@ -131,6 +131,13 @@ static int make(struct work *w, const struct place *p, const struct parts *parts
 
 static int take_place(struct work *w, const struct place *p)
 {
+        char mark[PATH_SIZE];
+        int r;
+
+        work_state_path(w, WORK_UNCHECKED_MARK, mark);
+        r = w->found->from_backup ? file_touch(mark) : 0;
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot write %s", mark);
         /* As in the directory of before: nobody starts a server while parts of it are replaced. */
         if (chmod(p->made, 0701) < 0)
                 return work_fail_errno(w, -errno, "cannot change the mode of %s", p->made);
@@ -154,7 +161,7 @@ int work_clone(struct work *w)
         if (r == 0)
                 r = place_find(w, &p);
         if (r == 0)
-                r = delay_note(w);
+                r = carried_note(w);
         if (r == 0)
                 r = source_renew_slot(w, &s);
         if (r == 0)
@@ -168,9 +175,11 @@ int work_clone(struct work *w)
         if (r < 0)
                 return r;
         lost_tell(w, &s);
-        archive_save(w, &s);
-        w->found->from_backup = backup_restore(w, &s, &p, &parts);
-        r = make(w, &p, &parts, &o);
+        r = archive_save(w, &s);
+        if (r == 0) {
+                w->found->from_backup = backup_restore(w, &s, &p, &parts);
+                r = make(w, &p, &parts, &o);
+        }
         if (r == 0)
                 r = take_place(w, &p);
         if (r < 0) {
@@ -208,7 +217,7 @@ int work_tidy(struct work *w)
         r = place_find(w, &p);
         if (r < 0)
                 return r;
-        is_kept = place_keep(w, &p, parts_remove_old);
+        is_kept = place_keep(w, &p) == PLACE_KEPT;
         parts_put_away(w, p.data, is_kept ? p.old : p.replaced, is_kept);
         r = is_kept ? 0 : dir_remove(p.replaced);
         if (r < 0)

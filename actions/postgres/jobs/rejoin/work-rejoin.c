@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "actions/agent/jobs/evidence.h"
-#include "actions/postgres/jobs/rejoin/delay.h"
+#include "actions/postgres/jobs/rejoin/carried.h"
 #include "actions/postgres/jobs/rejoin/work-lost.h"
 #include "actions/postgres/jobs/rejoin/work-wal.h"
 #include "actions/postgres/jobs/wal/work-archive.h"
@@ -122,7 +122,7 @@ static int rewind_marked(struct work *w, bool *ret)
         char mark[PATH_SIZE];
         int r;
 
-        r = delay_note(w);
+        r = carried_note(w);
         if (r < 0)
                 return r;
         work_state_path(w, WORK_REWIND_MARK, mark);
@@ -136,7 +136,7 @@ static int rewind_marked(struct work *w, bool *ret)
         if (r == 0)
                 r = work_mark_standby(w, w->settings->data_dir);
         if (r == 0)
-                r = delay_restore(w, w->settings->data_dir);
+                r = carried_restore(w, w->settings->data_dir);
         (void)file_remove(mark); /* what is left of it asks for a copy, which is safe */
         return r;
 }
@@ -190,7 +190,9 @@ static int rewind_server(struct work *w, const struct source *source)
         if (left && c->state == CONTROL_SHUT_DOWN && c->checkpoint < left->end)
                 archive_save_some(w, source);
         else
-                archive_save(w, source);
+                r = archive_save(w, source);
+        if (r < 0)
+                return r;
         kept = keep_evidence(w, source, evidence);
         work_path(w, "global/pg_control", control);
         work_state_path(w, "pg_control.before-rewind", copy);

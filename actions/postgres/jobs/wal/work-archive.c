@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "actions/postgres/formats/text.h"
+#include "actions/postgres/jobs/wal/library.h"
 #include "actions/postgres/jobs/wal/work-timeline.h"
 #include "actions/postgres/jobs/work-files.h"
 #include "actions/postgres/jobs/work-local.h"
@@ -43,6 +44,21 @@ struct names {
         struct dirent **entries;
         int n;
 };
+
+/* The way into the archive, found at the first file. */
+struct archiver {
+        const char *scratch; /* the name for library_start(): two jobs may archive at once */
+        char *command;
+        struct library library;
+};
+
+static int archiver_send(struct work *w, struct archiver *x, const char *dir, const char *name);
+
+static void archiver_done(struct archiver *x)
+{
+        free(x->command);
+        library_done(&x->library);
+}
 
 static void names_done(struct names *l)
 {
@@ -134,7 +150,7 @@ static bool is_left_to_us(struct work *w)
         return is;
 }
 
-static int find_command(struct work *w, char **ret)
+static int archiver_open(struct work *w, struct archiver *x)
 {
         _cleanup_(freep) char *library = NULL;
         int r;
@@ -146,12 +162,10 @@ static int find_command(struct work *w, char **ret)
                 if (r < 0)
                         return r;
                 if (library[0] != '\0')
-                        return work_fail(
-                                w,
-                                "archive_library works only in a running server; archive the files by hand");
+                        return library_start(w, x->scratch, &x->library);
         }
-        r = work_get_setting(w, NULL, "archive_command", ret);
-        if (r == 0 && (*ret)[0] == '\0')
+        r = work_get_setting(w, NULL, "archive_command", &x->command);
+        if (r == 0 && x->command[0] == '\0')
                 return work_fail(w, "archive_command is empty");
         return r;
 }
@@ -229,15 +243,26 @@ static void finish_keeping(const struct places *p)
         }
 }
 
+/* For a file that cannot be kept, and is about to be destroyed. */
+static int send_at_once(struct work *w, struct archiver *x, const struct places *p,
+                        const char *name)
+{
+        int r = archiver_send(w, x, p->wal, name);
+
+        if (r == 0 && (r = mark_done(p, name)) < 0)
+                return work_fail_errno(w, r, "cannot mark %s as archived", name);
+        return r;
+}
+
 /*
- * Keeps what belongs to @h, and goes on behind what cannot be kept, but not behind @end. Returns how many files could
- * not.
+ * Keeps what belongs to @h, and goes on behind what cannot be kept, but not behind @end. Such files go to @x, unless
+ * that is NULL. Returns how many files are left.
  */
 static unsigned keep_all(struct work *w, const struct places *p, const struct history *h,
-                         struct instant end)
+                         struct instant end, struct archiver *x)
 {
         _cleanup_(names_done) struct names l = { 0 };
-        unsigned n_kept = 0, n_lost = 0;
+        unsigned n_seen = 0, n_kept = 0, n_lost = 0;
         int r;
 
         finish_keeping(p);
@@ -248,14 +273,20 @@ static unsigned keep_all(struct work *w, const struct places *p, const struct hi
                 if (!history_has_file(h, name, w->found->control.segment_size) ||
                     !is_waiting(w, p, name))
                         continue;
-                if (n_kept + n_lost == 0 && !is_left_to_us(w))
+                if (n_seen++ == 0 && !is_left_to_us(w))
                         return 0;
-                r = n_kept + n_lost == 0 ? make_kept(w, p) : 0;
+                r = make_kept(w, p);
                 if (r == 0)
                         r = keep(p, name);
-                if (r < 0 && n_lost++ == 0)
-                        (void)work_fail_errno(w, r, "cannot keep %s in %.150s", name, p->kept);
-                n_kept += r == 0;
+                if (r == 0)
+                        n_kept++;
+                else if (n_lost > 0)
+                        n_lost++;
+                else if (x)
+                        n_lost = send_at_once(w, x, p, name) < 0;
+                else
+                        n_lost = work_fail_errno(w, r, "cannot keep %s in %.150s", name, p->kept) <
+                                 0;
         }
         if (n_kept > 0)
                 work_log(
@@ -265,7 +296,7 @@ static unsigned keep_all(struct work *w, const struct places *p, const struct hi
         return n_lost;
 }
 
-static unsigned save(struct work *w, const struct source *s, struct instant end)
+static unsigned save(struct work *w, const struct source *s, struct instant end, struct archiver *x)
 {
         char mark[PATH_SIZE];
         struct places p;
@@ -276,25 +307,30 @@ static unsigned save(struct work *w, const struct source *s, struct instant end)
             file_exists(mark))
                 return 0;
         find_places(w, &p);
-        return keep_all(w, &p, &s->history, end);
+        return keep_all(w, &p, &s->history, end, x);
 }
 
 void archive_save_some(struct work *w, const struct source *s)
 {
-        (void)save(w, s, instant_after(clock_now(), MOMENT)); /* tried again when it streams */
+        (void)save(w, s, instant_after(clock_now(), MOMENT), NULL); /* again when it streams */
         w->error[0] = '\0';
 }
 
-void archive_save(struct work *w, const struct source *s)
+int archive_save(struct work *w, const struct source *s)
 {
-        unsigned n_lost = save(w, s, INSTANT_FOREVER);
+        _cleanup_(archiver_done) struct archiver x = { .scratch = "archiver-of-rejoin" };
+        unsigned n_left = save(w, s, INSTANT_FOREVER, &x);
+        char why[TEXT_SIZE];
 
-        if (n_lost > 0)
-                work_log("error",
-                         "%s: the archive will lack %u WAL file%s, "
-                         "and no recovery can get past the gap; take a new base backup",
-                         w->error, n_lost, n_lost == 1 ? "" : "s");
+        memcpy(why, w->error, sizeof(why));
         w->error[0] = '\0';
+        if (n_left == 0)
+                return 0;
+        w->found->cause = CAUSE_HERE;
+        return work_fail(
+                w,
+                "%u unarchived WAL file%s would be lost: repair the archive, or make room in %.80s (%s)",
+                n_left, n_left == 1 ? "" : "s", w->settings->state_dir, why);
 }
 
 void archive_leave_to_source(struct work *w)
@@ -368,7 +404,7 @@ int work_keep_unarchived(struct work *w)
         if (r < 0)
                 return r;
         find_places(w, &p);
-        if (keep_all(w, &p, &h, INSTANT_FOREVER) > 0)
+        if (keep_all(w, &p, &h, INSTANT_FOREVER, NULL) > 0)
                 return -EIO;
         look_at_rest(w, &p, w->order.details->timeline);
         return 0;
@@ -386,13 +422,10 @@ static void put_path(struct buffer *b, const char *data_dir, const char *path)
 }
 
 /* @command with what its placeholders stand for; others stay as they are. */
-static char *expand(const char *command, const char *data_dir, const struct places *p,
-                    const char *name)
+static char *expand(const char *command, const char *data_dir, const char *path, const char *name)
 {
         struct buffer b = { 0 };
-        char path[FILE_PATH_SIZE];
 
-        path_of(p->kept, name, "", path);
         for (const char *s = command; *s; s++) {
                 if (*s != '%' || !s[1] || !strchr("pf%", s[1])) {
                         buffer_put_u8(&b, (uint8_t)*s);
@@ -463,6 +496,25 @@ static int run_command(struct work *w, const char *data_dir, const char *command
         return r;
 }
 
+static int archiver_send(struct work *w, struct archiver *x, const char *dir, const char *name)
+{
+        _cleanup_(freep) char *real = realpath(w->settings->data_dir, NULL);
+        _cleanup_(freep) char *command = NULL;
+        char path[FILE_PATH_SIZE];
+        int r;
+
+        if (!real)
+                return work_fail_errno(w, -errno, "cannot enter %s", w->settings->data_dir);
+        r = x->command || x->library.pid > 0 ? 0 : archiver_open(w, x);
+        if (r < 0)
+                return r;
+        path_of(dir, name, "", path);
+        if (!x->command)
+                return library_archive(w, &x->library, path, name);
+        command = expand(x->command, real, path, name);
+        return run_command(w, real, command);
+}
+
 static int forget(const struct places *p, const char *name)
 {
         char path[FILE_PATH_SIZE], mark[FILE_PATH_SIZE];
@@ -490,26 +542,18 @@ static unsigned count_kept(const struct names *l)
 
 static int hand_over(struct work *w, const struct places *p, const struct names *l)
 {
-        _cleanup_(freep) char *real = realpath(w->settings->data_dir, NULL);
-        _cleanup_(freep) char *pattern = NULL;
-        int r;
+        _cleanup_(archiver_done) struct archiver x = { .scratch = "archiver" };
+        int r = 0;
 
-        if (!real)
-                return work_fail_errno(w, -errno, "cannot enter %s", w->settings->data_dir);
-        r = find_command(w, &pattern);
-        if (r < 0 || !pattern)
-                return r;
         for (int i = 0; i < l->n && r == 0; i++) {
                 const char *name = l->entries[i]->d_name;
-                _cleanup_(freep) char *command = NULL;
 
                 if (!is_kept(name))
                         continue;
                 w->found->wal_waits = instant_reached(w->order.deadline, clock_now());
                 if (w->found->wal_waits)
                         return 0;
-                command = expand(pattern, real, p, name);
-                r = run_command(w, real, command);
+                r = archiver_send(w, &x, p->kept, name);
                 if (r == 0 && (r = forget(p, name)) < 0)
                         (void)work_fail_errno(w, r, "cannot remove %s", name);
         }

@@ -10,9 +10,10 @@
 
 /*
  * Before the stopped server is rewound or replaced: keeps what the archive lacks of the history of @s. What cannot be kept
- * is told to the operator, and holds up nothing. w->result.control must be that of the data directory.
+ * is archived at once. If that fails too, so does the job, and the data directory must stay as it is.
+ * w->found->control must be that of the data directory.
  */
-void archive_save(struct work *w, const struct source *s);
+int archive_save(struct work *w, const struct source *s);
 
 /* The same before a start as a standby, as far as a moment allows: work_keep_unarchived() does the rest. */
 void archive_save_some(struct work *w, const struct source *s);

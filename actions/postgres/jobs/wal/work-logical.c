@@ -7,6 +7,7 @@
 
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -24,11 +25,11 @@
 /* Of the primary. */
 static const char survey_sql[] =
         "SELECT coalesce(json_agg(s), '[]'), " AWAITED_SQL
-        ", current_setting('wal_level') = 'logical', count(*) > 0"
+        ", current_setting('wal_level') = 'logical', count(*)"
         " FROM (SELECT slot_name, active, confirmed_flush_lsn FROM pg_catalog.pg_replication_slots"
         " WHERE failover AND NOT temporary AND invalidation_reason IS NULL) s";
 
-enum { SURVEY_SLOTS, SURVEY_AWAITED, SURVEY_IS_POSSIBLE, SURVEY_IS_IN_USE, SURVEY_FIELDS };
+enum { SURVEY_SLOTS, SURVEY_AWAITED, SURVEY_IS_POSSIBLE, SURVEY_COUNT, SURVEY_FIELDS };
 
 #define THEIRS_SQL                                                                                 \
         "json_to_recordset($1) AS theirs (slot_name name, active bool, confirmed_flush_lsn pg_lsn)"
@@ -102,13 +103,19 @@ static int write_settings(struct work *w, const char *settings)
 
 /* --- On the primary */
 
-/* Members that stream, and those that did a moment ago. No row if the administrator has set the list. */
+/*
+ * Members that stream, and those that did a moment before the lease was last renewed: a primary that has
+ * lost the majority with them is about to be replaced by one of them. No row if the administrator has
+ * set the list.
+ */
 static int find_awaited(struct work *w, PGconn *conn, PGresult **ret)
 {
         _cleanup_(buffer_done) struct buffer sql = { 0 };
-        char patience[16];
+        char patience[32];
 
-        (void)snprintf(patience, sizeof(patience), "%d s", LOGICAL_PATIENCE_SEC);
+        (void)snprintf(patience, sizeof(patience), "%u s",
+                       LOGICAL_PATIENCE_SEC +
+                               (unsigned)(w->order.details->since_renewal / USEC_PER_SEC));
         buffer_put_text(&sql,
                         "SELECT string_agg(slot_name, ',' ORDER BY slot_name),"
                         " current_setting('synchronized_standby_slots') FROM pg_replication_slots"
@@ -246,9 +253,12 @@ int work_logical(struct work *w)
         if (r < 0)
                 return r;
         w->found->logical.is_possible = is_true(survey, 0, SURVEY_IS_POSSIBLE);
-        w->found->logical.is_in_use = is_true(survey, 0, SURVEY_IS_IN_USE);
-        if (!w->order.has_primary)
+        w->found->logical.is_in_use = strcmp(PQgetvalue(survey, 0, SURVEY_COUNT), "0") != 0;
+        if (!w->order.has_primary) {
+                w->found->logical.n_own = (unsigned)strtoul(PQgetvalue(survey, 0, SURVEY_COUNT),
+                                                            NULL, 10);
                 return hold_subscribers_back(w, conn);
+        }
         r = drop_originals(w, conn, survey);
         if (r == 0)
                 r = copy_slots(w, conn);

@@ -13,6 +13,7 @@ struct logical_findings {
         bool is_possible; /* by the primary's wal_level */
         bool is_in_use; /* the primary has failover slots */
         bool needs_reload;
+        unsigned n_own; /* failover slots of a primary */
         unsigned n_ready;
 };
 

@@ -80,6 +80,11 @@ static bool is_pending(const struct work *w)
         return is_targeted(w) || (has_file(w, "recovery.signal") && has_file(w, "backup_label"));
 }
 
+bool restore_is_pending(const struct settings *s)
+{
+        return is_pending(&(const struct work){ .settings = s });
+}
+
 static int refuse(struct work *w)
 {
         w->found->cause = CAUSE_HERE;

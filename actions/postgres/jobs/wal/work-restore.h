@@ -3,6 +3,9 @@
 
 #include "actions/postgres/jobs/jobs.h"
 
+/* Whether it waits for its recovery. Reads only small files, so the event loop may ask. */
+bool restore_is_pending(const struct settings *s);
+
 /* Fails if it waits for its recovery: any other start would lose what it is to recover. */
 int restore_refuse_pending(struct work *w);
 

@@ -1,0 +1,199 @@
+/* Carries recovery_min_apply_delay and the archive settings over a rewind or clone. */
+#include "actions/postgres/jobs/rejoin/carried.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "actions/postgres/jobs/wal/work-pause.h"
+#include "actions/postgres/jobs/work-files.h"
+#include "actions/postgres/jobs/work-source.h"
+#include "election/base/cleanup.h"
+#include "election/base/memory.h"
+#include "election/base/words.h"
+#include "system/files.h"
+
+enum {
+        FILE_PATH_SIZE = PATH_SIZE + 96,
+};
+
+static const char *const settings[] = { DELAY_SETTING, "archive_mode", "archive_command",
+                                        "archive_library", NULL };
+static const char *const *const archive_settings = settings + 1;
+
+static void clearp(PGresult **r)
+{
+        PQclear(*r);
+}
+
+static void note_path(const struct work *w, const char *setting, char ret[static PATH_SIZE])
+{
+        work_state_path(w, strcmp(setting, DELAY_SETTING) == 0 ? "apply-delay" : setting, ret);
+}
+
+/* NULL if the file @name in @dir does not have @setting. */
+static char *find_in(const char *dir, const char *name, const char *setting)
+{
+        _cleanup_(freep) char *text = NULL;
+        _cleanup_(freep) char *plain = NULL;
+        char path[FILE_PATH_SIZE];
+
+        words_print(path, sizeof(path), "%s/%s", dir, name);
+        if (file_read(path, &text) < 0)
+                return NULL;
+        plain = pause_without_hold(text);
+        return text_setting_value(plain, setting);
+}
+
+/* NULL if none of the files of the database in @dir has @setting. */
+static char *find(const struct work *w, const char *dir, const char *setting)
+{
+        _cleanup_(freep) char *conf = work_read_conf(w, dir);
+        char *value = find_in(dir, AUTO_CONF, setting);
+
+        return value ? value : text_setting_value(conf, setting);
+}
+
+static bool is_same(const char *a, const char *b)
+{
+        return a && b && strcmp(a, b) == 0;
+}
+
+static int note(struct work *w, const char *setting)
+{
+        const char *dir = w->settings->data_dir;
+        _cleanup_(freep) char *value = find(w, dir, setting);
+        _cleanup_(freep) char *shared = find_in(dir, WORK_SHARED_CONF, setting);
+        _cleanup_(freep) char *before = NULL;
+        char path[PATH_SIZE];
+        int r;
+
+        note_path(w, setting, path);
+        /* The service's settings come with every copy, and may be withdrawn. */
+        if (!value || is_same(value, shared))
+                r = file_exists(path) ? file_remove(path) : 0;
+        else if (file_read(path, &before) == 0 && is_same(value, before))
+                r = 0;
+        else
+                r = file_write(path, value, 0600);
+        return r < 0 ? work_fail_errno(w, r, "cannot write %s", path) : 0;
+}
+
+int carried_note(struct work *w)
+{
+        char mark[PATH_SIZE], version[PATH_SIZE];
+        int r = 0;
+
+        work_state_path(w, WORK_REWIND_MARK, mark);
+        work_path(w, "PG_VERSION", version);
+        if (file_exists(mark) || !file_exists(version))
+                return 0; /* the files are the primary's by now, or gone */
+        for (const char *const *setting = settings; *setting && r == 0; setting++)
+                r = note(w, *setting);
+        return r;
+}
+
+/* The @lines replace those with @names in the file @name. They come first, before failoverd's includes. */
+static int replace(struct work *w, const char *dir, const char *name, const char *const *names,
+                   const char *lines)
+{
+        _cleanup_(buffer_done) struct buffer b = { 0 };
+        _cleanup_(freep) char *text = NULL;
+        _cleanup_(freep) char *before = NULL;
+        _cleanup_(freep) char *rest = NULL;
+        char path[FILE_PATH_SIZE];
+        int r;
+
+        words_print(path, sizeof(path), "%s/%s", dir, name);
+        r = file_read(path, &text);
+        if (r < 0 && r != -ENOENT)
+                return work_fail_errno(w, r, "cannot read %s", path);
+        before = text_settings(text ? text : "", names);
+        if (strcmp(before, lines) == 0)
+                return 0;
+        rest = text_without_settings(text ? text : "", names);
+        buffer_put_text(&b, lines);
+        if (b.n > 0 && b.bytes[b.n - 1] != '\n')
+                buffer_put_text(&b, "\n");
+        buffer_put_text(&b, rest);
+        buffer_put_u8(&b, '\0');
+        r = file_write(path, (const char *)b.bytes, 0600);
+        return r < 0 ? work_fail_errno(w, r, "cannot write %s", path) : 0;
+}
+
+static int restore(struct work *w, const char *dir, const char *setting)
+{
+        _cleanup_(buffer_done) struct buffer line = { 0 };
+        _cleanup_(freep) char *found = find(w, dir, setting);
+        _cleanup_(freep) char *value = NULL;
+        char path[PATH_SIZE];
+        int r;
+
+        note_path(w, setting, path);
+        r = file_read(path, &value);
+        if (r == -ENOENT || is_same(found, value))
+                return 0;
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot read %s", path);
+        if (strcmp(setting, "archive_command") == 0) /* it may hold a password */
+                work_log("info", "keeping this node's %s in " AUTO_CONF, setting);
+        else
+                work_log("info", "keeping this node's %s = '%s' in " AUTO_CONF, setting, value);
+        text_setting_put(&line, setting, value);
+        buffer_put_u8(&line, '\0');
+        return replace(w, dir, AUTO_CONF, (const char *const[]){ setting, NULL },
+                       (const char *)line.bytes);
+}
+
+int carried_restore(struct work *w, const char *dir)
+{
+        _cleanup_(freep) char *command = find(w, dir, "archive_command");
+        _cleanup_(freep) char *library = find(w, dir, "archive_library");
+        int r;
+
+        /* ALTER SYSTEM on the primary was meant for that node. */
+        r = replace(w, dir, AUTO_CONF, (const char *const[]){ DELAY_SETTING, NULL }, "");
+        if (r == 0)
+                r = restore(w, dir, DELAY_SETTING);
+        if (command || library)
+                return r;
+        for (const char *const *setting = archive_settings; *setting && r == 0; setting++)
+                r = restore(w, dir, *setting);
+        return r;
+}
+
+static int take_file(struct work *w, const char *dir, const char *name)
+{
+        _cleanup_(clearp) PGresult *result = NULL;
+        _cleanup_(freep) char *command = find_in(dir, name, "archive_command");
+        _cleanup_(freep) char *text = NULL;
+        _cleanup_(freep) char *lines = NULL;
+        char sql[TEXT_SIZE], path[FILE_PATH_SIZE];
+        unsigned char *bytes;
+        size_t n;
+        int r;
+
+        words_print(sql, sizeof(sql),
+                    "SELECT pg_catalog.pg_read_binary_file('%s', 0, 16777216, true)", name);
+        r = source_ask(w, sql, 1, &result);
+        if (r < 0 && is_same(command, "false"))
+                return work_fail(w, "clone_command has set archive_command to false");
+        w->error[0] = '\0';
+        words_print(path, sizeof(path), "%s/%s", dir, name);
+        /* A replication user that may not rewind may not read files. */
+        if (r < 0 || PQgetisnull(result, 0, 0) || !file_exists(path))
+                return 0;
+        bytes = PQunescapeBytea((const unsigned char *)PQgetvalue(result, 0, 0), &n);
+        if (!bytes)
+                return work_fail_errno(w, -ENOMEM, "cannot read the primary's %s", name);
+        text = must_copy((const char *)bytes, n);
+        PQfreemem(bytes);
+        lines = text_settings(text, settings);
+        return replace(w, dir, name, settings, lines);
+}
+
+int carried_take_from_primary(struct work *w, const char *dir)
+{
+        int r = take_file(w, dir, "postgresql.conf");
+
+        return r < 0 ? r : take_file(w, dir, AUTO_CONF);
+}

@@ -1,0 +1,108 @@
+/* Telling the members' standbys from whatever else has their names. */
+#include "actions/postgres/senders.h"
+
+#include <string.h>
+
+#include "actions/postgres/formats/text.h"
+#include "actions/postgres/server.h"
+#include "election/base/cleanup.h"
+#include "election/base/memory.h"
+#include "election/base/words.h"
+
+/* A line of SENDERS_SQL. */
+struct sender {
+        const char *pid;
+        const char *name;
+        const char *address;
+        const char *slot;
+        const char *replays; /* "t" for a standby: no base backup, pg_receivewal or subscriber */
+        const char *reply;
+};
+
+static bool read_sender(char **rest, struct sender *ret)
+{
+        char *line = strsep(rest, "\n");
+
+        ret->pid = strsep(&line, "\t");
+        ret->name = strsep(&line, "\t");
+        ret->address = strsep(&line, "\t");
+        ret->slot = strsep(&line, "\t");
+        ret->replays = strsep(&line, "\t");
+        ret->reply = line;
+        return line != NULL;
+}
+
+/*
+ * A standby that was restored elsewhere from a member's backup asks for the member's slot, and gets
+ * it while the member reconnects. It is enough to tell of the change: the promise returns only when
+ * the member itself streams, and it needs the slot for that.
+ */
+static bool holder_is_the_same(struct senders_of_member *known, const struct sender *s)
+{
+        bool is_same = known->address[0] == '\0' || strcmp(known->address, s->address) == 0;
+
+        words_print(known->address, sizeof(known->address), "%s", s->address);
+        return is_same;
+}
+
+/* The connection that a standby has left behind gets no more replies. */
+static bool is_stale(struct senders_of_member *known, const struct sender *s)
+{
+        bool has_replied = strcmp(known->stale_pid, s->pid) == 0 &&
+                           strcmp(known->stale_reply, s->reply) != 0;
+
+        words_print(known->stale_pid, sizeof(known->stale_pid), "%s", s->pid);
+        words_print(known->stale_reply, sizeof(known->stale_reply), "%s", s->reply);
+        return !has_replied;
+}
+
+static bool is_standby_of(const struct member *m, struct senders_of_member *known,
+                          const struct sender *s, bool is_replaced)
+{
+        char slot[SLOT_NAME_SIZE];
+
+        if (strcmp(known->name, m->name) != 0) { /* the list of members has changed */
+                *known = (struct senders_of_member){ 0 };
+                words_print(known->name, sizeof(known->name), "%s", m->name);
+        }
+        if (strcmp(s->replays, "t") != 0)
+                return false;
+        text_slot_name(m->name, slot);
+        /* A standby never goes from its slot to none, so the newer one is somebody else. */
+        if (strcmp(s->slot, slot) == 0)
+                return holder_is_the_same(known, s) && !is_replaced;
+        if (strcmp(s->address, m->address) != 0 && strcmp(s->address, known->address) != 0)
+                return false;
+        return !is_replaced || is_stale(known, s);
+}
+
+/* @is_taken says for each member whether a newer sender has its name. */
+static bool is_stranger(struct agent *a, const struct sender *s, bool is_taken[static MEMBERS_MAX])
+{
+        for (size_t i = 0; i < a->settings.n_members; i++) {
+                bool is_replaced = is_taken[i];
+
+                if (strcmp(a->settings.members[i].name, s->name) != 0)
+                        continue;
+                is_taken[i] = true;
+                return !is_standby_of(&a->settings.members[i], &a->server->senders.members[i], s,
+                                      is_replaced);
+        }
+        return true;
+}
+
+/* Of several, the newest is named: the standby was there before it. */
+void senders_look(struct agent *a, const char *text)
+{
+        _cleanup_(freep) char *copy = must_copy(text, strlen(text));
+        char stranger[TEXT_SIZE] = "", *rest = copy;
+        bool is_taken[MEMBERS_MAX] = { false };
+        struct sender s;
+
+        while (read_sender(&rest, &s))
+                if (is_stranger(a, &s, is_taken) && stranger[0] == '\0')
+                        words_print(stranger, sizeof(stranger),
+                                    "another program at %s acknowledges commits as %s",
+                                    s.address[0] ? s.address : "this machine", s.name);
+        sync_see_stranger(a, stranger);
+}

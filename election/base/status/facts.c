@@ -1,0 +1,91 @@
+/* Each fact of a database in one row. */
+#include "election/base/status/facts.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "election/base/words.h"
+
+#define FACT(member, kind) #member, offsetof(struct database_facts, member), FACT_##kind
+
+/* Tags share their numbers with enum extension in election/service/report.c. New ones begin at 64. */
+/* clang-format off */
+const struct fact fact_table[] = {
+        { FACT(unsure, FLAG),                      .is_news = true, .is_always_sent = true },
+        { FACT(clean, FLAG),                       .is_news = true, .is_always_sent = true },
+        { FACT(outdated, FLAG),                    .is_news = true, .is_always_sent = true },
+        { FACT(deposed, FLAG),                     .is_news = false },
+        { FACT(has_more, FLAG),                    .is_news = true },
+        { FACT(restoring, FLAG),                   .is_news = true },
+        { FACT(differs, FLAG),                     .is_news = true },
+        { FACT(failover_slots, NUMBER), .tag = 6,  .is_news = true, .is_always_sent = true },
+        { FACT(delay, DURATION),        .tag = 12 },
+        { FACT(pending_restart, TEXT),  .tag = 15 },
+        { 0 },
+};
+/* clang-format on */
+
+static struct fact_key key_with(const struct fact *f, const char *unit)
+{
+        struct fact_key key;
+
+        (void)snprintf(key.s, sizeof(key.s), "%s%s", f->key, f->type == FACT_DURATION ? unit : "");
+        return key;
+}
+
+struct fact_key fact_agent_key(const struct fact *f)
+{
+        return key_with(f, "_usec");
+}
+
+struct fact_key fact_api_key(const struct fact *f)
+{
+        return key_with(f, "_ms");
+}
+
+bool fact_is_set(const struct fact *f, const struct database_facts *facts)
+{
+        return f->type == FACT_TEXT ? fact_text(f, facts)[0] != '\0' : fact_number(f, facts) != 0;
+}
+
+uint64_t fact_number(const struct fact *f, const struct database_facts *facts)
+{
+        const void *member = (const char *)facts + f->offset;
+
+        assert(f->type != FACT_TEXT);
+        return f->type == FACT_FLAG ? *(const bool *)member : *(const uint64_t *)member;
+}
+
+void fact_set_number(const struct fact *f, struct database_facts *facts, uint64_t number)
+{
+        void *member = (char *)facts + f->offset;
+
+        assert(f->type != FACT_TEXT);
+        if (f->type == FACT_FLAG)
+                *(bool *)member = number != 0;
+        else
+                *(uint64_t *)member = number;
+}
+
+const char *fact_text(const struct fact *f, const struct database_facts *facts)
+{
+        assert(f->type == FACT_TEXT);
+        return (const char *)facts + f->offset;
+}
+
+void fact_set_text(const struct fact *f, struct database_facts *facts, const char *text)
+{
+        assert(f->type == FACT_TEXT);
+        words_print((char *)facts + f->offset, FACT_TEXT_SIZE, "%s", text ? text : "");
+}
+
+bool facts_have_news(const struct database_facts *a, const struct database_facts *b)
+{
+        for (const struct fact *f = fact_table; f->key; f++)
+                if (f->is_news &&
+                    (f->type == FACT_TEXT ? strcmp(fact_text(f, a), fact_text(f, b)) != 0
+                                          : fact_number(f, a) != fact_number(f, b)))
+                        return true;
+        return false;
+}

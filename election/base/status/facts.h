@@ -1,0 +1,66 @@
+/*
+ * What an agent says of its database, and failoverd passes on as it is. The table in facts.c drives the agent's JSON,
+ * the reports between members and the API, so a new fact needs only a member here and a row there.
+ */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "election/base/time.h"
+
+enum { FACT_TEXT_SIZE = 160 }; /* a format: members reject a longer text */
+
+/* Of another member's database, only those with a tag are known, and @clean and @outdated. */
+struct database_facts {
+        bool unsure; /* not healthy only for want of checks: too few yet, or no working agent */
+        bool clean; /* it is down, after a clean shutdown */
+        bool outdated; /* it runs programs that were replaced: a restart is due */
+        bool deposed; /* a standby cluster of this primary has been promoted, and has told it so */
+        bool has_more; /* perhaps, than its position says: it has not read all since its start */
+        bool restoring; /* somebody puts a backup in its place */
+        bool differs; /* from its master, as "verify" has found */
+        uint64_t failover_slots; /* of logical subscribers, that are ready on this standby */
+        usec_t delay; /* by which a standby replays late on purpose */
+        char pending_restart[FACT_TEXT_SIZE]; /* the settings that wait for one */
+};
+
+enum fact_type {
+        FACT_FLAG, /* bool */
+        FACT_NUMBER, /* uint64_t */
+        FACT_DURATION, /* usec_t; its key ends with _usec for an agent, and with _ms in the API */
+        FACT_TEXT, /* char[FACT_TEXT_SIZE] */
+};
+
+struct fact {
+        const char *key;
+        size_t offset;
+        enum fact_type type;
+        /* In reports, so it is a format. With a tag, the other members and the API get the fact. */
+        uint8_t tag;
+        bool is_news; /* a change is reported at once, because somebody decides by it */
+        bool is_always_sent; /* by the agents; otherwise they leave it out while it is not set */
+};
+
+/* Ends with a row without a key. */
+extern const struct fact fact_table[];
+
+/* The key in an agent's status, or in the API, with its unit if it has one. */
+struct fact_key {
+        char s[48];
+};
+struct fact_key fact_agent_key(const struct fact *f);
+struct fact_key fact_api_key(const struct fact *f);
+
+/* Whether it is true, not 0, or not empty. */
+bool fact_is_set(const struct fact *f, const struct database_facts *facts);
+/* For all types but FACT_TEXT. */
+uint64_t fact_number(const struct fact *f, const struct database_facts *facts);
+void fact_set_number(const struct fact *f, struct database_facts *facts, uint64_t number);
+/* For FACT_TEXT. A text that does not fit is cut; NULL is the empty one. */
+const char *fact_text(const struct fact *f, const struct database_facts *facts);
+void fact_set_text(const struct fact *f, struct database_facts *facts, const char *text);
+
+/* Whether they differ in a fact that is news. */
+bool facts_have_news(const struct database_facts *a, const struct database_facts *b);

@@ -1,0 +1,117 @@
+/*
+ * Other endings of a seed with synchronous replication. All is well; then something happens after which a standby
+ * may lack an acknowledged commit, and the master dies for good. commits.c checks whoever takes over.
+ */
+#include "tests/sim/sim.h"
+
+/* Until the master's agent has noticed, and every node has been told. */
+#define NOTICED (2 * USEC_PER_SEC)
+#define LONG_AFTER (FAILOVER_RETURN_WAIT + 15 * USEC_PER_SEC)
+
+static struct database *database_of(struct machine *m)
+{
+        return &m->hands[0].database;
+}
+
+static void end(struct sim *s, struct occurrence *o)
+{
+        (void)o;
+        s->tally.takeovers_refused += s->accepting[0] == NODE_NOBODY;
+        s->over = true;
+}
+
+static void forget(struct sim *s, struct occurrence *o)
+{
+        engine_crash(s, o->machine);
+}
+
+/* A standby may forget what it knew, and outlast any wait for the master. */
+static void lose_master(struct sim *s, struct occurrence *o)
+{
+        node_id forgets = (node_id)sim_between(s, 1, s->plan.n_candidates);
+        bool is_long = sim_chance(s, 200);
+
+        machine_crash(s, o->machine, USEC_INFINITY / 2);
+        s->dead |= node_set_of(o->machine->id);
+        if (is_long && forgets != o->machine->id)
+                (void)sim_plan_at(s, s->now + sim_between(s, 0, s->plan.ttl), forget,
+                                  sim_machine(s, forgets));
+        (void)sim_plan_at(s, s->now + (is_long ? LONG_AFTER : 3 * s->plan.ttl), end, NULL);
+}
+
+static void stranger_acknowledges(struct sim *s, struct occurrence *o)
+{
+        STORY(s, o->machine, "a stranger acknowledges its commits");
+        database_of(o->machine)->stranger = STRANGER_ACKNOWLEDGES;
+        for (node_id id = 1; id <= (node_id)s->plan.n_candidates; id++)
+                database_lag(s, sim_machine(s, id), 0, sim_between(s, 0, 4 * s->plan.ttl));
+}
+
+static void stranger_leaves(struct sim *s, struct occurrence *o)
+{
+        STORY(s, o->machine, "the stranger has left");
+        database_of(o->machine)->stranger = STRANGER_NONE;
+        commits_answer_again(s, o->machine, 0);
+}
+
+/* A base backup, or a replica that is no member. */
+static usec_t let_stranger_in(struct sim *s, struct machine *master)
+{
+        usec_t dies_at = s->now + NOTICED + sim_between(s, 0, 2 * s->plan.ttl);
+
+        STORY(s, master, "a stranger connects as a synchronous standby");
+        database_of(master)->stranger = STRANGER_CONNECTED;
+        commits_answer_again(s, master, 0);
+        (void)sim_plan_at(s, s->now + NOTICED, stranger_acknowledges, master);
+        if (sim_chance(s, 500))
+                (void)sim_plan_at(s, sim_between(s, s->now + NOTICED, dies_at), stranger_leaves,
+                                  master);
+        return dies_at;
+}
+
+static void replace_data(struct sim *s, struct occurrence *o)
+{
+        struct database *d = database_of(o->machine);
+
+        STORY(s, o->machine, "its data are replaced with an older copy");
+        database_close(s, o->machine, 0, true);
+        d->lsn = o->number;
+        d->lags_until = s->now + sim_between(s, 0, 4 * s->plan.ttl);
+        hands_report(s, o->machine, 0);
+}
+
+/* A clone or a backup, begun now. The standby acknowledges commits until that takes its place. */
+static usec_t copy_standby(struct sim *s, struct machine *standby)
+{
+        sim_plan_at(s, s->now + NOTICED, replace_data, standby)->number = database_of(standby)->lsn;
+        return s->now + NOTICED + sim_between(s, 0, 2 * s->plan.ttl);
+}
+
+static usec_t find_difference(struct sim *s, struct machine *standby)
+{
+        STORY(s, standby, "its data are found to differ");
+        database_of(standby)->differs = true;
+        hands_report(s, standby, 0);
+        return s->now + NOTICED;
+}
+
+bool doubts_start(struct sim *s)
+{
+        node_id master = s->accepting[0], standby;
+        usec_t dies_at;
+
+        if (s->plan.sync.mode == SYNC_ASYNC || s->plan.seed % 4 != 0 || master == NODE_NOBODY ||
+            s->is_forced[0] || !commits_are_protected(s, 0))
+                return false;
+        standby = (node_id)sim_between(s, 1, s->plan.n_candidates - 1);
+        if (standby >= master)
+                standby++;
+        if (sim_chance(s, 400))
+                dies_at = let_stranger_in(s, sim_machine(s, master));
+        else if (sim_chance(s, 700))
+                dies_at = copy_standby(s, sim_machine(s, standby));
+        else
+                dies_at = find_difference(s, sim_machine(s, standby));
+        (void)sim_plan_at(s, dies_at, lose_master, sim_machine(s, master));
+        return true;
+}
