@@ -13,6 +13,7 @@
 
 #include "actions/agent/agent.h"
 #include "election/base/charset.h"
+#include "election/base/memory.h"
 #include "election/base/words.h"
 #include "system/clock.h"
 
@@ -211,6 +212,34 @@ void work_state_path(const struct work *w, const char *name, char ret[static PAT
 {
         snprintf(ret, PATH_SIZE, "%.*s/%.*s", PATH_MAX_GIVEN, w->settings->state_dir, NAME_MAX_OURS,
                  name);
+}
+
+const char *work_text(const char *format, ...)
+{
+        va_list args;
+        char *text;
+
+        va_start(args, format);
+        if (vasprintf(&text, format, args) < 0)
+                memory_end(0);
+        va_end(args);
+        return text;
+}
+
+const char *work_file(const struct work *w, const char *name)
+{
+        char path[PATH_SIZE];
+
+        work_path(w, name, path);
+        return work_text("%s", path);
+}
+
+const char *work_state_file(const struct work *w, const char *name)
+{
+        char path[PATH_SIZE];
+
+        work_state_path(w, name, path);
+        return work_text("%s", path);
 }
 
 bool work_wait(const struct work *w)

@@ -15,6 +15,7 @@
 #include "actions/agent/sync.h"
 #include "election/base/status/proofs.h"
 #include "election/base/time.h"
+#include "election/base/try.h"
 #include "system/process.h"
 
 struct agent;
@@ -91,6 +92,13 @@ void work_log(const char *level, const char *format, ...) __attribute__((format(
 /* Name and path of a file in the data directory, or in the agent's own. */
 void work_path(const struct work *w, const char *name, char ret[static PATH_SIZE]);
 void work_state_path(const struct work *w, const char *name, char ret[static PATH_SIZE]);
+
+/* A string that lasts until the job's process ends, so not one for a polling loop. */
+const char *work_text(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+/* The paths of work_path() and work_state_path() as such strings. */
+const char *work_file(const struct work *w, const char *name);
+const char *work_state_file(const struct work *w, const char *name);
 
 /* Sleeps until something may have changed. Returns false when the deadline has passed. */
 bool work_wait(const struct work *w);
