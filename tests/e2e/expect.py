@@ -50,6 +50,8 @@ def wait_for(what, condition, limit=LIMIT, poll=0.01):
 
 def run(*command, check=True, timeout=60, **options):
     """Runs a command and returns its output; its errors are in the exception."""
+    if os.sched_getscheduler(0) == os.SCHED_IDLE:
+        timeout = None  # it can wait for a core for any length of time; check.sh limits its CPU time
     result = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                             timeout=timeout, **options)
     if check and result.returncode != 0:
