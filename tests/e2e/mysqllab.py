@@ -13,7 +13,8 @@ performance_schema_events_statements_history_long_size = 0
 
 
 class Node(marialab.Node):
-    options = mysqls.OPTIONS + "skip_name_resolve = ON\n" + SMALL
+    # On a busy machine, several appliers wait for each other's commits and fall behind the lab's writers.
+    options = mysqls.OPTIONS + "skip_name_resolve = ON\nreplica_parallel_workers = 1\n" + SMALL
     is_mysql = True
 
     def write_by_force(self, statement):

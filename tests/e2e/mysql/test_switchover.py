@@ -17,12 +17,15 @@ from observer import Observer
 SWITCHOVERS = int(os.environ.get("SWITCHOVERS", "5"))
 
 
-@databases(quick=["mariadb"], long=["mysql"], timing=["mysql"])  # on a busy machine its applier never catches up
+@databases(quick=["mariadb"], long=["mysql"], timing=["mysql"])  # on a busy machine four appliers never catch up
 def test_tables_are_equal_behind_switchovers_under_load(lab):
     """Also transactions of several statements are there as a whole, or not at all."""
     observer = Observer(lab)
     movers = []
     for node in lab.databases():
+        if node.is_mysql:  # MySQL's default, from the node's first switchover on
+            with open(os.path.join(node.dir, "my.cnf"), "a", encoding="ascii") as file:
+                file.write("replica_parallel_workers = 4\n")
         script = ("while :; do mariadb --no-defaults -u app -S %s -e 'START TRANSACTION;"
                   " UPDATE test.money SET amount = amount - 1 WHERE account = 1;"
                   " UPDATE test.money SET amount = amount + 1 WHERE account = 2; COMMIT' >/dev/null 2>&1;"
