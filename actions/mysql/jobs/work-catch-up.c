@@ -19,6 +19,7 @@
 
 #define REFUSED ERROR_REFUSAL_PREFIX
 #define LAG_SHORT (100 * USEC_PER_MSEC) /* clients may wait for that */
+#define LAG_BEARABLE (5 * USEC_PER_SEC) /* and for this, if it does not get shorter */
 #define LAG_TOLD USEC_PER_SEC
 /* InnoDB refreshes its list only after 100 ms in which nobody has read it. */
 #define TRANSACTIONS_INTERVAL (250 * USEC_PER_MSEC)
@@ -51,7 +52,10 @@ static int await_present(struct work *w, MYSQL *here, MYSQL *there)
         return r;
 }
 
-/* Each round is for what was written during the last one, as long as that gains something. */
+/*
+ * Each round is for what was written during the last one. With a target that stays far behind, the
+ * step times out, which cancels the switchover.
+ */
 static int await_backlog(struct work *w, MYSQL *here, MYSQL *there)
 {
         for (usec_t before = USEC_INFINITY;;) {
@@ -59,7 +63,7 @@ static int await_backlog(struct work *w, MYSQL *here, MYSQL *there)
                 int r = await_present(w, here, there);
                 usec_t lag = instant_until(clock_now(), begun);
 
-                if (r < 0 || lag <= LAG_SHORT || lag >= before)
+                if (r < 0 || lag <= LAG_SHORT || (lag >= before && lag <= LAG_BEARABLE))
                         return r;
                 before = lag;
         }

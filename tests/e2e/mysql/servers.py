@@ -81,9 +81,13 @@ class Node(agents.Node):
 
     def lock(self, statement, user="root"):
         """Holds what @statement locks. Returns the number of that connection."""
+        def holders():
+            question = "SELECT id FROM information_schema.processlist WHERE info = 'SELECT sleep(600)'"
+            return set(self.sql(question).split())
+
+        others = holders()
         self.client(statement + "; SELECT sleep(600)", user)
-        return wait_for("the lock", lambda: self.sql(
-            "SELECT id FROM information_schema.processlist WHERE info = 'SELECT sleep(600)'"), poll=POLL)
+        return wait_for("the lock", lambda: holders() - others, poll=POLL).pop()
 
     def configure(self, lines):
         with open(self.options, "a", encoding="ascii") as f:

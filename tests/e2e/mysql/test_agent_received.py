@@ -4,12 +4,13 @@ import os
 import signal
 import subprocess
 
-from expect import LIMIT, wait_for
+from expect import LIMIT, now, wait_for
 from harness.selection import databases
 from mysql.servers import POLL, has_told, on_both
 from mysql.steps import insert, kill, numbers_in, wait_reason
 
 ROWS = 5
+LAG_BEARABLE = 5  # seconds, as in work-catch-up.c
 HAS_FILTERED = "it has replicated through a filter"
 
 
@@ -295,3 +296,33 @@ def test_switchover_waits_for_the_applier_while_clients_are_served(w):
     two.sql("KILL " + lock)
     assert a1.done(number)["ok"]
     assert two.written() == one.written()
+
+
+@databases("mariadb", long=["mysql"])
+def test_switchover_keeps_waiting_for_a_target_that_falls_further_behind(w):
+    """Clients would wait for all of its backlog. One lock holds up each round of the wait."""
+    def wait_round(n):
+        wait_for("round %d" % n, lambda: has_ended() or len(a1.logged("is waiting for db-2 to apply")) == n)
+        assert not has_ended()
+
+    def has_ended():
+        return a1.all("done")[-1]["id"] == number
+
+    one, a1, two, _ = w.pair()
+    one.sql("CREATE TABLE test.u LIKE test.t; CREATE TABLE test.v LIKE test.t")
+    w.caught_up(one, two)
+    locks = [two.lock("LOCK TABLES test.%s READ" % table) for table in "tuv"]
+    one.sql("INSERT INTO test.t VALUES (1)")
+    began = now()
+    number = a1.begin("checkpoint", 1, target=two.name)
+    wait_round(1)
+    one.sql("INSERT INTO test.u VALUES (1)")
+    two.sql("KILL " + locks[0])
+    wait_round(2)
+    one.sql("INSERT INTO test.v VALUES (1)")
+    longer = now() + max(now() - began, LAG_BEARABLE)
+    wait_for("the lag to have grown", lambda: now() > longer)
+    two.sql("KILL " + locks[1])
+    wait_round(3)
+    two.sql("KILL " + locks[2])
+    assert a1.done(number)["ok"]
